@@ -127,7 +127,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts every part, each of which may use those before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -213,10 +213,6 @@ func (a *agent) listen(context.Context) error {
 	a.listeners = append(a.listeners, tcp)
 	a.cfg.Listen = tcp.Addr().String()
 	a.life.started("TCP listener", closer(tcp))
-	if ip := tcp.Addr().(*net.TCPAddr).IP; a.cfg.Dev && !ip.IsLoopback() && a.tokens == nil {
-		a.log.Warn("NOT LOOPBACK ONLY: whoever reaches this address can read and change everything, because there are no API tokens",
-			"listen", a.cfg.Listen, "remedy", "leave --listen out, give an address of 127.0.0.0/8, or give api_tokens_file")
-	}
 	unix, err := listenUnix(a.cfg.Socket)
 	if err != nil {
 		return wire.InField("socket", err)
@@ -368,8 +364,8 @@ func (a *agent) serve(context.Context) error {
 	server, err := httpapi.New(httpapi.Config{
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
-		Store: a.store, Raft: a.store, Sync: synchronizer{a.actors, a.node, a.store, a.ingest, a.gossip.Members}, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Members: a.members, Ready: a.ready, Dial: network.Dial,
+		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
+		Members: a.members, Findings: a.findings, Ready: a.ready, Dial: network.Dial,
 		Logger: a.log, Gatherer: a.metrics, Registerer: a.metrics,
 	})
 	if err != nil {

@@ -29,15 +29,16 @@ var layers = []struct {
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/findings", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},
+	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"client", "agent/demo"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"client", "agent/demo", "internal/findings"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/textfile", "raftstore"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/findings", "internal/textfile", "raftstore"}, "the composition root"},
 }
 
 // keepers are the only folders that may import a library, with the reason. Test

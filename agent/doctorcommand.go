@@ -35,12 +35,11 @@ where it has the agent's configuration and rights:
 
   kubectl -n framedb exec ds/framedb-agent -- framedb doctor
 
-It looks at: agent (one answers, ready), members (all alive), raft (leader,
-voters), ports (REST API, gossip and Raft of each agent), versions, clocks,
-labels (node tags that FrameDBs need), sockets and memory (of this node: whether
-Redis can fork), tls (the agent's certificate), framedbs (what agents call
-degraded, and settings that lose data); on Kubernetes also rbac (the agent's
-rights) and crd (TiDB Operator).`,
+It prints the findings that framedb status and the page show. A "notice", such as
+a silent camera, does not change the exit code. It adds the checks that depend on
+where it runs: ports (REST API, gossip and Raft of each agent), clocks, sockets,
+memory (whether Redis can fork) and tls (the files on disk); on Kubernetes also
+labels, rbac (the agent's rights) and crd (TiDB Operator).`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := Load(cmd.Flags(), os.Environ())

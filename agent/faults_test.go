@@ -275,7 +275,7 @@ func TestADevAgentThatOthersReachWarns(t *testing.T) {
 		p := newProc(t)
 		p.up("--listen", listen)
 		p.term()
-		if warned := strings.Contains(p.log.String(), "NOT LOOPBACK ONLY"); warned != warns {
+		if warned := strings.Contains(p.log.String(), "without tokens"); warned != warns {
 			t.Errorf("%s: warned %v, want %v", listen, warned, warns)
 		}
 	}

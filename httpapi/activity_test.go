@@ -135,16 +135,6 @@ func TestFramesWithoutAPicture(t *testing.T) {
 	}
 }
 
-type found struct {
-	Grade, What, Remedy, Command string
-	Source                       wire.SourceID `json:"source_id"`
-	Group                        wire.GroupName
-	Cluster                      wire.ClusterName
-	Node                         wire.NodeName
-	Age                          int64 `json:"age_ms"`
-	Sources                      int
-}
-
 // Findings are those of the status, and what the clusters tell.
 func TestFindings(t *testing.T) {
 	t.Parallel()
@@ -159,7 +149,7 @@ func TestFindings(t *testing.T) {
 	if _, err := to.Announce(t.Context(), []frames.Announcement{{Frame: frame, Sizes: []string{"640x360"}, Time: time.Now().Add(-time.Hour)}}); err != nil {
 		t.Fatal(err)
 	}
-	list := decoded[[]found](t, a.get("/v1/findings").want(t, 200))
+	list := decoded[[]wire.Finding](t, a.get("/v1/findings").want(t, 200))
 	var what []string
 	for _, f := range list {
 		what = append(what, f.What)
@@ -167,7 +157,8 @@ func TestFindings(t *testing.T) {
 			t.Errorf("without a remedy: %+v", f)
 		}
 	}
-	want := []string{"source cam has sent nothing for 60 min", "agent n2 does not answer", "group g is 60 min behind source cam"}
+	want := []string{"source cam has sent nothing for 60 min", "agent n2 does not answer",
+		"without max_memory, frames that nobody reads take all memory of the node: real", "group g is 60 min behind source cam"}
 	if fmt.Sprint(what) != fmt.Sprint(want) {
 		t.Errorf("found %q, want %q", what, want)
 	}

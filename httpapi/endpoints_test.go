@@ -165,6 +165,7 @@ func endpoints() []endpoint {
 		{"POST", "/v1/raft/transfer", "/v1/raft/transfer", `{"to":"n2"}`, nil, 200},
 		{method: "GET", route: "/v1/status", path: "/v1/status", status: 200},
 		{method: "GET", route: "/v1/findings", path: "/v1/findings"},
+		{method: "GET", route: "/v1/findings/node", path: "/v1/findings/node"},
 		{method: "GET", route: "/v1/activity", path: "/v1/activity", status: 200},
 		{method: "GET", route: "/v1/newest", path: "/v1/newest?source=cam-1", status: 200},
 		{method: "GET", route: "/v1/session", path: "/v1/session", status: 200},

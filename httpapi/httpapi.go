@@ -114,6 +114,8 @@ type Config struct {
 	Tokens    *Tokens  // nil where everybody may do everything
 	// Members tells the agents as gossip and Raft know them now.
 	Members func() []wire.Member
+	// Findings returns the problems that only this agent can see; it may be nil.
+	Findings func() []wire.Finding
 	// Ready returns nil when the agent can answer, else why not. Until it did so
 	// once, every route but /healthz, /readyz, /metrics and /openapi.json gives
 	// its error.

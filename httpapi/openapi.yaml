@@ -1632,10 +1632,27 @@ paths:
       tags: [agent]
       summary: What is wrong, each with its remedy
       description: |
-        All that Status.degraded has, and what clusters tell when they are asked: sources that send nothing, groups that are behind,
-        memory that runs out.
+        Asks every live agent and every cluster, so it takes a few seconds when one does not answer. `framedb status`, `framedb doctor`
+        and the page show this list. Status.degraded has only what the answering agent knows without asking.
       responses:
         '200': {description: 'findings, the worst first', content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Finding'}}}}}
+        default: *failure
+  /v1/findings/node:
+    get:
+      operationId: nodeFindings
+      tags: [agent]
+      summary: The findings that only this agent can see, such as its disk and certificate
+      responses:
+        '200':
+          description: this agent's part of /v1/findings
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [findings]
+                properties:
+                  findings: {type: array, items: {$ref: '#/components/schemas/Finding'}}
+                  password_check: {type: string, description: 16 bits that differ between agents with different Redis passwords}
         default: *failure
   /v1/activity:
     get:
@@ -1877,8 +1894,10 @@ components:
   schemas:
     Finding:
       type: object
-      required: [grade, what, remedy]
+      required: [grade, check, what, remedy]
       properties:
+        check: {type: string, description: 'the topic, such as raft or disk'}
+        notice: {type: boolean, description: 'the finding does not make the deployment degraded: a silent camera or an unsafe setting'}
         grade: {type: string, enum: [wrong, warning], description: 'wrong: data is lost, or will be'}
         what: {type: string}
         remedy: {type: string}

@@ -106,8 +106,8 @@ func TestManySilentSources(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	list := decoded[[]found](t, a.get("/v1/findings").want(t, 200))
-	if len(list) != 2 || list[0].What != "8 sources have sent nothing for 60 min or more" || list[0].Sources != 8 {
+	list := decoded[[]wire.Finding](t, a.get("/v1/findings").want(t, 200))
+	if len(list) != 3 || list[0].What != "8 sources have sent nothing for 60 min or more" || list[0].Sources != 8 {
 		t.Errorf("%+v", list)
 	}
 }

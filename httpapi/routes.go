@@ -158,6 +158,7 @@ func (s *Server) agentRoutes() []route {
 	return []route{
 		reader.get("/v1/status", s.v1Status),
 		reader.get("/v1/findings", s.v1Findings),
+		reader.get(nodeFindingsPath, s.v1NodeFindings),
 		reader.get("/v1/activity", s.v1Activity),
 		reader.get("/v1/newest", s.v1Newest),
 		reader.get("/v1/session", s.v1Session),

@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -46,20 +47,28 @@ func (s *Server) v1Status(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	v := s.cfg.Store.View()
-	members := emptyNotNull(s.cfg.Members())
 	setIndex(c, v.Index())
+	status := s.status(v, brief)
+	if brief {
+		return ok(briefStatus{Status: status})
+	}
+	status.Degraded = findings.Degraded(s.knownFindings(&status))
+	return ok(status)
+}
+
+// status fills in everything except Degraded.
+func (s *Server) status(v *state.View, brief bool) wire.Status {
+	members := emptyNotNull(s.cfg.Members())
 	status := wire.Status{
 		Node: s.cfg.Node, Version: s.cfg.Version, Driver: s.cfg.Driver,
 		Socket: s.cfg.Socket, SocketDir: s.cfg.SocketDir,
 		Leader: leaderOf(members), Index: v.Index(), StartedAt: s.cfg.StartedAt,
 		Deployment: s.cfg.Store.Deployment(), Members: members, Sources: v.CountSources(), Mappings: v.CountMappings(),
 	}
-	if brief {
-		return ok(briefStatus{Status: status})
+	if !brief {
+		status.Clusters, status.Storage = rowsOf(v.Clusters()), rowsOf(v.PersistentInstances())
 	}
-	status.Clusters, status.Storage = rowsOf(v.Clusters()), rowsOf(v.PersistentInstances())
-	status.Degraded = s.degraded(v, members)
-	return ok(status)
+	return status
 }
 
 func leaderOf(members []wire.Member) wire.NodeName {
@@ -69,13 +78,4 @@ func leaderOf(members []wire.Member) wire.NodeName {
 		}
 	}
 	return ""
-}
-
-// degraded is what is wrong, one sentence each.
-func (s *Server) degraded(v *state.View, members []wire.Member) []string {
-	list := []string{}
-	for _, f := range s.findings(v, members) {
-		list = append(list, f.What)
-	}
-	return list
 }

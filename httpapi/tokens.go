@@ -228,16 +228,15 @@ func (t *Tokens) logged(r *http.Request) slog.Attr {
 	return slog.String("token", who.name)
 }
 
-// passOn is the Authorization of a question to another agent on behalf of r. Who
-// is an admin here without a token has none there: an admin's is taken.
+// passOn returns the Authorization for a request to another agent on behalf of r. A
+// local admin needs no token here but does there, so the one with the highest role is used.
 func (t *Tokens) passOn(r *http.Request) []string {
 	if given := r.Header[authorization]; t == nil || len(given) > 0 {
 		return given
 	}
 	lines, _ := readTokens(t.file) // without one the other agent says so
-	i := slices.IndexFunc(lines, func(l line) bool { return l.role == admin })
-	if i < 0 {
+	if len(lines) == 0 {
 		return nil
 	}
-	return []string{"Bearer " + lines[i].token}
+	return []string{"Bearer " + slices.MaxFunc(lines, func(a, b line) int { return int(a.role - b.role) }).token}
 }

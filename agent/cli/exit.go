@@ -18,6 +18,7 @@ const (
 	exitNotFound    = 3
 	exitConflict    = 4
 	exitUnavailable = 5
+	exitDegraded    = 6
 )
 
 // usageError is a wrong command line.
@@ -49,6 +50,8 @@ func exitCode(err error) int {
 		return exitOK
 	case errors.As(err, &wrong):
 		return exitUsage
+	case errors.Is(err, errDegraded):
+		return exitDegraded
 	case errors.Is(err, context.DeadlineExceeded):
 		return exitUnavailable
 	}

@@ -237,7 +237,7 @@ func status() wire.Status {
 			{Name: "node3", Address: "127.0.0.3:5000", Tags: []wire.NodeTag{"node-1"}, Alive: true, Draining: true, Version: "v2"}},
 		Clusters: []wire.Cluster{cluster("cameras", wire.PhaseReady), degraded()},
 		Storage:  []wire.PersistentInstance{stored("archive", wire.PhaseReady), development()},
-		Sources:  2, Mappings: 3, Degraded: []string{"cluster scans: member 2 does not answer", "node node2 does not answer"}}
+		Sources:  2, Mappings: 3, Degraded: []string{"cluster scans: member 2 does not answer", "agent node2 does not answer"}}
 }
 
 func raftStatus() wire.RaftStatus {

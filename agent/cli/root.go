@@ -26,7 +26,8 @@ Exit codes:
   2  the command line or a value in it is wrong
   3  there is no such cluster, instance, source, node, frame or object
   4  it exists already, or is in a state that forbids this
-  5  no agent, no leader, no Redis or no database answered, or the time was over`
+  5  no agent, no leader, no Redis or no database answered, or the time was over
+  6  framedb status --check found something degraded`
 
 // NewRoot builds the command tree, without the agent's own command.
 func NewRoot(version string) *cobra.Command {

@@ -2,56 +2,117 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // statusRows is how many rows of a kind fit on the status screen.
 const statusRows = 20
 
+// errDegraded is returned by `status --check` when a finding is more than a notice.
+var errDegraded = errors.New("the deployment is degraded")
+
+// phaseUnknown is shown for a stored phase that its owner cannot keep up to date.
+const phaseUnknown wire.Phase = "unknown"
+
+// statusReport is the stored status together with what the agent found just now.
+type statusReport struct {
+	wire.Status
+	Findings []wire.Finding `json:"findings"`
+}
+
 func (a *app) statusCommand() *cobra.Command {
-	return &cobra.Command{
+	var check bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show all of FrameDB on one screen, and what is wrong with it",
 		Args:  cobra.NoArgs,
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			status, err := s.client.Status(ctx)
-			if err != nil {
+		RunE: a.run(func(ctx context.Context, s *session, _ []string) (err error) {
+			var st statusReport
+			if st.Status, err = s.client.Status(ctx); err != nil {
 				return err
 			}
-			if s.json() {
-				return s.print(status, nil)
-			}
-			addr, err := s.client.Addr(ctx)
-			if err != nil {
+			if st.Findings, err = findings.Fetch(ctx, s.client, &st.Status); err != nil {
 				return err
 			}
-			raft, err := s.client.Raft(ctx)
-			if err != nil {
-				return err
+			st.Degraded = findings.Degraded(st.Findings)
+			if err = s.showStatus(ctx, &st); err == nil && check && len(st.listed(false)) > 0 {
+				return errDegraded
 			}
-			s.printStatus(&status, raft.Term, addr, time.Now())
-			return nil
+			return err
 		}),
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 6 when something is degraded")
+	return cmd
+}
+
+func (s *session) showStatus(ctx context.Context, st *statusReport) error {
+	if s.json() {
+		return s.print(st, nil)
+	}
+	addr, err := s.client.Addr(ctx)
+	if err != nil {
+		return err
+	}
+	raft, err := s.client.Raft(ctx)
+	if err != nil {
+		return err
+	}
+	st.markStale()
+	s.printStatus(st, raft.Term, addr, time.Now())
+	return nil
+}
+
+// listed returns either the notices or the other findings.
+func (st *statusReport) listed(notices bool) []wire.Finding {
+	return slices.DeleteFunc(slices.Clone(st.Findings), func(f wire.Finding) bool { return f.Notice != notices })
+}
+
+// unavailable reports whether a node's agent is dead, unreachable or not ready.
+func (st *statusReport) unavailable(node wire.NodeName) bool {
+	return slices.ContainsFunc(st.Findings, func(f wire.Finding) bool { return f.Check == findings.Members && f.Node == node })
+}
+
+// markStale replaces a stored "ready" that the findings contradict.
+func (st *statusReport) markStale() {
+	const ownerAway = "its owner is unavailable"
+	for i := range st.Clusters {
+		c := &st.Clusters[i]
+		fails := func(f wire.Finding) bool {
+			return f.Check == findings.FrameDBs && f.Grade == wire.GradeWrong && f.Cluster == c.Name
+		}
+		switch {
+		case c.Status.Phase != wire.PhaseReady:
+		case st.unavailable(c.Status.Owner):
+			c.Status.Phase, c.Status.Reason = phaseUnknown, ownerAway
+		case st.Leader == "" || slices.ContainsFunc(st.Findings, fails):
+			c.Status.Phase, c.Status.Reason = phaseUnknown, "see below"
+		}
+	}
+	for i := range st.Storage {
+		if p := &st.Storage[i].Status; p.Phase == wire.PhaseReady && st.unavailable(p.Owner) {
+			p.Phase, p.Reason = phaseUnknown, ownerAway
+		}
 	}
 }
 
 const noLeader = "NO LEADER: nothing can be changed just now"
 
-func (s *session) printStatus(st *wire.Status, term uint64, addr string, now time.Time) {
+func (s *session) printStatus(st *statusReport, term uint64, addr string, now time.Time) {
 	fmt.Fprintf(s.out, "FrameDB %s, %s driver, answered by %s at %s\n", st.Version, st.Driver, st.Node, addr)
 	leader := "leader " + string(st.Leader)
 	if st.Leader == "" {
 		leader = noLeader
 	}
 	fmt.Fprintf(s.out, "up %s, %s, term %d, index %d\n\n", age(now.Sub(st.StartedAt)), leader, term, st.Index)
-	s.memberTable(st.Members)
+	s.memberTable(st)
 	if len(st.Clusters) > 0 {
 		fmt.Fprintln(s.out)
 		s.clusterTable(worstFirst(st.Clusters, clusterUrgency))
@@ -63,24 +124,34 @@ func (s *session) printStatus(st *wire.Status, term uint64, addr string, now tim
 		s.noteMore(len(st.Storage), "framedb storage list")
 	}
 	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent FrameDB"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
-	wrong := append(versionsDiffer(st.Members), st.Degraded...)
-	if len(wrong) == 0 {
+	s.printFindings("NOTICES", st.listed(true))
+	if degraded := st.listed(false); len(degraded) > 0 {
+		s.printFindings("DEGRADED", degraded)
+	} else {
 		fmt.Fprintln(s.out, "nothing is degraded")
-		return
-	}
-	fmt.Fprintln(s.out, "DEGRADED")
-	for _, reason := range wrong {
-		fmt.Fprintln(s.out, "  "+reason)
 	}
 }
 
-func (s *session) memberTable(members []wire.Member) {
+func (s *session) printFindings(heading string, list []wire.Finding) {
+	if len(list) > 0 {
+		fmt.Fprintln(s.out, heading)
+	}
+	for _, f := range list {
+		fmt.Fprintf(s.out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
+	}
+}
+
+func (s *session) memberTable(st *statusReport) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
-	for _, m := range worstFirst(members, memberUrgency) {
-		t.row(m.Name, m.Address, join(m.Tags), nodeState(m.Alive, m.Draining), raftWord(m.Leader, m.Voter), m.Owned, m.Version)
+	for _, m := range worstFirst(st.Members, memberUrgency) {
+		state := nodeState(m.Alive, m.Draining)
+		if m.Alive && st.unavailable(m.Name) {
+			state = "unavailable"
+		}
+		t.row(m.Name, m.Address, join(m.Tags), state, raftWord(m.Leader, m.Voter), m.Owned, m.Version)
 	}
 	t.flush()
-	s.noteMore(len(members), "framedb node list")
+	s.noteMore(len(st.Members), "framedb node list")
 }
 
 func (s *session) noteMore(n int, command string) {
@@ -103,26 +174,6 @@ func nodeCount(members []wire.Member) string {
 	return fmt.Sprintf("%s (%d alive, %s)", plural(len(members), "node"), alive, plural(voters, "voter"))
 }
 
-// versionsDiffer says which versions run beside each other, as they do while
-// an upgrade is under way.
-func versionsDiffer(members []wire.Member) []string {
-	nodes := map[string]int{}
-	for _, m := range members {
-		if m.Alive {
-			nodes[m.Version]++
-		}
-	}
-	if len(nodes) < 2 {
-		return nil
-	}
-	var each []string
-	for version, n := range nodes {
-		each = append(each, fmt.Sprintf("%s on %s", version, plural(n, "node")))
-	}
-	slices.Sort(each)
-	return []string{"versions differ: " + strings.Join(each, ", ")}
-}
-
 // worstFirst cuts the list to what fits on the screen, and keeps those that
 // need a look.
 func worstFirst[T any](all []T, urgency func(*T) int) []T {
@@ -135,7 +186,7 @@ func worstFirst[T any](all []T, urgency func(*T) int) []T {
 }
 
 func clusterUrgency(c *wire.Cluster) int {
-	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, wire.PhaseDegraded}, c.Status.Phase)
+	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, phaseUnknown, wire.PhaseDegraded}, c.Status.Phase)
 }
 
 func memberUrgency(m *wire.Member) int {
@@ -153,7 +204,11 @@ func memberWord(m *wire.Member) string {
 func (s *session) clusterTable(clusters []wire.Cluster) {
 	t := newTable(s.out, "CLUSTER", "NODE TAG", "PHASE", "MEMBERS", "MASTER", "OWNER", "REASON")
 	for _, c := range clusters {
-		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%d/%d", c.Status.ReadyMembers, c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)
+		ready := fmt.Sprint(c.Status.ReadyMembers)
+		if c.Status.Phase == phaseUnknown {
+			ready = "?"
+		}
+		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%s/%d", ready, c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)
 	}
 	t.flush()
 }

@@ -66,7 +66,7 @@ func countServers(p *wire.PersistentInstance) (ready, wanted int) {
 }
 
 func storageUrgency(p *wire.PersistentInstance) int {
-	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, wire.PhaseDegraded}, p.Status.Phase)
+	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, phaseUnknown, wire.PhaseDegraded}, p.Status.Phase)
 }
 
 func (a *app) storageInfo() *cobra.Command {

@@ -10,14 +10,14 @@ import (
 	"github.com/framedb/framedb/client/certs"
 )
 
-// Verdict is what came of a look at one thing.
+// Verdict is the result of one check.
 type Verdict string
 
-// What could not be seen is neither: the remedy says from where it can.
 const (
 	OK     Verdict = "ok"
 	Wrong  Verdict = "wrong"
-	Unseen Verdict = "unseen"
+	Unseen Verdict = "unseen" // could not be checked from here
+	Notice Verdict = "notice" // worth a look, but does not fail the command
 )
 
 // Finding is one line of a report.
@@ -32,7 +32,7 @@ type Finding struct {
 // Check is what was looked at.
 type Check string
 
-// The checks, in the order of a report.
+// The checks that also report success. Findings of the agent can have other topics.
 const (
 	CheckAgent    Check = "agent"    // one answers, and is ready
 	CheckMembers  Check = "members"  // all are alive
@@ -83,7 +83,7 @@ func Examine(ctx context.Context, cfg Config) ([]Finding, error) {
 	return judge(seen), nil
 }
 
-// CountWrong is how many findings are.
+// CountWrong counts the findings with the verdict Wrong.
 func CountWrong(findings []Finding) int {
 	n := 0
 	for _, f := range findings {

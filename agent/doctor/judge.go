@@ -7,12 +7,11 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // maxSkew is how far clocks may be apart: with NTP it is milliseconds, and 2 s
@@ -27,39 +26,34 @@ func judge(f *facts) []Finding {
 		r.noAgent(f)
 	} else {
 		r.agents(f)
-		r.raft(f)
+		r.reported(f)
 		r.ports(f)
-		r.versions(f)
 		r.clocks(f)
-		r.labels(f)
+		if f.kube != nil {
+			r.kubeLabels(f)
+		}
 		r.sockets(f)
-		r.bounds(f)
 		r.memory(f)
-		r.groups(f)
 	}
 	r.tls(f)
 	if f.kube != nil {
 		r.rights(f)
 		r.operator(f)
 	}
-	if f.unreached == nil {
-		r.frameDBs(f)
+	if f.unreached == nil && f.findingsErr == nil {
+		r.passed(f)
 	}
 	return r.findings
 }
 
-// renewBefore is when a certificate should have been renewed: cert-manager does
-// so with a third of its time left.
-const renewBefore = 7 * 24 * time.Hour
-
+// tls checks the files on disk, which the next start needs. The agent reports the
+// certificate that it has loaded.
 func (r *report) tls(f *facts) {
 	switch t := f.tls; {
 	case t == nil:
 	case t.err != nil:
 		r.wrong(CheckTLS, "replace the files; an agent reads them again within seconds", "%s", t.err)
-	case t.left < renewBefore:
-		r.wrong(CheckTLS, "renew it; an agent reads the files again within seconds", "the agent's certificate expires in %s", t.left.Round(time.Minute))
-	default:
+	case r.clean(CheckTLS):
 		r.ok(CheckTLS, "the agent's certificate is good for %d days", int(t.left.Hours()/24))
 	}
 }
@@ -111,42 +105,6 @@ func (r *report) agents(f *facts) {
 	} else {
 		r.ok(CheckAgent, "%s answers, version %s, driver %s", s.Node, s.Version, s.Driver)
 	}
-	for _, m := range s.Members {
-		if !m.Alive {
-			r.wrong(CheckMembers, "start it; when it is gone for good: framedb node remove "+string(m.Name), "%s", m.Gone())
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(f.members)) {
-		if m := f.members[name]; name != s.Node && m.api == nil && m.ready != "" {
-			r.wrong(CheckMembers, "see its log", "agent %s is not ready: %s", name, m.ready)
-		}
-	}
-	if r.clean(CheckMembers) {
-		r.ok(CheckMembers, "%s, all alive and ready", count(len(s.Members), "agent"))
-	}
-}
-
-func (r *report) raft(f *facts) {
-	const remedy = "start the agents that are gone; when most voters are lost for good: framedb raft recover --help"
-	voters, alive := 0, 0
-	for _, v := range f.raft.Servers {
-		if v.Voter {
-			voters++
-			if v.Alive {
-				alive++
-			}
-		}
-	}
-	switch {
-	case f.raftErr != nil:
-		r.unseen(CheckRaft, "ask again", "%s", f.raftErr)
-	case voters > 0 && alive <= voters/2:
-		r.wrong(CheckRaft, remedy, "%d of %d voters are alive: nothing can be changed", alive, voters)
-	case f.raft.Leader == "":
-		r.wrong(CheckRaft, remedy, "there is no leader: nothing can be changed")
-	default:
-		r.ok(CheckRaft, "%s leads, %d of %s alive", f.raft.Leader, alive, count(voters, "voter"))
-	}
 }
 
 func (r *report) ports(f *facts) {
@@ -164,44 +122,25 @@ func (r *report) ports(f *facts) {
 	switch {
 	case !r.clean(CheckPorts):
 	case f.here:
-		r.ok(CheckPorts, "REST API, gossip (TCP) and Raft of %s can be reached from %s", count(len(f.members), "agent"), f.status.Node)
+		r.ok(CheckPorts, "REST API, gossip (TCP) and Raft of %s can be reached from %s", findings.Count(len(f.members), "agent"), f.status.Node)
 	default:
-		r.unseen(CheckPorts, "run framedb doctor on a node with an agent", "the REST API of %s can be reached; gossip and Raft are for agents only", count(len(f.members), "agent"))
+		r.unseen(CheckPorts, "run framedb doctor on a node with an agent", "the REST API of %s can be reached; gossip and Raft are for agents only", findings.Count(len(f.members), "agent"))
 	}
 }
 
-// port: from elsewhere a port may be closed on purpose.
+// port reports a failed connection. Outside the nodes a port may be closed on purpose.
 func (r *report) port(f *facts, name wire.NodeName, of string, err error) {
-	if f.here {
-		remedy := "open it between the nodes"
-		if errors.Is(err, syscall.ECONNREFUSED) {
-			remedy = "nothing listens there: has the agent just ended?"
-		}
-		r.wrong(CheckPorts, remedy, "%s of %s cannot be reached from %s, though it is alive: %s", of, name, f.status.Node, err)
-	} else {
+	switch {
+	case errors.Is(err, findings.ErrNeedsTLS):
+		r.unseen(CheckPorts, "give --config with the agent's file, or set FRAMEDB_CACERT", "%s of %s requires TLS", of, name)
+	case f.here:
+		r.wrong(CheckPorts, findings.ConnectionRemedy(err), "%s of %s cannot be reached from %s: %s", of, name, f.status.Node, err)
+	default:
 		r.unseen(CheckPorts, "run framedb doctor on a node with an agent", "%s of %s cannot be reached from here: %s", of, name, err)
 	}
 }
 
-func (r *report) versions(f *facts) {
-	on := map[string][]wire.NodeName{}
-	for _, m := range f.status.Members {
-		if m.Alive {
-			on[m.Version] = append(on[m.Version], m.Name)
-		}
-	}
-	if len(on) < 2 {
-		r.ok(CheckVersions, "all agents have %s", f.status.Version)
-		return
-	}
-	var all []string
-	for _, version := range slices.Sorted(maps.Keys(on)) {
-		all = append(all, fmt.Sprintf("%s on %s", cmp.Or(version, "none"), names(on[version])))
-	}
-	r.wrong(CheckVersions, "bring the upgrade to its end", "agents differ: %s", strings.Join(all, "; "))
-}
-
-// clocks compares what is sure: how far apart two clocks are at least.
+// clocks reports the least difference between two clocks that the answers prove.
 func (r *report) clocks(f *facts) {
 	var first, last wire.NodeName // the one that is behind, and the one that is ahead
 	for _, name := range slices.Sorted(maps.Keys(f.members)) {
@@ -226,37 +165,6 @@ func (r *report) clocks(f *facts) {
 		return
 	}
 	r.ok(CheckClocks, "agents agree on the time within some seconds")
-}
-
-func (r *report) labels(f *facts) {
-	if f.kube != nil {
-		r.kubeLabels(f)
-	}
-	carried := map[wire.NodeTag]bool{}
-	for _, m := range f.status.Members {
-		for _, tag := range m.Tags {
-			carried[tag] = carried[tag] || m.Alive
-		}
-	}
-	needed := map[wire.NodeTag]string{}
-	for _, p := range f.status.Storage {
-		needed[p.NodeTag] = "persistent FrameDB " + string(p.ID)
-	}
-	for _, c := range f.status.Clusters {
-		needed[c.NodeTag] = "cluster " + string(c.Name)
-	}
-	remedy := "start an agent with that --node-tag, or give one the tag: framedb node label NODE "
-	if f.kube != nil {
-		remedy = "kubectl label node NODE framedb="
-	}
-	for _, tag := range slices.Sorted(maps.Keys(needed)) {
-		if !carried[tag] && tag != "" {
-			r.wrong(CheckLabels, remedy+string(tag), "no live node carries the tag %s, which %s needs", tag, needed[tag])
-		}
-	}
-	if r.clean(CheckLabels) {
-		r.ok(CheckLabels, "every tag that is needed is carried by a live node")
-	}
 }
 
 // kubeLabels compares the labels of nodes with the agents on them.
@@ -307,7 +215,7 @@ func (r *report) sockets(f *facts) {
 		r.wrong(CheckSockets, "wait for the failover; then see check framedbs", "%s/%s.sock leads to nobody: %s", d.path, tag, d.dead[tag])
 	}
 	if r.clean(CheckSockets) {
-		r.ok(CheckSockets, "%s is in order, with %s", d.path, count(d.tags, "tag"))
+		r.ok(CheckSockets, "%s is in order, with %s", d.path, findings.Count(d.tags, "tag"))
 	}
 }
 
@@ -321,7 +229,7 @@ func (r *report) rights(f *facts) {
 		r.wrong(CheckRights, "apply the Role of deploy/kustomize/base (framedb deploy render)", "the agent %s", right)
 	}
 	if r.clean(CheckRights) {
-		r.ok(CheckRights, "the API server grants all of %s", count(len(kubernetes.Rights()), "kind"))
+		r.ok(CheckRights, "the API server grants all of %s", findings.Count(len(kubernetes.Rights()), "kind"))
 	}
 }
 
@@ -341,40 +249,36 @@ func (r *report) operator(f *facts) {
 	}
 }
 
-// frameDBs repeats what the agents find, but for agents that are gone. It looks
-// at settings itself, since agents of earlier versions do not.
-func (r *report) frameDBs(f *facts) {
-	told := map[string]bool{}
-	for _, m := range f.status.Members {
-		told[m.Gone()] = !m.Alive
+// reported copies the agent's findings.
+func (r *report) reported(f *facts) {
+	if f.findingsErr != nil {
+		r.wrong(CheckAgent, "run framedb doctor again, then read the agent's log", "the agent did not list its findings: %s", f.findingsErr)
 	}
-	for _, c := range f.status.Clusters {
-		if doubt := c.Doubt(); doubt != "" {
-			r.wrong(CheckFrameDBs, "framedb cluster update "+string(c.Name)+" --set PARAMETER=VALUE", "%s", doubt)
-			told[doubt] = true
+	for _, found := range f.findings {
+		verdict := Wrong
+		if found.Notice {
+			verdict = Notice
 		}
-	}
-	for _, reason := range f.status.Degraded {
-		if !told[reason] {
-			r.wrong(CheckFrameDBs, "framedb status names its owner, whose log tells more", "%s", reason)
-		}
-	}
-	if r.clean(CheckFrameDBs) {
-		r.ok(CheckFrameDBs, "%s and %s, nothing is degraded", count(len(f.status.Clusters), "cluster"), count(len(f.status.Storage), "persistent FrameDB"))
+		r.add(Check(cmp.Or(found.Check, findings.FrameDBs)), verdict, found.What, findings.Advice(&found))
 	}
 }
 
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
+// passed adds a line for each of the agent's main checks that found nothing.
+func (r *report) passed(f *facts) {
+	s := &f.status
+	for _, c := range []struct {
+		check Check
+		what  string
+	}{
+		{CheckMembers, findings.Count(len(s.Members), "agent") + ", all alive and ready"},
+		{CheckRaft, string(s.Leader) + " leads"},
+		{CheckVersions, "all agents have " + s.Version},
+		{CheckLabels, "every tag that is needed is carried by a live node"},
+		{CheckGroups, "no consumer group is stuck or abandoned"},
+		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.Count(len(s.Storage), "persistent FrameDB") + ", nothing is degraded"},
+	} {
+		if r.clean(c.check) {
+			r.ok(c.check, "%s", c.what)
+		}
 	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-func names(list []wire.NodeName) string {
-	var all []string
-	for _, n := range list {
-		all = append(all, string(n))
-	}
-	return strings.Join(all, ", ")
 }

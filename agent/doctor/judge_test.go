@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // well is three agents of which nothing is wrong.
@@ -21,9 +22,6 @@ func well() *facts {
 	f := &facts{here: true, sockets: &socketDir{path: "/s", mode: os.ModeDir | os.ModeSticky | 0o777, tags: 1}, members: map[wire.NodeName]member{}}
 	f.status = wire.Status{Node: "n1", Version: "v1", Driver: "kubernetes", Leader: "n1",
 		Clusters: []wire.Cluster{{Name: "alpha", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", MaxMemory: 1 << 30}}}}
-	f.raft.Leader = "n1"
-	f.groups.Groups = []wire.Group{{Name: "detector", Cluster: "alpha", Consumers: []wire.GroupConsumer{{ID: "c", Node: "n2", Client: "pid 7"}},
-		Sources: []wire.GroupSource{{Source: "cam", Consumer: "c", Waiting: 1, Pending: 1, PendingMS: 59_000}}}}
 	f.memory = &memoryFacts{overcommit: 1, total: 8 << 30}
 	f.kube = &kubeFacts{}
 	f.tls = &tlsFacts{left: 60 * 24 * time.Hour}
@@ -86,16 +84,16 @@ func TestJudge(t *testing.T) {
 		says    string
 	}{
 		{"an agent is gone", func(f *facts) { f.die("n3") }, CheckMembers, Wrong, "agent n3 does not answer"},
-		{"an agent starts", func(f *facts) { f.set("n2", func(m *member) { m.ready = "its log" }) }, CheckMembers, Wrong, "n2 is not ready: its log"},
 		{"this agent starts", func(f *facts) { f.set("n1", func(m *member) { m.ready = "its log" }) }, CheckAgent, Wrong, "n1 answers, but is not ready"},
-		{"no leader", func(f *facts) { f.raft.Leader = "" }, CheckRaft, Wrong, "no leader"},
-		{"raft was not seen", func(f *facts) { f.raftErr = refused }, CheckRaft, Unseen, "refused"},
+		{"no leader", func(f *facts) { f.status.Leader = "" }, CheckRaft, Wrong, "no leader"},
+		{"no findings", func(f *facts) { f.findingsErr = refused }, CheckAgent, Wrong, "refused"},
+		{"no authority here", func(f *facts) { f.set("n2", func(m *member) { m.api = findings.ErrNeedsTLS }) }, CheckPorts, Unseen, "requires TLS"},
 		{"API closed", func(f *facts) { f.set("n2", func(m *member) { m.api = refused }) }, CheckPorts, Wrong, "REST API of n2"},
 		{"gossip closed", func(f *facts) { f.set("n2", func(m *member) { m.gossip = refused }) }, CheckPorts, Wrong, "gossip (TCP) of n2"},
 		{"Raft closed", func(f *facts) { f.set("n3", func(m *member) { m.raft = refused }) }, CheckPorts, Wrong, "Raft of n3"},
 		{"from elsewhere", func(f *facts) { f.here = false }, CheckPorts, Unseen, "for agents only"},
 		{"API closed, from elsewhere", func(f *facts) { f.here = false; f.set("n2", func(m *member) { m.api = refused }) }, CheckPorts, Unseen, "from here"},
-		{"versions", func(f *facts) { f.status.Members[2].Version = "v2" }, CheckVersions, Wrong, "v1 on n1, n2; v2 on n3"},
+		{"versions", func(f *facts) { f.status.Members[2].Version = "v2" }, CheckVersions, Wrong, "v1 on 2 nodes, v2 on 1 node"},
 		{"a clock is ahead", func(f *facts) {
 			f.set("n2", func(m *member) { m.clock = offset{10 * time.Second, 11 * time.Second} })
 		}, CheckClocks, Wrong, "n2 is 9.5s or more ahead of that of n1"},
@@ -126,17 +124,12 @@ func TestJudge(t *testing.T) {
 		{"no socket directory", func(f *facts) { f.sockets.err = os.ErrNotExist }, CheckSockets, Wrong, "not exist"},
 		{"sockets closed to Redis", func(f *facts) { f.sockets.mode = os.ModeDir | 0o755 }, CheckSockets, Wrong, "drwxr-xr-x"},
 		{"a socket of nobody", func(f *facts) { f.sockets.dead = map[wire.NodeTag]error{"node-1": refused} }, CheckSockets, Wrong, "/s/node-1.sock leads to nobody"},
-		{"a consumer hangs", func(f *facts) { f.groups.Groups[0].Sources[0].PendingMS = 60_000 }, CheckGroups, Wrong,
-			`consumer "pid 7" on n2 of group detector has had 1 frame of cam for 1m0s`},
-		{"a group without a consumer", func(f *facts) { f.groups.Groups[0].Consumers, f.groups.Groups[0].EndsIn = nil, 61_000 }, CheckGroups, Wrong,
-			"group detector has no consumer: 1 waiting frame on cluster alpha, and it ends in 1m1s"},
-		{"groups that cannot be seen", func(f *facts) { f.groupsErr = refused }, CheckGroups, Unseen, "refused"},
 		{"memory elsewhere", func(f *facts) { f.memory = nil }, CheckMemory, Unseen, "node n1"},
 		{"memory that cannot be seen", func(f *facts) { f.memory.err = refused }, CheckMemory, Unseen, "refused"},
 		{"no overcommit, nothing forks", func(f *facts) { f.memory.overcommit = 0 }, CheckMemory, OK, "can fork"},
 		{"no overcommit, a small copy", func(f *facts) { f.forks(0, 4<<30) }, CheckMemory, OK, "can fork"},
 		{"no overcommit, a large copy", func(f *facts) { f.forks(0, 5<<30) }, CheckMemory, Wrong, "vm.overcommit_memory is 0: Redis of cluster alpha"},
-		{"no bound", func(f *facts) { f.status.Clusters[0].MaxMemory = 0 }, CheckMemory, Wrong, "take all memory of the node: alpha"},
+		{"no bound", func(f *facts) { f.status.Clusters[0].MaxMemory = 0 }, CheckMemory, Notice, "take all memory of the node: alpha"},
 		{"strict accounting", func(f *facts) { f.forks(2, 1<<30) }, CheckMemory, Wrong, "vm.overcommit_memory is 2"},
 		{"a policy that counts twice", func(f *facts) {
 			c := &f.status.Clusters[0]
@@ -145,7 +138,6 @@ func TestJudge(t *testing.T) {
 		}, CheckFrameDBs, Wrong, "counts twice"},
 		{"a right is missing", func(f *facts) { f.kube.refused = []string{"may not list pods (x)"} }, CheckRights, Wrong, "the agent may not list pods"},
 		{"a certificate that is nobody's", func(f *facts) { f.tls.err = refused }, CheckTLS, Wrong, "refused"},
-		{"a certificate that ends soon", func(f *facts) { f.tls.left = 6 * 24 * time.Hour }, CheckTLS, Wrong, "expires in 144h0m0s"},
 		{"no operator, none needed", func(f *facts) { f.kube.operatorMissing = "unknown" }, CheckOperator, OK, "only persistent FrameDBs"},
 		{"no operator", func(f *facts) {
 			f.kube.operatorMissing = "unknown"
@@ -157,6 +149,7 @@ func TestJudge(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			f := well()
 			c.fault(f)
+			f.findings = findings.OfStatus(&f.status, f.status.Degraded)
 			found := 0
 			for _, finding := range judge(f) {
 				if finding.Check == c.check && finding.Verdict == c.verdict && strings.Contains(finding.What, c.says) {
@@ -177,7 +170,7 @@ func TestJudge(t *testing.T) {
 
 // Who refuses a connection can be reached.
 func TestARefusedPortIsNotClosed(t *testing.T) {
-	for err, remedy := range map[error]string{syscall.ECONNREFUSED: "has the agent just ended?", context.DeadlineExceeded: "open it"} {
+	for err, remedy := range map[error]string{syscall.ECONNREFUSED: "Start the agent", context.DeadlineExceeded: "open the port"} {
 		f := well()
 		f.set("n2", func(m *member) { m.raft = fmt.Errorf("dial: %w", err) })
 		found := judge(f)
@@ -191,13 +184,15 @@ func TestARefusedPortIsNotClosed(t *testing.T) {
 func TestMostVotersAreGone(t *testing.T) {
 	f := well()
 	f.die("n2", "n3")
+	f.status.Leader = ""
+	f.findings = findings.OfStatus(&f.status, nil)
 	var wrong []Check
 	for _, finding := range judge(f) {
 		if finding.Verdict == Wrong {
 			wrong = append(wrong, finding.Check)
 		}
 	}
-	if want := []Check{CheckMembers, CheckMembers, CheckRaft}; !slices.Equal(wrong, want) {
+	if want := []Check{CheckRaft, CheckMembers, CheckMembers}; !slices.Equal(wrong, want) {
 		t.Errorf("%v", wrong)
 	}
 }

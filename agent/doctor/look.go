@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/deploy/sockets"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 const (
@@ -35,15 +36,14 @@ const kubernetesDriver = "kubernetes"
 
 // facts are what was seen. An error beside one says why it was not.
 type facts struct {
-	unreached error // no agent answers, and nothing else was asked of it
-	programs  error // what an agent here would not find
-	status    wire.Status
-	raft      wire.RaftStatus
-	raftErr   error
-	nodes     []wire.Node
-	nodesErr  error
-	groups    wire.GroupList
-	groupsErr error
+	unreached   error // no agent answers, and nothing else was asked of it
+	programs    error // what an agent here would not find
+	status      wire.Status
+	raft        wire.RaftStatus
+	nodes       []wire.Node
+	nodesErr    error
+	findings    []wire.Finding // of the agent
+	findingsErr error
 
 	// here says that this is a node of FrameDB: the agent's socket answers.
 	here    bool
@@ -114,8 +114,8 @@ func (f *facts) lookAtTLS(cfg *Config) {
 		return
 	}
 	own, err := certs.Open(cfg.TLS, slog.New(slog.DiscardHandler))
-	if err == nil {
-		f.network.Certs = own
+	if f.network.Certs = own; err != nil { // the authority alone is enough to ask agents
+		f.network.Certs, _ = certs.Open(certs.Files{CA: cfg.TLS.CA}, slog.New(slog.DiscardHandler))
 	}
 	if cfg.TLS.Cert != "" {
 		f.tls = &tlsFacts{err: err}
@@ -126,14 +126,14 @@ func (f *facts) lookAtTLS(cfg *Config) {
 }
 
 func (f *facts) lookAtAgents(ctx context.Context, c *client.Client, label string) {
-	f.raft, f.raftErr = c.Raft(ctx)
+	f.raft, _ = c.Raft(ctx) // without it the Raft ports are not probed
 	f.nodes, f.nodesErr = c.Nodes(ctx)
 	f.here = dial(ctx, "unix", f.status.Socket) == nil
 	if f.here {
 		f.sockets = lookAtSockets(ctx, f.status.SocketDir)
 		f.memory = lookAtMemory()
 	}
-	f.lookAtGroups(ctx, c)
+	f.findings, f.findingsErr = findings.Fetch(ctx, c, &f.status)
 	f.askMembers(ctx, label)
 }
 
@@ -212,6 +212,9 @@ func (f *facts) askReady(ctx context.Context, addr string) (why string, clock of
 		return "", clock, err
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusBadRequest {
+		return "", clock, findings.ErrNeedsTLS
+	}
 	if clock, err = clockOf(resp.Header.Get("Date"), asked, time.Now()); err != nil {
 		return "", clock, err
 	}
@@ -230,7 +233,7 @@ func (f *facts) askReady(ctx context.Context, addr string) (why string, clock of
 func clockOf(date string, asked, answered time.Time) (offset, error) {
 	at, err := http.ParseTime(date)
 	if err != nil {
-		return offset{}, fmt.Errorf("it tells no time: %w", err)
+		return offset{}, fmt.Errorf("its answer has no valid Date header: %w", err)
 	}
 	return offset{least: at.Sub(answered), most: at.Add(time.Second).Sub(asked)}, nil
 }

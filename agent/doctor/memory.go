@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
@@ -55,20 +54,6 @@ func (r *report) memory(f *facts) {
 	}
 	if r.clean(CheckMemory) {
 		r.ok(CheckMemory, "Redis can fork, with vm.overcommit_memory %d, and every cluster has a bound", m.overcommit)
-	}
-}
-
-// bounds names clusters that may take all memory.
-func (r *report) bounds(f *facts) {
-	var all []string
-	for _, c := range f.status.Clusters {
-		if c.MaxMemory == 0 {
-			all = append(all, string(c.Name))
-		}
-	}
-	if len(all) > 0 {
-		r.wrong(CheckMemory, "framedb cluster update NAME --set maxmemory=4gb, or what its node can spare",
-			"without max_memory, frames that nobody reads take all memory of the node: %s", strings.Join(all, ", "))
 	}
 }
 

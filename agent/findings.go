@@ -1,0 +1,103 @@
+package agent
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+const (
+	// A disk is full below diskFullBelow free bytes. It is low when less than both
+	// diskLowBelow and diskLowPercent is free.
+	diskFullBelow  = 1 << 20
+	diskLowBelow   = 1 << 30
+	diskLowPercent = 5
+	// renewBefore is how long before its expiry a certificate is reported.
+	renewBefore = 7 * 24 * time.Hour
+)
+
+// findings returns the problems that only this agent can see. The disk comes first,
+// because a full one causes most others.
+func (a *agent) findings() []wire.Finding {
+	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
+	if a.certs != nil {
+		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
+	}
+	for _, what := range a.ingest.degraded() {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: a.node, What: what,
+			Remedy: "Remove the cause. The agent retries by itself.", Command: "framedb ingest status"})
+	}
+	return list
+}
+
+// diskSpace returns the available and total bytes of the data directory's file system.
+func (a *agent) diskSpace() (free, size uint64, known bool) {
+	var fs unix.Statfs_t
+	if unix.Statfs(a.cfg.DataDir, &fs) != nil {
+		return 0, 0, false
+	}
+	return fs.Bavail * uint64(fs.Bsize), fs.Blocks * uint64(fs.Bsize), fs.Blocks > 0
+}
+
+// diskFull does not wait for a write to fail, since Raft's log is preallocated.
+func (a *agent) diskFull() bool {
+	free, _, known := a.diskSpace()
+	return known && free < diskFullBelow || a.store.DiskFull() != nil
+}
+
+func (a *agent) diskFindings() []wire.Finding {
+	f := wire.Finding{Check: findings.Disk, Node: a.node, Remedy: "Free some space on that file system, or raise the quota.", Command: "df -h " + a.cfg.DataDir}
+	switch free, size, known := a.diskSpace(); {
+	case a.diskFull():
+		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("the disk of node %s is full: no space is left in %s", a.node, a.cfg.DataDir)
+	case known && free < min(diskLowBelow, size/100*diskLowPercent):
+		f.Grade, f.Notice, f.What = wire.GradeWarning, true, fmt.Sprintf("node %s has only %d MiB left in %s", a.node, free>>20, a.cfg.DataDir)
+	default:
+		return nil
+	}
+	return []wire.Finding{f}
+}
+
+func (a *agent) raftFindings() (list []wire.Finding) {
+	conflicts := a.store.Rivals()
+	if err := a.store.Problem(); err != nil {
+		conflicts = append(conflicts, fmt.Sprintf("node %s: %s", a.node, wire.AsError(err).Message))
+	}
+	for _, what := range conflicts {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, What: what,
+			Remedy: "Keep the old data directory until the agent has joined again.", Command: "framedb raft status"})
+	}
+	return list
+}
+
+// missedByGossip finds agents that Raft reaches although gossip considers them dead.
+func missedByGossip(members []cluster.Member, servers []wire.RaftServer) (list []wire.Finding) {
+	for _, m := range members {
+		reached := slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name && s.Alive })
+		if reached && !m.Alive {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Gossip, Node: m.Name,
+				What:   fmt.Sprintf("gossip misses agent %s, which Raft reaches", m.Name),
+				Remedy: "Give all agents the same gossip_key_file and gossip_encryption, and open their gossip port for TCP and UDP."})
+		}
+	}
+	return list
+}
+
+func certificateFindings(node wire.NodeName, expires, now time.Time) []wire.Finding {
+	if expires.Sub(now) >= renewBefore {
+		return nil
+	}
+	grade, verb := wire.GradeWarning, "expires"
+	if now.After(expires) {
+		grade, verb = wire.GradeWrong, "expired"
+	}
+	return []wire.Finding{{Grade: grade, Check: findings.TLS, Node: node,
+		What:   fmt.Sprintf("the certificate of agent %s %s at %s", node, verb, expires.UTC().Format(time.RFC3339)),
+		Remedy: "Replace its tls_cert_file and tls_key_file. The agent reads them again within seconds."}}
+}

@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+// securityFindings reports unsafe settings. They are notices, because a deployment on
+// a trusted network may have them on purpose.
+func (a *agent) securityFindings() (list []wire.Finding) {
+	notice := func(what, remedy, command string) {
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Notice: true, Node: a.node, What: what, Remedy: remedy, Command: command})
+	}
+	// The sentence names no node, so that many open agents give one finding.
+	if addr, err := netip.ParseAddrPort(a.cfg.Listen); err == nil && !addr.Addr().IsLoopback() && a.tokens == nil {
+		notice(fmt.Sprintf("the API listens on %s without tokens: anyone who reaches it can read and change everything", a.cfg.Listen),
+			"Set api_tokens_file on all agents, or listen on 127.0.0.1.", "")
+	}
+	for _, file := range a.cfg.secretFiles() {
+		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {
+			notice(fmt.Sprintf("the secret file %s is open to all users of node %s (mode %04o)", file, a.node, info.Mode().Perm()),
+				"Restrict it to the agent's user and group.", "chmod o-rw "+file)
+		}
+	}
+	return list
+}
+
+// secretFiles has an empty entry for each file that is not configured.
+func (c *Config) secretFiles() []string {
+	files := []string{c.PasswordFile, c.APITokensFile, c.GossipKeyFile, c.TLSKeyFile}
+	for _, t := range c.BackupTargets {
+		files = append(files, t.SecretKeyFile)
+	}
+	return files
+}
+
+func (a *agent) logUnsafeSettings(context.Context) error {
+	for _, f := range a.securityFindings() {
+		a.log.Warn(f.What, "remedy", findings.Advice(&f))
+	}
+	return nil
+}

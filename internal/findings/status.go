@@ -1,0 +1,150 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// OfStatus applies the rules that need only a status. own are the sentences of the
+// answering agent's actors, which know its clusters better than the store does.
+func OfStatus(s *wire.Status, own []string) []wire.Finding {
+	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s))
+	own = slices.DeleteFunc(slices.Clone(own), func(what string) bool {
+		return slices.ContainsFunc(list, func(f wire.Finding) bool { return f.What == what })
+	})
+	return append(OfOwner(s.Node, own), list...)
+}
+
+// OfOwner adds subjects and remedies to sentences about what a node owns. They begin
+// with "cluster NAME: " or "persistent FrameDB ID: ".
+func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
+	var list []wire.Finding
+	for _, what := range sentences {
+		f := wire.Finding{Grade: wire.GradeWrong, Check: FrameDBs, What: what, Remedy: fmt.Sprintf("Read the log of the agent on node %s.", owner)}
+		if owner == "" {
+			f.Remedy = "It has no owner. Start an agent that carries its node tag."
+		}
+		subject, _, _ := strings.Cut(what, ": ")
+		if name, ok := strings.CutPrefix(subject, "cluster "); ok {
+			f.Cluster, f.Command = wire.ClusterName(name), "framedb cluster info "+name
+			f.Remedy = cmp.Or(RedisRemedy(what), f.Remedy)
+		} else if id, ok := strings.CutPrefix(subject, "persistent FrameDB "); ok {
+			f.Storage, f.Command = wire.FrameDBID(id), "framedb storage info "+id
+		}
+		list = append(list, f)
+	}
+	return list
+}
+
+func leader(s *wire.Status) []wire.Finding {
+	if s.Leader != "" {
+		return nil
+	}
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: Raft, Command: "framedb raft status",
+		What:   "there is no leader: nothing can be changed until most voters are alive and reach each other",
+		Remedy: "Start the agents that are down. If most voters are lost for good, see framedb raft recover --help."}}
+}
+
+// stored returns what the owners on other nodes have reported.
+func stored(s *wire.Status) (list []wire.Finding) {
+	for _, c := range s.Clusters {
+		if c.Status.Owner != s.Node && c.Status.Phase == wire.PhaseDegraded {
+			list = append(list, OfOwner(c.Status.Owner, []string{fmt.Sprintf("cluster %s: %s", c.Name, c.Status.Reason)})...)
+		}
+	}
+	for _, p := range s.Storage {
+		if p.Status.Owner != s.Node && p.Status.Phase == wire.PhaseDegraded {
+			list = append(list, OfOwner(p.Status.Owner, []string{fmt.Sprintf("persistent FrameDB %s: %s", p.ID, p.Status.Reason)})...)
+		}
+	}
+	return list
+}
+
+func deadAgents(s *wire.Status) (list []wire.Finding) {
+	for _, m := range s.Members {
+		if !m.Alive {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: Members, Node: m.Name, What: m.Gone(),
+				Remedy: "Start it. Only if the node is gone for good, remove it.", Command: "framedb node remove " + string(m.Name)})
+		}
+	}
+	return list
+}
+
+func versions(s *wire.Status) []wire.Finding {
+	nodes := map[string]int{}
+	for _, m := range s.Members {
+		if m.Alive {
+			nodes[m.Version]++
+		}
+	}
+	if len(nodes) < 2 {
+		return nil
+	}
+	var each []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		each = append(each, version+" on "+Count(nodes[version], "node"))
+	}
+	return []wire.Finding{{Grade: wire.GradeWarning, Check: Versions, What: "versions differ: " + strings.Join(each, ", "),
+		Remedy: "Finish the upgrade.", Command: "framedb node list"}}
+}
+
+func missingTags(s *wire.Status) (list []wire.Finding) {
+	needed := map[wire.NodeTag]string{}
+	for _, p := range s.Storage {
+		needed[p.NodeTag] = "persistent FrameDB " + string(p.ID)
+	}
+	for _, c := range s.Clusters {
+		needed[c.NodeTag] = "cluster " + string(c.Name)
+	}
+	delete(needed, "")
+	for _, m := range s.Members {
+		for _, tag := range m.Tags {
+			if m.Alive {
+				delete(needed, tag)
+			}
+		}
+	}
+	command := "framedb node label NODE "
+	if s.Driver == "kubernetes" {
+		command = "kubectl label node NODE framedb="
+	}
+	for _, tag := range slices.Sorted(maps.Keys(needed)) {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Labels, Command: command + string(tag),
+			What:   fmt.Sprintf("no live node carries the tag %s, which %s needs", tag, needed[tag]),
+			Remedy: "Start the agent that has this tag, or give the tag to another node."})
+	}
+	return list
+}
+
+// settings finds clusters with settings that a new cluster would not get.
+func settings(s *wire.Status) (list []wire.Finding) {
+	var unlimited []string
+	for _, c := range s.Clusters {
+		if doubt := c.Doubt(); doubt != "" {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Cluster: c.Name, What: doubt,
+				Remedy: "Change the setting.", Command: fmt.Sprintf("framedb cluster update %s --set PARAMETER=VALUE", c.Name)})
+		}
+		if c.MaxMemory == 0 {
+			unlimited = append(unlimited, string(c.Name))
+		}
+	}
+	if len(unlimited) > 0 {
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: Memory, Notice: true,
+			What:   "without max_memory, frames that nobody reads take all memory of the node: " + strings.Join(unlimited, ", "),
+			Remedy: "Set a limit that the node can spare.", Command: fmt.Sprintf("framedb cluster update %s --set maxmemory=4gb", unlimited[0])})
+	}
+	return list
+}
+
+// Count returns "1 node" or "2 nodes".
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
