@@ -13,6 +13,7 @@ E2E_ARGS    ?=
 FUZZTIME    ?= 10s
 N           ?= 5
 SOAK        ?= 1h
+SOAK_GROUPS ?= 5m
 
 # Of gin: nobody sends msgpack, and its codec is a tenth of the binary.
 export GOFLAGS := -buildvcs=false -tags=nomsgpack
@@ -90,8 +91,9 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 	    echo "$$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$pkg; done; done
 
 .PHONY: soak
-soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; compare with a model
+soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; then consumer groups for SOAK_GROUPS (5m)
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestTheWholeSystem ./internal/soak
+	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./agent
 
 .PHONY: clean
 clean: ## Remove what was built

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
 // pipeline is a real agent with a source for consumer groups.
@@ -21,8 +22,9 @@ type pipeline struct {
 	n  uint64
 }
 
-func newPipeline(t *testing.T) *pipeline {
+func newPipeline(t *testing.T, env ...string) *pipeline {
 	p := &pipeline{proc: newProc(t)}
+	p.env = env
 	p.up()
 	db, err := client.Open(t.Context(), client.Config{Addrs: []string{"unix://" + filepath.Join(p.dir, "agent.sock")}, AddrsOnly: true, RetryFor: time.Minute})
 	if err != nil {
@@ -68,7 +70,9 @@ func wantBatch(t *testing.T, c *client.Consumer, numbers ...int) []*client.Frame
 	t.Helper()
 	var all []*client.Frame
 	for len(all) < len(numbers) {
-		got, err := c.Take(t.Context(), len(numbers)-len(all))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		got, err := c.Take(ctx, len(numbers)-len(all))
+		cancel()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,16 +88,24 @@ func wantBatch(t *testing.T, c *client.Consumer, numbers ...int) []*client.Frame
 
 // An agent that is killed and comes back soon takes nothing from its consumers: what they
 // had they acknowledge at the new one, and nobody else gets it.
-func TestConsumersOutliveTheirAgent(t *testing.T) {
+func TestSoakConsumersOutliveTheirAgent(t *testing.T) {
 	t.Parallel()
+	soaktest.Repeat(t, consumersOutliveTheirAgent)
+}
+
+func consumersOutliveTheirAgent(t *testing.T) {
 	p := newPipeline(t)
 	recorder := p.consume(t.Context(), client.Consume{Group: "recorder", KeepLast: 1000, ManualAck: true})
 	p.write(8)
 	batch := wantBatch(t, recorder, 1, 2, 3, 4, 5, 6, 7, 8)
 	p.kill()
+	soaktest.Outage(t, 2*time.Second)
 	p.up()
-	other := p.consume(t.Context(), client.Consume{Group: "recorder", KeepLast: 1000})
-	for _, f := range batch {
+	other := p.consume(t.Context(), client.Consume{Group: "recorder", KeepLast: 1000, ManualAck: true})
+	for i, f := range batch {
+		if string(f.Data) != fmt.Sprint("frame ", i+1) {
+			t.Errorf("frame %d has changed to %q", i+1, f.Data)
+		}
 		if err := f.Ack(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -110,9 +122,14 @@ func TestConsumersOutliveTheirAgent(t *testing.T) {
 	}
 	eventually(t, func() error {
 		told := p.metrics()
-		for _, metric := range []string{"frames_total", "redelivered_total", "lag_seconds", "lag_frames", "pending_frames"} {
+		for _, metric := range []string{"frames_total", "redelivered_total", "lag_seconds", "lag_frames", "pending_frames", "pending_seconds"} {
 			if !strings.Contains(told, "\nframedb_group_"+metric+`{cluster="c1",group="recorder"`) {
 				return fmt.Errorf("framedb_group_%s is not told", metric)
+			}
+		}
+		for _, line := range []string{`announced_total{by="writer",cluster="c1",source="cam-1"} 10`, `last_frame_seconds{cluster="c1",source="cam-1"}`} {
+			if !strings.Contains(told, "\nframedb_group_source_"+line) {
+				return fmt.Errorf("framedb_group_source_%s is missing", line)
 			}
 		}
 		return nil

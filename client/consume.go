@@ -33,7 +33,7 @@ type Consume struct {
 	// consumers of a group give the same.
 	KeepLast int
 	// Last is how many frames that were written before a new group begins with, as far
-	// as the source's history has them: one, where nothing else was set up.
+	// as the source's history has them (framedb source map --history; default 1).
 	Last int
 	// Spread lets several consumers have frames of one source at the same time. Without
 	// it each source belongs to one consumer of the group, which gets its frames in
@@ -91,18 +91,19 @@ type Consumer struct {
 	client *Client
 	spec   wire.Consume
 	manual bool
-	notes  []string
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 
 	staying    sync.WaitGroup
-	connecting sync.Mutex // held by who connects
+	connecting chan struct{} // a lock for connect, whose callers can stop waiting
 
-	mu   sync.Mutex
-	line *consumerLine     // guarded by mu; nil when there is none
-	held map[string]*Frame // guarded by mu; not acknowledged as far as is known
-	last []string          // guarded by mu: to be acknowledged by the next request
+	mu      sync.Mutex
+	line    *consumerLine     // guarded by mu; nil when there is none
+	held    map[string]*Frame // guarded by mu; not acknowledged as far as is known
+	notes   []string          // guarded by mu
+	resumed bool              // guarded by mu; there was a connection before
+	last    []string          // guarded by mu: to be acknowledged by the next request
 }
 
 // Consume connects a consumer to its group, which gets every frame that is written
@@ -121,7 +122,7 @@ func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
-	consumer := &Consumer{client: c, spec: spec, manual: in.ManualAck, held: map[string]*Frame{}}
+	consumer := &Consumer{client: c, spec: spec, manual: in.ManualAck, held: map[string]*Frame{}, connecting: make(chan struct{}, 1)}
 	consumer.ctx, consumer.stop = context.WithCancel(ctx)
 	if _, err := consumer.connect(ctx, c.cfg.RetryFor); err != nil {
 		consumer.stop()
@@ -157,7 +158,11 @@ func (db *FrameDB) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 }
 
 // Notes say what may surprise, such as a pattern that matches no source yet.
-func (c *Consumer) Notes() []string { return c.notes }
+func (c *Consumer) Notes() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.notes
+}
 
 // closeTimeout bounds the time in which a consumer without an agent finds one to tell that
 // it ends. If it does not, its frames go to others when it expires.
@@ -170,8 +175,8 @@ func (c *Consumer) Close() error {
 	cancel()
 	c.stop()
 	c.staying.Wait()
-	c.connecting.Lock()
-	defer c.connecting.Unlock()
+	c.connecting <- struct{}{}
+	defer func() { <-c.connecting }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.line != nil {
@@ -271,7 +276,7 @@ func (c *Consumer) end(ctx context.Context, r wire.ConsumeRequest) error {
 // request sends a request until an agent has answered it, and Redis has followed it. It is
 // harmless to repeat: what was acknowledged is not held any more.
 func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
-	pauses := newPauses(forEver, maxPause)
+	pauses, ending := newPauses(forEver, maxPause), c.ending(r)
 	for {
 		line, err := c.connect(ctx, forEver)
 		if err != nil {
@@ -286,7 +291,7 @@ func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 			continue
 		}
 		if err == nil {
-			c.note(r, got)
+			c.note(ending, got)
 			return got, nil
 		}
 		if !passes(wire.AsError(err)) {
@@ -299,14 +304,26 @@ func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 	}
 }
 
-// note remembers what the consumer holds after a request.
-func (c *Consumer) note(r wire.ConsumeRequest, got []*Frame) {
+// ending returns the frames that a request ends. By the time of its answer, another
+// goroutine may have received one of them again, under the same ID.
+func (c *Consumer) ending(r wire.ConsumeRequest) (list []*Frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range slices.Concat(r.Ack, r.Nack) {
 		if f := c.held[id]; f != nil {
-			f.forget()
-			delete(c.held, id)
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// note remembers what the consumer holds after a request.
+func (c *Consumer) note(ended, got []*Frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, f := range ended {
+		if f.forget(); c.held[f.ID] == f {
+			delete(c.held, f.ID)
 		}
 	}
 	c.last = slices.DeleteFunc(c.last, func(id string) bool { return c.held[id] == nil })
@@ -321,10 +338,21 @@ func (c *Consumer) note(r wire.ConsumeRequest, got []*Frame) {
 
 // connect returns the connection, or makes one, trying as long as limit says.
 func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerLine, error) {
-	c.connecting.Lock()
-	defer c.connecting.Unlock()
+	c.mu.Lock()
+	line := c.line
+	c.mu.Unlock()
+	if line != nil {
+		return line, nil
+	}
+	select {
+	case c.connecting <- struct{}{}:
+		defer func() { <-c.connecting }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	c.mu.Lock()
 	line, hello := c.line, c.spec
+	hello.Resumed = c.resumed
 	hello.Held = slices.Sorted(maps.Keys(c.held))
 	c.mu.Unlock()
 	if line != nil {
@@ -341,12 +369,12 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerL
 			var answer wire.Consuming
 			if line, answer, err = dialConsumer(c.ctx, c.client, agent, hello); err == nil {
 				c.mu.Lock()
-				c.line, c.notes = line, answer.Notes
+				c.line, c.notes, c.resumed = line, answer.Notes, true
 				c.mu.Unlock()
 				return line, nil
 			}
 			var again bool
-			if again, after = retryable(err); !again && ctx.Err() == nil {
+			if again, after = retryable(err); !again && !passes(wire.AsError(err)) && ctx.Err() == nil {
 				return nil, err
 			}
 			tries = c.client.agents.leave(ctx, agent, err)

@@ -26,6 +26,7 @@ type consumerLine struct {
 	err     error         // why; to be read after broken
 
 	memory *consumerMemory // nil without
+	closed sync.Once       // each goroutine that finds the line broken closes it
 }
 
 type waiter struct {
@@ -221,5 +222,5 @@ func (l *consumerLine) send(r wire.ConsumeRequest) (waiter, error) {
 func (l *consumerLine) close() {
 	l.conn.Close()
 	l.read.Wait()
-	l.memory.release()
+	l.closed.Do(l.memory.release)
 }

@@ -1720,7 +1720,7 @@ paths:
       - {name: source, in: query, description: 'names or patterns with * ? and [a-z]; repeated or with commas', schema: {type: string}}
       - {name: group, in: query, description: the consumer group; without one the consumer gets all frames, schema: {type: string}}
       - {name: size, in: query, description: the one that is sent; without it the largest, schema: {type: string}}
-      - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 0, maximum: 1000000, default: 1}}
+      - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 1, maximum: 1000000, default: 1}}
       - {name: last, in: query, description: how many frames that were written before a new group begins with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}
       - {name: count, in: query, description: how many frames to send; 0 is no end, schema: {type: integer, minimum: 0, default: 0}}
       - {name: node_tag, in: query, description: where a source is written to several, schema: {type: string}}
@@ -1978,6 +1978,33 @@ components:
       required: [groups]
       properties:
         groups: {type: array, items: {$ref: '#/components/schemas/Group'}}
+        unread:
+          type: array
+          description: sources that are mapped for groups and have written frames, but have no group
+          items:
+            type: object
+            required: [source, cluster, node_tag, newest_ms]
+            properties:
+              source: {$ref: '#/components/schemas/SourceID'}
+              cluster: {$ref: '#/components/schemas/ClusterName'}
+              node_tag: {$ref: '#/components/schemas/NodeTag'}
+              newest_ms: {type: integer, description: the age of its newest frame}
+        events:
+          type: array
+          description: the newest 100 of each cluster, the oldest first
+          items:
+            type: object
+            required: [at_ms, kind, cluster]
+            properties:
+              at_ms: {type: integer, description: since 1970}
+              kind: {enum: [group_ended, frame_failed, consumer_left, announcements_interrupted]}
+              cluster: {$ref: '#/components/schemas/ClusterName'}
+              group: {type: string}
+              frame: {type: string, description: the key of the frame that failed}
+              node: {type: string, description: of the consumer that left}
+              client: {type: string, description: the consumer that left}
+              frames: {type: integer, description: how many the consumer held or the agent announced late}
+              for_ms: {type: integer, description: how long announcements were interrupted}
         unreachable: {type: object, description: clusters that could not be asked, additionalProperties: {type: string}}
     Group:
       type: object
@@ -1998,6 +2025,7 @@ components:
               id: {type: string}
               node: {type: string, description: of its agent}
               client: {type: string}
+              pinned_bytes: {type: integer, description: the shared memory that its views occupy if that is at least half of its quota}
         sources: {type: array, items: {$ref: '#/components/schemas/GroupSource'}}
     GroupSource:
       type: object
@@ -2008,6 +2036,8 @@ components:
         waiting: {type: integer}
         lag_ms: {type: integer, description: the age of the oldest frame that waits}
         pending: {type: integer, description: given to a consumer and not acknowledged}
+        pending_ms: {type: integer, description: the time since the oldest pending frame was delivered}
+        newest_ms: {type: integer, description: the age of the source's newest frame}
         acknowledged: {type: integer}
         dropped: {type: integer, description: because more than keep_last waited}
         failed: {type: integer, description: set aside after three deliveries}

@@ -129,6 +129,9 @@ func (s *Server) seedReassignSource(c *gin.Context, in *seedReassign) (reply, er
 		}
 		name = other.Name
 	}
+	if err := s.prepareMove(c, in.Source, in.NodeTag, name); err != nil {
+		return reply{}, err
+	}
 	return s.changeMapping(c, in.Source, state.ReassignSource{Source: in.Source, NodeTag: in.NodeTag, Cluster: name})
 }
 

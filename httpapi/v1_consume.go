@@ -20,6 +20,16 @@ type Consumers interface {
 	// Each gives a consumer frame after frame, count in all or 0 for no end, and
 	// acknowledges each when f has returned without an error.
 	Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error
+	// PrepareMove copies the groups of a source to the cluster that it is about to move to.
+	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
+}
+
+// prepareMove comes before each proposal that moves a source.
+func (s *Server) prepareMove(c *gin.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error {
+	if s.cfg.Consumers == nil {
+		return nil
+	}
+	return s.cfg.Consumers.PrepareMove(c.Request.Context(), source, tag, to)
 }
 
 // v1Consume hands the connection over to the consumer groups, or sends frames where

@@ -74,6 +74,9 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 		}
 		*to.n = int(n)
 	}
+	if q.Get("keep_last") != "" && in.KeepLast == 0 {
+		return in, 0, wire.InField("keep_last", wire.Errorf(wire.CodeInvalidArgument, "0 is out of range: give 1 (always the newest frame) or more"))
+	}
 	if len(in.Sources) == 0 {
 		return in, 0, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument,
 			"say which, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s", wire.ConsumeProtocol))

@@ -51,6 +51,10 @@ func (s *Server) v1ListGroups(c *gin.Context) (reply, error) {
 	slices.SortFunc(list.list.Groups, func(a, b wire.Group) int {
 		return cmp.Or(strings.Compare(string(a.Name), string(b.Name)), strings.Compare(string(a.Cluster), string(b.Cluster)))
 	})
+	slices.SortFunc(list.list.Unread, func(a, b wire.UnreadSource) int {
+		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Cluster, b.Cluster))
+	})
+	slices.SortStableFunc(list.list.Events, func(a, b wire.GroupEvent) int { return cmp.Compare(a.AtMS, b.AtMS) })
 	return reply{body: list.list}, nil
 }
 
@@ -70,6 +74,7 @@ func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
 	if err == nil {
 		ends, err = to.Groups(ctx)
 	}
+	read := map[wire.SourceID]bool{}
 	for _, g := range ends {
 		var s frames.GroupState
 		if s, err = to.GroupState(ctx, g.Group); err != nil {
@@ -78,6 +83,12 @@ func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
 		l.mu.Lock()
 		l.list.Groups = append(l.list.Groups, describeGroup(cluster, g, s, time.Now()))
 		l.mu.Unlock()
+		for _, source := range s.Sources {
+			read[source.Source] = true
+		}
+	}
+	if err == nil {
+		err = l.askRest(ctx, cluster, to, read)
 	}
 	if err != nil {
 		l.mu.Lock()
@@ -87,6 +98,24 @@ func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
 		}
 		l.list.Unreachable[cluster.Name] = err.Error()
 	}
+}
+
+// askRest adds a cluster's events, and its sources that no group reads.
+func (l *groupLister) askRest(ctx context.Context, cluster *wire.Cluster, to *frames.Cluster, read map[wire.SourceID]bool) error {
+	sources, err := to.SourceStates(ctx)
+	if err != nil {
+		return err
+	}
+	events, err := to.GroupEvents(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list.Events = append(l.list.Events, events...)
+	for _, s := range sources {
+		if !read[s.Source] && !s.Newest.IsZero() {
+			l.list.Unread = append(l.list.Unread, wire.UnreadSource{Source: s.Source, Cluster: cluster.Name, NodeTag: cluster.NodeTag, NewestMS: age(time.Now(), s.Newest)})
+		}
+	}
+	return err
 }
 
 func describeGroup(cluster *wire.Cluster, end frames.GroupEnd, s frames.GroupState, now time.Time) wire.Group {

@@ -77,6 +77,9 @@ func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata j
 	if !wire.HasGroups(metadata) {
 		return nil
 	}
+	if _, err := wire.HistoryOf(metadata); err != nil {
+		return err
+	}
 	view := s.cfg.Store.View()
 	cluster, exists := view.Cluster(name)
 	if name == "" {
@@ -109,6 +112,9 @@ func (s *Server) v1UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (reply,
 	case in.Cluster != "" && in.Metadata != nil:
 		return reply{}, wire.InField("metadata", wire.Errorf(wire.CodeInvalidArgument, "give a cluster or metadata, not both"))
 	case in.Cluster != "":
+		if err := s.prepareMove(c, source, tag, in.Cluster); err != nil {
+			return reply{}, err
+		}
 		cmd = state.ReassignSource{Source: source, NodeTag: tag, Cluster: in.Cluster}
 	case checkMetadata(in.Metadata) != nil:
 		return reply{}, checkMetadata(in.Metadata)

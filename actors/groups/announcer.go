@@ -19,6 +19,9 @@ const (
 	// written is the channel on which Redis names each key that was set, where
 	// notify-keyspace-events has E and $; see Events.
 	written = "__keyevent@0__:set"
+	// barrier is a channel without messages. Redis confirms a subscription to it behind all
+	// earlier messages.
+	barrier = "framedb:barrier"
 	// gather is how long is waited for the sizes of a source's first frame, whose keys Redis
 	// names one after the other. Of later frames it is known which sizes they may have.
 	gather = 50 * time.Millisecond
@@ -41,17 +44,8 @@ type announcer struct {
 	log     *slog.Logger
 	known   Sources // those that were looked through since the connection was made
 	heard   *hearing
-	told    func(frames int) // is called with how many were announced
-}
-
-// Sources are the sources of a cluster that have groups. The value is true where they
-// had them from the beginning; the frames of the others, written before the change, have
-// no use for the groups and are not looked for.
-type Sources map[wire.SourceID]bool
-
-func (s Sources) has(source wire.SourceID) bool {
-	_, ok := s[source]
-	return ok
+	count   func(frames int) // is called with how many were announced
+	broke   time.Time        // since when announcements are interrupted; zero if they are not
 }
 
 func (a *announcer) run(ctx context.Context) {
@@ -59,7 +53,8 @@ func (a *announcer) run(ctx context.Context) {
 	pause.InitialInterval, pause.MaxInterval = lookAgain/20, lookAgain
 	for ctx.Err() == nil {
 		if len(a.sources()) == 0 {
-			rest(ctx, lookAgain)
+			a.broke = time.Time{}
+			rest(ctx, settleFor)
 			continue
 		}
 		begin := time.Now()
@@ -91,18 +86,26 @@ func (a *announcer) follow(ctx context.Context) error {
 		return err
 	}
 	told := pubsub.ChannelWithSubscriptions(redis.WithChannelSize(heardAtOnce), redis.WithChannelHealthCheckInterval(lookAgain))
-	a.known, a.heard = a.sources(), newHearing(a.sources)
-	if err := a.scan(ctx, a.known.has); err != nil {
+	a.known, a.heard = nil, newHearing(func() Sources { return a.known })
+	if err := a.catchUp(ctx, pubsub, told); err != nil {
 		return err
 	}
+	verified := time.Now()
+	defer func() { a.broke = verified }()
 	look := time.NewTicker(lookAgain)
 	defer look.Stop()
+	mapped := time.NewTicker(settleFor)
+	defer mapped.Stop()
 	grown := time.NewTicker(gather / 2)
 	defer grown.Stop()
 	for {
 		select {
 		case m := <-told:
 			if err := a.hear(ctx, m, told); err != nil {
+				return err
+			}
+		case <-mapped.C:
+			if err := a.catchUp(ctx, pubsub, told); err != nil {
 				return err
 			}
 		case now := <-grown.C:
@@ -113,16 +116,27 @@ func (a *announcer) follow(ctx context.Context) error {
 			if len(a.sources()) == 0 || !a.isMaster(ctx, rdb) {
 				return nil
 			}
-			if told, err := tellOfKeys(ctx, rdb); err != nil || !told {
-				return errors.Join(err, errSilent)
-			}
-			if err := a.scanNew(ctx); err != nil {
+			if err := a.verify(ctx, rdb, pubsub, told); err != nil {
 				return err
 			}
+			verified = time.Now()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// verify checks that messages still arrive. The Redis client does not report it when the
+// server refuses to subscribe it again.
+func (a *announcer) verify(ctx context.Context, rdb *redis.Client, pubsub *redis.PubSub, told <-chan any) error {
+	if on, err := tellOfKeys(ctx, rdb); err != nil || !on {
+		return errors.Join(err, errSilent)
+	}
+	keys, err := drain(ctx, pubsub, told)
+	if err != nil {
+		return err
+	}
+	return a.announce(ctx, a.heard.hearAll(keys))
 }
 
 // errSilent is returned when Redis did not name keys for a while.
@@ -171,9 +185,14 @@ func (a *announcer) hear(ctx context.Context, first any, told <-chan any) error 
 }
 
 func (a *announcer) announce(ctx context.Context, all []frames.Announcement) error {
+	if len(all) == 0 {
+		return nil
+	}
+	sources := a.sources()
+	all = slices.DeleteFunc(all, func(f frames.Announcement) bool { return !sources.has(f.Frame.Source()) })
 	for some := range slices.Chunk(all, announceAtOnce) {
-		n, err := a.to.Announce(ctx, some)
-		a.told(n)
+		n, err := a.to.Adopt(ctx, some, sources.leastCount)
+		a.count(n)
 		if err != nil {
 			return err
 		}
@@ -181,30 +200,65 @@ func (a *announcer) announce(ctx context.Context, all []frames.Announcement) err
 	return nil
 }
 
-// scanNew looks through sources that were mapped since.
-func (a *announcer) scanNew(ctx context.Context) error {
-	now, some := a.sources(), false
-	isNew := func(source wire.SourceID) bool { return now[source] && !a.known.has(source) }
-	for source := range now {
+// catchUp announces the frames of the sources that were not followed until now. A scan finds
+// only some of the frames that are written while it runs, so these are announced by their
+// messages, behind the others: that keeps the order.
+func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, told <-chan any) error {
+	before, some := a.known, false
+	a.known = a.sources()
+	isNew := func(source wire.SourceID) bool { return a.known.has(source) && !before.has(source) }
+	for source := range a.known {
 		some = some || isNew(source)
 	}
-	if some {
-		if err := a.scan(ctx, isNew); err != nil {
-			return err
+	if !some {
+		return nil
+	}
+	missed, err := a.to.Unannounced(ctx, isNew)
+	if err != nil {
+		return err
+	}
+	keys, err := drain(ctx, pubsub, told)
+	if err != nil {
+		return err
+	}
+	for _, f := range missed {
+		for _, size := range f.Sizes { // the first messages about a frame may have been passed over
+			a.heard.hear(f.Frame.Data(size), time.Now())
 		}
 	}
-	a.known = now
-	return nil
+	written := map[string]bool{}
+	for _, key := range keys {
+		written[key] = true
+	}
+	missed = slices.DeleteFunc(missed, func(f frames.Announcement) bool { return written[f.Frame.Count()] })
+	if err := a.announce(ctx, append(missed, a.heard.hearAll(keys)...)); err != nil || a.broke.IsZero() {
+		return err
+	}
+	lasted := time.Since(a.broke)
+	a.broke = time.Time{}
+	a.log.Info("announcements were interrupted", "for", lasted, "late_frames", len(missed))
+	return a.to.RecordGroupEvent(ctx, wire.GroupEvent{Kind: wire.AnnouncementsInterrupted, ForMS: lasted.Milliseconds(), Frames: len(missed)})
 }
 
-// scan announces the frames that are there and were not announced.
-func (a *announcer) scan(ctx context.Context, of func(wire.SourceID) bool) error {
-	all, err := a.to.Unannounced(ctx, of)
-	if err == nil {
-		err = a.announce(ctx, all)
+// drain returns the keys of all messages that Redis has sent so far, or errBroken.
+func drain(ctx context.Context, pubsub *redis.PubSub, told <-chan any) (keys []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := pubsub.Subscribe(ctx, barrier); err != nil {
+		return nil, err
 	}
-	if len(all) > 0 && err == nil {
-		a.log.Info("frames were announced that were written while nobody listened", "frames", len(all))
+	for {
+		select {
+		case m := <-told:
+			if message, isKey := m.(*redis.Message); isKey {
+				keys = append(keys, message.Payload)
+			} else if s, ok := m.(*redis.Subscription); ok && s.Channel == barrier && s.Count == 2 {
+				return keys, nil
+			} else {
+				return nil, errBroken
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
-	return err
 }

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -10,11 +11,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// told is what a consumer tells of itself in Redis.
-type told struct {
-	Sources []string      `json:"sources"`
-	Node    wire.NodeName `json:"node"` // of its agent
-	Client  string        `json:"client,omitempty"`
+// description is what Redis stores about a consumer.
+type description struct {
+	Sources     []string      `json:"sources"`
+	Node        wire.NodeName `json:"node"` // of its agent
+	Client      string        `json:"client,omitempty"`
+	PinnedBytes int64         `json:"pinned_bytes,omitempty"`
 }
 
 // maxBalances bounds how often a plan is made anew because the group changed.
@@ -44,14 +46,15 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 func assign(s frames.GroupState) map[wire.SourceID]string {
 	asked := map[string][]string{}
 	for id, info := range s.Consumers {
-		var t told
-		json.Unmarshal(info, &t) // one that tells nothing gets nothing
+		var t description
+		json.Unmarshal(info, &t) // a consumer without a description gets no source
 		asked[id] = t.Sources
 	}
 	ids := slices.Sorted(maps.Keys(asked))
 	share, has := (len(s.Sources)+len(ids)-1)/len(ids), map[string]int{}
 	var rest []frames.GroupSource
 	for _, source := range s.Sources {
+		source.Owner = cmp.Or(source.Next, source.Owner)
 		if matches(asked[source.Owner], source.Source) && has[source.Owner] < share {
 			has[source.Owner]++
 		} else {

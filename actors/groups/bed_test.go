@@ -1,10 +1,13 @@
 package groups
 
 import (
+	"context"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,34 +28,48 @@ type bed struct {
 	t       testing.TB
 	servers *redistest.Cluster
 	state   *state.State
-	index   uint64
 	rdb     *redis.Client
 	cluster *frames.Cluster
+	paths   *sync.Map // *frames.Cluster by name
 }
 
 func newBed(t testing.TB, sources ...wire.SourceID) *bed { return newBedOf(t, 1, sources...) }
 
 // newBedOf has a cluster of so many members.
 func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *bed {
-	servers := redistest.StartCluster(t, members)
-	b := &bed{t: t, servers: servers, state: state.New(), rdb: servers.Servers[0].Client()}
-	b.cluster = frames.New(frames.Config{Password: redistest.Password, RetryFor: time.Minute}, "c1", servers.Members("c1"))
-	t.Cleanup(func() { b.cluster.Close() })
+	b := &bed{t: t, state: state.New(), paths: &sync.Map{}}
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
-	b.do(state.CreateClusters{Names: []wire.ClusterName{"c1"}, Spec: wire.ClusterSpec{NodeTag: "t1", Replicas: 1, Quorum: 1}})
+	b = b.another("c1", "t1", members)
 	for _, s := range sources {
-		b.mapSource(s, `{"groups":true,"ref_count":1}`)
+		b.mapSource(s, withGroups)
 	}
 	b.Hub = New(Config{
 		Node: "n1", View: b.state.View, Logger: slog.New(slog.DiscardHandler),
-		Path: func(*state.View, wire.ClusterName) (*frames.Cluster, error) { return b.cluster, nil },
+		Path: func(_ *state.View, name wire.ClusterName) (*frames.Cluster, error) {
+			to, _ := b.paths.Load(name)
+			return to.(*frames.Cluster), nil
+		},
 	})
+	b.patience = time.Minute
 	t.Cleanup(b.Hub.Close)
 	return b
 }
 
+// another starts a further cluster, and returns a bed that writes there.
+func (b bed) another(name wire.ClusterName, tag wire.NodeTag, members int) *bed {
+	b.servers = redistest.StartCluster(b.t, members)
+	b.rdb = b.servers.Servers[0].Client()
+	b.cluster = frames.New(frames.Config{Password: redistest.Password, RetryFor: time.Minute}, name, b.servers.Members(name))
+	b.t.Cleanup(func() { b.cluster.Close() })
+	b.paths.Store(name, b.cluster)
+	b.do(state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}})
+	return &b
+}
+
+const withGroups = `{"groups":true,"ref_count":1}`
+
 func (b *bed) mapSource(s wire.SourceID, metadata string) {
-	b.do(state.CreateMapping{Source: s, NodeTag: "t1", Metadata: json.RawMessage(metadata)})
+	b.do(state.CreateMapping{Source: s, NodeTag: "t1", Cluster: b.cluster.Name(), Metadata: json.RawMessage(metadata)})
 }
 
 func (b *bed) do(cmd state.Command) {
@@ -61,36 +78,30 @@ func (b *bed) do(cmd state.Command) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	b.index++
-	if res := b.state.Apply(b.index, text); res.Err != nil {
+	if res := b.state.Apply(b.state.View().Index()+1, text); res.Err != nil {
 		b.t.Fatalf("%s: %v", cmd.Type(), res.Err)
 	}
 }
 
-// keep runs the Keeper until the test ends.
-func (b *bed) keep() {
-	k := Keeper{Cluster: b.cluster, Logger: slog.New(slog.DiscardHandler), Sources: func() Sources {
-		all := Sources{}
-		for _, m := range b.state.View().MappingsTo("c1") {
-			if wire.HasGroups(m.Metadata) {
-				all[m.Source] = true
-			}
-		}
-		return all
-	}}
-	done := make(chan struct{})
-	ctx := b.t.Context()
-	go func() {
-		defer close(done)
-		k.Run(ctx)
-	}()
-	b.t.Cleanup(func() { <-done })
+// keep runs a Keeper until stop is called or the test ends.
+func (b *bed) keep() (stop func()) {
+	var tracker SourceTracker
+	k := Keeper{Cluster: b.cluster, Logger: slog.New(slog.DiscardHandler), Sources: func() Sources { return tracker.Read(b.state.View(), b.cluster.Name()) }}
+	k.Sources()
+	ctx, cancel := context.WithCancel(b.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { k.Run(ctx) })
+	b.t.Cleanup(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // join connects a consumer.
 func (b *bed) join(in wire.Consume) *Consumer {
 	b.t.Helper()
-	in.Consumer = strings.ToUpper(fmt.Sprintf("%016x", time.Now().UnixNano()))
+	in.Consumer = rand.Text()
 	c, _, err := b.Open(b.t.Context(), in)
 	if err != nil {
 		b.t.Fatalf("Open: %v", err)
@@ -117,18 +128,113 @@ func (b *bed) write(source wire.SourceID, count int, numbers ...int) {
 func (b *bed) take(c *Consumer, n int) (numbers []uint64, ids []string) {
 	b.t.Helper()
 	for len(numbers) < n {
-		got, err := c.Take(b.t.Context(), Want{Frames: n - len(numbers), Wait: 10 * time.Second})
+		got, err := c.Take(b.t.Context(), Want{Frames: n - len(numbers), Wait: time.Minute})
 		if err != nil || len(got.List) == 0 {
 			b.t.Fatalf("%d of %d frames came: %v", len(numbers), n, err)
 		}
 		for _, f := range got.List {
-			key, size, _ := wire.ParseDataKey(f.Key)
-			if want := map[string]string{"8x8": "data ", "64x48": "large "}[size] + key.String(); string(f.Data) != want {
-				b.t.Errorf("frame %s has %q, want %q", f.ID, f.Data, want)
-			}
-			numbers, ids = append(numbers, key.Number), append(ids, f.ID)
+			numbers, ids = append(numbers, uint64(b.check(f))), append(ids, f.ID)
 		}
 		got.Release()
 	}
 	return numbers, ids
+}
+
+// put stores and announces frames as new writers do.
+func (b *bed) put(source wire.SourceID, numbers ...int) {
+	b.t.Helper()
+	for _, n := range numbers {
+		f := frame(source, n)
+		pairs := []frames.Pair{{Key: f.Data("8x8"), Value: []byte("data " + f.String())}, {Key: f.Count(), Value: []byte("1")}}
+		b.must(b.cluster.PutFrame(b.t.Context(), f, pairs, frames.PutOptions{}, true))
+	}
+}
+
+// span returns the numbers from first to last.
+func span(first, last int) (numbers []int) {
+	for n := first; n <= last; n++ {
+		numbers = append(numbers, n)
+	}
+	return numbers
+}
+
+func (b *bed) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// want takes and acknowledges frames, compares their numbers, and returns the first frame.
+func (b *bed) want(c *Consumer, numbers ...int) (first wire.ConsumedFrame) {
+	b.t.Helper()
+	for len(numbers) > 0 {
+		var got *Frames
+		redistest.Eventually(b.t, fmt.Sprint("frame ", numbers[0]), func() (err error) {
+			got, err = c.Take(b.t.Context(), Want{Frames: min(len(numbers), 100), Wait: time.Second})
+			if err == nil && len(got.List) == 0 {
+				err = errors.New("none came")
+			}
+			return err
+		})
+		var ids []string
+		for _, f := range got.List {
+			if n := b.check(f); n != numbers[0] {
+				b.t.Fatalf("got frame %d, want %d", n, numbers[0])
+			}
+			if first.ID == "" {
+				first = f.ConsumedFrame
+			}
+			numbers, ids = numbers[1:], append(ids, f.ID)
+		}
+		got.Release()
+		b.must(c.End(b.t.Context(), ids, nil))
+	}
+	return first
+}
+
+// check compares a frame's data with what was written, and returns its number.
+func (b *bed) check(f Frame) int {
+	key, size, _ := wire.ParseDataKey(f.Key)
+	if want := map[string]string{"8x8": "data ", "64x48": "large "}[size] + key.String(); string(f.Data) != want {
+		b.t.Errorf("frame %s has %q, want %q", f.ID, f.Data, want)
+	}
+	return int(key.Number)
+}
+
+// await waits until the first source of a group is as ok wants it.
+func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) bool) {
+	b.t.Helper()
+	redistest.Eventually(b.t, what, func() error {
+		if s, err := b.cluster.GroupState(b.t.Context(), g); err != nil || len(s.Sources) == 0 || !ok(s.Sources[0]) {
+			return fmt.Errorf("%+v, %v", s.Sources, err)
+		}
+		return nil
+	})
+}
+
+// awaitKeys waits until n keys match a pattern.
+func (b *bed) awaitKeys(pattern string, n int) {
+	b.t.Helper()
+	redistest.Eventually(b.t, fmt.Sprint(n, " keys like ", pattern), func() error {
+		if keys, err := b.rdb.Keys(b.t.Context(), pattern).Result(); err != nil || len(keys) != n {
+			return fmt.Errorf("%d keys: %q, %v", len(keys), keys[:min(len(keys), 9)], err)
+		}
+		return nil
+	})
+}
+
+// event waits for an event of a kind.
+func (b *bed) event(kind wire.GroupEventKind) (event wire.GroupEvent) {
+	b.t.Helper()
+	redistest.Eventually(b.t, string(kind), func() error {
+		events, err := b.cluster.GroupEvents(b.t.Context())
+		for _, event = range events {
+			if event.Kind == kind {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v, %v", events, err)
+	})
+	return event
 }

@@ -1,131 +1,213 @@
 package groups
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
-// received is what one group was given and acknowledged.
-type received struct {
-	mu     sync.Mutex
-	frames map[uint64]bool // guarded by mu
+// The tests in this file run once in make test, and for minutes in make soak.
+
+// worker is a program that consumes for a group.
+type worker struct {
+	*bed
+	in     wire.Consume
+	random *rand.Rand
+	got    *sync.Map // the numbers of the frames that the group finished
+	delay  func(time.Duration)
 }
 
-func (r *received) add(numbers []uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, n := range numbers {
-		r.frames[n] = true
+// live connects, and consumes until the program or its agent dies.
+func (w *worker) live() {
+	ctx := w.t.Context()
+	if w.in.Held == nil {
+		w.in.Consumer = fmt.Sprintf("CONSUMER%016X", w.random.Uint64())
 	}
-}
-
-func (r *received) count() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.frames)
-}
-
-// work consumes as one of a group until stop is closed, dying now and then in the middle
-// of what it does.
-func (b *bed) work(in wire.Consume, random *rand.Rand, got *received, stop <-chan struct{}) {
-	for alive := true; alive; {
-		in.Consumer = fmt.Sprintf("CONSUMER%016X", random.Uint64())
-		c, _, err := b.Open(b.t.Context(), in)
+	c, _, err := w.Open(ctx, w.in)
+	if err != nil {
+		return
+	}
+	done := w.in.Held
+	w.in.Held = nil
+	for range 1 + w.random.IntN(20) {
+		some, err := c.Take(ctx, Want{Frames: 1 + w.random.IntN(8), Wait: 50 * time.Millisecond, Done: done})
 		if err != nil {
-			b.t.Errorf("Open: %v", err)
-			return
+			continue // its connection to Redis was killed
 		}
-		for range 1 + random.IntN(10) {
-			some, err := c.Take(b.t.Context(), Want{Frames: 1 + random.IntN(8), Wait: 50 * time.Millisecond})
-			if err != nil {
-				b.t.Errorf("Take: %v", err)
-				break
-			}
-			var numbers []uint64
-			var ids []string
-			for _, f := range some.List {
-				key, _, _ := wire.ParseDataKey(f.Key)
-				if string(f.Data) != "large "+key.String() {
-					b.t.Errorf("frame %s has %q", key, f.Data)
-				}
-				numbers, ids = append(numbers, key.Number), append(ids, f.ID)
-			}
+		done = nil
+		if len(some.List) > 0 && some.List[0].Deliveries == 1 && w.random.IntN(8) == 0 {
 			some.Release()
-			if random.IntN(8) == 0 {
-				break // it dies with what it holds
-			}
-			if err := c.End(b.t.Context(), ids, nil); err != nil {
-				b.t.Errorf("End: %v", err)
-			}
-			got.add(numbers)
+			break // the program dies before it has looked at them
 		}
-		c.Close(false)
-		select {
-		case <-stop:
-			alive = false
-		default:
+		for _, f := range some.List {
+			w.got.Store(w.check(f), true)
+			w.delay(time.Since(f.Time))
+			done = append(done, f.ID)
+		}
+		some.Release()
+	}
+	w.in.Held = done // the agent dies, and the program acknowledges these at the next one
+	c.Close(done != nil)
+}
+
+// Old writers, a fast old reader, three groups and two announcing agents, while consumers,
+// agents and connections to Redis are ended at random: each group gets every frame, no data
+// is missing, and only the history is left.
+func TestSoakEveryFrameReachesEveryGroup(t *testing.T) {
+	t.Parallel()
+	random, delay := soaktest.Random(t), soaktest.Times(t, "announced to delivered")
+	b := newBed(t, "cam-1")
+	keepers := []func(){b.keep(), b.keep()}
+	got := map[wire.GroupName]*sync.Map{"a": {}, "b": {}, "c": {}}
+	ctx, stop := context.WithCancel(t.Context())
+	var working sync.WaitGroup
+	defer working.Wait()
+	defer stop()
+	for _, g := range []wire.GroupName{"a", "b", "c"} {
+		in := wire.Consume{Sources: []string{"cam-*"}, Group: g, KeepLast: 1_000_000}
+		b.join(in).Close(false)
+		for range 2 {
+			w := worker{b, in, rand.New(rand.NewPCG(random.Uint64(), 0)), got[g], delay}
+			working.Go(func() {
+				for ctx.Err() == nil {
+					w.live()
+				}
+			})
+		}
+	}
+	const round = 300
+	for first, until := 1, time.Now().Add(soaktest.Length(t)); first == 1 || time.Now().Before(until); first += round {
+		numbers := span(first, first+round-1)
+		for _, n := range numbers {
+			b.write("cam-1", 2, n)
+			b.must(b.rdb.Get(ctx, frame("cam-1", n).Data("8x8")).Err())
+			_, err := b.cluster.Decrement(ctx, wire.RequestID(fmt.Sprint("read-", n)), []wire.Decrement{{Key: frame("cam-1", n).Count(), By: 1, Sizes: []string{"8x8", "64x48"}}})
+			b.must(err)
+			switch i := random.IntN(100); i {
+			case 0, 1:
+				keepers[i]()
+				keepers[i] = b.keep()
+			case 2:
+				b.must(b.rdb.Do(ctx, "CLIENT", "KILL", "TYPE", "pubsub").Err())
+			}
+			if n == first+round/2 { // once: each lost answer costs a frame one of its three deliveries
+				b.must(b.rdb.Do(ctx, "CLIENT", "KILL", "TYPE", "normal").Err())
+			}
+		}
+		b.awaitKeys("*cam-1[?]0*", 3)
+		for g, has := range got {
+			redistest.Eventually(t, "every frame", func() error {
+				for _, n := range numbers {
+					if _, ok := has.Load(n); !ok {
+						return fmt.Errorf("group %s lacks frame %d", g, n)
+					}
+				}
+				return nil
+			})
+			b.await(g, "nothing is lost", func(s frames.GroupSource) bool { return s.Lost+s.Dropped+s.Pending+s.Waiting == 0 })
+			has.Clear()
 		}
 	}
 }
 
-// Old writers and a fast old reader, three groups whose consumers die, two owners that
-// announce, and connections that break: each group gets every frame, none without its
-// data, and nothing is left.
-func TestEveryFrameReachesEveryGroup(t *testing.T) {
-	const frames = 400
-	b := newBed(t, "cam-1")
-	b.keep()
-	b.keep()
-	groups := []wire.GroupName{"a", "b", "c"}
-	stop, got := make(chan struct{}), map[wire.GroupName]*received{}
-	var working sync.WaitGroup
-	for i, g := range groups {
-		mine := &received{frames: map[uint64]bool{}}
-		got[g] = mine
-		in := wire.Consume{Sources: []string{"cam-*"}, Group: g, KeepLast: 1_000_000}
-		first := b.join(in) // the group exists before the first frame
-		for j := range 2 {
-			random := rand.New(rand.NewPCG(uint64(i), uint64(j)))
-			working.Go(func() { b.work(in, random, mine, stop) })
-		}
-		first.Close(false)
-	}
-	random := rand.New(rand.NewPCG(7, 7))
-	for n := 1; n <= frames; n++ {
-		b.write("cam-1", 2, n)
-		if _, err := b.cluster.Decrement(t.Context(), "", []wire.Decrement{{Key: frame("cam-1", n).Count(), By: 1, Sizes: []string{"8x8", "64x48"}}}); err != nil {
-			t.Fatal(err)
-		}
-		if random.IntN(100) == 0 {
-			b.rdb.Do(t.Context(), "CLIENT", "KILL", "TYPE", "pubsub")
-		}
-	}
-	redistest.Eventually(t, "each group has every frame", func() error {
-		for _, g := range groups {
-			s, err := b.cluster.GroupState(t.Context(), g)
-			if n := got[g].count(); err != nil || n+int(s.Sources[0].Failed) < frames {
-				return fmt.Errorf("group %s has %d of %d frames: %+v, %v, left %q", g, n, frames, s.Sources, err, b.rdb.Keys(t.Context(), "ref__*").Val())
+// The master is killed while frames are written as fast as a replica confirms them. Each of
+// these reaches the group, and only the history is left.
+func TestSoakFramesOutliveTheMaster(t *testing.T) {
+	t.Parallel()
+	random, delay := soaktest.Random(t), soaktest.Times(t, "announced to delivered")
+	soaktest.Repeat(t, func(t *testing.T) {
+		b := newBedOf(t, 3, "cam-1")
+		b.keep()
+		c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 1_000_000})
+		defer c.Close(false)
+		ctx, stop := context.WithCancel(t.Context())
+		var got sync.Map
+		var working sync.WaitGroup
+		defer working.Wait()
+		defer stop()
+		working.Go(func() {
+			for done := []string(nil); ctx.Err() == nil; { // errors pass with the failover
+				done, _ = c.next(ctx, done, func(f wire.ConsumedFrame, data []byte) error {
+					got.Store(b.check(Frame{f, data}), true)
+					delay(time.Since(f.Time))
+					return nil
+				})
+			}
+		})
+		var stored []int
+		master, killAt := b.servers.Master(), 20+random.IntN(150)
+		for n := 0; len(stored) < 250; n++ {
+			if n == killAt {
+				master.Signal(syscall.SIGKILL)
+			}
+			f := frame("cam-1", n)
+			pairs := []frames.Pair{{Key: f.Data("8x8"), Value: []byte("data " + f.String())}, {Key: f.Count(), Value: []byte("1")}}
+			if b.cluster.PutFrame(ctx, f, pairs, frames.PutOptions{Replicas: 1, ReplicaTimeout: time.Minute}, true) == nil {
+				stored = append(stored, n)
 			}
 		}
-		return nil
+		redistest.Eventually(t, "every frame that was acknowledged", func() error {
+			for _, n := range stored {
+				if _, ok := got.Load(n); !ok {
+					return fmt.Errorf("frame %d is missing", n)
+				}
+			}
+			return nil
+		})
+		b.rdb = b.servers.Master().Client()
+		b.awaitKeys("*cam-1[?]0*", 2)
+		b.await("recorder", "no frame without its data", func(s frames.GroupSource) bool { return s.Lost == 0 })
 	})
-	close(stop)
-	working.Wait()
-	redistest.Eventually(t, "only the history is left", func() error {
-		if left := b.rdb.Keys(t.Context(), "*cam-1?0*").Val(); len(left) > 3 {
-			return fmt.Errorf("%d keys: %.5q", len(left), left)
+}
+
+// The agents' subscription is cut while an old writer writes, and comes back while it still
+// does. Then the writer restarts and overwrites frames that wait. All that is in memory comes
+// once and in order; the overwritten frames are lost, and their successors stay.
+func TestSoakSubscriptionIsCut(t *testing.T) {
+	t.Parallel()
+	random, delay := soaktest.Random(t), soaktest.Times(t, "last write to all announced")
+	soaktest.Repeat(t, func(t *testing.T) {
+		b := newBed(t, "cam-1")
+		b.must(b.rdb.Do(t.Context(), "DEBUG", "POPULATE", 20_000).Err()) // a scan takes many steps
+		b.keep()
+		c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 1_000_000})
+		defer c.Close(false)
+		for n := range 2 { // the second one comes by the subscription
+			b.write("cam-1", 1, n)
+			b.want(c, n)
 		}
-		return nil
+		b.must(b.rdb.Do(t.Context(), "ACL", "SETUSER", "default", "resetchannels", "&framedb:ready:*", "&__sentinel__:*").Err())
+		last := 50 + random.IntN(100)
+		for n := 2; n <= last; n++ {
+			b.write("cam-1", 1, n)
+			soaktest.Outage(t, 30*time.Second/time.Duration(last))
+		}
+		b.must(b.rdb.Do(t.Context(), "ACL", "SETUSER", "default", "allchannels").Err())
+		b.await("g", "announcements go on", func(s frames.GroupSource) bool {
+			b.write("cam-1", 1, span(last+1, last+5)...)
+			last += 5
+			return s.Waiting > 0
+		})
+		written := time.Now()
+		b.await("g", "all frames wait", func(s frames.GroupSource) bool { return s.Waiting == int64(last-1) })
+		delay(time.Since(written))
+		b.event(wire.AnnouncementsInterrupted)
+
+		again := span(2, 2+random.IntN(40))
+		b.write("cam-1", 1, again...)
+		if first := b.want(c, append(span(2+len(again), last), again...)...); first.Dropped != int64(len(again)) {
+			t.Errorf("the first frame reports %d lost ones, want %d", first.Dropped, len(again))
+		}
+		b.await("g", "each frame came once", func(s frames.GroupSource) bool { return s.Waiting == 0 && s.Lost == int64(len(again)) })
+		b.awaitKeys("*cam-1[?]0*", 3)
 	})
-	for _, g := range groups {
-		if s, err := b.cluster.GroupState(t.Context(), g); err != nil || s.Sources[0].Lost+s.Sources[0].Dropped+s.Sources[0].Pending > 0 {
-			t.Errorf("group %s: %+v, %v", g, s.Sources, err)
-		}
-	}
 }

@@ -27,6 +27,8 @@ const (
 	renewal = lasts / 4
 	// lookAgain bounds the wait for frames when a message of Redis was lost.
 	lookAgain = time.Second
+	// patience is how long a cluster may take to answer before it counts as down.
+	patience = 3 * time.Second
 )
 
 // Config says what a Hub works with. All fields but Memory and Registerer are required.
@@ -45,8 +47,9 @@ type Config struct {
 // Hub serves the consumers that are connected to this agent. Safe for concurrent
 // use.
 type Hub struct {
-	cfg     Config
-	metrics hubMetrics
+	cfg      Config
+	metrics  hubMetrics
+	patience time.Duration
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -60,7 +63,7 @@ type Hub struct {
 
 // New makes a Hub; Close ends what its consumers started.
 func New(cfg Config) *Hub {
-	h := &Hub{cfg: cfg, metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, patience: patience, metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

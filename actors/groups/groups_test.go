@@ -14,6 +14,7 @@ import (
 )
 
 func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.write("cam-1", 1, 1, 2) // while nobody listens
 	b.keep()
@@ -46,6 +47,7 @@ func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
 }
 
 func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
+	t.Parallel()
 	b := newBed(t)
 	b.keep()
 	in := wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-[1-3]"}, KeepLast: 10}
@@ -68,6 +70,7 @@ func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
 }
 
 func TestWhatCannotBeConsumedIsRefused(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.mapSource("plain", `{}`)
 	for _, c := range []struct {
@@ -93,6 +96,7 @@ func TestWhatCannotBeConsumedIsRefused(t *testing.T) {
 }
 
 func TestSourcesAreSharedAndMoveOnlyWhenTheyMust(t *testing.T) {
+	t.Parallel()
 	state := frames.GroupState{Consumers: map[string]json.RawMessage{}}
 	for i := range 8 {
 		state.Sources = append(state.Sources, frames.GroupSource{Source: wire.SourceID(fmt.Sprintf("cam-%d", i))})
@@ -147,6 +151,7 @@ func TestSourcesAreSharedAndMoveOnlyWhenTheyMust(t *testing.T) {
 }
 
 func TestAConsumerGoesOnAfterItsAgent(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-1"}, Group: "g", KeepLast: 100}
@@ -176,6 +181,7 @@ func TestAConsumerGoesOnAfterItsAgent(t *testing.T) {
 }
 
 func TestOnlyTheNewestFrameWaits(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}})
@@ -195,6 +201,7 @@ func TestOnlyTheNewestFrameWaits(t *testing.T) {
 
 // As after a failover to a replica that had not heard of the acknowledgement.
 func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
@@ -204,6 +211,12 @@ func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
 	c.mu.Lock()
 	clear(c.held) // the consumer is done with it, and Redis does not know
 	c.mu.Unlock()
+	redistest.Eventually(t, "a subscription", func() error {
+		if channels, err := b.rdb.PubSubChannels(t.Context(), c.me.ReadyChannel()).Result(); len(channels) == 0 {
+			return fmt.Errorf("none: %v", err)
+		}
+		return nil
+	})
 	b.rdb.Do(t.Context(), "CLIENT", "KILL", "TYPE", "pubsub")
 	if numbers, _ := b.take(c, 1); numbers[0] != 1 {
 		t.Errorf("got frame %d", numbers[0])
@@ -211,6 +224,7 @@ func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
 }
 
 func TestAnAnswerIsBoundedInBytes(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
@@ -223,7 +237,7 @@ func TestAnAnswerIsBoundedInBytes(t *testing.T) {
 		}
 	}
 	for seen := 0; seen < 8; {
-		got, err := c.Take(t.Context(), Want{Frames: 8, Wait: 10 * time.Second, Linger: 5 * time.Second})
+		got, err := c.Take(t.Context(), Want{Frames: 8, Wait: time.Minute, Linger: 5 * time.Second})
 		if err != nil || len(got.List) == 0 || got.bytes() > maxAnswer {
 			t.Fatalf("%d frames, %v", len(got.List), err)
 		}

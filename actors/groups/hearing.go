@@ -12,7 +12,8 @@ import (
 // count is: a writer sets all its keys at once.
 type hearing struct {
 	sources func() Sources
-	sizes   map[wire.SourceID][]string // that frames of the source were heard to have
+	sizes   map[wire.SourceID][]string // of the source's frames, the latest last
+	counted wire.FrameKey              // the frame whose count was heard last
 	young   map[wire.SourceID]*young
 }
 
@@ -42,13 +43,38 @@ func (h *hearing) hear(key string, now time.Time) (frame wire.FrameKey, ready bo
 		y = &young{until: now.Add(gather)}
 		h.young[source] = y
 	}
-	switch {
-	case !isCount && !slices.Contains(h.sizes[source], size):
-		h.sizes[source] = append(h.sizes[source], size)
-	case isCount && y != nil:
+	if !isCount && h.noteSize(source, size) && y == nil && frame == h.counted {
+		return frame, true // it may have been passed over for having none of the known sizes
+	}
+	if isCount {
+		h.counted = frame
+	}
+	if isCount && y != nil {
 		y.frames = append(y.frames, frame)
 	}
 	return frame, isCount && y == nil
+}
+
+// hearAll takes in keys, and returns the frames that can be announced now.
+func (h *hearing) hearAll(keys []string) []frames.Announcement {
+	var ready []wire.FrameKey
+	for _, key := range keys {
+		if frame, ok := h.hear(key, time.Now()); ok {
+			ready = append(ready, frame)
+		}
+	}
+	return h.announcements(ready)
+}
+
+// noteSize reports whether a size is new for the source.
+func (h *hearing) noteSize(source wire.SourceID, size string) bool {
+	sizes := h.sizes[source]
+	at := slices.Index(sizes, size)
+	if at >= 0 {
+		sizes = slices.Delete(sizes, at, at+1)
+	}
+	h.sizes[source] = append(sizes, size)
+	return at < 0
 }
 
 // grown returns the first frames of sources whose sizes are known by now.
@@ -66,6 +92,10 @@ func (h *hearing) announcements(ready []wire.FrameKey) []frames.Announcement {
 	all := make([]frames.Announcement, len(ready))
 	for i, frame := range ready {
 		all[i] = frames.Announcement{Frame: frame, Sizes: h.sizes[frame.Source()], Guessed: true}
+	}
+	for _, frame := range ready { // cropped pictures have a new size each
+		sizes := h.sizes[frame.Source()]
+		h.sizes[frame.Source()] = sizes[max(0, len(sizes)-wire.MaxIngestSizes):]
 	}
 	return all
 }

@@ -11,7 +11,7 @@ import (
 // A source that begins to write holds up neither itself for long nor the others, however
 // many keys are set meanwhile.
 func TestANewSourceHoldsNobodyUp(t *testing.T) {
-	h := newHearing(func() Sources { return Sources{"old": true, "new": true} })
+	h := newHearing(func() Sources { return Sources{"old": {}, "new": {}} })
 	now := time.UnixMilli(1_700_000_000_000)
 	set := func(source wire.SourceID, n int) (ready int) {
 		f := frame(source, n)
@@ -56,5 +56,20 @@ func TestMessagesThatWereSwitchedOff(t *testing.T) {
 	b.write("cam-1", 1, 2)
 	if numbers, _ := b.take(c, 1); numbers[0] != 2 {
 		t.Errorf("got frame %d", numbers[0])
+	}
+}
+
+// Each frame has a new size, and its count is named first.
+func TestSizesThatKeepChanging(t *testing.T) {
+	h := newHearing(func() Sources { return Sources{"crops": {}} })
+	h.sizes["crops"] = []string{"0x0"}
+	for n := range 1000 {
+		f, size := frame("crops", n), fmt.Sprint(n+1, "x9")
+		h.hear(f.Count(), time.Time{})
+		_, ready := h.hear(f.Data(size), time.Time{})
+		sizes := h.announcements([]wire.FrameKey{f})[0].Sizes
+		if !ready || sizes[len(sizes)-1] != size || len(sizes) > wire.MaxIngestSizes+1 {
+			t.Fatalf("frame %d: ready %v with sizes %v", n, ready, sizes)
+		}
 	}
 }

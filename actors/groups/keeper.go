@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,6 +14,10 @@ import (
 
 // tend is the pause between two looks for consumers and groups whose time is over.
 const tend = 500 * time.Millisecond
+
+// reconnectWithin is how long no consumer expires after the Keeper started or the master
+// was away: its agent may have had no way to renew it.
+const reconnectWithin = 2 * renewal
 
 // Keeper keeps the groups of one cluster in order, on the node that owns it: it
 // announces frames whose writer did not, ends consumers that nobody renews, and groups
@@ -30,7 +35,7 @@ type Keeper struct {
 func (k *Keeper) Run(ctx context.Context) {
 	log := k.Logger.With("cluster", k.Cluster.Name())
 	metrics := newGroupMetrics(k.Cluster.Name())
-	announcer := &announcer{to: k.Cluster, sources: k.Sources, log: log, told: func(n int) { metrics.announced.Add(int64(n)) }}
+	announcer := &announcer{to: k.Cluster, sources: k.Sources, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -42,19 +47,27 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
-	failed, observed, before := false, time.Time{}, Sources{}
-	for rest(ctx, tend) {
+	census := census{cluster: k.Cluster, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
+	reached := time.Now() // since when the master answers
+	for failed, inUse := false, true; rest(ctx, tend); {
 		now := k.Sources()
-		err := k.forget(ctx, before, now)
-		if err == nil {
-			before = now
+		var err error
+		if len(now) > 0 {
+			inUse = true
+		} else if inUse { // groups outlast the last source
+			inUse, err = k.Cluster.UsesGroups(ctx)
 		}
-		if len(now) == 0 {
+		if !inUse || err != nil {
+			metrics.set(nil, nil)
 			continue
 		}
-		err = errors.Join(err, k.tend(ctx, log))
-		if err == nil && time.Since(observed) >= observeEvery {
-			observed, err = time.Now(), metrics.observe(ctx, k.Cluster)
+		begin := time.Now()
+		err = k.tend(ctx, log, begin.Sub(reached) >= reconnectWithin)
+		if err != nil || time.Since(begin) > patience {
+			reached = time.Now()
+		}
+		if !maps.Equal(now, census.sources) || time.Since(census.taken) >= observeEvery {
+			err = errors.Join(err, census.take(ctx, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {
 			log.Warn("consumer groups are not kept in order; it is tried again", "err", err)
@@ -64,8 +77,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	<-done
 }
 
-func (k *Keeper) tend(ctx context.Context, log *slog.Logger) error {
-	for {
+func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) error {
+	for expire {
 		m, held, err := k.Cluster.ExpireConsumer(ctx)
 		if err != nil {
 			return err
@@ -87,7 +100,7 @@ func (k *Keeper) tend(ctx context.Context, log *slog.Logger) error {
 			break
 		}
 		if !more && !g.Anonymous() {
-			log.Info("a group ended because it had no consumer for ten minutes", "group", g)
+			log.Info("a group without a consumer has ended", "group", g)
 		}
 	}
 	return k.relieve(ctx, log)
@@ -105,18 +118,6 @@ func (k *Keeper) relieve(ctx context.Context, log *slog.Logger) error {
 		}
 		log.Warn("the cluster is nearly full: the oldest frames that wait for a group are dropped", "group", r.Group, "source", r.Source, "frames", r.Frames,
 			"remedy", "raise max_memory, or lower the group's keep_last")
-	}
-	return nil
-}
-
-// forget releases what is kept of sources that have no groups here any more.
-func (k *Keeper) forget(ctx context.Context, before, now Sources) error {
-	for source := range before {
-		if !now.has(source) {
-			if err := k.Cluster.ForgetSource(ctx, source); err != nil {
-				return err
-			}
-		}
 	}
 	return nil
 }

@@ -25,6 +25,10 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []given, 
 	var others []given
 	var theirs []string
 	for i, loan := range c.hub.cfg.Memory.Lend(ctx, c.spec.Memory, s.to.Name(), keys, marks) {
+		if loan != nil && c.lent[got[i].id()] != nil { // delivered again while the consumer still has it
+			loan.End()
+			loan = nil
+		}
 		if loan == nil {
 			others, theirs = append(others, got[i]), append(theirs, keys[i])
 			continue
@@ -38,14 +42,23 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []given, 
 	return others, theirs
 }
 
-// endLoans gives the memory of frames back that the consumer is done with. What is left
-// ends with its connection for shared memory: a consumer that lost this one still
-// looks at its frames.
-func (c *Consumer) endLoans(ids []string) {
-	for _, id := range ids {
-		if loan := c.lent[id]; loan != nil {
-			loan.End()
-			delete(c.lent, id)
-		}
+// endLoan releases the shared memory of a frame that the consumer is done with. Loans that
+// are left end with its connection for shared memory: a consumer that lost only the other
+// connection still reads its frames.
+func (c *Consumer) endLoan(id string) {
+	if loan := c.lent[id]; loan != nil {
+		loan.End()
+		delete(c.lent, id)
 	}
+}
+
+// pinnedBytes is wire.GroupConsumer.PinnedBytes.
+func (c *Consumer) pinnedBytes() int64 {
+	if c.spec.Memory == 0 || c.hub.cfg.Memory == nil {
+		return 0
+	}
+	if pinned, quota := c.hub.cfg.Memory.Pinned(c.spec.Memory); pinned >= quota/2 {
+		return pinned
+	}
+	return 0
 }

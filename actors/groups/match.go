@@ -25,32 +25,39 @@ func matches(patterns []string, source wire.SourceID) bool {
 // found is what a consumer asks for, as the mappings are now.
 type found struct {
 	sources map[wire.ClusterName][]wire.SourceID
-	n       int
+	tags    map[wire.SourceID]wire.NodeTag
 	notes   []string
 }
 
-// find looks for the sources of a consumer. It watches what it looks at.
+// find looks for the sources of a consumer, and watches what it looks at. A source stays
+// on its tag in before as long as it is mapped there: two copies would double its frames.
 //
-// Errors: ErrNotFound (a name without a mapping), ErrConflict (a source that is not
-// prepared for groups).
-func find(v *state.View, node wire.NodeName, in *wire.Consume) (found, error) {
-	f := found{sources: map[wire.ClusterName][]wire.SourceID{}}
-	seen := map[wire.SourceID]bool{}
+// Errors, which come with the other sources: ErrNotFound (a name without a mapping),
+// ErrConflict (a source that is not prepared for groups).
+func find(v *state.View, node wire.NodeName, in *wire.Consume, before map[wire.SourceID]wire.NodeTag) (f found, first error) {
+	f = found{sources: map[wire.ClusterName][]wire.SourceID{}, tags: map[wire.SourceID]wire.NodeTag{}}
+	choose := func(source wire.SourceID) (*wire.Mapping, error) {
+		if m, ok := v.Mapping(source, before[source]); ok {
+			return m, nil
+		}
+		return nearest(v, node, in.NodeTag, source)
+	}
 	for _, name := range in.Sources {
 		if wire.IsPattern(name) {
-			f.pattern(v, node, in.NodeTag, name, seen)
+			f.pattern(v, name, choose)
 			continue
 		}
-		m, err := nearest(v, node, in.NodeTag, wire.SourceID(name))
-		if err != nil {
-			return f, wire.InField("sources", err)
+		m, err := choose(wire.SourceID(name))
+		if err == nil {
+			err = usable(v, m)
 		}
-		if err := usable(v, m); err != nil {
-			return f, wire.InField("sources", err)
+		if err == nil {
+			f.add(m)
+		} else if first == nil {
+			first = wire.InField("sources", err)
 		}
-		f.add(m, seen)
 	}
-	return f, nil
+	return f, first
 }
 
 // usable reports why a source cannot have consumer groups as it is mapped now.
@@ -64,18 +71,17 @@ func usable(v *state.View, m *wire.Mapping) error {
 	return nil
 }
 
-func (f *found) add(m *wire.Mapping, seen map[wire.SourceID]bool) {
-	if !seen[m.Source] {
-		seen[m.Source] = true
+func (f *found) add(m *wire.Mapping) {
+	if f.tags[m.Source] == "" {
+		f.tags[m.Source] = m.NodeTag
 		f.sources[m.Cluster] = append(f.sources[m.Cluster], m.Source)
-		f.n++
 	}
 }
 
 // pageOfSources is how many sources are looked at in one step.
 const pageOfSources = 1000
 
-func (f *found) pattern(v *state.View, node wire.NodeName, tag wire.NodeTag, pattern string, seen map[wire.SourceID]bool) {
+func (f *found) pattern(v *state.View, pattern string, choose func(wire.SourceID) (*wire.Mapping, error)) {
 	prefix := pattern[:strings.IndexAny(pattern, `*?[`)]
 	matched, refused, why := 0, 0, error(nil)
 	for after := wire.SourceID(""); ; {
@@ -85,7 +91,7 @@ func (f *found) pattern(v *state.View, node wire.NodeName, tag wire.NodeTag, pat
 			if ok, _ := path.Match(pattern, string(source)); !ok {
 				continue
 			}
-			m, err := nearest(v, node, tag, source)
+			m, err := choose(source)
 			if err != nil {
 				continue // not on this tag
 			}
@@ -94,7 +100,7 @@ func (f *found) pattern(v *state.View, node wire.NodeName, tag wire.NodeTag, pat
 				continue
 			}
 			matched++
-			f.add(m, seen)
+			f.add(m)
 		}
 		if len(page) < pageOfSources {
 			break

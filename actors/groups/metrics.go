@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,11 +20,13 @@ const observeEvery = 5 * time.Second
 type groupMetrics struct {
 	lag, age, pending, pendingAge, newest, frames, redelivered *prometheus.Desc
 
-	announces *prometheus.Desc
-	announced atomic.Int64
+	announces, sourceAnnounced, sourceNewest *prometheus.Desc
+	announced                                atomic.Int64
 
-	mu     sync.Mutex
-	groups map[wire.GroupName]frames.GroupState // guarded by mu; the map stays as it is
+	mu      sync.Mutex
+	at      time.Time                            // guarded by mu; when the cluster was asked
+	groups  map[wire.GroupName]frames.GroupState // guarded by mu; never modified
+	sources []frames.SourceState                 // guarded by mu; never modified
 }
 
 func newGroupMetrics(cluster wire.ClusterName) *groupMetrics {
@@ -35,6 +36,10 @@ func newGroupMetrics(cluster wire.ClusterName) *groupMetrics {
 	return &groupMetrics{
 		announces: prometheus.NewDesc("framedb_group_announced_total",
 			"Frames that the agent announced to consumer groups, because their writer only stored them.", nil, prometheus.Labels{"cluster": string(cluster)}),
+		sourceAnnounced: prometheus.NewDesc("framedb_group_source_announced_total",
+			"Frames of the source that were announced, by their writer or by the agent.", []string{"source", "by"}, prometheus.Labels{"cluster": string(cluster)}),
+		sourceNewest: prometheus.NewDesc("framedb_group_source_last_frame_seconds",
+			"Age of the source's newest frame, also while no group reads it.", []string{"source"}, prometheus.Labels{"cluster": string(cluster)}),
 		lag:         desc("lag_frames", "Frames that wait for the group."),
 		age:         desc("lag_seconds", "Age of the oldest frame that waits for the group."),
 		pending:     desc("pending_frames", "Frames that consumers of the group work on."),
@@ -47,7 +52,7 @@ func newGroupMetrics(cluster wire.ClusterName) *groupMetrics {
 
 // Describe implements prometheus.Collector.
 func (m *groupMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.announces, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered} {
+	for _, d := range []*prometheus.Desc{m.announces, m.sourceAnnounced, m.sourceNewest, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered} {
 		ch <- d
 	}
 }
@@ -56,22 +61,27 @@ func (m *groupMetrics) Describe(ch chan<- *prometheus.Desc) {
 func (m *groupMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(m.announces, prometheus.CounterValue, float64(m.announced.Load()))
 	m.mu.Lock()
-	groups := m.groups
+	groups, sources := m.groups, m.sources
+	age := m.ageLocked()
 	m.mu.Unlock()
+	for _, s := range sources {
+		ch <- prometheus.MustNewConstMetric(m.sourceAnnounced, prometheus.CounterValue, float64(s.ByWriter), string(s.Source), "writer")
+		ch <- prometheus.MustNewConstMetric(m.sourceAnnounced, prometheus.CounterValue, float64(s.ByAgent), string(s.Source), "agent")
+		if !s.Newest.IsZero() {
+			ch <- prometheus.MustNewConstMetric(m.sourceNewest, prometheus.GaugeValue, age(s.Newest), string(s.Source))
+		}
+	}
 	for name, state := range groups {
+		if name.Anonymous() {
+			continue
+		}
 		for _, s := range state.Sources {
-			m.collect(ch, string(name), s)
+			m.collect(ch, string(name), s, age)
 		}
 	}
 }
 
-func (m *groupMetrics) collect(ch chan<- prometheus.Metric, group string, s frames.GroupSource) {
-	age := func(t time.Time) float64 {
-		if t.IsZero() {
-			return 0
-		}
-		return max(0, time.Since(t).Seconds())
-	}
+func (m *groupMetrics) collect(ch chan<- prometheus.Metric, group string, s frames.GroupSource, age func(time.Time) float64) {
 	gauge := func(d *prometheus.Desc, v float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, group, string(s.Source))
 	}
@@ -90,23 +100,20 @@ func (m *groupMetrics) collect(ch chan<- prometheus.Metric, group string, s fram
 	}
 }
 
-// observe asks the cluster for its groups.
-func (m *groupMetrics) observe(ctx context.Context, to *frames.Cluster) error {
-	ends, err := to.Groups(ctx)
-	if err != nil {
-		return err
-	}
-	groups := map[wire.GroupName]frames.GroupState{}
-	for _, g := range ends {
-		if g.Group.Anonymous() {
-			continue
-		}
-		if groups[g.Group], err = to.GroupState(ctx, g.Group); err != nil {
-			return err
-		}
-	}
+func (m *groupMetrics) set(groups map[wire.GroupName]frames.GroupState, sources []frames.SourceState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.groups = groups
-	return nil
+	m.groups, m.sources, m.at = groups, sources, time.Now()
+}
+
+// ageLocked returns a function that gives ages in seconds as they were when the cluster was
+// asked. Measured at the scrape, they would include the age of the answer.
+func (m *groupMetrics) ageLocked() func(time.Time) float64 {
+	at := m.at
+	return func(t time.Time) float64 {
+		if t.IsZero() {
+			return 0
+		}
+		return max(0, at.Sub(t).Seconds())
+	}
 }

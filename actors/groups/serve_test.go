@@ -53,6 +53,7 @@ func (s *served) hear(into any) {
 const hello = `{"consumer":"ABCDEFGHIJKLMNOP","sources":["cam-1"],"keep_last":10}`
 
 func TestAConsumerThatDiesWhileItWaitsIsNoticed(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	s := b.connect()
 	s.say(hello)
@@ -67,6 +68,7 @@ func TestAConsumerThatDiesWhileItWaitsIsNoticed(t *testing.T) {
 }
 
 func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	s := b.connect()
@@ -94,6 +96,7 @@ func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
 }
 
 func TestWhatIsNoRequestIsRefused(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	for line, field := range map[string]string{
 		"GET / HTTP/1.1":                       "",

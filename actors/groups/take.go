@@ -54,20 +54,23 @@ type Want struct {
 // Take gives the consumer frames that wait. It returns none when Wait is over or ctx
 // ends. A frame that was given to somebody before comes alone.
 //
-// Errors: ErrTooLarge (the consumer holds too many), ErrUnavailable (a cluster cannot
-// be reached); with an error it returns no frame.
+// Errors: ErrTooLarge (the consumer holds too many), ErrUnavailable (none of its clusters
+// can be reached); with an error it returns no frame.
 func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 	all, err := c.take(ctx, w)
-	if err == nil {
+	if err == nil && len(all.List) > 0 {
+		c.mu.Lock()
+		all.List[0].Restarted, c.restarted = c.restarted, false
+		c.mu.Unlock()
 		c.hub.metrics.note(all.List)
 	}
 	return all, err
 }
 
 func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
-	if err := c.finish(ctx, w.Done); err != nil {
-		return nil, err
-	}
+	c.mu.Lock()
+	c.endLocked(w.Done, nil) // sent with the request for frames, which saves a round trip
+	c.mu.Unlock()
 	all := &Frames{}
 	until := time.NewTimer(w.Wait)
 	defer until.Stop()
@@ -129,11 +132,12 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 
 // ask takes up to n frames from Redis. Without first it leaves those that come alone.
 func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]given, error) {
-	if err := c.comeBack(ctx); err != nil {
-		return nil, err
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.comeBackLocked()
+	if len(c.seats) > 1 || len(c.later) > 0 {
+		defer c.flushLocked(ctx) // for the seats that are not asked
+	}
 	if len(c.later) > 0 {
 		if !first {
 			return nil, nil
@@ -170,31 +174,42 @@ func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]give
 	if len(got) > 0 {
 		return got, nil
 	}
-	return nil, errors.Join(errs...)
+	for _, err := range errs {
+		if len(errs) == len(seats) || errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
 func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]given, error) {
+	if s.down != nil && (len(c.seats) > 1 || errors.Is(s.down, wire.ErrConflict)) {
+		return nil, s.down
+	}
+	if !s.member || s.lapsed {
+		return nil, nil
+	}
+	ctx, cancel := c.boundLocked(ctx)
+	defer cancel()
 	// A new master may not know of the last acknowledgements.
 	if made := s.listener.made.Load(); s.doubt || made != s.asked {
+		s.doubt, s.asked = true, made
 		if err := c.reconcileLocked(ctx, s); err != nil {
-			return nil, err
+			return nil, s.failLocked(err)
 		}
-		s.asked = made
 	}
-	taken, err := s.to.TakeFrames(ctx, c.me, n, most, c.marksLocked(c.done)...)
-	if isGone := errors.Is(err, wire.ErrNotFound); err == nil || isGone || errors.Is(err, wire.ErrTooLarge) {
-		c.forgetLocked(c.done)
-		if isGone {
-			return nil, nil // renew joins again
-		}
-	} else {
-		s.doubt = true
+	taken, err := s.to.TakeFrames(ctx, c.me, n, most, s.acks...)
+	switch {
+	case errors.Is(err, wire.ErrNotFound):
+		signal(s.changed) // joins again
+		err = nil
+	case err != nil && !errors.Is(err, wire.ErrTooLarge):
+		return nil, s.failLocked(err)
 	}
-	c.done = nil // after another error the consumer repeats it
+	s.acks = s.acks[:0]
 	got := make([]given, len(taken))
 	for i, d := range taken {
-		got[i] = given{Delivery: d, seat: s, restarted: c.restarted}
-		c.restarted = false
+		got[i] = given{Delivery: d, seat: s}
 		c.held[got[i].id()] = holding{s, d.Mark, time.Now()}
 	}
 	return got, err
@@ -333,7 +348,7 @@ func describe(g *given, key string, start []byte, length int) wire.ConsumedFrame
 	width, height := dimensions(size)
 	f := wire.ConsumedFrame{
 		ID: g.id(), Source: g.Frame.Source(), Key: key, Time: g.Time, Width: width, Height: height, Format: g.Format,
-		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.restarted, Length: int64(length),
+		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Length: int64(length),
 	}
 	if f.Format == "" {
 		f.Format = formatOf(start)

@@ -1,96 +1,21 @@
 package groups
 
 import (
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestAcknowledgedFramesOutliveTheMaster: it dies while frames are written as fast as a
-// replica has them, and each of these reaches the group.
-func TestAcknowledgedFramesOutliveTheMaster(t *testing.T) {
-	b := newBedOf(t, 3, "cam-1")
-	b.keep()
-	group := wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 1_000_000}
-	consumer := b.join(group)
-	defer consumer.Close(false)
-
-	stored := map[uint64]bool{}
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		for n := range 300 {
-			if n == 100 {
-				b.servers.Master().Kill()
-			}
-			f := frame("cam-1", n)
-			pairs := []frames.Pair{{Key: f.Data("8x8"), Value: []byte("data " + f.String())}, {Key: f.Count(), Value: []byte("1")}}
-			if b.cluster.PutFrame(t.Context(), f, pairs, frames.PutOptions{Replicas: 1, ReplicaTimeout: time.Minute}, true) == nil {
-				stored[f.Number] = true
-			}
-		}
-	})
-	got := map[uint64]bool{}
-	take := func() {
-		some, err := consumer.Take(t.Context(), Want{Frames: 8, Wait: 100 * time.Millisecond})
-		if err != nil {
-			return // there is no master for a while
-		}
-		defer some.Release()
-		var ids []string
-		for _, f := range some.List {
-			key, _, _ := wire.ParseDataKey(f.Key)
-			if string(f.Data) != "data "+key.String() {
-				t.Errorf("frame %s has %q", key, f.Data)
-			}
-			got[key.Number], ids = true, append(ids, f.ID)
-		}
-		if err := consumer.End(t.Context(), ids, nil); err != nil {
-			t.Logf("acknowledged once more later: %v", err)
-		}
-	}
-	written := make(chan struct{})
-	go func() { writing.Wait(); close(written) }()
-	for busy := true; busy; {
-		take()
-		select {
-		case <-written:
-			busy = false
-		default:
-		}
-	}
-	redistest.Eventually(t, "every frame that was acknowledged", func() error {
-		take()
-		for _, n := range slices.Sorted(maps.Keys(stored)) {
-			if !got[n] {
-				return fmt.Errorf("frame %d is missing, of %d", n, len(stored))
-			}
-		}
-		return nil
-	})
-	if len(stored) < 150 {
-		t.Errorf("only %d frames were acknowledged", len(stored))
-	}
-	rdb := b.servers.Master().Client()
-	redistest.Eventually(t, "only the history is left", func() error {
-		take()
-		if left := rdb.Keys(t.Context(), "*cam-1?0*").Val(); len(left) > 2 {
-			return fmt.Errorf("%d keys: %.5q", len(left), left)
-		}
-		return nil
-	})
-}
-
 // TestOneFrameThatKillsItsReaders: a decoder crashes on the fourth of eight frames, each
 // time. That one is set aside, the others and what follows are not held up.
 func TestOneFrameThatKillsItsReaders(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "decoder", KeepLast: 3000}
@@ -145,46 +70,20 @@ func TestOneFrameThatKillsItsReaders(t *testing.T) {
 	if crashes != 3 {
 		t.Errorf("the decoder crashed %d times", crashes)
 	}
+	if e := b.event(wire.FrameFailed); e.Frame != frame("cam-1", 4).String() || e.Group != "decoder" {
+		t.Errorf("got %+v", e)
+	}
+	if e := b.event(wire.ConsumerLeft); e.Frames == 0 || e.Node != "n1" {
+		t.Errorf("got %+v", e)
+	}
 	b.write("cam-1", 1, 9, 10)
 	all(9)
-}
-
-// TestAWriterThatBeginsAnew uses the keys of frames that wait: those are lost for the
-// group, which says so, and none of the new ones ends early.
-func TestAWriterThatBeginsAnew(t *testing.T) {
-	b := newBed(t, "cam-1")
-	b.keep()
-	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 3000})
-	defer c.Close(false)
-	lag := func(n int64) {
-		t.Helper()
-		redistest.Eventually(t, "the frames wait", func() error {
-			s, err := b.cluster.GroupState(t.Context(), "g")
-			if err == nil && s.Sources[0].Waiting < n {
-				err = errors.New("not all of them")
-			}
-			return err
-		})
-	}
-	b.write("cam-1", 1, 1, 2, 3, 4, 5)
-	lag(5)
-	b.write("cam-1", 1, 1, 2, 3)
-	lag(8)
-	numbers, ids := b.take(c, 5)
-	if fmt.Sprint(numbers) != "[4 5 1 2 3]" {
-		t.Errorf("got the frames %v", numbers)
-	}
-	if err := c.End(t.Context(), ids, nil); err != nil {
-		t.Fatal(err)
-	}
-	if s, err := b.cluster.GroupState(t.Context(), "g"); err != nil || s.Sources[0].Lost != 3 || s.Sources[0].Acknowledged != 5 {
-		t.Errorf("%+v, %v", s.Sources, err)
-	}
 }
 
 // TestAConsumerThatDoesNotAcknowledgeInTime loses its frames and its sources, and gets
 // some again when it asks.
 func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
+	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10, AckWithin: 200}
@@ -209,4 +108,181 @@ func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
 	if numbers, _ := b.take(slow, 1); numbers[0] != 2 {
 		t.Errorf("it came back and got %v", numbers)
 	}
+}
+
+// A recorder misses five minutes at 25 frames a second, and later more than ten.
+func TestARecorderThatIsAway(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	in := wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 3000}
+	b.join(in).Close(false)
+	var values []any
+	for n := 1; n <= 5*60*25; n++ {
+		f := frame("cam-1", n)
+		values = append(values, f.Data("8x8"), "data "+f.String(), f.Count(), 1)
+	}
+	b.must(b.rdb.MSet(t.Context(), values...).Err())
+	b.keep()
+	b.await("recorder", "all are announced", func(s frames.GroupSource) bool { return s.Waiting+s.Dropped == 7500 })
+	c := b.join(in)
+	if first := b.want(c, span(4501, 7500)...); first.Dropped != 4500 || first.Restarted {
+		t.Errorf("the first frame is %+v", first)
+	}
+	c.Close(false)
+
+	b.put("cam-1", span(7501, 7600)...)
+	b.must(b.rdb.ZIncrBy(t.Context(), "framedb:ends", -float64((11 * time.Minute).Milliseconds()), "recorder").Err())
+	b.event(wire.GroupEnded)
+	b.awaitKeys("*recorder*", 0)
+	b.awaitKeys("*cam-1[?]0*", 2)
+	c = b.join(in)
+	defer c.Close(false)
+	b.put("cam-1", 8000, 8001)
+	if first, second := b.want(c, 8000), b.want(c, 8001); !first.Restarted || second.Restarted {
+		t.Errorf("got %+v, then %+v", first, second)
+	}
+}
+
+// A model takes 100 ms for a batch of eight cameras at 25 frames a second. After a second
+// one camera slows down to a frame a second, and one is unplugged. The clock is simulated.
+func TestBatchesWaitForNoCamera(t *testing.T) {
+	t.Parallel()
+	cameras := []wire.SourceID{"slow", "unplugged", "a", "b", "c", "d", "e", "f"}
+	b := newBed(t, cameras...)
+	c := b.join(wire.Consume{Sources: []string{"*"}, Group: "detector"})
+	defer c.Close(false)
+	newest, done := map[wire.SourceID]int{}, []string(nil)
+	for ms := 0; ms <= 3000; ms += 20 {
+		for i, camera := range cameras {
+			if ms%40 == 0 && (ms < 1000 || i > 1 || camera == "slow" && ms%1000 == 0) {
+				b.put(camera, ms)
+				newest[camera] = ms
+			}
+		}
+		if ms%100 != 0 {
+			continue
+		}
+		batch, err := c.Take(t.Context(), Want{Frames: 8, Wait: time.Hour, Done: done})
+		b.must(err)
+		got := map[wire.SourceID]int{}
+		done = nil
+		for _, f := range batch.List {
+			got[f.Source], done = b.check(f), append(done, f.ID)
+		}
+		batch.Release()
+		if len(done) != len(newest) || fmt.Sprint(got) != fmt.Sprint(newest) {
+			t.Fatalf("at %d ms: %d frames %v, want %v", ms, len(done), got, newest)
+		}
+		clear(newest)
+	}
+}
+
+// A tracker that always has frames in work still hands a camera to one that joins, and gets
+// it back in order when that one is killed.
+func TestABusyConsumerHandsSourcesOver(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1", "cam-2")
+	in := wire.Consume{Sources: []string{"cam-*"}, Group: "trackers", KeepLast: 100}
+	busy := b.join(in)
+	defer busy.Close(false)
+	b.put("cam-2", 1, 2, 3)
+	_, held := b.take(busy, 1)
+	other := b.join(in)
+	b.must(b.rdb.HIncrBy(t.Context(), "framedb:group:trackers", "wcam-2", time.Hour.Milliseconds()).Err()) // however slow the test is
+	b.put("cam-1", 11, 12)
+	b.want(busy, 11, 12)
+	b.must(busy.End(t.Context(), held, nil))
+	if numbers, _ := b.take(other, 1); numbers[0] != 2 {
+		t.Errorf("the new owner got frame %d", numbers[0])
+	}
+	other.Close(false)
+	b.want(busy, 2, 3)
+}
+
+func TestPendingTimeIsThatOfTheOldestFrame(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 100})
+	defer c.Close(false)
+	b.put("cam-1", 1, 2, 3)
+	_, ids := b.take(c, 3)
+	b.must(b.rdb.HSet(t.Context(), "framedb:group:g", "tcam-1", 1).Err())
+	b.must(c.End(t.Context(), ids[1:2], nil))
+	b.await("g", "the first frame counts", func(s frames.GroupSource) bool { return s.PendingSince.UnixMilli() == 1 })
+	b.must(c.End(t.Context(), ids[:1], nil))
+	b.await("g", "the third frame counts", func(s frames.GroupSource) bool { return s.PendingSince.UnixMilli() > 1 })
+	b.awaitKeys("framedb:pending:*", 0)
+}
+
+// Redis comes back empty, and refuses the first attempts to join again.
+func TestAConsumerKeepsTryingToJoin(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
+	defer c.Close(false)
+	_, err := b.rdb.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+		p.FlushAll(t.Context())
+		return p.HSet(t.Context(), "framedb:group:g", "ending", 1).Err()
+	})
+	b.must(err)
+	redistest.Eventually(t, "a refusal", func() error {
+		c.Take(t.Context(), Want{Frames: 1})
+		if stats := b.rdb.InfoMap(t.Context(), "errorstats"); stats.Item("Errorstats", "errorstat_ENDING") == "" {
+			return fmt.Errorf("%v", stats)
+		}
+		return nil
+	})
+	b.must(b.rdb.Del(t.Context(), "framedb:group:g").Err())
+	b.await("g", "the consumer is back", func(s frames.GroupSource) bool { return s.Owner == c.me.ID })
+	b.put("cam-1", 1)
+	if !b.want(c, 1).Restarted {
+		t.Error("the frame does not say that the group was lost")
+	}
+}
+
+func TestADeadClusterHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	far := b.another("c2", "t1", 1)
+	far.mapSource("cam-2", withGroups)
+	b.patience = patience
+	var c *Consumer
+	redistest.Eventually(t, "a consumer", func() (err error) {
+		c, _, err = b.Open(t.Context(), wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-*"}, Group: "g", KeepLast: 100})
+		return err
+	})
+	defer c.Close(false)
+	for _, on := range []*bed{b, far} {
+		on.await("g", "it has joined", func(s frames.GroupSource) bool { return s.Owner != "" })
+	}
+	far.put("cam-2", 100)
+	_, held := b.take(c, 1)
+	far.servers.Servers[0].Pause()
+	b.must(c.End(t.Context(), held, nil))
+	for n := range 30 {
+		b.put("cam-1", n)
+		b.want(c, n)
+	}
+	far.servers.Servers[0].Resume()
+	far.put("cam-2", 101)
+	b.want(c, 101)
+}
+
+// The number of dropped frames is reported though the frame that had it lacks the size.
+func TestNoDropIsSilent(t *testing.T) {
+	t.Parallel()
+	const source = "pread" // with the letter of a counter before it, this is "spread"
+	b := newBed(t, source)
+	c := b.join(wire.Consume{Sources: []string{source}, Group: "g", Size: "64x48"})
+	defer c.Close(false)
+	b.put(source, 1, 2)
+	if got, err := c.Take(t.Context(), Want{Frames: 1}); err != nil || len(got.List) > 0 {
+		t.Fatalf("got %+v, %v", got, err)
+	}
+	b.write(source, 1, 3)
+	b.keep()
+	if f := b.want(c, 3); f.Dropped != 1 {
+		t.Errorf("got %+v", f)
+	}
+	b.join(c.spec).Close(false) // the group's settings are unchanged
 }

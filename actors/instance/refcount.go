@@ -39,7 +39,7 @@ const againIn = time.Second
 type counter struct {
 	cfg     Config
 	cancel  context.CancelFunc
-	grouped grouped
+	grouped groups.SourceTracker
 }
 
 func newCounter(cfg Config) *counter { return &counter{cfg: cfg} }
@@ -85,7 +85,7 @@ func (s *counter) run(ctx context.Context) error {
 		defer stop()
 		s.follow(ctx, cluster, members)
 	})
-	keeper := groups.Keeper{Cluster: cluster, Sources: func() groups.Sources { return s.grouped.read(s.cfg.Store.View(), s.cfg.Cluster) }, Logger: s.cfg.Logger, Registerer: s.cfg.Counts.Registerer}
+	keeper := groups.Keeper{Cluster: cluster, Sources: func() groups.Sources { return s.grouped.Read(s.cfg.Store.View(), s.cfg.Cluster) }, Logger: s.cfg.Logger, Registerer: s.cfg.Counts.Registerer}
 	following.Go(func() { keeper.Run(ctx) })
 	rules := ruleBook{cluster: s.cfg.Cluster}
 	err := refcount.New(refcount.Config{

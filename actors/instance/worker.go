@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
@@ -23,7 +24,7 @@ const storeTimeout = 10 * time.Second
 type worker struct {
 	cfg     Config
 	now     func() time.Time
-	grouped grouped
+	grouped groups.SourceTracker
 }
 
 // result is what one round came to.
@@ -113,7 +114,7 @@ func (w *worker) input() (Input, bool) {
 		Cluster: *row, Past: w.cfg.Record.past,
 		Serves: w.cfg.Tags.Serves(row.NodeTag, row.Name),
 	}
-	if len(w.grouped.read(view, w.cfg.Cluster)) > 0 {
+	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
 		withEvents(&in.Cluster.ClusterSpec)
 	}
 	for _, i := range view.InstancesOf(w.cfg.Cluster) {

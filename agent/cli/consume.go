@@ -66,6 +66,7 @@ described, one a line.`,
 	f.IntVar(&o.options.Last, "last", 0, "begin with so many frames that were written before")
 	f.IntVar(&o.count, "count", 0, "end after so many frames")
 	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group have frames of one source at the same time")
+	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "after this time on one frame, others of the group take over (default: never)")
 	f.StringVar(&o.tag, "node-tag", "", "which of the sources' copies (default: that of the agent's node)")
 	f.StringVar(&o.dir, "dir", "", "write each frame to a file in this directory, named by its ID")
 	f.StringVar(&o.command, "exec", "", "run this shell command for each frame")
@@ -89,6 +90,12 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 	for frame, err := range consumer.All() {
 		if err != nil {
 			return err
+		}
+		if frame.Restarted {
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: the group was made anew: frames before %s may be missing\n", frame.ID)
+		}
+		if frame.Dropped > 0 && o.options.KeepLast > 1 {
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frames dropped before %s: %d\n", frame.ID, frame.Dropped)
 		}
 		switch err := handle(ctx, frame); {
 		case errors.Is(err, errGivenBack):

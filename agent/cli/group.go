@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,8 +13,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+const (
+	// rateOver is the time over which group list measures rates.
+	rateOver = time.Second
+	// silentMS and hangsMS are the ages of the newest frame and of a pending frame that
+	// group list marks with (!).
+	silentMS, hangsMS = 30_000, 60_000
+)
+
 func (a *app) groupCommand() *cobra.Command {
-	return group("group", "Look at consumer groups", a.groupList())
+	return group("group", "Look at consumer groups", a.groupList(), a.groupEvents())
 }
 
 func (a *app) groupList() *cobra.Command {
@@ -23,17 +32,29 @@ func (a *app) groupList() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List consumer groups: who gets what, and what waits",
 		Long: `List consumer groups with each of their sources: the consumer that gets its frames,
-how many frames wait and for how long (LAG), how many are being worked on and for how long
-(PENDING), the age of the source's newest frame (LAST FRAME), and
-how many were acknowledged, dropped because too many waited, set aside after three
-deliveries (FAILED), and gone from Redis before they were read (LOST).`,
+how many it acknowledges a second (FPS), the age of the source's newest frame (LAST FRAME),
+how many frames wait (LAG) or are being worked on (PENDING) and for how long, and how many
+were acknowledged, dropped because too many waited, set aside after three deliveries (FAILED),
+and gone from Redis before they were read (LOST). Sources without a group are listed under "-".
+
+Rates are measured over one second. (!) marks what needs attention.`,
 		Args: cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			list, err := s.client.Groups(ctx, wire.ClusterName(cluster))
 			if err != nil {
 				return err
 			}
-			return s.print(list, func() { s.groupTable(list) })
+			before, asked := list, time.Now()
+			if len(list.Groups) > 0 && !s.json() {
+				select {
+				case <-time.After(rateOver):
+				case <-ctx.Done():
+				}
+				if list, err = s.client.Groups(ctx, wire.ClusterName(cluster)); err != nil {
+					return err
+				}
+			}
+			return s.print(list, func() { s.groupTable(list, before, time.Since(asked)) })
 		}),
 	}
 	cmd.Flags().StringVar(&cluster, "cluster", "", "only those of this cluster")
@@ -41,26 +62,75 @@ deliveries (FAILED), and gone from Redis before they were read (LOST).`,
 	return cmd
 }
 
-func (s *session) groupTable(list wire.GroupList) {
-	t := newTable(s.out, "GROUP", "CLUSTER", "SOURCE", "CONSUMER", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "")
+// groupTable prints list, with the rates since an earlier one.
+func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
+	type key struct {
+		group   wire.GroupName
+		cluster wire.ClusterName
+		source  wire.SourceID
+	}
+	earlier := map[key]wire.GroupSource{}
+	for _, g := range before.Groups {
+		for _, source := range g.Sources {
+			earlier[key{g.Name, g.Cluster, source.Source}] = source
+		}
+	}
+	rate := func(n int64) string { return fmt.Sprintf("%.1f", float64(max(0, n))/elapsed.Seconds()) }
+	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "")
 	for _, g := range list.Groups {
-		name, ends := string(g.Name), ""
+		name := string(g.Name)
 		if g.Name.Anonymous() {
 			name = "(own)"
 		}
-		if len(g.Consumers) == 0 {
-			ends = "ends in " + (time.Duration(g.EndsIn) * time.Millisecond).Round(time.Second).String()
-		}
-		for _, source := range g.Sources {
-			last := "-"
-			if source.NewestMS > 0 {
-				last = seconds(source.NewestMS)
+		for _, now := range g.Sources {
+			was := earlier[key{g.Name, g.Cluster, now.Source}]
+			dropped := fmt.Sprint(now.Dropped)
+			if now.Dropped > was.Dropped { // at keep_last 1 the group asked for that
+				dropped = attention(dropped+" ("+rate(now.Dropped-was.Dropped)+"/s)", g.KeepLast > 1)
 			}
-			t.row(name, g.Cluster, source.Source, consumerCell(g, source.Consumer), last, backlog(source.Waiting, source.LagMS),
-				backlog(source.Pending, source.PendingMS), source.Acknowledged, source.Dropped, source.Failed, source.Lost, ends)
+			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), rate(now.Acknowledged-was.Acknowledged), lastFrameCell(now.NewestMS),
+				backlog(now.Waiting, now.LagMS), attention(backlog(now.Pending, now.PendingMS), now.PendingMS >= hangsMS),
+				now.Acknowledged, dropped, now.Failed, now.Lost, groupRemarks(g, now))
 		}
 	}
+	for _, u := range list.Unread {
+		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS), "-", "-", "-", "-", "-", "-", "")
+	}
 	t.flush()
+	s.unreachableGroups(list)
+}
+
+func attention(cell string, needed bool) string {
+	if needed {
+		return cell + " (!)"
+	}
+	return cell
+}
+
+func lastFrameCell(ms int64) string {
+	if ms == 0 {
+		return "-"
+	}
+	return attention(seconds(ms), ms >= silentMS)
+}
+
+func groupRemarks(g wire.Group, source wire.GroupSource) string {
+	var remarks []string
+	if len(g.Consumers) == 0 {
+		remarks = append(remarks, "ends in "+(time.Duration(g.EndsIn)*time.Millisecond).Round(time.Second).String())
+	}
+	if source.WithoutSize > 0 {
+		remarks = append(remarks, fmt.Sprintf("%d lacked the size asked for (!)", source.WithoutSize))
+	}
+	for _, c := range g.Consumers {
+		if c.PinnedBytes > 0 && (g.Spread || c.ID == source.Consumer) {
+			remarks = append(remarks, fmt.Sprintf("%s keeps %d MiB of shared memory (!)", c.Client, c.PinnedBytes>>20))
+		}
+	}
+	return strings.Join(remarks, "; ")
+}
+
+func (s *session) unreachableGroups(list wire.GroupList) {
 	for _, cluster := range slices.Sorted(maps.Keys(list.Unreachable)) {
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: cluster %s cannot be asked: %s\n", cluster, list.Unreachable[cluster])
 	}

@@ -17,6 +17,7 @@ type metadataFlags struct {
 	sizes    []string
 	refCount int
 	groups   bool
+	history  int
 }
 
 func (m *metadataFlags) add(cmd *cobra.Command) {
@@ -24,11 +25,12 @@ func (m *metadataFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&m.sizes, "sizes", nil, `its "sizes": the sizes that are written, such as 1920x1080,608x608`)
 	cmd.Flags().IntVar(&m.refCount, "ref-count", 0, "how many programs count each frame down by themselves")
 	cmd.Flags().BoolVar(&m.groups, "groups", false, "consumer groups get the source's frames (framedb consume)")
+	cmd.Flags().IntVar(&m.history, "history", 1, "with --groups: how many of the newest frames are kept for consume --last")
 }
 
 func (m *metadataFlags) given(cmd *cobra.Command) bool {
 	f := cmd.Flags()
-	return f.Changed("metadata") || f.Changed("sizes") || f.Changed("ref-count") || f.Changed("groups")
+	return f.Changed("metadata") || f.Changed("sizes") || f.Changed("ref-count") || f.Changed("groups") || f.Changed("history")
 }
 
 // merge puts the flags over what there is; nil when there is nothing at all.
@@ -54,6 +56,10 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 	if err := m.count(cmd, object); err != nil {
 		return nil, err
 	}
+	if cmd.Flags().Changed("history") && string(object["groups"]) != "true" {
+		return nil, usagef(cmd, "--history needs --groups")
+	}
+	put("history", "history", m.history)
 	if len(object) == 0 {
 		return nil, nil
 	}

@@ -1,6 +1,7 @@
 package frames
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -26,7 +27,7 @@ var groupScript string
 const (
 	fnGroupAnnounce function = "group_announce"
 	fnGroupJoin     function = "group_join"
-	fnGroupRenew    function = "group_renew"
+	fnGroupAdopt    function = "group_adopt"
 	fnGroupTake     function = "group_take"
 	fnGroupAck      function = "group_ack"
 	fnGroupNack     function = "group_nack"
@@ -36,12 +37,19 @@ const (
 	fnGroupAssign   function = "group_assign"
 	fnGroupList     function = "group_list"
 	fnGroupRelieve  function = "group_relieve"
-	fnGroupForget   function = "group_forget"
+	fnGroupSources  function = "group_sources"
+	fnGroupHistory  function = "group_history"
+	fnGroupExport   function = "group_export"
+	fnGroupImport   function = "group_import"
+	fnGroupArrive   function = "group_arrive"
+	fnGroupRetire   function = "group_retire"
+	fnGroupRecord   function = "group_record"
 )
 
 func groupFunctions() []function {
-	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupRenew, fnGroupTake, fnGroupAck, fnGroupNack,
-		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve, fnGroupForget}
+	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupAdopt, fnGroupTake, fnGroupAck, fnGroupNack,
+		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve,
+		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupArrive, fnGroupRetire, fnGroupRecord}
 }
 
 // Mark tells the frames of a cluster apart: each announced frame has another one,
@@ -79,7 +87,21 @@ func (c *Cluster) Announce(ctx context.Context, frames []Announcement) (int, err
 	for _, f := range frames {
 		args = append(args, f.args()...)
 	}
-	reply, err := c.run(ctx, fnGroupAnnounce, true, nil, args)
+	return c.announce(ctx, fnGroupAnnounce, args)
+}
+
+// Adopt is Announce for frames whose writers only stored them. A frame whose count is
+// below least(source) was written without the groups' use, so it keeps the uses that it has.
+func (c *Cluster) Adopt(ctx context.Context, frames []Announcement, least func(wire.SourceID) int) (int, error) {
+	args := make([]string, 0, 5*len(frames))
+	for _, f := range frames {
+		args = append(append(args, strconv.Itoa(least(f.Frame.Source()))), f.args()...)
+	}
+	return c.announce(ctx, fnGroupAdopt, args)
+}
+
+func (c *Cluster) announce(ctx context.Context, f function, args []string) (int, error) {
+	reply, err := c.run(ctx, f, true, nil, args)
 	n := 0
 	results, _ := reply.([]any)
 	for _, r := range results {
@@ -118,25 +140,43 @@ type Join struct {
 	Spread bool
 	// For is how long the consumer lasts unless it is renewed.
 	For time.Duration
-	// Last is how many frames of its history a source begins with.
+	// Last is how many frames of its history a source begins with, or FromStart.
 	Last    int
 	Info    json.RawMessage // see GroupState.Consumers
 	Sources []wire.SourceID
 }
 
+// FromStart, as Join.Last, is for a source that was mapped after the consumer started. The
+// group begins with the source's history, and earlier frames count as dropped.
+const FromStart = -1
+
+// Joined is the result of JoinGroup.
+type Joined struct {
+	Born      string // differs for each group that is made anew under the same name
+	Created   bool   // this call made the group
+	Restarted bool   // the group had ended because it had no consumer
+	Entered   bool   // the consumer was no member before
+	Moving    bool   // sources are held back; see CopyGroups
+	Empty     bool   // the group has no source
+}
+
 // JoinGroup makes a consumer and, if need be, its group, which gets all frames of
-// the sources that are announced from now on. Called again it adds sources.
-// It reports whether the group existed before and had ended.
+// the sources that are announced from now on. Called again, it renews the consumer
+// and adds sources.
 //
-// Errors: ErrConflict (others use the group with another KeepLast or Spread; the
-// group is just being ended), and as for any call.
-func (c *Cluster) JoinGroup(ctx context.Context, j Join) (restarted bool, err error) {
+// Errors: ErrConflict (others use the group with another KeepLast or Spread),
+// ErrUnavailable (the group is being ended), and as for any call.
+func (c *Cluster) JoinGroup(ctx context.Context, j Join) (Joined, error) {
 	args := []string{string(j.Group), j.ID, strconv.Itoa(j.KeepLast), flag(j.Spread), inMilliseconds(j.For), strconv.Itoa(j.Last), string(j.Info)}
 	for _, s := range j.Sources {
 		args = append(args, string(s))
 	}
 	reply, err := c.run(ctx, fnGroupJoin, true, nil, args)
-	return reply == int64(1), err
+	f := texts(reply)
+	if err != nil || len(f) != 6 {
+		return Joined{}, cmp.Or(err, resp.ErrProtocol)
+	}
+	return Joined{Born: f[0], Created: f[1] == "1", Restarted: f[2] == "1", Entered: f[3] == "1", Moving: f[4] == "1", Empty: f[5] == "1"}, nil
 }
 
 func flag(b bool) string {
@@ -144,22 +184,6 @@ func flag(b bool) string {
 		return "1"
 	}
 	return "0"
-}
-
-// RenewConsumers has consumers last for d from now on, and reports for each
-// whether it still existed.
-func (c *Cluster) RenewConsumers(ctx context.Context, d time.Duration, consumers []Consumer) ([]bool, error) {
-	args := []string{inMilliseconds(d)}
-	for _, m := range consumers {
-		args = append(args, string(m.Group), m.ID)
-	}
-	reply, err := c.run(ctx, fnGroupRenew, true, nil, args)
-	there := make([]bool, len(consumers))
-	results, _ := reply.([]any)
-	for i := range min(len(results), len(there)) {
-		there[i] = results[i] == int64(1)
-	}
-	return there, err
 }
 
 // Delivery is a frame that a consumer was given.
@@ -187,6 +211,10 @@ func (c *Cluster) TakeFrames(ctx context.Context, m Consumer, n, most int, done 
 	if err != nil {
 		return nil, err
 	}
+	return parseEntries(reply)
+}
+
+func parseEntries(reply any) ([]Delivery, error) {
 	entries, _ := reply.([]any)
 	taken := make([]Delivery, 0, len(entries))
 	for _, e := range entries {
@@ -198,6 +226,15 @@ func (c *Cluster) TakeFrames(ctx context.Context, m Consumer, n, most int, done 
 		taken = append(taken, d)
 	}
 	return taken, nil
+}
+
+// HeldFrames returns the frames that a consumer was given and has not ended.
+func (c *Cluster) HeldFrames(ctx context.Context, m Consumer) ([]Delivery, error) {
+	reply, err := c.readGroupKey(ctx, "HVALS", "framedb:held:"+m.ID)
+	if err != nil {
+		return nil, err
+	}
+	return parseEntries(reply)
 }
 
 // GroupsKey is the hash that has the groups of a source, by name.
@@ -248,19 +285,10 @@ func (c *Cluster) EndFrames(ctx context.Context, m Consumer, why Outcome, marks 
 	return c.number(ctx, fnGroupAck, withMarks([]string{string(m.Group), m.ID, string(why)}, marks))
 }
 
-// ReturnFrames has frames that the consumer holds wait again, before all others.
-// One that was delivered three times fails. Returns how many it held.
-func (c *Cluster) ReturnFrames(ctx context.Context, m Consumer, marks []Mark) (int, error) {
-	if len(marks) == 0 {
-		return 0, nil
-	}
-	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID}, marks))
-}
-
-// ReturnOthers has all frames wait again that the consumer holds but does not know
-// of, because an answer was lost or a failover undid what it had acknowledged.
+// ReturnOthers has all frames that the consumer holds, except the known ones, wait again
+// at the front. One that was delivered three times fails. Returns how many there were.
 func (c *Cluster) ReturnOthers(ctx context.Context, m Consumer, known []Mark) (int, error) {
-	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID, "-"}, known))
+	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID}, known))
 }
 
 func withMarks(args []string, marks []Mark) []string {
@@ -319,23 +347,22 @@ func refusedByGroup(err error) error {
 	case "HOLDS":
 		return final{wire.InField("take", wire.Errorf(wire.CodeTooLarge, "the consumer holds too many frames: acknowledge some first"))}
 	case "ENDING":
-		return final{wire.InField("group", wire.Errorf(wire.CodeConflict, "the group is being ended: retry in a second"))}
+		return final{wire.InField("group", wire.Errorf(wire.CodeUnavailable, "the group is being ended: retry in a second"))}
 	case "DIFFERS":
 		return final{differs(err)}
 	}
 	return err
 }
 
-// differs names the group's settings, which the refusal has.
+// differs names the setting on which a consumer and its group disagree, with both values.
 func differs(err error) error {
-	f := strings.Fields(err.Error())
-	if len(f) != 3 {
+	f := strings.Fields(err.Error()) // the code, then keep_last and spread of the group and of the consumer
+	if len(f) != 5 {
 		return wire.AsError(err)
 	}
-	spread := "without"
-	if f[2] == "1" {
-		spread = "with"
+	const text = "the group is in use with %s %v, not %v: use the same, or another group"
+	if f[1] != f[3] {
+		return wire.InField("keep_last", wire.Errorf(wire.CodeConflict, text, "keep_last", f[1], f[3]))
 	}
-	return wire.InField("keep_last", wire.Errorf(wire.CodeConflict,
-		"the group is in use with keep_last %s, %s spread: use the same, or another group", f[1], spread))
+	return wire.InField("spread", wire.Errorf(wire.CodeConflict, text, "spread", f[2] == "1", f[4] == "1"))
 }

@@ -8,13 +8,16 @@
 --    framedb:ready:<G>:<C>    sorted set: sources of C that have waiting frames, by
 --                             whose turn it is; without C, those without an owner
 --    framedb:held:<C>         hash: the entries that C was given, by their marks
---    framedb:group:<G>        hash: keep, spread, generation (of consumers and
+--    framedb:group:<G>        hash: keep, spread, born, generation (of consumers and
 --                             sources), and for each source a letter and its name:
---                             o owner, n next owner, p pending frames, t since when
---                             in milliseconds; counters:
---                             a acknowledged, d dropped, f failed, l lost, r
---                             redelivered, z without the size asked for; s is d + l
---                             as the last frame told
+--                             o owner, n next owner, w until when deliveries pause
+--                             for that handover, p pending frames, t when the oldest
+--                             of them was delivered; counters: a acknowledged,
+--                             d dropped, f failed, l lost, r redelivered, z without
+--                             the size asked for; s is d + l as last reported
+--    framedb:pending:<G>:<S>  sorted set: the other pending frames, by delivery time
+--    framedb:moved:<G>        hash: sources that moved here, and when; they are held
+--                             back until their former cluster has been drained
 --    framedb:sources:<G>      set: the sources of G
 --    framedb:members:<G>      hash: the consumers of G, each with what it told
 --    framedb:consumers        sorted set: "<G> <C>" by when the consumer expires
@@ -22,6 +25,9 @@
 --    framedb:ended            sorted set: the groups that ended, by when
 --    framedb:failed           list: {group, frame, mark, at} of frames that ended
 --                             after max_deliveries, the newest 10,000
+--    framedb:events           list: the newest 100 events, as JSON
+--    framedb:histories        hash: the sources that have a history, with its length
+--    framedb:announced        hash: frames announced by writers (w<S>) and agents (a<S>)
 --
 -- An entry is "<mark> <deliveries> <dropped> <time> <frame> <sizes> <rest>". The
 -- mark is unique and rises; it is also when the frame's count expires, far beyond
@@ -30,8 +36,11 @@
 --
 -- Channel framedb:ready:<G>:<C> tells that C may take frames.
 
-local max_deliveries, keep_failed, keep_ended = 3, 10000, 1000
+local max_deliveries, keep_failed, keep_ended, keep_events = 3, 10000, 1000, 100
 local linger_ms = 600000 -- how long a group lasts without a consumer
+-- handover_ms bounds the pause in which a source's owner finishes its pending frames:
+-- some programs acknowledge a frame only after they got the next one.
+local handover_ms = 5000
 local least_mark = 1e15
 
 local function micros()
@@ -40,6 +49,9 @@ local function micros()
 end
 
 local function millis() return math.floor(micros() / 1000) end
+
+-- stamp is millis as digits: some versions of Redis would store the number with an exponent.
+local function stamp() return string.format('%.0f', millis()) end
 
 local function source_of(frame) return (frame:match('^[^?]+')) end
 
@@ -75,6 +87,15 @@ local function note(g, letter, source)
   if g ~= '' then redis.call('HINCRBY', 'framedb:group:' .. g, letter .. source, 1) end
 end
 
+-- reported names a source's field s. For one name that would be the field "spread".
+local function reported(source) return (source == 'pread' and 'S' or 's') .. source end
+
+local function record(event)
+  event.at_ms = millis()
+  redis.call('RPUSH', 'framedb:events', cjson.encode(event))
+  redis.call('LTRIM', 'framedb:events', -keep_events, -1)
+end
+
 -- make_ready has the source's owner take frames of it.
 local function make_ready(g, source)
   if g == '' then return end
@@ -98,22 +119,17 @@ local function push(g, source, entry, keep)
   local n = redis.call('RPUSH', 'framedb:waiting:' .. g .. ':' .. source, entry)
   if n > tonumber(keep) then drop(g, source, tonumber(keep)) end
   if n == 1 then make_ready(g, source) end
+  if n == 1 and g == '' then redis.call('HSETNX', 'framedb:histories', source, keep) end
 end
 
 -- groups_of returns names and keep_last of a source's groups in turn, with its
--- history, which keeps one frame where nothing else was said.
+-- history, which keeps one frame by default.
 local function groups_of(source)
-  local all, told = redis.call('HGETALL', 'framedb:groups:' .. source), false
-  for i = #all - 1, 1, -2 do
-    if all[i] == '' then
-      told = true
-      if all[i + 1] == '0' then
-        table.remove(all, i)
-        table.remove(all, i)
-      end
-    end
+  local all = redis.call('HGETALL', 'framedb:groups:' .. source)
+  for i = 1, #all, 2 do
+    if all[i] == '' then return all end
   end
-  if not told then all[#all + 1], all[#all + 2] = '', '1' end
+  all[#all + 1], all[#all + 2] = '', '1'
   return all
 end
 
@@ -129,9 +145,9 @@ local function present(frame, sizes)
 end
 
 -- announce gives one frame to the groups of its source. The writer counted one
--- use for all of them together. Returns 1, 0 when there is nothing to announce,
--- and -1 when the count is no integer.
-local function announce(frame, time, sizes, rest)
+-- use for all of them together, unless the count is below least. Returns 1, 0 when
+-- there is nothing to announce, and -1 when the count is no integer.
+local function announce(by, least, frame, time, sizes, rest)
   local count = 'ref__' .. frame
   local expires = redis.call('PEXPIRETIME', count)
   if expires == -2 or expires > least_mark then return 0 end
@@ -139,7 +155,8 @@ local function announce(frame, time, sizes, rest)
   if sizes == '' then return 0 end
   local source = source_of(frame)
   local groups = groups_of(source)
-  local left = redis.pcall('INCRBY', count, #groups / 2 - 1)
+  local counted = least == 0 or (tonumber(redis.call('GET', count)) or 0) >= least
+  local left = redis.pcall('INCRBY', count, #groups / 2 - (counted and 1 or 0))
   if type(left) == 'table' then return -1 end
   if left <= 0 then
     unlink(frame, sizes)
@@ -150,6 +167,7 @@ local function announce(frame, time, sizes, rest)
   if time == '0' then time = string.format('%.0f', math.floor(mark / 1000)) end
   local entry = table.concat({mark, '0', '0', time, frame, sizes, rest}, ' ')
   for i = 1, #groups, 2 do push(groups[i], source, entry, groups[i + 1]) end
+  redis.call('HINCRBY', 'framedb:announced', by .. source, 1)
   return 1
 end
 
@@ -159,7 +177,14 @@ end
 -- Answers what announce returned for each.
 local function group_announce(keys, args)
   local results = {}
-  for i = 1, #args, 4 do results[#results + 1] = announce(args[i], args[i + 1], args[i + 2], args[i + 3]) end
+  for i = 1, #args, 4 do results[#results + 1] = announce('w', 0, unpack(args, i, i + 3)) end
+  return results
+end
+
+-- group_adopt is group_announce for agents, with announce's least before each frame.
+local function group_adopt(keys, args)
+  local results = {}
+  for i = 1, #args, 5 do results[#results + 1] = announce('a', tonumber(args[i]), unpack(args, i + 1, i + 4)) end
   return results
 end
 
@@ -167,16 +192,22 @@ end
 local function give(g, source, c)
   local group = 'framedb:group:' .. g
   local old = redis.call('HGET', group, 'o' .. source) or ''
-  redis.call('HDEL', group, 'n' .. source)
+  redis.call('HDEL', group, 'n' .. source, 'w' .. source)
   if old == c then return end
   if c == '' then redis.call('HDEL', group, 'o' .. source) else redis.call('HSET', group, 'o' .. source, c) end
   if redis.call('ZREM', 'framedb:ready:' .. g .. ':' .. old, source) == 1 then make_ready(g, source) end
 end
 
 -- settle notes that a frame of the source is not pending any more.
-local function settle(g, source)
+local function settle(g, source, mark)
   local group = 'framedb:group:' .. g
-  if redis.call('HINCRBY', group, 'p' .. source, -1) > 0 then return end
+  if redis.call('HINCRBY', group, 'p' .. source, -1) > 0 then
+    local others = 'framedb:pending:' .. g .. ':' .. source
+    if redis.call('ZREM', others, mark) == 0 then -- it was the oldest
+      redis.call('HSET', group, 't' .. source, redis.call('ZPOPMIN', others)[2] or stamp())
+    end
+    return
+  end
   redis.call('HDEL', group, 'p' .. source, 't' .. source)
   local new = redis.call('HGET', group, 'n' .. source)
   if new then give(g, source, new) end
@@ -188,6 +219,7 @@ local function fail(g, mark, frame, sizes)
   note(g, 'f', source_of(frame))
   redis.call('RPUSH', 'framedb:failed', cjson.encode({group = g, frame = frame, mark = mark, at = millis()}))
   redis.call('LTRIM', 'framedb:failed', -keep_failed, -1)
+  record({kind = 'frame_failed', group = g, frame = frame})
 end
 
 -- put_back has frames that c holds wait again, before all others and in their
@@ -201,7 +233,7 @@ local function put_back(g, c, marks)
       local mark, deliveries, _, _, frame, sizes = parse(entry)
       local source = source_of(frame)
       redis.call('HDEL', held, m)
-      settle(g, source)
+      settle(g, source, mark)
       if tonumber(deliveries) >= max_deliveries then
         fail(g, mark, frame, sizes)
       else
@@ -219,8 +251,11 @@ local function put_back(g, c, marks)
 end
 
 -- begin has a group get the frames of a source from now on, and up to last frames
--- of its history.
+-- of its history. With last -1 the group should have had all frames of the source:
+-- those that are gone count as dropped.
 local function begin(g, source, keep, last)
+  local all = last < 0
+  if all then last = tonumber(keep) end
   redis.call('HSET', 'framedb:groups:' .. source, g, keep)
   local n = 0
   for _, entry in ipairs(last > 0 and redis.call('LRANGE', 'framedb:waiting::' .. source, -last, -1) or {}) do
@@ -232,16 +267,21 @@ local function begin(g, source, keep, last)
     end
   end
   if n > 0 then make_ready(g, source) end
+  if all then
+    local by = redis.call('HMGET', 'framedb:announced', 'w' .. source, 'a' .. source)
+    redis.call('HSET', 'framedb:group:' .. g, 'd' .. source, math.max(0, (by[1] or 0) + (by[2] or 0) - n))
+  end
 end
 
 -- configure sets what all consumers of a group agree on. Returns a refusal when
 -- others use the group as it was.
 local function configure(g, keep, spread)
   local group = 'framedb:group:' .. g
+  if redis.call('HEXISTS', group, 'ending') == 1 then return redis.error_reply('ENDING wait') end
   local before = redis.call('HMGET', group, 'keep', 'spread')
   if before[1] == keep and before[2] == spread then return end
   if before[1] and (redis.call('EXISTS', 'framedb:members:' .. g) == 1 or redis.call('EXISTS', 'framedb:ready:' .. g .. ':') == 1) then
-    return redis.error_reply('DIFFERS ' .. before[1] .. ' ' .. before[2])
+    return redis.error_reply('DIFFERS ' .. before[1] .. ' ' .. before[2] .. ' ' .. keep .. ' ' .. spread)
   end
   redis.call('HSET', group, 'keep', keep, 'spread', spread)
   for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
@@ -249,36 +289,29 @@ local function configure(g, keep, spread)
   end
 end
 
--- group_join makes a consumer, or gives one more sources. ARGV: G, C, keep_last,
--- spread (0 or 1), for how many milliseconds it lasts, how many frames of the
--- history a source begins with, what it tells of itself, sources. Answers 1 when
--- the group had ended before, else 0.
+-- group_join makes or renews a consumer, and adds sources to its group. ARGV: G, C,
+-- keep_last, spread (0 or 1), for how many milliseconds it lasts, begin's last, its
+-- description, sources. Answers the fields of Joined in group.go.
 local function group_join(keys, args)
   local g, c, keep = args[1], args[2], args[3]
   local group = 'framedb:group:' .. g
-  if redis.call('HEXISTS', group, 'ending') == 1 then return redis.error_reply('ENDING wait') end
+  local created = 1 - redis.call('EXISTS', group)
   local refused = configure(g, keep, args[4])
   if refused then return refused end
-  redis.call('HSET', 'framedb:members:' .. g, c, args[7])
+  redis.call('HSETNX', group, 'born', micros())
+  local entered = redis.call('HSET', 'framedb:members:' .. g, c, args[7])
+  local changed = entered == 1
   redis.call('ZADD', 'framedb:consumers', millis() + args[5], g .. ' ' .. c)
   redis.call('ZADD', 'framedb:ends', 'inf', g)
   for i = 8, #args do
-    if redis.call('SADD', 'framedb:sources:' .. g, args[i]) == 1 then begin(g, args[i], keep, tonumber(args[6])) end
+    if redis.call('SADD', 'framedb:sources:' .. g, args[i]) == 1 then
+      begin(g, args[i], keep, tonumber(args[6]))
+      changed = true
+    end
   end
-  redis.call('HINCRBY', group, 'generation', 1)
-  return redis.call('ZREM', 'framedb:ended', g)
-end
-
--- group_renew has consumers last for ARGV[1] milliseconds from now. ARGV: then G
--- and C in turn. Answers for each 1, or 0 when there is none.
-local function group_renew(keys, args)
-  local results, ends = {}, millis() + args[1]
-  for i = 2, #args, 2 do
-    local there = redis.call('HEXISTS', 'framedb:members:' .. args[i], args[i + 1])
-    if there == 1 then redis.call('ZADD', 'framedb:consumers', ends, args[i] .. ' ' .. args[i + 1]) end
-    results[#results + 1] = there
-  end
-  return results
+  if changed then redis.call('HINCRBY', group, 'generation', 1) end
+  return {redis.call('HGET', group, 'born'), created, redis.call('ZREM', 'framedb:ended', g), entered,
+    redis.call('EXISTS', 'framedb:moved:' .. g), 1 - redis.call('EXISTS', 'framedb:sources:' .. g)}
 end
 
 -- next_entry takes the next frame off a source's list, past those that are gone.
@@ -303,16 +336,20 @@ end
 local function deliver(g, c, source, mark, deliveries, dropped, rest)
   local group = 'framedb:group:' .. g
   if deliveries == 0 then
-    local n = redis.call('HMGET', group, 'd' .. source, 'l' .. source, 's' .. source)
+    local n = redis.call('HMGET', group, 'd' .. source, 'l' .. source, reported(source))
     local all = (n[1] or 0) + (n[2] or 0)
     dropped = string.format('%.0f', all - (n[3] or 0))
-    if dropped ~= '0' then redis.call('HSET', group, 's' .. source, all) end
+    if dropped ~= '0' then redis.call('HSET', group, reported(source), all) end
   else
     note(g, 'r', source)
   end
   local entry = mark .. ' ' .. deliveries + 1 .. ' ' .. dropped .. ' ' .. rest
   redis.call('HSET', 'framedb:held:' .. c, mark, entry)
-  if redis.call('HINCRBY', group, 'p' .. source, 1) == 1 then redis.call('HSET', group, 't' .. source, string.format('%.0f', millis())) end
+  if redis.call('HINCRBY', group, 'p' .. source, 1) == 1 then
+    redis.call('HSET', group, 't' .. source, stamp())
+  else
+    redis.call('ZADD', 'framedb:pending:' .. g .. ':' .. source, millis(), mark)
+  end
   return entry
 end
 
@@ -323,15 +360,32 @@ local function ack(g, c, letter, args, first)
   for i = first, #args do
     local entry = redis.call('HGET', held, args[i])
     if entry then
-      local mark, _, _, _, frame, sizes = parse(entry)
+      local mark, _, dropped, _, frame, sizes = parse(entry)
       redis.call('HDEL', held, args[i])
       finish(mark, frame, sizes)
       note(g, letter, source_of(frame))
-      settle(g, source_of(frame))
+      settle(g, source_of(frame), mark)
+      if letter ~= 'a' and dropped ~= '0' then -- no program saw it: the next frame reports its number
+        redis.call('HINCRBY', 'framedb:group:' .. g, reported(source_of(frame)), '-' .. dropped)
+      end
       n = n + 1
     end
   end
   return n
+end
+
+-- next_source takes the source whose turn it is off ready, and returns it with its score.
+-- Sources that are moving to another consumer or from another cluster go into paused.
+local function next_source(g, ready, paused, moved)
+  while true do
+    local source, at = unpack(redis.call('ZPOPMIN', ready))
+    if not source then return end
+    local handover = redis.call('HGET', 'framedb:group:' .. g, 'w' .. source)
+    if not (handover and millis() < tonumber(handover) or moved and redis.call('HEXISTS', 'framedb:moved:' .. g, source) == 1) then
+      return source, at
+    end
+    paused[source] = at
+  end
 end
 
 -- group_take gives waiting frames to a consumer, of its sources in turn. One that
@@ -344,8 +398,9 @@ local function group_take(keys, args)
   if redis.call('HLEN', 'framedb:held:' .. c) + n > tonumber(args[4]) then return redis.error_reply('HOLDS too many') end
   local shared = redis.call('HGET', 'framedb:group:' .. g, 'spread') == '1'
   local ready, taken, turn = 'framedb:ready:' .. g .. ':' .. (shared and '' or c), {}, micros()
+  local paused, moved = {}, redis.call('EXISTS', 'framedb:moved:' .. g) == 1
   while #taken < n do
-    local source, at = unpack(redis.call('ZPOPMIN', ready))
+    local source, at = next_source(g, ready, paused, moved)
     if not source then break end
     local mark, deliveries, dropped, rest = next_entry(g, source, #taken == 0)
     if mark == true then
@@ -356,6 +411,7 @@ local function group_take(keys, args)
     if redis.call('EXISTS', 'framedb:waiting:' .. g .. ':' .. source) == 1 then redis.call('ZADD', ready, turn + #taken, source) end
     if mark and deliveries > 0 then break end
   end
+  for source, at in pairs(paused) do redis.call('ZADD', ready, at, source) end
   return taken
 end
 
@@ -363,17 +419,13 @@ end
 -- their marks. Answers how many C held.
 local function group_ack(keys, args) return ack(args[1], args[2], args[3], args, 4) end
 
--- group_nack has frames wait again. ARGV: G, C and their marks; without marks, all
--- that C holds but those behind "-". Answers how many.
+-- group_nack has the frames that C holds wait again. ARGV: G, C, and the marks of those
+-- that C keeps. Answers how many.
 local function group_nack(keys, args)
   local marks, keep = {}, {}
-  if args[3] == '-' then
-    for i = 4, #args do keep[args[i]] = true end
-    for _, m in ipairs(redis.call('HKEYS', 'framedb:held:' .. args[2])) do
-      if not keep[m] then marks[#marks + 1] = m end
-    end
-  else
-    for i = 3, #args do marks[#marks + 1] = args[i] end
+  for i = 3, #args do keep[args[i]] = true end
+  for _, m in ipairs(redis.call('HKEYS', 'framedb:held:' .. args[2])) do
+    if not keep[m] then marks[#marks + 1] = m end
   end
   return put_back(args[1], args[2], marks)
 end
@@ -381,18 +433,24 @@ end
 -- leave ends a consumer; returns how many frames it held.
 local function leave(g, c)
   redis.call('ZREM', 'framedb:consumers', g .. ' ' .. c)
+  local info = redis.call('HGET', 'framedb:members:' .. g, c)
   if redis.call('HDEL', 'framedb:members:' .. g, c) == 0 then return 0 end
   local group = 'framedb:group:' .. g
   local fields = redis.call('HGETALL', group)
   for i = 1, #fields, 2 do
     local letter, source = fields[i]:sub(1, 1), fields[i]:sub(2)
-    if fields[i + 1] == c and letter == 'n' then redis.call('HDEL', group, fields[i]) end
+    if fields[i + 1] == c and letter == 'n' then redis.call('HDEL', group, fields[i], 'w' .. source) end
     if fields[i + 1] == c and letter == 'o' then give(g, source, redis.call('HGET', group, 'n' .. source) or '') end
   end
   local n = put_back(g, c, redis.call('HKEYS', 'framedb:held:' .. c))
   redis.call('HINCRBY', group, 'generation', 1)
+  if n > 0 and g:sub(1, 1) ~= '~' then
+    local ok, who = pcall(cjson.decode, info)
+    who = ok and type(who) == 'table' and who or {}
+    record({kind = 'consumer_left', group = g, node = who.node, client = who.client, frames = n})
+  end
   if redis.call('EXISTS', 'framedb:members:' .. g) == 0 then
-    redis.call('ZADD', 'framedb:ends', g:sub(1, 1) == '~' and 0 or millis() + linger_ms, g)
+    redis.call('ZADD', 'framedb:ends', (g:sub(1, 1) == '~' or redis.call('EXISTS', 'framedb:sources:' .. g) == 0) and 0 or millis() + linger_ms, g)
   end
   return n
 end
@@ -426,53 +484,21 @@ local function group_end(keys, args)
   if not g then return {} end
   local group, left = 'framedb:group:' .. g, tonumber(args[1])
   redis.call('HSET', group, 'ending', 1)
+  local in_use = redis.call('EXISTS', 'framedb:sources:' .. g) == 1
   for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
     redis.call('HDEL', 'framedb:groups:' .. source, g)
     left = left - empty(g, source, left)
     if left <= 0 then return {g, 1} end
     redis.call('SREM', 'framedb:sources:' .. g, source)
   end
-  redis.call('UNLINK', group, 'framedb:members:' .. g, 'framedb:ready:' .. g .. ':')
+  redis.call('UNLINK', group, 'framedb:moved:' .. g, 'framedb:members:' .. g, 'framedb:ready:' .. g .. ':')
   redis.call('ZREM', 'framedb:ends', g)
-  if g:sub(1, 1) ~= '~' then
+  if in_use and g:sub(1, 1) ~= '~' then
+    record({kind = 'group_ended', group = g})
     redis.call('ZADD', 'framedb:ended', millis(), g)
     redis.call('ZREMRANGEBYRANK', 'framedb:ended', 0, -keep_ended - 1)
   end
   return {g, 0}
-end
-
--- weight estimates the bytes of a group's waiting frames of one source, by the first.
-local function weight(g, source)
-  local list = 'framedb:waiting:' .. g .. ':' .. source
-  local n = redis.call('LLEN', list)
-  if n == 0 then return 0, 0 end
-  local _, _, _, _, frame, sizes = parse(redis.call('LINDEX', list, 0))
-  local bytes = 100
-  for size in sizes:gmatch('[^,]+') do bytes = bytes + redis.call('STRLEN', frame .. '__' .. size) end
-  return n * bytes, n
-end
-
--- group_relieve drops up to ARGV[1] of the oldest frames, and at most a tenth, that wait for
--- the group and source with the most bytes. Answers G, S and how many; nothing when no frame
--- waits.
-local function group_relieve(keys, args)
-  local most, group, source, n = 0, nil, nil, 0
-  for _, g in ipairs(redis.call('ZRANGE', 'framedb:ends', 0, -1)) do
-    for _, s in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
-      local bytes, waiting = weight(g, s)
-      if bytes > most then most, group, source, n = bytes, g, s, waiting end
-    end
-  end
-  if not group then return {} end
-  local some = math.min(tonumber(args[1]), math.ceil(n / 10))
-  drop(group, source, n - some)
-  return {group, source, some}
-end
-
--- group_forget ends the history of a source that has no groups here any more.
-local function group_forget(keys, args)
-  redis.call('HDEL', 'framedb:groups:' .. args[1], '')
-  return empty('', args[1], 500)
 end
 
 -- group_assign makes consumers the owners of sources, each as soon as no frame of
@@ -483,8 +509,8 @@ local function group_assign(keys, args)
   local group = 'framedb:group:' .. g
   if redis.call('HGET', group, 'generation') ~= args[2] then return 0 end
   for i = 3, #args, 2 do
-    if redis.call('HEXISTS', group, 'p' .. args[i]) == 1 then
-      redis.call('HSET', group, 'n' .. args[i], args[i + 1])
+    if redis.call('HEXISTS', group, 'p' .. args[i]) == 1 and redis.call('HGET', group, 'o' .. args[i]) ~= args[i + 1] then
+      redis.call('HSET', group, 'n' .. args[i], args[i + 1], 'w' .. args[i], millis() + handover_ms)
     else
       give(g, args[i], args[i + 1])
     end
@@ -494,7 +520,8 @@ end
 
 -- group_list answers, without ARGV, all groups and in how many milliseconds each
 -- ends (-1 is not); with a G, its hash, its consumers, and for each source its name,
--- how many frames wait, the first entry, and the newest one of its history.
+-- how many frames wait, the first entry, and the newest one of its history; then
+-- the sources that moved here.
 local function group_list(keys, args)
   if #args == 0 then
     local all, at = redis.call('ZRANGE', 'framedb:ends', 0, -1, 'WITHSCORES'), millis()
@@ -509,5 +536,5 @@ local function group_list(keys, args)
     sources[#sources + 1] = redis.call('LINDEX', list, 0) or ''
     sources[#sources + 1] = redis.call('LINDEX', 'framedb:waiting::' .. source, -1) or ''
   end
-  return {redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:members:' .. g), sources}
+  return {redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:members:' .. g), sources, redis.call('HGETALL', 'framedb:moved:' .. g)}
 end

@@ -12,10 +12,13 @@ import (
 // Redis need not refuse writes.
 const fullAt = 0.9
 
+// relieveAtOnce bounds the frames that one Relieve drops.
+const relieveAtOnce = 5000
+
 // Relieved is what Relieve dropped.
 type Relieved struct {
-	Group  wire.GroupName
-	Source wire.SourceID
+	Group  wire.GroupName // empty for the histories
+	Source wire.SourceID  // the one with the most bytes
 	Frames int
 }
 
@@ -39,18 +42,11 @@ func (c *Cluster) Relieve(ctx context.Context) (Relieved, error) {
 	if err != nil || !full {
 		return Relieved{}, err
 	}
-	reply, err := c.run(ctx, fnGroupRelieve, true, nil, []string{strconv.Itoa(endAtOnce)})
+	reply, err := c.run(ctx, fnGroupRelieve, true, nil, []string{strconv.Itoa(relieveAtOnce)})
 	answer := texts(reply)
 	if err != nil || len(answer) != 3 {
 		return Relieved{}, err
 	}
 	n, _ := strconv.Atoi(answer[2])
 	return Relieved{wire.GroupName(answer[0]), wire.SourceID(answer[1]), n}, nil
-}
-
-// ForgetSource releases the frames that were kept of a source for groups to come. It is for
-// one that has no groups on this cluster any more.
-func (c *Cluster) ForgetSource(ctx context.Context, source wire.SourceID) error {
-	_, err := c.run(ctx, fnGroupForget, true, nil, []string{string(source)})
-	return err
 }

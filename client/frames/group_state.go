@@ -34,14 +34,16 @@ type GroupState struct {
 type GroupSource struct {
 	Source  wire.SourceID
 	Owner   string // the consumer that gets its frames; empty when there is none
+	Next    string // the consumer that becomes Owner when nothing is pending
 	Waiting int64
 	Oldest  time.Time // when the first waiting frame was taken
 	Pending int64
-	// PendingSince is when a consumer got frames, and had acknowledged all before.
+	// PendingSince is when the oldest pending frame was delivered.
 	PendingSince time.Time
-	// Newest is when the source's newest frame was announced; zero when its history
-	// is switched off.
+	// Newest is when the source's newest frame was announced; zero without one.
 	Newest time.Time
+	// Moved is when the source moved here, as long as it is held back; see CopyGroups.
+	Moved time.Time
 
 	Acknowledged, Dropped, Failed, Lost, Redelivered, WithoutSize int64
 }
@@ -62,7 +64,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]GroupEnd, error) {
 func (c *Cluster) GroupState(ctx context.Context, g wire.GroupName) (GroupState, error) {
 	reply, err := c.run(ctx, fnGroupList, true, nil, []string{string(g)})
 	answer, _ := reply.([]any)
-	if err != nil || len(answer) != 3 {
+	if err != nil || len(answer) != 4 {
 		return GroupState{}, err
 	}
 	fields := pairsOf(texts(answer[0]))
@@ -71,9 +73,13 @@ func (c *Cluster) GroupState(ctx context.Context, g wire.GroupName) (GroupState,
 	for id, info := range pairsOf(texts(answer[1])) {
 		s.Consumers[id] = json.RawMessage(info)
 	}
-	sources := texts(answer[2])
+	sources, moved := texts(answer[2]), pairsOf(texts(answer[3]))
 	for i := 0; i+3 < len(sources); i += 4 {
-		s.Sources = append(s.Sources, sourceIn(fields, sources[i], sources[i+1], sources[i+2], sources[i+3]))
+		source := sourceIn(fields, sources[i], sources[i+1], sources[i+2], sources[i+3])
+		if ms, err := strconv.ParseInt(moved[sources[i]], 10, 64); err == nil {
+			source.Moved = time.UnixMilli(ms)
+		}
+		s.Sources = append(s.Sources, source)
 	}
 	slices.SortFunc(s.Sources, func(a, b GroupSource) int { return strings.Compare(string(a.Source), string(b.Source)) })
 	return s, nil
@@ -85,7 +91,7 @@ func sourceIn(fields map[string]string, name, waiting, first, newest string) Gro
 		return n
 	}
 	s := GroupSource{
-		Source: wire.SourceID(name), Owner: fields["o"+name], Pending: count("p"),
+		Source: wire.SourceID(name), Owner: fields["o"+name], Next: fields["n"+name], Pending: count("p"),
 		Acknowledged: count("a"), Dropped: count("d"), Failed: count("f"), Lost: count("l"), Redelivered: count("r"), WithoutSize: count("z"),
 	}
 	s.Waiting, _ = strconv.ParseInt(waiting, 10, 64)
@@ -99,6 +105,49 @@ func sourceIn(fields map[string]string, name, waiting, first, newest string) Gro
 		s.PendingSince = time.UnixMilli(ms)
 	}
 	return s
+}
+
+// UsesGroups reports whether the cluster holds a group or a history. It loads no functions.
+func (c *Cluster) UsesGroups(ctx context.Context) (bool, error) {
+	reply, err := c.readGroupKey(ctx, "EXISTS", "framedb:ends", "framedb:histories")
+	return reply != int64(0), err
+}
+
+// GroupEvents returns the cluster's newest 100 events, the oldest first.
+func (c *Cluster) GroupEvents(ctx context.Context) ([]wire.GroupEvent, error) {
+	reply, err := c.readGroupKey(ctx, "LRANGE", "framedb:events", "0", "-1")
+	var events []wire.GroupEvent
+	for _, text := range texts(reply) {
+		var e wire.GroupEvent
+		if json.Unmarshal([]byte(text), &e) == nil {
+			e.Cluster = c.Name()
+			events = append(events, e)
+		}
+	}
+	return events, err
+}
+
+// RecordGroupEvent adds an event, with the time of the cluster's master.
+func (c *Cluster) RecordGroupEvent(ctx context.Context, e wire.GroupEvent) error {
+	text, err := json.Marshal(e)
+	if err == nil {
+		_, err = c.number(ctx, fnGroupRecord, []string{string(text)})
+	}
+	return err
+}
+
+// readGroupKey runs a read-only command on keys of group.lua.
+func (c *Cluster) readGroupKey(ctx context.Context, command ...string) (reply any, err error) {
+	err = c.do(ctx, true, func(cn *conn) error {
+		return cn.within(ctx, func() (err error) {
+			cn.Command(command...)
+			if err = cn.Flush(); err == nil {
+				reply, err = cn.Reply(maxReply)
+			}
+			return err
+		})
+	})
+	return reply, err
 }
 
 // texts are the strings and integers of an answer, as text.

@@ -161,8 +161,8 @@ func TestAFrameFailsAfterThreeDeliveries(t *testing.T) {
 		if len(got) != 1 || got[0].Frame.Number != 1 {
 			t.Fatalf("got %+v", got)
 		}
-		if n, err := c.ReturnFrames(t.Context(), m, []frames.Mark{got[0].Mark}); n != 1 || err != nil {
-			t.Fatalf("ReturnFrames: %d, %v", n, err)
+		if n, err := c.ReturnOthers(t.Context(), m, nil); n != 1 || err != nil {
+			t.Fatalf("ReturnOthers: %d, %v", n, err)
 		}
 	}
 	wantTaken(t, c, m, 2)
@@ -211,9 +211,9 @@ func TestAGroupEndsAfterItsConsumers(t *testing.T) {
 		t.Errorf("EndGroup: %q, %v, %v", g, more, err)
 	}
 	wantKeys(t, rdb, 1, key(1).Count(), key(2).Count(), key(3).Count()) // the history
-	restarted, err := c.JoinGroup(t.Context(), frames.Join{Consumer: a, KeepLast: 5, For: time.Hour, Sources: []wire.SourceID{source}})
-	if !restarted || err != nil {
-		t.Errorf("the group does not tell that it had ended: %v, %v", restarted, err)
+	joined, err := c.JoinGroup(t.Context(), frames.Join{Consumer: a, KeepLast: 5, For: time.Hour, Sources: []wire.SourceID{source}})
+	if !joined.Restarted || err != nil {
+		t.Errorf("the group does not tell that it had ended: %v, %v", joined, err)
 	}
 }
 

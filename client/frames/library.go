@@ -22,7 +22,7 @@ type library struct {
 
 var (
 	countLibrary = &library{name: "framedb", version: "5", script: script, functions: functions}
-	groupLibrary = &library{name: "framedb_groups", version: "5", script: func() string { return groupScript }, functions: groupFunctions}
+	groupLibrary = &library{name: "framedb_groups", version: "6", script: func() string { return groupScript + groupSourceScript }, functions: groupFunctions}
 )
 
 func (l *library) registered() string { return l.name + "_" + l.version }
@@ -82,7 +82,7 @@ func (f function) registered() string { return "framedb_" + string(f) + "_" + f.
 func (f function) registration() string {
 	flags := ""
 	switch {
-	case f == fnLeases || f == fnWaiting || f == fnGroupList:
+	case f == fnLeases || f == fnWaiting || f == fnGroupList || f == fnGroupSources || f == fnGroupExport:
 		flags = "'no-writes'"
 	case f.whenFull():
 		flags = "'allow-oom'"

@@ -76,6 +76,9 @@ type Consume struct {
 	// Group is shared with other consumers; without one the consumer gets all frames
 	// and its group ends with it.
 	Group GroupName `json:"group,omitempty"`
+	// Transient makes the group end with its last consumer. It is another group than
+	// the lasting one of the same name.
+	Transient bool `json:"transient,omitempty"`
 	// Size is the one that is read; without it the largest.
 	Size string `json:"size,omitempty"`
 	// KeepLast is how many frames of a source may wait for the group; the oldest are
@@ -95,6 +98,9 @@ type Consume struct {
 	// by which the consumer introduced itself at the agent's socket for shared memory
 	// (see package sharedmem); that connection stays as long as the consumer looks at frames.
 	Memory uint64 `json:"memory,omitempty"`
+	// Resumed is set when the consumer was connected before. Sources that were unmapped
+	// meanwhile are no error then, and the next frame reports a group that was lost.
+	Resumed bool `json:"resumed,omitempty"`
 	// Held are the IDs of the frames that the consumer still works on after it lost
 	// its agent; all others of its frames go back to the group.
 	Held []string `json:"held,omitempty"`

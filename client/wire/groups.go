@@ -17,6 +17,18 @@ func HasGroups(metadata json.RawMessage) bool {
 	return json.Unmarshal(metadata, &m) == nil && m.Groups
 }
 
+// HistoryOf returns "history" of a mapping's metadata: how many frames are kept for groups
+// that start later. The default, 1, also comes with the ErrInvalidArgument of a bad value.
+func HistoryOf(metadata json.RawMessage) (int, error) {
+	m := struct {
+		History int `json:"history"`
+	}{History: 1}
+	if json.Unmarshal(metadata, &m) != nil || m.History < 1 || m.History > MaxLast {
+		return 1, InField("metadata.history", Errorf(CodeInvalidArgument, "give a number of frames from 1 to %d", MaxLast))
+	}
+	return m.History, nil
+}
+
 // CheckGroups returns an ErrConflict when consumer groups cannot use the cluster: what
 // evicts frames would take them away from consumers that wait, and never count them down.
 func (c *Cluster) CheckGroups() error {
@@ -49,6 +61,10 @@ func (n GroupName) Anonymous() bool { return n != "" && n[0] == '~' }
 // GroupList is the answer of GET /v1/groups.
 type GroupList struct {
 	Groups []Group `json:"groups"`
+	// Unread are sources that are mapped for groups and have written frames, but have no group.
+	Unread []UnreadSource `json:"unread,omitempty"`
+	// Events are the newest 100 of each cluster, the oldest first.
+	Events []GroupEvent `json:"events,omitempty"`
 	// Unreachable are clusters that could not be asked, with the reason.
 	Unreachable map[ClusterName]string `json:"unreachable,omitempty"`
 }
@@ -71,6 +87,9 @@ type GroupConsumer struct {
 	ID     string   `json:"id"`
 	Node   NodeName `json:"node"` // of its agent
 	Client string   `json:"client,omitempty"`
+	// PinnedBytes is the shared memory that the consumer's views occupy, when that is at
+	// least half of what one program may occupy; else 0.
+	PinnedBytes int64 `json:"pinned_bytes,omitempty"`
 }
 
 // GroupSource is what a group has of one source. The counters begin with the group.
@@ -84,8 +103,8 @@ type GroupSource struct {
 	LagMS   int64 `json:"lag_ms"`
 	// Pending frames were given to a consumer and are not acknowledged.
 	Pending int64 `json:"pending"`
-	// PendingMS is for how long the consumer has had frames that it did not
-	// acknowledge: long for one that hangs.
+	// PendingMS is the time since the oldest pending frame was delivered: long for a
+	// consumer that hangs.
 	PendingMS int64 `json:"pending_ms,omitempty"`
 	// NewestMS is the age of the source's newest frame; 0 when it is not known.
 	NewestMS     int64 `json:"newest_ms,omitempty"`
@@ -95,4 +114,36 @@ type GroupSource struct {
 	Lost         int64 `json:"lost"`
 	Redelivered  int64 `json:"redelivered"`
 	WithoutSize  int64 `json:"without_size"`
+}
+
+// UnreadSource is a source that no group reads.
+type UnreadSource struct {
+	Source   SourceID    `json:"source"`
+	Cluster  ClusterName `json:"cluster"`
+	NodeTag  NodeTag     `json:"node_tag"`
+	NewestMS int64       `json:"newest_ms"` // the age of its newest frame
+}
+
+// GroupEventKind says what a GroupEvent reports.
+type GroupEventKind string
+
+// The kinds of events, with the fields that they set.
+const (
+	GroupEnded               GroupEventKind = "group_ended"               // Group
+	FrameFailed              GroupEventKind = "frame_failed"              // Group, Frame
+	ConsumerLeft             GroupEventKind = "consumer_left"             // Group, Node, Client, Frames
+	AnnouncementsInterrupted GroupEventKind = "announcements_interrupted" // ForMS, Frames
+)
+
+// GroupEvent is something that happened to the consumer groups of a cluster.
+type GroupEvent struct {
+	AtMS    int64          `json:"at_ms"` // since 1970
+	Kind    GroupEventKind `json:"kind"`
+	Cluster ClusterName    `json:"cluster"`
+	Group   GroupName      `json:"group,omitempty"`
+	Frame   string         `json:"frame,omitempty"`
+	Node    NodeName       `json:"node,omitempty"`
+	Client  string         `json:"client,omitempty"`
+	Frames  int            `json:"frames,omitempty"`
+	ForMS   int64          `json:"for_ms,omitempty"`
 }

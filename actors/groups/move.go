@@ -1,0 +1,138 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// finishWithin is how long a frame that is pending on a source's former cluster holds back
+// those on the new one. Some programs acknowledge a frame only after they got the next.
+const finishWithin = 5 * time.Second
+
+// PrepareMove copies the groups of a source to the cluster that it is about to move to, so
+// that they miss no frame. A cluster that cannot be reached does not prevent the move:
+// consumers then make their groups anew.
+//
+// Errors: ErrConflict (the cluster evicts frames, or has one of the groups with other settings).
+func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
+	v := h.cfg.View()
+	m, mapped := v.Mapping(source, tag)
+	target, exists := v.Cluster(name)
+	if !mapped || !exists || target.NodeTag != tag || m.Cluster == name || !wire.HasGroups(m.Metadata) {
+		return nil
+	}
+	if err := target.CheckGroups(); err != nil {
+		return wire.InField("cluster", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.patience)
+	defer cancel()
+	from, err1 := h.cfg.Path(v, m.Cluster)
+	to, err2 := h.cfg.Path(v, name)
+	err := errors.Join(err1, err2)
+	if err == nil {
+		if err = from.CopyGroups(ctx, source, to); errors.Is(err, wire.ErrConflict) {
+			return wire.InField("cluster", wire.Errorf(wire.CodeConflict, "a consumer group of %s has other settings on cluster %s: %v", source, name, err))
+		}
+	}
+	if err != nil {
+		h.cfg.Logger.Warn("a source moves without its consumer groups; they start again when a consumer is connected", "source", source, "err", err)
+	}
+	return nil
+}
+
+// followMoves starts the deliveries of sources that moved, once their former clusters are drained.
+func (c *Consumer) followMoves() {
+	for {
+		select {
+		case <-c.moving:
+		case <-c.ctx.Done():
+			return
+		}
+		for c.finishMoves() && rest(c.ctx, settleFor) {
+		}
+	}
+}
+
+// backlog is what the group has of one source on one cluster.
+type backlog struct {
+	frames.GroupSource
+	on     *frames.Cluster
+	mapped bool // the source writes to this cluster
+}
+
+// precedes reports whether b has frames that come before those of a backlog that is held back.
+func (b backlog) precedes(other backlog) bool {
+	return b.Moved.Before(other.Moved) && (b.Waiting > 0 || b.Pending > 0 && time.Since(b.PendingSince) < finishWithin)
+}
+
+// finishMoves takes seats where frames were left behind, and releases the sources that have
+// none left. It reports whether any source is still held back.
+func (c *Consumer) finishMoves() (more bool) {
+	for source, list := range c.backlogs() {
+		for _, b := range list {
+			if !b.mapped && b.Waiting+b.Pending > 0 {
+				c.visit(b.on.Name())
+			}
+			if b.Moved.IsZero() || !b.mapped && b.Waiting == 0 { // not held back, or the move is only prepared
+				continue
+			}
+			behind := false
+			for _, other := range list {
+				behind = behind || other.precedes(b)
+			}
+			more = behind || b.on.SourceArrived(c.ctx, c.me.Group, source) != nil || more
+		}
+	}
+	return more
+}
+
+// visit takes a seat on a cluster to which none of the consumer's sources may be mapped.
+func (c *Consumer) visit(name wire.ClusterName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seats[name] == nil && c.addSeatLocked(c.hub.cfg.View(), name) == nil {
+		signal(c.seats[name].changed)
+	}
+}
+
+// backlogs asks all clusters on the node tags of the consumer's sources. Those that do not
+// answer are left out.
+func (c *Consumer) backlogs() map[wire.SourceID][]backlog {
+	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
+	defer cancel()
+	v, tags, used := c.hub.cfg.View(), c.sourceTags(), map[wire.NodeTag]bool{}
+	mapped := map[wire.SourceID]wire.ClusterName{}
+	for source, tag := range tags {
+		if m, ok := v.Mapping(source, tag); ok {
+			used[tag], mapped[source] = true, m.Cluster
+		}
+	}
+	all := map[wire.SourceID][]backlog{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for tag := range used {
+		for _, cluster := range v.ClustersOnTag(tag) {
+			to, err := c.hub.cfg.Path(v, cluster.Name)
+			if err != nil {
+				continue
+			}
+			asking.Go(func() {
+				state, _ := to.GroupState(ctx, c.me.Group)
+				mu.Lock()
+				defer mu.Unlock()
+				for _, s := range state.Sources {
+					if tags[s.Source] == tag {
+						all[s.Source] = append(all[s.Source], backlog{s, to, mapped[s.Source] == cluster.Name})
+					}
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return all
+}

@@ -1,0 +1,260 @@
+package groups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// seat is a consumer's membership in its group on one cluster. Each seat has its own
+// goroutine, so a cluster that is down does not hold up the others.
+type seat struct {
+	to       *frames.Cluster
+	listener *listener
+	stop     context.CancelFunc
+	changed  chan struct{} // sync has work
+	uneven   chan struct{} // sources may have no owner
+
+	// Guarded by Consumer.mu:
+	wanted map[wire.SourceID]int // the sources that are mapped here, with their Join.Last; never modified
+	member bool                  // the consumer has joined
+	lapsed bool                  // the consumer has to leave; see lapse
+	down   error                 // why the last call to the cluster failed
+	acks   []frames.Mark         // acknowledged by the consumer, and not yet in Redis
+	doubt  bool                  // Redis may think that the consumer holds more than it does
+	asked  int64                 // the listener's connection when that was last compared
+
+	// Used only by sync:
+	joined map[wire.SourceID]int // wanted, as Redis has it; nil if that is unknown
+	born   string                // of the group
+	synced int64                 // the listener's connection at the last sync
+}
+
+// addSeatLocked makes sure that the consumer has a seat on a cluster.
+func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
+	to, err := c.hub.cfg.Path(v, name)
+	if err != nil {
+		return err
+	}
+	if s := c.seats[name]; s != nil {
+		if s.to == to {
+			return nil
+		}
+		c.removeSeatLocked(s) // the cluster was removed and made again
+	}
+	ctx, stop := context.WithCancel(c.ctx)
+	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
+	c.seats[name] = s
+	c.keeps.Go(func() { c.maintain(ctx, s) })
+	return nil
+}
+
+func (c *Consumer) removeSeatLocked(s *seat) {
+	s.stop()
+	maps.DeleteFunc(c.seats, func(_ wire.ClusterName, other *seat) bool { return other == s })
+	maps.DeleteFunc(c.held, func(_ string, h holding) bool { return h.seat == s })
+	c.later = slices.DeleteFunc(c.later, func(g given) bool { return g.seat == s })
+}
+
+// maintain is the goroutine of a seat.
+func (c *Consumer) maintain(ctx context.Context, s *seat) {
+	defer c.hub.unlisten(s.listener)
+	select {
+	case <-c.opened:
+	case <-ctx.Done():
+		return
+	}
+	s.listener.subscribe(c.hub.ctx, c.me.ReadyChannel(), s, func() { signal(c.ready) })
+	s.listener.subscribe(c.hub.ctx, frames.Consumer{Group: c.me.Group}.ReadyChannel(), s, func() {
+		if signal(c.ready); !c.spec.Spread {
+			signal(s.uneven)
+		}
+	})
+	defer s.listener.unsubscribe(c.hub.ctx, s)
+	tick := time.NewTicker(renewal)
+	defer tick.Stop()
+	for failed := false; ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.uneven:
+			s.joined = nil
+		case <-s.changed:
+		case <-tick.C:
+		}
+		// Close waits for this call: a join that was cancelled could reach Redis after the departure.
+		bounded, cancel := context.WithTimeout(c.hub.ctx, c.hub.patience)
+		err := c.sync(bounded, s)
+		cancel()
+		if !failed {
+			c.warn("cannot renew the consumer; retrying", err)
+		}
+		if failed = err != nil; failed && rest(ctx, settleFor) {
+			signal(s.changed)
+		}
+	}
+}
+
+// boundLocked limits a call to one cluster if the consumer has others to attend to.
+func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.CancelFunc) {
+	if len(c.seats) > 1 {
+		return context.WithTimeout(ctx, c.hub.patience)
+	}
+	return ctx, func() {}
+}
+
+// failLocked notes that a call to the seat's cluster failed, and returns the error for the
+// consumer. Requests pass the seat over until a sync succeeds.
+func (s *seat) failLocked(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", s.to.Name())
+	}
+	s.down, s.doubt = err, true
+	signal(s.changed)
+	return err
+}
+
+// sync renews the consumer on one cluster, and restores whatever Redis lacks: the group,
+// the membership, sources. It may fail at any step; the next call starts over.
+func (c *Consumer) sync(ctx context.Context, s *seat) error {
+	c.mu.Lock()
+	ctx, cancel := c.boundLocked(ctx)
+	defer cancel()
+	wanted, lapsed, late := s.wanted, s.lapsed, c.late
+	c.mu.Unlock()
+	var err error
+	if lapsed {
+		err = c.depart(ctx, s)
+	}
+	if err == nil && !late {
+		err = c.join(ctx, s, wanted)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		s.joined = nil
+		return s.failLocked(err)
+	}
+	if s.down = nil; !late {
+		signal(c.ready)
+	}
+	return nil
+}
+
+func (c *Consumer) joining(d time.Duration) frames.Join {
+	info, _ := json.Marshal(description{Sources: c.spec.Sources, Node: c.hub.cfg.Node, Client: c.spec.Client, PinnedBytes: c.pinnedBytes()}) // cannot fail
+	return frames.Join{Consumer: c.me, KeepLast: c.spec.KeepLast, Spread: c.spec.Spread, For: d, Info: info}
+}
+
+func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
+	made := s.listener.made.Load()
+	j, err := s.to.JoinGroup(ctx, c.joining(lasts))
+	if err != nil {
+		return err
+	}
+	first := s.born == ""
+	var held []frames.Delivery
+	if first && len(c.spec.Held) > 0 {
+		if held, err = s.to.HeldFrames(ctx, c.me); err != nil {
+			return err
+		}
+	}
+	c.mu.Lock()
+	c.claimLocked(s, held)
+	c.restarted = c.restarted || j.Restarted || !first && j.Born != s.born || j.Created && c.spec.Resumed && !c.isOpen()
+	s.member, s.doubt = true, s.doubt || first
+	unused := j.Empty && len(s.wanted) == 0
+	if unused {
+		c.removeSeatLocked(s)
+	}
+	c.mu.Unlock()
+	if unused {
+		return c.depart(ctx, s)
+	}
+	if j.Entered || j.Born != s.born || made != s.synced { // a new master may lack the last changes
+		s.joined = nil
+	}
+	s.born, s.synced = j.Born, made
+	if j.Moving {
+		defer signal(c.moving)
+	}
+	return c.addSources(ctx, s, wanted)
+}
+
+func (c *Consumer) isOpen() bool {
+	select {
+	case <-c.opened:
+		return true
+	default:
+		return false
+	}
+}
+
+// claimLocked takes over the frames that the consumer got from another agent and still works on.
+func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
+	for _, d := range held {
+		if g := (given{Delivery: d}); c.claimed[g.id()] {
+			c.held[g.id()] = holding{s, d.Mark, time.Now()}
+		}
+	}
+}
+
+// joinAtOnce bounds the sources of one step in Redis.
+const joinAtOnce = 500
+
+// addSources adds the sources that the group may lack, and shares them among its consumers.
+func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
+	if s.joined != nil && maps.Equal(s.joined, wanted) {
+		return nil
+	}
+	byLast := map[int][]wire.SourceID{}
+	for source, last := range wanted {
+		if _, joined := s.joined[source]; !joined {
+			byLast[last] = append(byLast[last], source)
+		}
+	}
+	j := c.joining(lasts)
+	for last, sources := range byLast {
+		for some := range slices.Chunk(sources, joinAtOnce) {
+			j.Last, j.Sources = last, some
+			if _, err := s.to.JoinGroup(ctx, j); err != nil {
+				return err
+			}
+		}
+	}
+	s.joined = wanted
+	return balance(ctx, s.to, c.me.Group)
+}
+
+// depart leaves the group on one cluster: others get the consumer's frames and sources.
+func (c *Consumer) depart(ctx context.Context, s *seat) error {
+	c.mu.Lock()
+	acks := slices.Clone(s.acks)
+	c.mu.Unlock()
+	if len(acks) > 0 {
+		if _, err := s.to.EndFrames(ctx, c.me, frames.Acknowledged, acks); err != nil {
+			return err
+		}
+	}
+	held, err := s.to.LeaveGroup(ctx, c.me)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	s.member, s.lapsed, s.acks = false, false, nil
+	c.mu.Unlock()
+	if c.spec.Group == "" {
+		return nil
+	}
+	if held > 0 {
+		c.log.Info("a consumer left with frames that it had not acknowledged; they go to others", "frames", held)
+	}
+	return balance(ctx, s.to, c.me.Group)
+}

@@ -1,0 +1,102 @@
+package groups
+
+import (
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// writersFollow is how long writers may go on by a mapping that has changed: twice the time
+// for which they cache it.
+const writersFollow = time.Minute
+
+// Sources are the sources of a cluster that have consumer groups.
+type Sources map[wire.SourceID]Source
+
+// Source is one of them.
+type Source struct {
+	history  int
+	refCount int
+	enabled  time.Time // when it got groups, if it was seen without them before
+	moved    time.Time // when it moved to another cluster; zero while it is mapped here
+}
+
+func (s Sources) has(source wire.SourceID) bool {
+	_, ok := s[source]
+	return ok
+}
+
+// leastCount is the count below which a frame may have been written without the groups'
+// use; 0 if all frames have it. Taking a use that is not theirs, the groups would delete the
+// frame before a program that counts down by itself has read it.
+func (s Sources) leastCount(id wire.SourceID) int {
+	if source := s[id]; time.Since(source.enabled) < writersFollow {
+		return source.refCount
+	}
+	return 0
+}
+
+// SourceTracker derives the Sources of one cluster from the mappings. The zero value is
+// ready for concurrent use.
+type SourceTracker struct {
+	mu      sync.Mutex
+	sources Sources                  // never modified; nil before the first Read
+	plain   map[wire.SourceID]uint64 // the CreateIndex of the mappings without groups
+	index   uint64                   // of the mappings when they were read
+	expires time.Time                // when sources that moved away are checked again; zero without any
+}
+
+// Read returns the sources, which the caller must not modify. One that moved away stays
+// among them until its writers have followed.
+func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	index, now := view.TableIndex(wire.TableMappings), time.Now()
+	if t.sources != nil && index <= t.index && (t.expires.IsZero() || now.Before(t.expires)) {
+		return t.sources
+	}
+	sources, plain := Sources{}, map[wire.SourceID]uint64{}
+	for _, m := range view.MappingsTo(cluster) {
+		if !wire.HasGroups(m.Metadata) {
+			plain[m.Source] = m.CreateIndex
+			continue
+		}
+		var metadata struct {
+			RefCount int `json:"ref_count"`
+		}
+		json.Unmarshal(m.Metadata, &metadata) // without a number no program counts down
+		s := Source{refCount: metadata.RefCount, enabled: t.sources[m.Source].enabled}
+		s.history, _ = wire.HistoryOf(m.Metadata)
+		if t.plain[m.Source] == m.CreateIndex {
+			s.enabled = now
+		}
+		sources[m.Source] = s
+	}
+	t.expires = time.Time{}
+	for id, s := range t.sources {
+		if sources.has(id) || !hasGroupsBeside(view, id, cluster) {
+			continue
+		}
+		if s.moved.IsZero() {
+			s.moved = now
+		}
+		if now.Sub(s.moved) < writersFollow {
+			sources[id], t.expires = s, now.Add(observeEvery)
+		}
+	}
+	t.sources, t.plain, t.index = sources, plain, index
+	return sources
+}
+
+// hasGroupsBeside reports whether a source is mapped with groups on the node tag of a cluster.
+func hasGroupsBeside(view *state.View, source wire.SourceID, name wire.ClusterName) bool {
+	cluster, exists := view.Cluster(name)
+	if !exists {
+		return false
+	}
+	m, mapped := view.Mapping(source, cluster.NodeTag)
+	return mapped && wire.HasGroups(m.Metadata)
+}

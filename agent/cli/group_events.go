@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) groupEvents() *cobra.Command {
+	return &cobra.Command{
+		Use:   "events",
+		Short: "List failed frames, consumers that died, and groups that ended",
+		Long: `List the newest 100 events of each cluster's consumer groups: frames that failed,
+consumers that left with unacknowledged frames, groups that ended, and interruptions
+of announcements. They are kept in the cluster's Redis.`,
+		Args: cobra.NoArgs,
+		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
+			list, err := s.client.Groups(ctx, "")
+			if err != nil {
+				return err
+			}
+			defer s.unreachableGroups(list)
+			return s.print(append([]wire.GroupEvent{}, list.Events...), func() {
+				t := newTable(s.out, "TIME", "CLUSTER", "EVENT")
+				for _, e := range list.Events {
+					t.row(time.UnixMilli(e.AtMS).Format(time.DateTime), e.Cluster, groupEventText(e))
+				}
+				t.flush()
+			})
+		}),
+	}
+}
+
+func groupEventText(e wire.GroupEvent) string {
+	switch e.Kind {
+	case wire.GroupEnded:
+		return fmt.Sprintf("group %s ended: it had no consumer for ten minutes", e.Group)
+	case wire.FrameFailed:
+		return fmt.Sprintf("frame %s failed in group %s after three deliveries", e.Frame, e.Group)
+	case wire.ConsumerLeft:
+		return fmt.Sprintf("consumer %s on %s left group %s; unacknowledged frames: %d", e.Client, e.Node, e.Group, e.Frames)
+	case wire.AnnouncementsInterrupted:
+		return fmt.Sprintf("announcements were interrupted for %s; frames announced late: %d", seconds(e.ForMS), e.Frames)
+	}
+	return string(e.Kind)
+}

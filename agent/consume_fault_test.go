@@ -1,0 +1,130 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/soaktest"
+)
+
+// warm passes frames through a consumer until they come in shared memory.
+func (p *pipeline) warm(c *client.Consumer) {
+	eventually(p.t, func() error {
+		p.write(1)
+		f := wantBatch(p.t, c, int(p.n))[0]
+		shared := writeFaults(f.Data)
+		if err := f.Ack(p.t.Context()); err != nil || shared {
+			return err
+		}
+		return errors.New("frames are copied")
+	})
+}
+
+// writeFaults reports whether a write into data is refused, as in shared memory.
+func writeFaults(data []byte) (faults bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() { faults = recover() != nil }()
+	data[0]++
+	return false
+}
+
+// consumeByLink connects through a symbolic link to the agent's directory. Without the link
+// the consumer finds no agent.
+func (p *pipeline) consumeByLink(in client.Consume) (c *client.Consumer, link string) {
+	link = filepath.Join(p.dir, "link")
+	if err := os.Symlink(p.dir, link); err != nil {
+		p.t.Fatal(err)
+	}
+	db, err := client.Open(p.t.Context(), client.Config{Addrs: []string{"unix://" + link + "/agent.sock"}, AddrsOnly: true, RetryFor: time.Minute})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { db.Close() })
+	return (&pipeline{proc: p.proc, db: db}).consume(p.t.Context(), in), link
+}
+
+// The agent is killed while a consumer works on eight frames, and the consumer has no agent
+// until it has expired. Another one gets the frames; their bytes stay as they are, and no
+// count goes down twice.
+func TestSoakAConsumerLosesItsAgentForLong(t *testing.T) {
+	t.Parallel()
+	delay := soaktest.Times(t, "agent back to frames at another consumer")
+	soaktest.Repeat(t, func(t *testing.T) {
+		p := newPipeline(t)
+		in := client.Consume{Group: "recorder", KeepLast: 1000, ManualAck: true}
+		first, link := p.consumeByLink(in)
+		p.warm(first)
+		witness := p.consume(t.Context(), client.Consume{Group: "witness", KeepLast: 1000, ManualAck: true})
+		var numbers []int
+		for range 8 {
+			p.write(1)
+			numbers = append(numbers, int(p.n))
+		}
+		held := wantBatch(t, first, numbers...)
+		os.Remove(link)
+		p.kill()
+		soaktest.Outage(t, 20*time.Second)
+		p.up()
+		back := time.Now()
+		again := wantBatch(t, p.consume(t.Context(), in), numbers...)
+		delay(time.Since(back))
+		os.Symlink(p.dir, link)
+		for i, f := range held {
+			if !bytes.Equal(f.Data, again[i].Data) || f.ID != again[i].ID || again[i].Deliveries != 2 {
+				t.Errorf("%s with %q came again as %+v", f.ID, f.Data, again[i].ConsumedFrame)
+			}
+			if err := errors.Join(f.Ack(t.Context()), again[i].Ack(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wantBatch(t, witness, numbers...) // a second decrement would have deleted them
+	})
+}
+
+func TestAConsumerWithoutAnAgentTimesOutAndCloses(t *testing.T) {
+	t.Parallel()
+	p := newPipeline(t)
+	c := p.consume(t.Context(), client.Consume{})
+	p.kill()
+	for range 3 {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if _, err := c.Take(ctx, 1); err == nil {
+			t.Error("a frame came")
+		}
+		cancel()
+	}
+	c.Close()
+}
+
+// More frames than a program may pin pass through shared memory, each acknowledged by itself.
+func TestAckReleasesSharedMemory(t *testing.T) {
+	t.Parallel()
+	p := newPipeline(t, "FRAMEDB_SHARED_MEMORY_BYTES="+strconv.Itoa(64<<20))
+	c := p.consume(t.Context(), client.Consume{ManualAck: true})
+	p.warm(c)
+	for n := range uint64(20) {
+		if _, err := p.db.PutFrame(t.Context(), wire.NewFrameKey("cam-1", 1, 0, n), map[string][]byte{"8x8": make([]byte, 1<<20)}, frames.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		got, err := c.Take(t.Context(), 1)
+		if err == nil {
+			err = got[0].Ack(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := metric(t, p.proc, `framedb_shared_memory_reads_total{result="quota"}`); n != "0" {
+		t.Errorf("%s frames were copied because the consumer had pinned too much", n)
+	}
+}

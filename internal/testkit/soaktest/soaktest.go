@@ -1,0 +1,71 @@
+// Package soaktest lets one test be a quick seeded run in make test and a long run in make soak.
+package soaktest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+)
+
+// Length returns for how long a test runs under make soak, and 0 otherwise.
+func Length(t testing.TB) time.Duration {
+	t.Helper()
+	given := os.Getenv("FRAMEDB_TEST_SOAK")
+	d, err := time.ParseDuration(given)
+	if given != "" && err != nil {
+		t.Fatalf("FRAMEDB_TEST_SOAK: %v", err)
+	}
+	return d
+}
+
+// Random returns the test's random numbers. The seed is FRAMEDB_TEST_SEED, else a new one
+// under make soak, else fixed.
+func Random(t testing.TB) *rand.Rand {
+	t.Helper()
+	seed, err := uint64(1), error(nil)
+	if given := os.Getenv("FRAMEDB_TEST_SEED"); given != "" {
+		if seed, err = strconv.ParseUint(given, 10, 64); err != nil {
+			t.Fatalf("FRAMEDB_TEST_SEED: %v", err)
+		}
+	} else if Length(t) > 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("FRAMEDB_TEST_SEED=%d", seed)
+	return rand.New(rand.NewPCG(seed, 0))
+}
+
+// Repeat runs round as a subtest: once, or until Length is over.
+func Repeat(t *testing.T, round func(t *testing.T)) {
+	until := time.Now().Add(Length(t))
+	for n := 1; t.Run(fmt.Sprint(n), round) && time.Now().Before(until); n++ {
+	}
+}
+
+// Outage lets a fault last for d under make soak, and returns at once otherwise.
+func Outage(t testing.TB, d time.Duration) {
+	if Length(t) > 0 {
+		time.Sleep(d)
+	}
+}
+
+// Times returns a function that collects durations, from any goroutine. Their median and
+// P95 are logged when the test ends.
+func Times(t testing.TB, what string) func(time.Duration) {
+	var mu sync.Mutex
+	var all []time.Duration
+	t.Cleanup(func() {
+		if slices.Sort(all); len(all) > 0 {
+			t.Logf("%s: median %v, P95 %v, of %d", what, all[len(all)/2], all[len(all)*95/100], len(all))
+		}
+	})
+	return func(d time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, d.Round(100*time.Microsecond))
+	}
+}
