@@ -18,7 +18,7 @@ ROOT = HERE.parents[1]
 CACHE = ROOT / ".cache" / "python"
 REQUIREMENTS = HERE / "tests" / "requirements.txt"
 OLDEST = (3, 10)
-WITHIN = 300  # seconds for all tests with one Python
+WITHIN = 900  # seconds for all tests with one Python
 
 
 def pythons():

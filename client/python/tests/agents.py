@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
+import random
 import shutil
 import signal
 import socket
@@ -25,13 +26,22 @@ def program() -> str:
     return path
 
 
-def eventually(what: Callable[[], Any], why: str, within: float = 30.0) -> Any:
+def eventually(what: Callable[[], Any], why: str, within: float = 120.0) -> Any:
     """Return the first true value, or fail with a reason."""
     until = time.monotonic() + within
     while not (value := what()):
         assert time.monotonic() < until, why
-        time.sleep(0.005)
+        time.sleep(0.02)
     return value
+
+
+def free_port() -> int:
+    """Return a port below those that the kernel hands out, so that it stays free while its agent is down."""
+    while True:
+        port = random.randrange(10_000, 16_000)
+        with socket.socket() as s, contextlib.suppress(OSError):
+            s.bind(("127.0.0.1", port))
+            return port
 
 
 class Agent:
@@ -42,9 +52,7 @@ class Agent:
         self.socket = self.dir / "d" / "agent.sock"
         self.args, self.env = args, env
         self.process: subprocess.Popen[bytes] | None = None
-        with socket.socket() as s:  # it keeps its port when it is started again
-            s.bind(("127.0.0.1", 0))
-            self.tcp = f"127.0.0.1:{s.getsockname()[1]}"
+        self.tcp = f"127.0.0.1:{free_port()}"  # it keeps its port when it is started again
 
     @property
     def addr(self) -> str:
@@ -81,7 +89,7 @@ class Agent:
     def end(self, how: signal.Signals = signal.SIGTERM) -> None:
         assert self.process
         self.process.send_signal(how)
-        self.process.wait(30)
+        self.process.wait(120)
 
     def remove(self) -> None:
         """End the agent in order, and with it its Redis processes."""

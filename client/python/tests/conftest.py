@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import signal
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -10,13 +11,14 @@ from agents import ROOT, Agent
 import framedb
 
 os.environ["PYTHONPATH"] = str(ROOT / "client" / "python" / "src")  # for the programs that tests start
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for jobs in the background
 _numbers = itertools.count(1)
 
 
 @pytest.fixture(scope="session")
 def agent() -> Iterator[Agent]:
     """One agent with a cluster, for all tests that do not break it."""
-    agent = Agent()
+    agent = Agent(FRAMEDB_SHARED_MEMORY_BYTES=str(256 << 20))
     try:
         agent.start()
         with framedb.connect(agent.addr) as db:

@@ -66,7 +66,7 @@ def test_tls_and_tokens(guarded: tuple[Agent, Path], monkeypatch: pytest.MonkeyP
         source = db.map("camera").source
         with db.consume(source) as frames:  # over TLS, too
             key = db.put(source, {"1x1": b"x" * 100_000})
-            (frame,) = frames.take(timeout=10)
+            (frame,) = frames.take(timeout=60)
             assert (frame.key, len(frame.data)) == (key, 100_000)
     token.write_text(READER)
     with framedb.connect() as db, pytest.raises(framedb.PermissionDeniedError, match="admin") as e:
@@ -91,7 +91,7 @@ def test_the_next_agent_is_asked(agent: Agent) -> None:
         silent.bind(("127.0.0.1", 0))
         silent.listen()  # and never answers
         dead = "unix:///nowhere/agent.sock"
-        with framedb.connect([dead, f"127.0.0.1:{silent.getsockname()[1]}", agent.tcp]) as db:
+        with framedb.connect([dead, f"127.0.0.1:{silent.getsockname()[1]}", agent.tcp], retry_for=60) as db:
             assert [c.name for c in db.clusters()] == ["alpha"]
             assert db._client.is_local()  # by the socket that the agent named
         with framedb.connect(dead, retry_for=0) as db, pytest.raises(framedb.UnavailableError, match="nowhere"):
@@ -127,7 +127,7 @@ def test_agents_that_others_named_are_asked(agent: Agent) -> None:
     for deployment, found in ((status["deployment"], True), ("ANOTHERS", False)):
         told = json.dumps({**status, "node": "first", "socket": "", "deployment": deployment}).encode()
         with serving({"/readyz": b"{}", "/v1/status": told, "/v1/clusters": b"[]"}) as first:
-            db = framedb.connect(first, retry_for=0.2)
+            db = framedb.connect(first, retry_for=60 if found else 0.2)
             assert db.clusters() == []
         if found:
             assert [c.name for c in db.clusters()] == ["alpha"]

@@ -3,6 +3,7 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from agents import eventually
 
 import framedb
 
@@ -11,7 +12,7 @@ def test_frames_while_the_event_loop_goes_on(db: framedb.FrameDB, source: str, g
     async def main() -> None:
         async with framedb.consume(source, group=group, keep_last=10) as frames:
             ticks = 0
-            waits = asyncio.create_task(frames.take(timeout=30))
+            waits = asyncio.create_task(frames.take(timeout=60))
             while ticks < 20:
                 await asyncio.sleep(0)
                 ticks += 1
@@ -21,11 +22,12 @@ def test_frames_while_the_event_loop_goes_on(db: framedb.FrameDB, source: str, g
             assert first.key == written[0]
             async for frame in frames:
                 assert frame.key == written[1]
-                break
+                break  # hands it back
+            assert [(f.key, f.deliveries) for f in await frames.take(timeout=60)] == [(written[1], 2)]
             async for batch in frames.batches(5, linger=0.01):
                 assert [f.key for f in batch] == written[2:]
                 break
-            assert await frames.take(timeout=0) == []
+            assert [f.key for f in await frames.take(timeout=60)] == [written[2]]
 
     asyncio.run(main())
 
@@ -35,6 +37,7 @@ def test_a_cancelled_wait_loses_no_frame(db: framedb.FrameDB, source: str) -> No
         async with framedb.consume(source) as frames:
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(frames.take(), 0.05)
+            assert await frames.take(timeout=0) == []
             key = db.put(source, {"1x1": b"x"})
             assert [f.key for f in await frames.take()] == [key]
 
@@ -67,4 +70,4 @@ def test_a_loop_without_with_ends_its_consumer(db: framedb.FrameDB, source: str,
             break
 
     asyncio.run(main())
-    assert [g["consumers"] for g in db.groups() if g["group"] == group] == [[]]
+    eventually(lambda: [g["consumers"] for g in db.groups() if g["group"] == group] == [[]], "the consumer is left")

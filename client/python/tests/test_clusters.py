@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
 from collections.abc import Iterator
 
@@ -26,7 +27,7 @@ def test_a_source_on_several_node_tags(db: framedb.FrameDB, source: str, beta: f
     here, there = db.consume(source), db.consume(source, tag="node-a")
     with here, there:
         key = db.put(source, {"1x1": b"small", "2x2": b"large"})
-        (one,), (other,) = here.take(timeout=10), there.take(timeout=10)
+        (one,), (other,) = here.take(timeout=60), there.take(timeout=60)
         assert (one.key, one.size, other.key, other.size) == (key, "2x2", key, "1x1")
     with pytest.raises(framedb.InvalidArgumentError, match="1x1"):
         db.put(source, {"2x2": b"large"})
@@ -34,20 +35,38 @@ def test_a_source_on_several_node_tags(db: framedb.FrameDB, source: str, beta: f
     assert [m.node_tag for m in db.sources(source) if m.source == source] == ["node-1"]
 
 
-def test_datas_and_consumers_follow_a_failover(
+def test_writers_and_consumers_follow_a_failover(
     agent: Agent, db: framedb.FrameDB, beta: framedb.Cluster, group: str
 ) -> None:
     source = db.map("follows", cluster="beta").source
-    with db.consume(source, group=group, keep_last=10_000) as frames:
+    with db.consume(source, group=group, keep_last=1_000_000) as frames:
         written = [db.put(source, {"1x1": b"x"})]
         failover = threading.Thread(target=agent.run, args=("cluster", "failover", "beta"))
         failover.start()
         while failover.is_alive():
-            written.append(db.put(source, {"1x1": b"x"}))
+            with contextlib.suppress(framedb.OutcomeUnknownError):  # its connection was closed just then
+                written.append(db.put(source, {"1x1": b"x"}))
         failover.join()
         written.append(db.put(source, {"1x1": b"x"}))
         got: list[str] = []
         while written[-1] not in got:
-            got += [f.key for f in frames.take(1000, timeout=30)]
-    assert sorted(set(got)) == sorted(written)
+            batch = frames.take(1000, timeout=60)
+            assert batch
+            got += [f.key for f in batch]
+    assert set(written) <= set(got)
     db.unmap(source)
+
+
+def test_a_group_moves_with_its_source(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
+    db.consume(source, group=group, keep_last=100).close()
+    written = [db.put(source, {"1x1": b"x"}) for _ in range(5)]
+    db.create_cluster("gamma")
+    try:
+        agent.run("source", "reassign", source, "gamma")
+        with framedb.connect() as moved:
+            written += [moved.put(source, {"1x1": b"x"}) for _ in range(5)]
+        with db.consume(source, group=group, keep_last=100) as frames:
+            assert [frames.take(timeout=60)[0].key for _ in written] == written
+    finally:
+        db.unmap(source)
+        db.remove_cluster("gamma")

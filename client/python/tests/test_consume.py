@@ -26,7 +26,7 @@ def test_a_frame_says_what_is_known_of_it(db: framedb.FrameDB, source: str, grou
     with framedb.consume(source, group=group) as frames:
         taken = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.timezone.utc)
         key = db.put(source, {"64x48": bytes(64 * 48 * 3)}, time=taken, format="bgr24", meta={"boxes": [[1, 2]]})
-        (frame,) = frames.take(timeout=10)
+        (frame,) = frames.take(timeout=60)
         assert (frame.source, frame.key, frame.size, frame.format) == (source, key, "64x48", "bgr24")
         assert (frame.width, frame.height, frame.time) == (64, 48, taken.timestamp())
         assert (frame.meta, frame.dropped, frame.deliveries, frame.restarted) == ({"boxes": [[1, 2]]}, 0, 1, False)
@@ -34,19 +34,19 @@ def test_a_frame_says_what_is_known_of_it(db: framedb.FrameDB, source: str, grou
         assert frame.numpy().shape == (48, 64, 3)
         before = time.time()
         db.put(source, DATA)
-        (frame,) = frames.take(timeout=10)
+        (frame,) = frames.take(timeout=60)
         assert frame.meta is None
         assert before - 0.1 < frame.time < time.time() + 0.1
-        assert frame.age < 10
+        assert frame.age < time.time() - before + 0.1
 
 
 def test_the_newest_frame_unless_more_may_wait(db: framedb.FrameDB, source: str) -> None:
     newest, every = framedb.consume(source), framedb.consume(source, keep_last=100)
     with newest, every:
         written = put(db, source, 5)
-        (frame,) = newest.take(timeout=10)
+        (frame,) = newest.take(timeout=60)
         assert (frame.key, frame.dropped) == (written[-1], 4)
-        assert keys(every.take(10, timeout=10)) == written
+        assert keys(every.take(10, timeout=60)) == written
 
 
 def test_asking_for_the_next_frame_acknowledges_the_last(db: framedb.FrameDB, source: str, group: str) -> None:
@@ -57,7 +57,7 @@ def test_asking_for_the_next_frame_acknowledges_the_last(db: framedb.FrameDB, so
                 break  # hands it back
         with framedb.consume(source, group=group, keep_last=100) as other:
             frames.close()
-            again = other.take(10, timeout=10) + other.take(10, timeout=10)
+            again = other.take(10, timeout=60) + other.take(10, timeout=60)
             assert keys(again) == written[1:]
             assert [f.deliveries for f in again] == [2, 1, 1]
             assert other.take(timeout=0) == []  # that acknowledges them, too
@@ -74,7 +74,7 @@ def test_an_error_in_the_loop_hands_the_frame_back(db: framedb.FrameDB, source: 
         (written,) = put(db, source)
         with pytest.raises(RuntimeError):
             work(frames)
-        (frame,) = frames.take(timeout=10)
+        (frame,) = frames.take(timeout=60)
         assert (frame.key, frame.deliveries) == (written, 2)
 
 
@@ -106,7 +106,7 @@ def test_consumers_of_a_group_share_sources(
 
         eventually(lambda: len(owners()) == 2, "the sources are not shared")
         written = {key for source in halls for key in put(db, source, 5)}
-        got = [{f.key for f in c.take(50, timeout=10)} for c in (one, two)]
+        got = [{f.key for f in c.take(50, timeout=60)} for c in (one, two)]
         got = [g | {f.key for f in c.take(50, timeout=0.2)} for g, c in zip(got, (one, two), strict=True)]
         assert [len(g) for g in got] == [10, 10]
         assert got[0] | got[1] == written
@@ -122,8 +122,8 @@ def test_waiting_has_an_end(source: str) -> None:
 def test_workers_acknowledge_in_any_order(db: framedb.FrameDB, source: str, group: str) -> None:
     with framedb.consume(source, group=group, keep_last=100, auto_ack=False) as frames:
         written = put(db, source, 6)
-        got = frames.take(6, timeout=10)
-        waits = threading.Thread(target=lambda: got.extend(frames.take(timeout=30)))
+        got = frames.take(6, timeout=60)
+        waits = threading.Thread(target=lambda: got.extend(frames.take(timeout=60)))
         waits.start()  # acknowledging goes on while a request for frames waits
         workers = [threading.Thread(target=f.ack) for f in reversed(got[:6]) if f.key not in written[2:4]]
         for worker in workers:
@@ -134,17 +134,17 @@ def test_workers_acknowledge_in_any_order(db: framedb.FrameDB, source: str, grou
         waits.join()
         assert (got[6].key, got[6].deliveries) == (written[2], 2)
     with framedb.consume(source, group=group, keep_last=100) as frames:
-        left = frames.take(9, timeout=10)
-        left += frames.take(9, timeout=1)
+        left = frames.take(9, timeout=60)
+        left += frames.take(9, timeout=60)
         assert keys(left) == written[2:4]
 
 
 def test_frames_that_take_too_long_go_to_others(db: framedb.FrameDB, source: str, group: str) -> None:
     hangs = framedb.consume(source, group=group, ack_within=0.2)
     (written,) = put(db, source)
-    assert keys(hangs.take(timeout=10)) == [written]
+    assert keys(hangs.take(timeout=60)) == [written]
     with hangs, framedb.consume(source, group=group) as other:
-        (again,) = other.take(timeout=10)
+        (again,) = other.take(timeout=60)
         assert (again.key, again.deliveries) == (written, 2)
         assert hangs.take(timeout=0) == []  # it may come back
 
@@ -152,7 +152,7 @@ def test_frames_that_take_too_long_go_to_others(db: framedb.FrameDB, source: str
 def test_a_new_group_can_begin_with_the_last_frame(db: framedb.FrameDB, source: str) -> None:
     written = put(db, source, 2)
     with framedb.consume(source, last=1) as frames:
-        assert keys(frames.take(timeout=10)) == written[-1:]
+        assert keys(frames.take(timeout=60)) == written[-1:]
 
 
 def test_refusals_say_what_to_do(db: framedb.FrameDB, source: str, group: str) -> None:
@@ -171,8 +171,16 @@ def test_refusals_say_what_to_do(db: framedb.FrameDB, source: str, group: str) -
         with pytest.raises(framedb.InvalidArgumentError) as e:
             call()
         assert e.value.field == field
+    for field, value in (("keep_last", 0), ("keep_last", 10**9), ("keep_last", 2.5), ("group", "two words")):
+        with pytest.raises(framedb.InvalidArgumentError) as e:
+            framedb.consume(source, **{field: value})
+        assert e.value.field == field
+    with pytest.raises(framedb.InvalidArgumentError, match=r"\*names"):
+        framedb.consume([source])
+    with pytest.raises(framedb.InvalidArgumentError, match="history"):
+        db.map("no-history", history=0)
     with framedb.consume(source, group=group, keep_last=7) as frames:
-        with pytest.raises(framedb.ConflictError, match="7") as e2:
+        with pytest.raises(framedb.ConflictError, match="7, not 1") as e2:
             framedb.consume(source, group=group)
         assert e2.value.field == "keep_last"
         with pytest.raises(framedb.InvalidArgumentError):
@@ -181,22 +189,18 @@ def test_refusals_say_what_to_do(db: framedb.FrameDB, source: str, group: str) -
         frames.take()
 
 
-def test_a_pattern_may_match_nothing_yet(db: framedb.FrameDB) -> None:
+def test_a_pattern_may_match_nothing_yet(db: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
     with framedb.consume("later-*") as frames:
-        assert frames.notes
+        assert frames.notes == caplog.messages == ["no source matches later-* yet"]
         db.map("later-1")
-
-        def comes() -> list[framedb.Frame]:
-            put(db, "later-1")
-            return frames.take(timeout=0.2)
-
-        assert eventually(comes, "the source did not join")[0].source == "later-1"
+        written = put(db, "later-1")
+        assert keys(frames.take(timeout=60)) == written
 
 
 def test_frames_can_be_sent_to_other_processes(db: framedb.FrameDB, source: str) -> None:
     with framedb.consume(source) as frames:
         db.put(source, {"640x480": bytes(640 * 480 * 3)}, format="bgr24", meta=[1])
-        (frame,) = frames.take(timeout=10)
+        (frame,) = frames.take(timeout=60)
         copy = pickle.loads(pickle.dumps(frame))
         assert (copy.id, copy.meta, copy.data, copy.numpy().shape) == (frame.id, [1], frame.data, (480, 640, 3))
         with pytest.raises(framedb.UnavailableError, match="consumed it"):

@@ -74,7 +74,7 @@ def test_raw_pixels_of_other_formats(db: framedb.FrameDB, source: str) -> None:
             ("nv12", bytes([29]) * 64 * 48 + bytes([255, 107]) * 32 * 24),
         ):
             db.put(source, {"64x48": data}, format=format)
-            (frame,) = frames.take(timeout=10)
+            (frame,) = frames.take(timeout=60)
             assert frame.format == format
             assert close(frame.numpy(), blue), format
 
@@ -138,7 +138,7 @@ def test_without_the_password_frames_go_through_the_agent(
             db.put(source, {"64x48": PICTURE, "32x24": b"small"}, time=datetime.datetime.now())
         with db.consume(source) as frames:
             key = db.put(source, PICTURE, format="bgr24", time=1e9 + 0.5, meta={"street": "Straße"})
-            (frame,) = frames.take(timeout=10)
+            (frame,) = frames.take(timeout=60)
             assert (frame.key, frame.time, frame.format, frame.meta) == (key, 1e9 + 0.5, "bgr24", {"street": "Straße"})
 
 

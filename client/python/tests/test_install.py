@@ -17,7 +17,7 @@ PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
 
 def test_all_ways_to_install(tmp_path: Path) -> None:
     wheels = tmp_path / "wheels"
-    subprocess.run([*PIP, "wheel", "--no-deps", str(PACKAGE), "-w", str(wheels)], check=True)
+    subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)
     (wheel,) = wheels.iterdir()
     ways = {
         "checkout": str(PACKAGE),
@@ -25,7 +25,7 @@ def test_all_ways_to_install(tmp_path: Path) -> None:
         "wheel": str(wheel),
     }
     runs = []
-    for name, what in ways.items():  # what builds the package was installed for the wheel, and is here
+    for name, what in ways.items():
         command = [*PIP, "install", "--no-deps", "--no-build-isolation", "--target", str(tmp_path / name), what]
         runs.append(subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, text=True))
     for run in runs:

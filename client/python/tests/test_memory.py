@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import os
+import sys
 import threading
 from collections.abc import Iterator
 
 import numpy as np
 import pytest
-from agents import eventually
+from agents import Agent, eventually
 
 import framedb
 
@@ -25,14 +27,19 @@ def picture(n: int) -> np.ndarray:
 def frames(db: framedb.FrameDB, source: str) -> Iterator[framedb.Consumer]:
     """A consumer that sees frames in shared memory: the agent makes that ready at the first frame."""
     with framedb.consume(source, keep_last=100) as frames:
-        eventually(lambda: is_shared(take(db, frames, source, 0)), "the agent shares no memory")
+        take_shared(db, frames, source, 0)
         yield frames
 
 
 def take(db: framedb.FrameDB, frames: framedb.Consumer, source: str, n: int) -> framedb.Frame:
     db.put(source, {SIZE: picture(n)}, format="bgr24")
-    (frame,) = frames.take(timeout=10)
+    (frame,) = frames.take(timeout=60)
     return frame
+
+
+def take_shared(db: framedb.FrameDB, frames: framedb.Consumer, source: str, n: int) -> framedb.Frame:
+    """Any frame may be copied, when the agent is still making memory or Redis was slow to answer it."""
+    return eventually(lambda: is_shared(frame := take(db, frames, source, n)) and frame, "the agent shares no memory")
 
 
 def is_shared(frame: framedb.FrameData) -> bool:
@@ -40,8 +47,7 @@ def is_shared(frame: framedb.FrameData) -> bool:
 
 
 def test_large_frames_are_seen_and_not_copied(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
-    frame = take(db, frames, source, 7)
-    assert is_shared(frame)
+    frame = take_shared(db, frames, source, 7)
     assert frame.data.readonly
     assert (frame.data[0], len(frame.data)) == (7, WIDTH * HEIGHT * 3)
     own, view = frame.numpy(), frame.numpy(copy=False)
@@ -50,7 +56,7 @@ def test_large_frames_are_seen_and_not_copied(db: framedb.FrameDB, frames: frame
     with pytest.raises(ValueError):
         view[0, 0, 0] = 1
     small = db.put(source, {"1x1": b"small"})
-    (frame,) = frames.take(timeout=10)
+    (frame,) = frames.take(timeout=60)
     assert (frame.key, bytes(frame.data)) == (small, b"small")
 
 
@@ -69,16 +75,36 @@ def test_what_is_made_of_a_view_stays_right(db: framedb.FrameDB, frames: framedb
 
 
 def test_a_consumer_that_keeps_everything_gets_copies(
-    db: framedb.FrameDB, frames: framedb.Consumer, source: str
+    agent: Agent, db: framedb.FrameDB, frames: framedb.Consumer, source: str
 ) -> None:
-    kept = [take(db, frames, source, n) for n in range(200)]  # 300 MiB; a program may keep 256
-    assert is_shared(kept[0])
-    assert not is_shared(kept[-1])
-    assert all(frame.data[0] == n == frame.data[-1] for n, frame in enumerate(kept))
+    kept: list[framedb.Frame] = []
+
+    def shared_bytes() -> int:
+        kept.extend(take(db, frames, source, n % 256) for n in range(len(kept), len(kept) + 20))
+        return sum(len(frame) for frame in kept if is_shared(frame))
+
+    quota = int(agent.env["FRAMEDB_SHARED_MEMORY_BYTES"]) // 4
+    eventually(lambda: shared_bytes() > 0.9 * quota, "the agent shares too little")
+    assert shared_bytes() <= quota
+    eventually(lambda: f"pid {os.getpid()} keeps" in agent.run("group", "list"), "the culprit is not named")
+    with framedb.consume(source) as other:
+        take_shared(db, other, source, 1)
+    assert all((frame.numpy(copy=False) == n % 256).all() for n, frame in enumerate(kept))
     kept.clear()
-    for n in range(30):
-        frame = take(db, frames, source, n)
-    assert is_shared(frame)
+    take_shared(db, frames, source, 1)
+
+
+def test_the_memory_of_a_consumer_does_not_grow(db: framedb.FrameDB, source: str) -> None:
+    def blocks_after(n: int) -> int:
+        for i in range(n):
+            db.put(source, {"1x1": bytes(300 << 10 if i % 2 else 100)}, meta=i)
+            assert frames.take(timeout=60)
+        gc.collect()
+        return sys.getallocatedblocks()
+
+    with db.consume(source) as frames:
+        # Caches fill now and then. A leak of one object a frame would show in every round.
+        assert any(-blocks_after(0) + blocks_after(200) < 50 for _ in range(10))
 
 
 def test_views_outlive_their_consumer(db: framedb.FrameDB, source: str) -> None:
@@ -89,7 +115,7 @@ def test_views_outlive_their_consumer(db: framedb.FrameDB, source: str) -> None:
         for n in range(100, 130):
             take(db, frames, source, n)
     assert (view == 3).all()
-    assert threading.active_count() <= threads + 2
+    eventually(lambda: threading.active_count() <= threads + 2, "threads are left")
 
 
 def test_frames_that_are_read_by_key(db: framedb.FrameDB, source: str) -> None:

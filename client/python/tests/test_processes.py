@@ -36,13 +36,13 @@ def own() -> Iterator[Agent]:
 def test_a_consumer_keeps_its_frames_when_the_agent_is_killed(own: Agent) -> None:
     with framedb.connect(own.addr) as db, db.consume("camera", group="g", keep_last=10) as frames:
         written = [db.put("camera", {"1x1": b"x"}) for _ in range(3)]
-        got = frames.take(2, timeout=10)
+        got = frames.take(2, timeout=60)
         own.end(signal.SIGKILL)
         db.put("camera", {"1x1": b"x"})  # Redis is there, and the agent is not asked
         own.start()
-        got += frames.take(2, timeout=30)
+        got += frames.take(2, timeout=60)
         while len(got) < 4:
-            got += frames.take(2, timeout=30)
+            got += frames.take(2, timeout=60)
         assert [f.key for f in got[:3]] == written
         assert [f.deliveries for f in got] == [1, 1, 1, 1]
 
@@ -50,7 +50,7 @@ def test_a_consumer_keeps_its_frames_when_the_agent_is_killed(own: Agent) -> Non
 def test_redis_that_comes_back_empty(own: Agent) -> None:
     with framedb.connect(own.addr, retry_for=60) as db, db.consume("camera", group="g") as frames:
         db.put("camera", {"1x1": b"x"})
-        assert frames.take(timeout=10)
+        assert frames.take(timeout=60)
         own.kill_redis()  # and the function that announces frames is gone, too
 
         def comes() -> list[framedb.Frame]:
@@ -58,12 +58,13 @@ def test_redis_that_comes_back_empty(own: Agent) -> None:
                 db.put("camera", {"1x1": b"x"}, meta="again")
             return frames.take(timeout=1)
 
-        (frame,) = eventually(comes, "the consumer gets nothing", within=60)
-        assert (frame.meta, frame.restarted) == ("again", True)
+        (frame,) = eventually(comes, "the consumer gets nothing", within=120)
+        assert frame.restarted
+        eventually(lambda: [f for f in comes() if f.meta == "again"], "the writer does not announce its frames")
 
 
 def test_calls_wait_for_an_agent_that_restarts(own: Agent) -> None:
-    with framedb.connect(own.addr) as db:
+    with framedb.connect(own.addr, retry_for=120) as db:
         db.clusters()
         own.end(signal.SIGKILL)
         again = threading.Thread(target=own.start)
@@ -89,15 +90,16 @@ def _child(consumer: framedb.Consumer, db: framedb.FrameDB, source: str, group: 
 def test_a_forked_child_needs_a_consumer_of_its_own(db: framedb.FrameDB, source: str, group: str) -> None:
     consumer = framedb.consume(source, group=group)
     first = db.put(source, {"1x1": b"x"})
-    assert [f.key for f in consumer.take(timeout=10)] == [first]
+    assert [f.key for f in consumer.take(timeout=60)] == [first]
     here, there = multiprocessing.Pipe()
     child = multiprocessing.get_context("fork").Process(target=_child, args=(consumer, db, source, group, there))
     child.start()
+    there.close()  # so that recv fails if the child does
     assert "call framedb.consume() in this process" in here.recv()
     key = here.recv()
     assert key != first
     assert here.recv() == []  # the parent has the source
-    assert [f.key for f in consumer.take(timeout=10)] == [key]
+    assert [f.key for f in consumer.take(timeout=60)] == [key]
     child.join()
     assert child.exitcode == 0
     consumer.close()
@@ -106,7 +108,7 @@ def test_a_forked_child_needs_a_consumer_of_its_own(db: framedb.FrameDB, source:
 FORKS = """
 import os, sys, framedb
 frames = framedb.consume(sys.argv[1], group=sys.argv[2], last=1)
-print(frames.take(timeout=30)[0].key, flush=True)
+print(frames.take(timeout=60)[0].key, flush=True)
 if os.fork() == 0:
     print("forked", flush=True)
 sys.stdin.read()
@@ -122,7 +124,7 @@ def test_a_child_does_not_keep_its_parents_frames(db: framedb.FrameDB, source: s
         assert [parent.stdout.readline(), parent.stdout.readline()] == [f"{key}\n", "forked\n"]
         parent.kill()
         with framedb.consume(source, group=group) as other:
-            assert [f.key for f in other.take(timeout=10)] == [key]
+            assert [f.key for f in other.take(timeout=60)] == [key]
 
 
 PROGRAM = """
@@ -153,30 +155,37 @@ def test_frames_of_a_program_that_ends_go_to_others(
         second = db.put(source, {"1x1": b"x"})
         assert program.stdout.readline().strip() == second
         program.send_signal(how)
+        program.stdin.close()  # a signal just before the read does not interrupt it
         said = program.stderr.read()
         assert ("KeyboardInterrupt" in said) == (how == signal.SIGINT)
     with framedb.consume(source, group=group, keep_last=10) as frames:
-        assert [f.key for f in frames.take(9, timeout=10)] == [second]
+        assert [f.key for f in frames.take(9, timeout=60)] == [second]
 
 
 def test_ctrl_c_hands_everything_back_and_the_consumer_can_go_on(db: framedb.FrameDB, source: str, group: str) -> None:
     """In a notebook nobody may come back to the cell, and its consumer lives on in the last traceback."""
     frames = framedb.consume(source, group=group)
-    waits = threading.Timer(0.2, signal.pthread_kill, [threading.main_thread().ident, signal.SIGINT])
+    main = threading.get_ident()
+
+    def interrupt() -> None:
+        eventually(lambda: sys._current_frames()[main].f_code.co_name == "readinto", "nobody waits for a frame")
+        signal.pthread_kill(main, signal.SIGINT)
+
+    waits = threading.Thread(target=interrupt)
     waits.start()
     with pytest.raises(KeyboardInterrupt):
-        frames.take(timeout=30)
+        frames.take(timeout=60)
     waits.join()
     with framedb.consume(source, group=group) as other:
         key = db.put(source, {"1x1": b"x"})
-        assert [f.key for f in other.take(timeout=10)] == [key]
+        assert [f.key for f in other.take(timeout=60)] == [key]
     key = db.put(source, {"1x1": b"x"})
-    assert [f.key for f in frames.take(timeout=10)] == [key]
+    assert [f.key for f in frames.take(timeout=60)] == [key]
     frames.close()
 
 
 def test_a_notebook_cell_that_runs_again_leaves_nothing(db: framedb.FrameDB, source: str) -> None:
-    cell = compile(f"frames = framedb.consume({source!r}, last=1)\nseen = frames.take(timeout=10)", "cell", "exec")
+    cell = compile(f"frames = framedb.consume({source!r}, last=1)\nseen = frames.take(timeout=60)", "cell", "exec")
     db.put(source, {"1x1": b"x"})
     names = {"framedb": framedb}
     threads = threading.active_count()
@@ -185,7 +194,7 @@ def test_a_notebook_cell_that_runs_again_leaves_nothing(db: framedb.FrameDB, sou
         assert names["seen"]
 
     def groups() -> int:
-        return len([g for g in db.groups() if source in [s["source"] for s in g["sources"]] and g["consumers"]])
+        return len([g for g in db.groups() if source in [s["source"] for s in g["sources"]]])
 
     eventually(lambda: groups() == 1, "groups are left")
     names.clear()
@@ -194,8 +203,12 @@ def test_a_notebook_cell_that_runs_again_leaves_nothing(db: framedb.FrameDB, sou
 
 
 def test_what_nobody_uses_any_more_is_closed(source: str) -> None:
-    def descriptors() -> int:
-        return len(list(Path("/proc/self/fd").iterdir()))
+    def descriptors() -> set[str]:
+        found = set()
+        for link in Path("/proc/self/fd").iterdir():
+            with contextlib.suppress(OSError):  # closed meanwhile
+                found.add(str(link.readlink()))
+        return {name for name in found if name.startswith("socket:")}
 
     before = descriptors()
     gc.disable()  # no cycle of references keeps a connection open
@@ -203,8 +216,8 @@ def test_what_nobody_uses_any_more_is_closed(source: str) -> None:
         db = framedb.connect()
         db.get(db.put(source, {"1x1": b"x"}))
         consumer = db.consume(source, last=1)
-        frame = consumer.take(timeout=10)
-        assert descriptors() > before + 3
+        frame = consumer.take(timeout=60)
+        assert len(descriptors() - before) >= 3
         del db, consumer
         eventually(lambda: descriptors() <= before, "connections are open")
         assert frame

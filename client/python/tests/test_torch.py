@@ -1,69 +1,35 @@
-"""The data set for PyTorch, which has gigabytes: a stand-in for what is used of it takes its place here."""
+"""The data set for PyTorch. It has gigabytes, so tests/loader.py has a stand-in where it is not installed."""
 
 from __future__ import annotations
 
-import importlib
-import multiprocessing
+import subprocess
 import sys
-import types
 from collections.abc import Callable
-from multiprocessing.queues import SimpleQueue
-from typing import Any, Generic, TypeVar
+from pathlib import Path
+from typing import Any
 
 import numpy as np
-import pytest
 from agents import eventually
 
 import framedb
 
-T = TypeVar("T", covariant=True)
 
-
-class IterableDataset(Generic[T]):
-    """As PyTorch's: it is pickled, or copied by a fork, to each worker, which iterates over it."""
-
-
-@pytest.fixture
-def frames_class(monkeypatch: pytest.MonkeyPatch) -> Any:
-    torch, data = types.ModuleType("torch"), types.ModuleType("torch.utils.data")
-    torch.Tensor, torch.from_numpy, data.IterableDataset = np.ndarray, np.asarray, IterableDataset  # type: ignore[attr-defined]
-    for name, module in {
-        "torch": torch,
-        "torch.utils": types.ModuleType("torch.utils"),
-        "torch.utils.data": data,
-    }.items():
-        monkeypatch.setitem(sys.modules, name, module)
-    yield importlib.import_module("framedb.torch").Frames
-    sys.modules.pop("framedb.torch")
-
-
-def work(data: Any, results: SimpleQueue[tuple[str, int]]) -> None:
-    for source, _, picture in data:
-        results.put((source, int(picture[0, 0, 0])))
-
-
-@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
-def test_workers_share_the_frames(
-    db: framedb.FrameDB, sources: Callable[[int], list[str]], frames_class: Any, group: str
-) -> None:
+def test_four_workers_share_the_frames(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     halls = sources(4)
-    data = frames_class(halls[0][:-1] + "*", group=group, keep_last=100)
-    context = multiprocessing.get_context("fork")
-    results: SimpleQueue[tuple[str, int]] = context.SimpleQueue()
-    workers = [context.Process(target=work, args=(data, results), daemon=True) for _ in range(2)]
-    for worker in workers:
-        worker.start()
+    want = [(source, n) for source in halls for n in range(5)]
 
-    def owners() -> set[str]:
-        return {s.get("consumer", "") for g in db.groups() if g["group"] == group for s in g["sources"]} - {""}
+    def rows() -> list[dict[str, Any]]:
+        return [s for g in db.groups() for s in g["sources"] if s["source"] in halls]
 
-    eventually(lambda: len(owners()) == 2, "the workers do not share the sources")
-    want = {(source, n) for source in halls for n in range(5)}
-    for source, n in sorted(want):
-        db.put(source, np.full((2, 2, 3), n, np.uint8), format="bgr24")
-    got = [results.get() for _ in want]
-    assert set(got) == want
-    assert results.empty()
-    for worker in workers:
-        worker.kill()
-        worker.join()
+    command = [sys.executable, str(Path(__file__).with_name("loader.py")), str(len(want)), *halls]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as program:
+        try:
+            eventually(lambda: len({s.get("consumer") for s in rows()} - {None}) == 4, "the sources are not shared")
+            for source, n in want:
+                db.put(source, np.full((2, 2, 3), n, np.uint8), format="bgr24")
+            said, _ = program.communicate(timeout=120)
+        finally:
+            program.kill()
+    assert sorted(said.splitlines()) == [f"{source} {n}" for source, n in want]
+    eventually(lambda: not rows(), "the group is left")
+    eventually(lambda: all(len(list(db.frames(source))) == 1 for source in halls), "frames are left")

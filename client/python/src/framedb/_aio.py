@@ -27,6 +27,7 @@ class AsyncConsumer:
         self._loop = asyncio.get_running_loop()
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
         self._waiting: asyncio.Future[Any] | None = None  # a request for frames that was cancelled
+        self._rest: list[Frame] = []  # what it got beyond the wish of the next call
         threading.Thread(target=self._work, daemon=True, name="framedb asyncio").start()
 
     def _work(self) -> None:
@@ -37,31 +38,39 @@ class AsyncConsumer:
                 result = do()
             except Exception as e:
                 error = e
-            if self._loop.is_closed():
+            try:
+                self._loop.call_soon_threadsafe(_settle, future, result, error)
+            except RuntimeError:  # the event loop is closed
                 return
-            self._loop.call_soon_threadsafe(_settle, future, result, error)
 
-    async def _frames(self, do: Callable[[], Any]) -> Any:
-        """Ask for frames, unless an earlier request still does."""
-        future = self._waiting
-        if future is None:
-            future = self._waiting = self._loop.create_future()
-            self._jobs.put((do, future))
-        try:
-            got = await asyncio.shield(future)
-        except asyncio.CancelledError:
-            raise  # what it gets is for the next call
-        except BaseException:
-            self._waiting = None
-            raise
-        self._waiting = None
-        return got
+    async def _frames(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
+        """Ask for frames, unless a request that was cancelled still does."""
+        if self._waiting is not None:
+            await asyncio.wait([self._waiting], timeout=timeout)
+            if not self._waiting.done():
+                return []
+            self._collect()
+        if not self._rest:
+            self._waiting = self._loop.create_future()
+            self._jobs.put((lambda: self._consumer._take(n, timeout, linger), self._waiting))
+            await asyncio.wait([self._waiting])  # which leaves it running when this call is cancelled
+            self._collect()
+        frames, self._rest = self._rest[:n], self._rest[n:]
+        return frames
 
-    async def __aiter__(self) -> AsyncIterator[Frame]:
-        """Yield frame after frame."""
-        while True:
-            for frame in await self.take():
-                yield frame
+    def _collect(self) -> None:
+        done, self._waiting = self._waiting, None
+        if done is not None:
+            self._rest = done.result()
+
+    def _give_back(self) -> None:
+        if self._waiting is None and self._consumer._auto_ack:
+            self._rest = []
+            self._jobs.put((self._consumer._give_back, self._loop.create_future()))
+
+    def __aiter__(self) -> AsyncIterator[Frame]:
+        """Yield frame after frame. What ends the loop otherwise gives the last one back."""
+        return _Loop(self, 1, 0.0, lambda batch: batch[0])
 
     async def until_left(self) -> AsyncIterator[Frame]:
         """Yield frame after frame, and close the consumer when the loop is left."""
@@ -71,15 +80,13 @@ class AsyncConsumer:
         finally:
             await self.close()
 
-    async def batches(self, n: int, linger: float = 0.0) -> AsyncIterator[list[Frame]]:
+    def batches(self, n: int, linger: float = 0.0) -> AsyncIterator[list[Frame]]:
         """Yield up to `n` frames at once; see `Consumer.batches`."""
-        while True:
-            if batch := await self._frames(lambda: self._consumer._take(n, None, linger)):
-                yield batch
+        return _Loop(self, n, linger, lambda batch: batch)
 
     async def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
         """Return 1 to `n` frames, or [] when `timeout` seconds are over."""
-        return await self._frames(lambda: self._consumer.take(n, timeout))  # type: ignore[no-any-return]
+        return await self._frames(n, timeout, 0.0)
 
     async def ack(self, frame: Frame) -> None:
         """Say that the group is done with the frame. It is for `auto_ack=False`."""
@@ -91,8 +98,23 @@ class AsyncConsumer:
 
     async def close(self) -> None:
         """End the consumer. What it did not acknowledge goes to others of its group."""
+        if self._waiting is not None:
+            self._waiting.add_done_callback(lambda f: f.exception())  # "closed" is expected
         self._consumer.close()
         self._jobs.put(None)
+
+
+class _Loop(AsyncIterator[Any]):
+    """The iterator of an `async for`. It notices at once that the loop was left, which an async generator does not."""
+
+    def __init__(self, consumer: AsyncConsumer, n: int, linger: float, pick: Callable[[list[Frame]], Any]) -> None:
+        self._consumer, self._n, self._linger, self._pick = consumer, n, linger, pick
+
+    async def __anext__(self) -> Any:
+        return self._pick(await self._consumer._frames(self._n, None, self._linger))
+
+    def __del__(self) -> None:
+        self._consumer._give_back()
 
 
 def _settle(future: asyncio.Future[Any], result: Any, error: Exception | None) -> None:

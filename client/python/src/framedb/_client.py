@@ -176,7 +176,7 @@ class Client:
 
     def _learn(self, agent: Agent) -> None:
         """Ask for the other agents, and for the unix socket of one on this machine."""
-        self.status = agent.ask("GET", "/v1/status?brief=true", timeout=_PROBE).json()
+        self.status = agent.ask("GET", "/v1/status?brief=true", timeout=self.settings.timeout).json()
         deployment = str(self.status.get("deployment") or "")
         known = {str(a.address) for a in self._given}
         learned = {}
@@ -189,7 +189,7 @@ class Client:
         if agent.address.socket or not Path(at).exists():
             return
         local = Agent(Address(socket=at), self.settings, deployment)
-        there = local.ask("GET", "/v1/status?brief=true", timeout=_PROBE).json()
+        there = local.ask("GET", "/v1/status?brief=true", timeout=self.settings.timeout).json()
         if (there["node"], there["started_at"]) == (self.status["node"], self.status["started_at"]):
             self._local = self._use = local
 

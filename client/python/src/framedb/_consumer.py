@@ -14,7 +14,7 @@ from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from ._client import Client, Pauses, final, passes
+from ._client import Client, Pauses, final
 from ._errors import Error, UnavailableError, invalid
 from ._fork import register
 from ._frame import Frame
@@ -53,7 +53,7 @@ class Consumer:
     ) -> None:
         self._master_of = master_of
         self._client, self._auto_ack = client, auto_ack
-        self._spec = {"consumer": secrets.token_hex(16), "client": f"pid {os.getpid()}", **spec}
+        self._spec: dict[str, Any] = {"consumer": secrets.token_hex(16), "client": f"pid {os.getpid()}", **spec}
         self._pid = os.getpid()
         self._closed = False
         self._connecting = threading.Lock()
@@ -69,6 +69,8 @@ class Consumer:
         if self._connect(time.monotonic() + client.settings.retry_for) is None:
             assert self._trouble is not None
             raise final(self._trouble, unsure=False)
+        for note in self.notes:
+            _log.warning("%s", note)
 
     def __iter__(self) -> Iterator[Frame]:
         """Yield frame after frame. What ends the loop otherwise gives the last one back."""
@@ -86,11 +88,16 @@ class Consumer:
                 batch = self._take(n, None, linger)
                 yield batch
         finally:
-            with self._state:
-                last, self._last = self._last, []
-            if last and not self._closed:
-                with contextlib.suppress(Error):  # without an agent they go back by themselves
-                    self._request({"nack": last}, time.monotonic() + 1)
+            self._give_back()
+
+    def _give_back(self) -> None:
+        """Return the frames that the next request would have acknowledged."""
+        with self._state:
+            last, self._last = self._last, []
+            self._held.difference_update(last)  # without an agent they go back with the next connection
+        if last and not self._closed:
+            with contextlib.suppress(Error):
+                self._request({"nack": last}, time.monotonic() + 1)
 
     def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
         """Return 1 to `n` frames: those that wait, else the next one; [] when `timeout` seconds are over."""
@@ -163,7 +170,7 @@ class Consumer:
                     self._client.leave(e.agent)
                     self._trouble = e
                 except Error as e:
-                    if not passes(e):
+                    if e.code not in _PASSING:
                         raise
                     self._trouble = e
             _log.info("the consumer has no agent: %s", self._trouble)
@@ -177,7 +184,9 @@ class Consumer:
         line = Line(self._client.current(), hello, self._master_of)
         self.notes = line.answer.get("notes") or []
         with self._state:
-            self._line = line
+            self._line, self._spec["resumed"] = line, True
+        if self._closed:  # by another thread, while this one connected
+            self._let_go()
         threading.Thread(target=_stay, args=(weakref.ref(self), line), daemon=True, name="framedb consumer").start()
         return line
 
@@ -194,6 +203,7 @@ class Consumer:
         """Close the connection: others of the group get the frames, and the sources. The next request joins again."""
         with self._state:
             line, self._line, self._held, self._last = self._line, None, set(), []
+            self._spec["consumer"] = secrets.token_hex(16)  # the agent may end the former one after the next has joined
         if line:
             line.close()
 

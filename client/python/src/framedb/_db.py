@@ -124,6 +124,7 @@ class FrameDB:
         auto_ack: bool = True,
         ack_within: float | None = None,
         tag: str | None = None,
+        transient: bool = False,
     ) -> Consumer:
         """Return a consumer, which gets every frame of the sources that is written from now on.
 
@@ -136,10 +137,14 @@ class FrameDB:
         else the largest. `spread` lets several consumers have frames of one source at the same time, out of order.
         `auto_ack=False` leaves acknowledging to `Frame.ack`. A consumer that does not acknowledge a frame
         within `ack_within` seconds loses its frames and sources to others, until it asks again. `tag` chooses
-        among the node tags that a source is written on.
+        among the node tags that a source is written on. A `transient` group ends with its last consumer.
 
         Raises NotFoundError and ConflictError, whose messages say how to prepare a source.
         """
+        if not isinstance(keep_last, int) or keep_last < 1:
+            raise invalid("keep_last", f"{keep_last!r} is out of range: give 1 (always the newest frame) to 1000000")
+        if not all(isinstance(source, str) for source in sources):
+            raise invalid("sources", "give each name as an argument of its own: consume(*names)")
         if ack_within is not None and (ack_within < 0.1 or not group):
             raise invalid(
                 "ack_within", "give at least 0.1 seconds, and a group: without one nobody else gets the frames"
@@ -147,6 +152,7 @@ class FrameDB:
         spec = {
             "sources": sources,
             "group": group,
+            "transient": transient,
             "size": size,
             "keep_last": keep_last,
             "last": last,
@@ -182,11 +188,13 @@ class FrameDB:
         groups: bool = True,
         ref_count: int = 0,
         sizes: Sequence[str] = (),
+        history: int = 1,
     ) -> Mapping:
         """Make a source write to a cluster: the one given, or the least loaded one on the node tag.
 
         With `groups` consumers get its frames. `ref_count` is how many programs read by key and count each
         frame down by `ack`. `sizes` are those that are stored there; default: all that are put.
+        `history` is how many of the newest frames are kept for `consume(last=...)`.
         """
         if not node_tag:
             node_tag = self.cluster(cluster).node_tag if cluster else self._own_tag()
@@ -195,6 +203,8 @@ class FrameDB:
             metadata["ref_count"] = ref_count + groups
         if sizes:
             metadata["sizes"] = list(sizes)
+        if history != 1:
+            metadata["history"] = history
         body = {"node_tag": node_tag, "metadata": metadata, **({"cluster": cluster} if cluster else {})}
         return _mapping(self._client.ask("POST", path("sources", source, "mappings"), json_body=body).json())
 
@@ -308,6 +318,7 @@ def consume(
     auto_ack: bool = True,
     ack_within: float | None = None,
     tag: str | None = None,
+    transient: bool = False,
 ) -> Consumer:
     """Connect to the agent of this machine and consume; see `FrameDB.consume`."""
     return connect().consume(
@@ -320,4 +331,5 @@ def consume(
         auto_ack=auto_ack,
         ack_within=ack_within,
         tag=tag,
+        transient=transient,
     )

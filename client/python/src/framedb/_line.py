@@ -21,7 +21,8 @@ from ._redis import read_exactly
 _log = logging.getLogger("framedb")
 
 _PROTOCOL = "framedb-consume"
-_SPARE = 5.0  # seconds beyond the time that the agent was asked to wait
+_SPARE = 15.0  # seconds beyond the time that the agent was asked to wait
+_DIAL = 5.0  # seconds
 _MOST = 512 << 20
 
 
@@ -38,7 +39,7 @@ class Line:
         self._turn = threading.Condition()
         self._asked = self._answered = 0  # answers come in the order of the requests
         try:
-            self._socket = agent.dial(_SPARE)
+            self._socket = agent.dial(_DIAL)
         except OSError as e:
             raise NoAnswerError(agent, e, sent=False) from e
         self._in = cast(BinaryIO, self._socket.makefile("rb", 64 << 10))
@@ -46,6 +47,7 @@ class Line:
         self._memory: Memory | None = None
         try:
             self._upgrade()
+            self._socket.settimeout(_SPARE)
             self._open_memory()
             self._send({**hello, "memory": self._memory.number} if self._memory else hello)
             self.answer = self._read_line()

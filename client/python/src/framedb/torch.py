@@ -21,13 +21,13 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
 
     It takes the arguments of `framedb.consume`. Each worker of a DataLoader is a consumer, and no frame
     comes twice. Give `in_order=False`: otherwise the loader asks its workers in turn, and one whose cameras are
-    silent stops all others.
+    silent stops all others. Without `group` the workers' group ends with them.
     """
 
     def __init__(self, *sources: str, group: str | None = None, **options: Any) -> None:
         super().__init__()
         self._sources = sources
-        self._options = {"group": group or f"torch-{secrets.token_hex(6)}", **options}
+        self._options = {"group": group or f"torch-{secrets.token_hex(6)}", "transient": not group, **options}
 
     def __iter__(self) -> Iterator[tuple[str, float, torch.Tensor]]:
         """Connect a consumer, in the process that asks for the frames."""
