@@ -23,7 +23,7 @@ func (a *agent) openFrameCache(context.Context) error {
 	if err != nil {
 		return err
 	}
-	server, err := framecache.Listen(a.cfg.Socket, store, a.tokens.MayRead)
+	server, err := framecache.Listen(a.cfg.Socket, store, a.tokens.Admit)
 	if err != nil {
 		a.log.Warn("no shared memory for frames: programs read them from Redis", "err", err)
 		return nil

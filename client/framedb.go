@@ -55,6 +55,7 @@ type FrameDB struct {
 	tags      []wire.NodeTag
 	sentinels *sentinel.Client
 	views     views
+	offers    views // writers have their own connections: their timeouts must not disturb readers
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -201,6 +202,7 @@ func (db *FrameDB) Close() error {
 	}
 	errs = append(errs, db.sentinels.Close())
 	db.views.close()
+	db.offers.close()
 	db.client.Close()
 	return errors.Join(errs...)
 }

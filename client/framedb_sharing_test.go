@@ -26,24 +26,26 @@ import (
 
 // sharing is an agent of this machine with a frame cache, and one source.
 type sharing struct {
-	t       *testing.T
-	plane   *plane
-	socket  string
-	servers *redistest.Cluster
-	redis   *redis.Client // of the first master
-	cluster *frames.Cluster
-	server  *framecache.Server
-	refused atomic.Bool
-	follows atomic.Pointer[redistest.Server] // what the frame cache takes for the master
-	stop    func()                           // ends the frame cache
+	t        *testing.T
+	plane    *plane
+	socket   string
+	servers  *redistest.Cluster
+	redis    *redis.Client // of the first master
+	cluster  *frames.Cluster
+	server   *framecache.Server
+	refused  atomic.Bool
+	readOnly atomic.Bool
+	metrics  *prometheus.Registry
+	follows  atomic.Pointer[redistest.Server] // what the frame cache takes for the master
+	stop     func()                           // ends the frame cache
 }
 
 // admit refuses everybody while refused is set.
-func (s *sharing) admit(*net.UnixConn, string) error {
+func (s *sharing) admit(*net.UnixConn, string) (bool, error) {
 	if s.refused.Load() {
-		return wire.Errorf(wire.CodeUnauthorized, "no")
+		return false, wire.Errorf(wire.CodeUnauthorized, "no")
 	}
-	return nil
+	return !s.readOnly.Load(), nil
 }
 
 // Master implements framecache.Masters.
@@ -81,8 +83,9 @@ func newSharingOf(t *testing.T, limit int64, members int) *sharing {
 // start starts the frame cache, as the agent does.
 func (s *sharing) start(limit int64) {
 	s.t.Helper()
+	s.metrics = prometheus.NewRegistry()
 	store, err := framecache.New(framecache.Config{
-		Limit: limit, Masters: s, Password: redistest.Password, Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
+		Limit: limit, Masters: s, Password: redistest.Password, Logger: slog.New(slog.DiscardHandler), Registerer: s.metrics,
 	})
 	if err != nil {
 		s.t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -123,13 +124,14 @@ func (db *FrameDB) PutFrame(ctx context.Context, frame wire.FrameKey, sizes map[
 	if err := frames.CheckSizes(slices.Collect(maps.Keys(sizes))...); err != nil {
 		return nil, wire.InField("sizes", err)
 	}
-	put := &framePut{frame: frame, sizes: sizes, opts: opts, failed: map[wire.NodeTag]error{}}
+	put := &framePut{db: db, frame: frame, sizes: sizes, opts: opts, failed: map[wire.NodeTag]error{}}
 	err := db.following(ctx, frame.Source(), func(ts targets) error { return put.run(ctx, ts) })
 	return put.done, errors.Join(append(slices.Collect(maps.Values(put.failed)), err)...)
 }
 
 // framePut is one PutFrame, over as many attempts as its source moves.
 type framePut struct {
+	db     *FrameDB
 	frame  wire.FrameKey
 	sizes  map[string][]byte
 	opts   frames.PutOptions
@@ -158,7 +160,13 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 		if p.settled(t.NodeTag) || len(todo[i]) == 0 {
 			continue
 		}
-		switch err := t.cluster.PutFrame(ctx, p.frame, todo[i], p.opts, grouped[i]); {
+		var offered sharedmem.Offered
+		if p.opts.Share && t.NodeTag == ts.best(p.db.tags).NodeTag { // the copy that this machine reads
+			offered = p.db.offer(ctx, t, todo[i][1:])
+		}
+		mark, err := t.cluster.PutFrameMarked(ctx, p.frame, todo[i], p.opts, grouped[i])
+		offered.Commit(sharedmem.Commit{Stored: err == nil, Mark: mark})
+		switch {
 		case err == nil:
 			p.done = append(p.done, t.Mapping)
 		case unreachable(err):
@@ -170,12 +178,34 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 	return again
 }
 
+// offer hands a frame's data to the agent of this machine. If that fails, readers get
+// the frame from Redis.
+func (db *FrameDB) offer(ctx context.Context, t target, data []frames.Pair) sharedmem.Offered {
+	agent := db.offers.of(ctx, db.client.agents)
+	if agent == nil {
+		return sharedmem.Offered{}
+	}
+	master, _, err := t.cluster.Master(ctx)
+	if err != nil {
+		return sharedmem.Offered{}
+	}
+	keys, values := make([]string, len(data)), make([][]byte, len(data))
+	for i, pair := range data {
+		keys[i], values[i] = pair.Key, pair.Value
+	}
+	offered, err := agent.Offer(ctx, t.cluster.Name(), master, keys, values)
+	if err != nil {
+		db.log.Debug("the frame is not put into shared memory", "cluster", t.Cluster, "err", err)
+	}
+	return offered
+}
+
 func (p *framePut) settled(tag wire.NodeTag) bool {
 	_, failed := p.failed[tag]
 	return failed || slices.ContainsFunc(p.done, func(m wire.Mapping) bool { return m.NodeTag == tag })
 }
 
-// framePairs is what one node tag gets; nothing when it has no reader. A nil
+// framePairs is what one node tag gets, the count first; nothing when it has no reader. A nil
 // count is what the metadata say.
 func framePairs(t target, meta frameMetadata, frame wire.FrameKey, sizes map[string][]byte, count *int64) ([]frames.Pair, error) {
 	n := int64(1)

@@ -8,22 +8,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// MayRead decides whether a program that connected to another unix socket of the
-// agent may read frames there. The rules are those of the API's own socket: root and
-// the agent's own user need no token.
+// Admit decides whether a program that connected to another unix socket of the
+// agent may read frames there, and write them. The rules are those of the API's own
+// socket: root and the agent's own user need no token.
 //
 // Errors: ErrUnauthorized (no token, or none that is known).
-func (t *Tokens) MayRead(from *net.UnixConn, token string) error {
+func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
 	if t == nil {
-		return nil
+		return true, nil
 	}
 	if token == "" {
 		if uid, err := peerUID(from); err == nil && (uid == 0 || int(uid) == os.Getuid()) {
-			return nil
+			return true, nil
 		}
 	}
-	if _, known := t.now.Load().known[sha256.Sum256([]byte(token))]; !known { // each role may read
-		return wire.Errorf(wire.CodeUnauthorized, "this agent asks for a token that it knows: name the file that holds it in FRAMEDB_TOKEN_FILE")
+	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
+	if !known { // each role may read
+		return false, wire.Errorf(wire.CodeUnauthorized, "this agent asks for a token that it knows: name the file that holds it in FRAMEDB_TOKEN_FILE")
 	}
-	return nil
+	return who.role >= writer, nil
 }

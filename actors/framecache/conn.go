@@ -15,14 +15,16 @@ import (
 // errPin ends a connection that releases what it does not hold.
 var errPin = errors.New("no such pin")
 
-// conn is one connection of a reader.
+// conn is one connection of a program.
 type conn struct {
-	server  *Server
-	nc      *net.UnixConn
-	reader  *reader
-	packet  []byte
-	request sharedmem.Request
-	reply   sharedmem.Answer
+	server   *Server
+	nc       *net.UnixConn
+	reader   *reader
+	mayWrite bool
+	packet   []byte
+	control  []byte // room for the descriptor of an offer
+	request  sharedmem.Request
+	reply    sharedmem.Answer
 
 	pins []*frame // by the pin's number; nil if it is free
 	free []uint32 // numbers of free pins
@@ -42,8 +44,9 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 		return hello, err
 	}
 	welcome := sharedmem.Welcome{Version: min(hello.Version, sharedmem.Version)}
+	c.mayWrite = true
 	if c.server.admit != nil {
-		err = c.server.admit(c.nc, hello.Token)
+		c.mayWrite, err = c.server.admit(c.nc, hello.Token)
 	}
 	if err != nil {
 		refusal := wire.AsError(err)
@@ -51,6 +54,28 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 	}
 	_, writeErr := c.nc.Write(welcome.Append(c.packet[:0]))
 	return hello, errors.Join(err, writeErr)
+}
+
+// next handles one packet: an offer if it carries a descriptor, else a request.
+func (c *conn) next(ctx context.Context) error {
+	n, fds, err := sharedmem.Receive(c.nc, c.packet, c.control)
+	if err != nil {
+		return err
+	}
+	if len(fds) > 0 {
+		defer closeAll(fds)
+		return c.takeOffer(ctx, c.packet[:n], fds[0])
+	}
+	if err := c.request.Parse(c.packet[:n]); err != nil {
+		return err
+	}
+	return c.answer(ctx)
+}
+
+func closeAll(fds []int) {
+	for _, fd := range fds {
+		unix.Close(fd)
+	}
 }
 
 // answer answers the request.
@@ -70,9 +95,7 @@ func (c *conn) answer(ctx context.Context) error {
 	if err == nil {
 		err = c.send(c.reply.Append(c.packet[:0]), fds)
 	}
-	for _, fd := range fds {
-		unix.Close(fd)
-	}
+	closeAll(fds)
 	return err
 }
 

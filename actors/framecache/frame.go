@@ -20,6 +20,7 @@ type frame struct {
 
 	pins    int
 	dropped bool // no longer found; its memory is free with the last pin
+	offered bool // a writer's copy: Redis does not report its changes
 	missing bool
 	block   arena.Block // empty if there was no room
 	size    int

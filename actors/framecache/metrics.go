@@ -6,7 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // of frames that were read from Redis or dropped to make room.
 type metrics struct {
 	served, missing, full, quota, unavailable prometheus.Counter
-	filled, evicted                           prometheus.Counter
+	filled, written, evicted                  prometheus.Counter
 }
 
 func (m *metrics) register(to prometheus.Registerer, s *Store) error {
@@ -19,10 +19,13 @@ func (m *metrics) register(to prometheus.Registerer, s *Store) error {
 	m.filled = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "framedb_shared_memory_filled_total", Help: "Frames that were read from Redis into shared memory.",
 	})
+	m.written = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "framedb_shared_memory_written_total", Help: "Frames that writers of this node put into shared memory.",
+	})
 	m.evicted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "framedb_shared_memory_evicted_total", Help: "Frames that were dropped from shared memory to make room.",
 	})
-	all := []prometheus.Collector{reads, m.filled, m.evicted,
+	all := []prometheus.Collector{reads, m.filled, m.written, m.evicted,
 		s.gauge("used", "Shared memory that frames take up, in bytes.", func() int64 { return s.arena.Used() }),
 		s.gauge("total", "Shared memory that the agent has taken, in bytes.", func() int64 { return s.arena.Total() }),
 		s.gauge("limit", "Shared memory that the agent may take, in bytes.", func() int64 { return s.arena.Limit() }),

@@ -8,13 +8,15 @@ import (
 	"os"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Admit decides whether a program may see frames. The connection tells who it is;
-// token is empty if it showed none. Errors reach the program.
-type Admit func(from *net.UnixConn, token string) error
+// Admit decides whether a program may see frames, and whether it may also offer them.
+// The connection tells who it is; token is empty if it showed none. Errors reach the program.
+type Admit func(from *net.UnixConn, token string) (mayWrite bool, err error)
 
 // Server answers programs of this node on a unix socket.
 type Server struct {
@@ -106,9 +108,9 @@ func (s *Server) remove(nc *net.UnixConn) {
 	nc.Close()
 }
 
-// serve answers one connection. A packet that is none ends it.
+// serve answers one connection. A malformed packet ends it.
 func (s *Server) serve(nc *net.UnixConn) {
-	c := &conn{server: s, nc: nc, packet: make([]byte, sharedmem.MaxPacket), sent: map[sharedmem.SegmentID]bool{}}
+	c := &conn{server: s, nc: nc, packet: make([]byte, sharedmem.MaxPacket), control: make([]byte, unix.CmsgSpace(4)), sent: map[sharedmem.SegmentID]bool{}}
 	hello, err := c.greet()
 	if err != nil {
 		return
@@ -116,14 +118,8 @@ func (s *Server) serve(nc *net.UnixConn) {
 	c.reader = s.enter(hello.Reader)
 	defer s.leave(hello.Reader)
 	defer c.releaseAll()
-	for {
-		n, err := nc.Read(c.packet)
-		if err != nil || n == 0 || c.request.Parse(c.packet[:n]) != nil {
-			return
-		}
-		if c.answer(context.Background()) != nil {
-			return
-		}
+	for err == nil {
+		err = c.next(context.Background())
 	}
 }
 

@@ -43,8 +43,9 @@ type session struct {
 	master  wire.Endpoint
 	tracker *tracking.Tracker
 
-	frames map[string]*frame // guarded by Store.mu: those that are found
-	ended  bool              // guarded by Store.mu
+	frames  map[string]*frame // guarded by Store.mu: those that are found
+	offered []*frame          // guarded by Store.mu: writers' frames that have yet to expire
+	ended   bool              // guarded by Store.mu
 }
 
 // session returns the session of a cluster, or nil; then one is begun.
@@ -158,6 +159,7 @@ func (c *cluster) watch(ctx context.Context, s *session) error {
 			return errMoved
 		}
 		s.tracker.Ping()
+		s.expireOffered()
 	}
 }
 

@@ -4,7 +4,7 @@
 //
 // [Store] holds the frames; [Server] hands them to other processes over a unix
 // socket (see package sharedmem for the protocol). Actors in the agent call
-// [Store.Fetch].
+// [Server.Lend].
 package framecache
 
 import (
@@ -127,7 +127,7 @@ func (s *Store) find(ctx context.Context, q query) []found {
 		missing[0].of.fill(ctx, missing)
 	}
 	for _, f := range frames {
-		<-f.ready // those who fill them wait for nobody
+		<-f.ready // reads from Redis and waits for writers have deadlines
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +154,7 @@ func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
 	for i, key := range q.keys {
 		f := session.frames[key]
 		mark := q.mark(i)
-		if f != nil && (f.expired(now) || !f.serves(mark.At)) {
+		if f != nil && (f.expired(now) || !f.serves(mark.At) || f.offered && q.fresh) {
 			s.dropLocked(f)
 			f = nil
 		}

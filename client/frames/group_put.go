@@ -31,33 +31,37 @@ func (a *Announcement) Check() error {
 //
 // Errors: those of Put and Announcement.Check.
 func (c *Cluster) PutAnnounced(ctx context.Context, pairs []Pair, opts PutOptions, a Announcement) error {
+	_, err := c.putMarked(ctx, pairs, opts, a)
+	return err
+}
+
+func (c *Cluster) putMarked(ctx context.Context, pairs []Pair, opts PutOptions, a Announcement) (mark int64, err error) {
 	total, err := checkPairs(pairs)
 	if err == nil {
 		err = a.Check()
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if opts.ReplicaTimeout <= 0 {
 		opts.ReplicaTimeout = defaultReplicaTimeout
 	}
 	timeout := stall + opts.ReplicaTimeout + time.Duration(total/slowest)*time.Second
-	announced := false
 	err = c.do(ctx, false, func(cn *conn) error {
 		end := cn.Within(ctx, timeout)
 		var err error
-		announced, err = putAnnounced(cn, pairs, opts, a)
+		mark, err = putAnnounced(cn, pairs, opts, a)
 		if !end() {
 			cn.spoiled = true
 		}
 		return err
 	})
-	if err == nil && !announced {
+	if err == nil && mark == unannounced {
 		// The server does not have the functions: that loads them. If it fails, the
 		// cluster's owner announces the frame.
 		c.Announce(ctx, []Announcement{a})
 	}
-	return err
+	return max(0, mark), err
 }
 
 // PutFrame stores a frame as Put does. With groups, which is what its mapping's metadata
@@ -65,12 +69,19 @@ func (c *Cluster) PutAnnounced(ctx context.Context, pairs []Pair, opts PutOption
 //
 // Errors: those of PutAnnounced; ErrConflict (opts has Meta, and nobody would see it).
 func (c *Cluster) PutFrame(ctx context.Context, frame wire.FrameKey, pairs []Pair, opts PutOptions, groups bool) error {
+	_, err := c.PutFrameMarked(ctx, frame, pairs, opts, groups)
+	return err
+}
+
+// PutFrameMarked is PutFrame that also returns the frame's mark: the number that tells
+// it from other frames of the same key. The mark is 0 if it is unknown.
+func (c *Cluster) PutFrameMarked(ctx context.Context, frame wire.FrameKey, pairs []Pair, opts PutOptions, groups bool) (int64, error) {
 	if !groups {
 		if opts.Meta != "" {
-			return wire.InField("meta", wire.Errorf(wire.CodeConflict,
+			return 0, wire.InField("meta", wire.Errorf(wire.CodeConflict,
 				"source %s has no consumer groups, so that nobody would see it: framedb source metadata %[1]s --groups", frame.Source()))
 		}
-		return c.Put(ctx, pairs, opts)
+		return 0, c.Put(ctx, pairs, opts)
 	}
 	a := Announcement{Frame: frame, Time: opts.Time, Format: opts.Format, Meta: json.RawMessage(opts.Meta)}
 	for _, pair := range pairs {
@@ -78,10 +89,13 @@ func (c *Cluster) PutFrame(ctx context.Context, frame wire.FrameKey, pairs []Pai
 			a.Sizes = append(a.Sizes, size)
 		}
 	}
-	return c.PutAnnounced(ctx, pairs, opts, a)
+	return c.putMarked(ctx, pairs, opts, a)
 }
 
-func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (announced bool, err error) {
+// unannounced stands for the mark of a frame that was stored but not announced.
+const unannounced = -1
+
+func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark int64, err error) {
 	cn.Command("MULTI")
 	cn.Begin(1 + 2*len(pairs))
 	cn.Arg("MSET")
@@ -90,42 +104,46 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (anno
 		cn.Value(p.Value)
 	}
 	cn.Command(append([]string{"FCALL", fnGroupAnnounce.registered(), "0"}, a.args()...)...)
+	cn.Command("PEXPIRETIME", a.Frame.Count())
 	cn.Command("EXEC")
 	if err := cn.Flush(); err != nil {
-		return false, err
+		return 0, err
 	}
 	if opts.Replicas > 0 {
 		// Flushed by itself: Sent tells of whole commands only then.
 		cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
 		if err := cn.Flush(); err != nil {
-			return false, err
+			return 0, err
 		}
 	}
 	var refused error
-	for range 3 {
+	for range 4 {
 		if err := cn.Status(); err != nil && resp.CodeOf(err) == "" {
-			return false, err
+			return 0, err
 		} else if err != nil && refused == nil {
 			refused = err
 		}
 	}
 	reply, err := cn.Reply(maxKey)
 	if err != nil && resp.CodeOf(err) == "" {
-		return false, err
+		return 0, err
 	}
 	if refused != nil || err != nil {
 		cn.spoiled = opts.Replicas > 0 // the answer to WAIT is still to come
 		if refused != nil {
-			return false, refused
+			return 0, refused
 		}
-		return false, err
+		return 0, err
 	}
 	answers, _ := reply.([]any)
-	if len(answers) != 2 {
-		return false, resp.ErrProtocol
+	if len(answers) != 3 {
+		return 0, resp.ErrProtocol
 	}
-	_, failed := answers[1].(resp.Error)
-	return !failed, confirmed(cn, opts)
+	if _, failed := answers[1].(resp.Error); failed {
+		return unannounced, confirmed(cn, opts)
+	}
+	mark, _ = answers[2].(int64)
+	return max(0, mark), confirmed(cn, opts)
 }
 
 // confirmed reads the answer to WAIT, if it was asked for.

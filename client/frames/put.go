@@ -27,6 +27,11 @@ type PutOptions struct {
 	Replicas int
 	// ReplicaTimeout bounds the wait for them. Default 1 s.
 	ReplicaTimeout time.Duration
+	// Share makes FrameDB.PutFrame also put the frame into the shared memory of this
+	// machine's agent, so that readers here have it as soon as Redis acknowledges it.
+	// It pays from about 100 KiB on. Without an agent on the machine, and in other
+	// calls, it has no effect.
+	Share bool
 
 	// What the consumers of a frame are told of it (client.Frame), where its source has
 	// consumer groups. Put itself leaves it out.

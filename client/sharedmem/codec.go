@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -17,11 +18,15 @@ import (
 //	         u16 n, n x u64 segment
 //	answer   4, u16 n, n x (u64 segment, u64 size), u16 n, n x u64 segment,
 //	         u16 n, n x (u8 status, u32 pin, u64 segment, u64 offset, u64 length)
+//	offer    5, u64 sent (ns), text cluster, text host, u16 port, u16 n, n x (text key, u32 length)
+//	commit   6, u8 stored (0 or 1), u64 mark
 const (
 	kindHello   = 1
 	kindWelcome = 2
 	kindRequest = 3
 	kindAnswer  = 4
+	kindOffer   = 5
+	kindCommit  = 6
 )
 
 const flagFresh = 1
@@ -151,6 +156,52 @@ func (a *Answer) Parse(packet []byte) error {
 		a.Found = append(a.Found, f)
 	}
 	return p.end("answer")
+}
+
+// Append appends the packet to b.
+func (o *Offer) Append(b []byte) []byte {
+	b = order.AppendUint64(append(b, kindOffer), uint64(o.Sent))
+	b = appendText(b, string(o.Cluster))
+	b = appendText(b, o.Master.Host)
+	b = order.AppendUint16(b, uint16(o.Master.Port))
+	b = order.AppendUint16(b, uint16(len(o.Values)))
+	for _, v := range o.Values {
+		b = order.AppendUint32(appendText(b, v.Key), v.Length)
+	}
+	return b
+}
+
+// Parse reads a packet.
+func (o *Offer) Parse(packet []byte) error {
+	p := parser{rest: packet}
+	p.kind(kindOffer)
+	*o = Offer{Sent: time.Duration(p.u64()), Cluster: wire.ClusterName(p.text())}
+	o.Master = wire.Endpoint{Host: p.text(), Port: int(p.u16())}
+	for range p.count(MaxKeys) {
+		o.Values = append(o.Values, Value{Key: p.text(), Length: p.u32()})
+	}
+	return p.end("offer")
+}
+
+// Append appends the packet to b.
+func (c *Commit) Append(b []byte) []byte {
+	var stored byte
+	if c.Stored {
+		stored = 1
+	}
+	return order.AppendUint64(append(b, kindCommit, stored), uint64(c.Mark))
+}
+
+// Parse reads a packet.
+func (c *Commit) Parse(packet []byte) error {
+	p := parser{rest: packet}
+	p.kind(kindCommit)
+	stored := p.u8()
+	if stored > 1 {
+		p.failed = true
+	}
+	*c = Commit{Stored: stored == 1, Mark: int64(p.u64())}
+	return p.end("commit")
 }
 
 func appendText(b []byte, s string) []byte {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"reflect"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -26,7 +27,16 @@ func packets() *rapid.Generator[packet] {
 		}
 	})
 	return rapid.Custom(func(t *rapid.T) packet {
-		switch rapid.IntRange(1, 4).Draw(t, "kind") {
+		switch rapid.IntRange(kindHello, kindCommit).Draw(t, "kind") {
+		case kindOffer:
+			return &Offer{
+				Sent:    time.Duration(rapid.Int64().Draw(t, "sent")),
+				Cluster: wire.ClusterName(words().Draw(t, "cluster")),
+				Master:  wire.Endpoint{Host: words().Draw(t, "host"), Port: int(rapid.Uint16().Draw(t, "port"))},
+				Values:  rapid.SliceOfN(rapid.Make[Value](), 1, MaxKeys).Draw(t, "values"),
+			}
+		case kindCommit:
+			return &Commit{Stored: rapid.Bool().Draw(t, "stored"), Mark: rapid.Int64().Draw(t, "mark")}
 		case kindHello:
 			return &Hello{Version: rapid.Uint16().Draw(t, "version"), Reader: rapid.Uint64().Draw(t, "reader"), Token: words().Draw(t, "token")}
 		case kindWelcome:
@@ -76,12 +86,14 @@ func FuzzPackets(f *testing.F) {
 		&Welcome{Version: 1, Code: wire.CodeUnauthorized, Message: "no"},
 		&Request{Fresh: true, Released: []uint32{1}, Cluster: "c1", Master: wire.Endpoint{Host: "h", Port: 1}, Keys: []string{"a", "b"}},
 		&Answer{Opened: []Segment{{1, 2}}, Closed: []SegmentID{3}, Found: []Found{{Status: InMemory, Pin: 1}}},
+		&Offer{Sent: 1, Cluster: "c1", Values: []Value{{"a", 2}}},
+		&Commit{Stored: true, Mark: 3},
 	} {
 		f.Add(p.Append(nil))
 	}
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, p := range []packet{&Hello{}, &Welcome{}, &Request{}, &Answer{}} {
+		for _, p := range []packet{&Hello{}, &Welcome{}, &Request{}, &Answer{}, &Offer{}, &Commit{}} {
 			if p.Parse(b) == nil && !bytes.Equal(p.Append(nil), b) {
 				t.Errorf("%x is read as %+v", b, p)
 			}

@@ -20,6 +20,7 @@ type conn struct {
 	packet    []byte
 	control   []byte
 	answer    Answer
+	outbox    outbox
 
 	pins atomic.Int64 // views that are not released
 
@@ -106,11 +107,17 @@ func (cn *conn) exchange(ctx context.Context, packet []byte) (n int, fds []int, 
 	if _, err := cn.nc.Write(packet); err != nil {
 		return 0, nil, err
 	}
-	n, controls, _, _, err := cn.nc.ReadMsgUnix(cn.packet[:cap(cn.packet)], cn.control)
+	return Receive(cn.nc, cn.packet, cn.control)
+}
+
+// Receive reads one packet, and as many of its descriptors as control has room for.
+// The caller closes them.
+func Receive(nc *net.UnixConn, packet, control []byte) (n int, fds []int, err error) {
+	n, controls, _, _, err := nc.ReadMsgUnix(packet, control)
 	if err != nil || controls == 0 {
 		return n, nil, err
 	}
-	messages, err := unix.ParseSocketControlMessage(cn.control[:controls])
+	messages, err := unix.ParseSocketControlMessage(control[:controls])
 	if err != nil {
 		return 0, nil, err
 	}
@@ -165,6 +172,7 @@ func (cn *conn) closeLocked() bool {
 	}
 	cn.closed = true
 	cn.nc.Close()
+	cn.outbox.close()
 	return true
 }
 

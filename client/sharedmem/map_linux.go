@@ -54,3 +54,17 @@ func populate(mem []byte) {
 		}
 	}
 }
+
+// mapNewFile creates a memory file and maps it writable.
+func mapNewFile(size uint64) (fd int, mem []byte, err error) {
+	if fd, err = unix.MemfdCreate("framedb-outbox", unix.MFD_CLOEXEC); err != nil {
+		return 0, nil, err
+	}
+	if err = unix.Ftruncate(fd, int64(size)); err == nil {
+		mem, err = Map(fd, size, true)
+	}
+	if err != nil {
+		unix.Close(fd)
+	}
+	return fd, mem, err
+}

@@ -19,3 +19,8 @@ func Map(int, uint64, bool) ([]byte, error) {
 func Unmap([]byte) error { return nil }
 
 func populate([]byte) {}
+
+func mapNewFile(size uint64) (int, []byte, error) {
+	mem, err := Map(0, size, true)
+	return 0, mem, err
+}

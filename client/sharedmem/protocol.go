@@ -21,9 +21,17 @@
 // Each frame of an answer is pinned for its connection: the agent does not use
 // its memory again before a later request releases the pin, or the connection
 // ends.
+//
+// # Writers
+//
+// A writer sends an [Offer], stores the same values in Redis, and sends a [Commit].
+// The agent answers the offer with an empty [Answer] when it has copied the values;
+// a commit has no answer. Readers see the values only after the commit.
 package sharedmem
 
 import (
+	"time"
+
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -40,6 +48,8 @@ const (
 	MaxKeys = 128
 	// MaxReleased bounds the pins that one request releases.
 	MaxReleased = 1024
+	// MaxOffered bounds the bytes of all values of an offer.
+	MaxOffered = 64 << 20
 )
 
 // SocketPath is where the agent whose API answers on the unix socket at path
@@ -90,6 +100,32 @@ type Answer struct {
 	// memory.
 	Closed []SegmentID
 	Found  []Found
+}
+
+// Offer announces values that the writer is about to store in Redis. Its packet
+// carries the descriptor of a memory file (memfd) that holds the values back to back.
+// The writer must not change the file until the agent has answered.
+type Offer struct {
+	// Sent is a reading of [Now] from before the write to Redis.
+	Sent    time.Duration
+	Cluster wire.ClusterName
+	Master  wire.Endpoint
+	Values  []Value
+}
+
+// Value describes one value of an offer.
+type Value struct {
+	Key    string
+	Length uint32 // in bytes
+}
+
+// Commit follows each Offer.
+type Commit struct {
+	// Stored reports that Redis has acknowledged the write.
+	Stored bool
+	// Mark is the expiry time of the frame's count, read in the transaction that
+	// announced the frame to its consumer groups; 0 without groups.
+	Mark int64
 }
 
 // SegmentID names a segment. No two agents of a node use the same one, nor does

@@ -11,3 +11,8 @@ func Make(int64) (*Segment, error) {
 
 // Close does nothing.
 func (s *Segment) Close() error { return nil }
+
+// ReadFile is not supported here.
+func ReadFile(int, []byte, int64) error {
+	return wire.Errorf(wire.CodeUnavailable, "shared memory needs Linux")
+}

@@ -1,0 +1,162 @@
+package framecache
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/actors/framecache/arena"
+	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/client/wire"
+)
+
+const (
+	// offeredFor is how long a writer's copy of a frame is served, from the offer on.
+	// Redis does not report changes of such a frame, so it must not exceed MaxAge.
+	// A longer time serves slower readers and takes more memory.
+	offeredFor = MaxAge / 2
+	// commitWithin bounds how long readers wait for a writer that has stalled.
+	commitWithin = 100 * time.Millisecond
+)
+
+// errReadOnly ends the connection of a program that offers frames without the
+// writer role.
+var errReadOnly = errors.New("the token does not allow writing")
+
+// takeOffer handles an offer and its commit. The values are in the file fd.
+func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
+	if !c.mayWrite {
+		return errReadOnly
+	}
+	var offer sharedmem.Offer
+	if err := offer.Parse(packet); err != nil {
+		return err
+	}
+	store := c.server.store
+	reserved := store.reserve(&offer)
+	result, err := c.receive(reserved, fd)
+	if err == nil && result.Stored {
+		store.publish(reserved, result.Mark)
+		return nil
+	}
+	store.withdraw(ctx, reserved)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		_, err = c.readCommit() // too late to count
+	}
+	return err
+}
+
+// receive copies the values into the arena and waits for the writer's commit.
+func (c *conn) receive(reserved []reservation, fd int) (sharedmem.Commit, error) {
+	for _, r := range reserved {
+		if err := arena.ReadFile(fd, r.into, r.offset); err != nil {
+			return sharedmem.Commit{}, err
+		}
+	}
+	c.nc.SetDeadline(time.Now().Add(commitWithin))
+	defer c.nc.SetDeadline(time.Time{})
+	if err := c.send(new(sharedmem.Answer).Append(c.packet[:0]), nil); err != nil {
+		return sharedmem.Commit{}, err
+	}
+	return c.readCommit()
+}
+
+func (c *conn) readCommit() (result sharedmem.Commit, err error) {
+	n, err := c.nc.Read(c.packet)
+	if err == nil {
+		err = result.Parse(c.packet[:n])
+	}
+	return result, err
+}
+
+// reservation is a pinned frame that a writer fills. Its readers wait until it is
+// published or withdrawn.
+type reservation struct {
+	frame  *frame
+	into   []byte
+	offset int64 // of the value in the writer's file
+}
+
+// reserve enters the offered values for which there is room.
+func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
+	session := s.session(offer.Cluster)
+	now := time.Now() // before the other clock: a pause in between shortens the frame's life
+	age := sharedmem.Now() - offer.Sent
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if session == nil || session.ended || session.master != offer.Master || age < 0 || age >= offeredFor {
+		return nil
+	}
+	var end int64
+	for _, v := range offer.Values {
+		size, offset := int(v.Length), end
+		end += int64(size)
+		if old := session.frames[v.Key]; old != nil {
+			s.dropLocked(old)
+		}
+		key, _, isFrame := wire.ParseDataKey(v.Key)
+		if !isFrame || end > sharedmem.MaxOffered {
+			continue
+		}
+		block, ok := s.allocLocked(size)
+		if !ok {
+			continue
+		}
+		f := &frame{
+			key: v.Key, count: key.Count(), of: session, ready: make(chan struct{}),
+			pins: 1, offered: true, block: block, size: size, expires: now.Add(offeredFor - age),
+		}
+		session.frames[v.Key] = f
+		reserved = append(reserved, reservation{f, s.arena.Bytes(block)[:size], offset})
+	}
+	return reserved
+}
+
+// publish shows frames that Redis has acknowledged.
+func (s *Store) publish(reserved []reservation, mark int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range reserved {
+		f := r.frame
+		f.mark = mark
+		f.of.offered = append(f.of.offered, f)
+		s.metrics.written.Inc()
+		close(f.ready)
+		s.unpinLocked(f)
+	}
+}
+
+// withdraw discards the writer's bytes. Readers that already wait get what Redis has.
+func (s *Store) withdraw(ctx context.Context, reserved []reservation) {
+	var awaited []*frame
+	s.mu.Lock()
+	for _, r := range reserved {
+		f := r.frame
+		s.arena.Free(f.block)
+		f.block, f.offered = arena.Block{}, false
+		if f.pins--; f.pins > 0 {
+			awaited = append(awaited, f)
+		} else {
+			s.dropLocked(f)
+		}
+	}
+	s.mu.Unlock()
+	if len(awaited) > 0 {
+		awaited[0].of.fill(ctx, awaited)
+	}
+}
+
+// expireOffered frees writers' frames that are no longer served.
+func (s *session) expireOffered() {
+	now := time.Now()
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	s.offered = slices.DeleteFunc(s.offered, func(f *frame) bool {
+		if f.expired(now) {
+			s.store.dropLocked(f)
+		}
+		return f.dropped
+	})
+}
