@@ -1,8 +1,8 @@
-"""How long readers wait for a new frame, by this package and by redis-py, in the same run.
+"""How long readers wait for a new frame with this package, with redis-py and with vineyard, in the same run.
 
-A writer stores one frame at a time. Each of some processes then reads it, in turns by `FrameDB.get` and by redis-py's
-`get` through Redis' unix socket. The time is from the acknowledged write to the reader's data, whose ends are checked.
-It starts an agent of its own. `make bench` runs it.
+A writer stores one frame at a time, and each of several processes reads it. The ways take turns frame by frame. The
+time is from the acknowledged write to the reader's data, whose ends are checked. redis-py uses Redis' unix socket.
+vineyard takes part up to Python 3.11, the newest that it is built for. `make bench` runs this with its own agent.
 """
 
 import os
@@ -10,86 +10,112 @@ import statistics
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from typing import Any
+
+import numpy as np
+import redis
 
 HERE = Path(__file__).parent
 sys.path[:0] = [str(HERE / "src"), str(HERE / "tests")]
 
+from agents import Agent, eventually  # noqa: E402 (it is in tests)
+
 import framedb  # noqa: E402 (it is in src)
 
-ROUNDS, BLOCKS = 40, 7
-FRAMES = {"300 KiB": (320, 320), "raw 1080p": (1920, 1080)}
+WITH_VINEYARD = sys.version_info < (3, 12)
+if WITH_VINEYARD:
+    import vineyard.bdist
+
+ROUNDS, FRAMES_A_ROUND = 7, 15
+SOURCE = "bench"
+SIZES = {"300 KiB": (320, 320), "raw 1080p": (1920, 1080)}
+PAIRS = [("put", "redis-py"), ("shared", "redis-py"), *[("shared", "vineyard")] * WITH_VINEYARD]
+WAYS = sorted({way for pair in PAIRS for way in pair})
 
 
-def read() -> None:
-    """Read frames as stdin names them, and tell after how many seconds they were there."""
-    import redis  # only readers need it
-
-    db = framedb.connect()
-    plain = redis.Redis(unix_socket_path=os.environ["BENCH_REDIS"], password=os.environ["BENCH_PASSWORD"])
-    ways = {"framedb": lambda key: db.get(key).data, "redis-py": plain.get}
+def read(place: Path) -> None:
+    """Read frames as stdin names them, and print after how many seconds they were there."""
+    db = framedb.connect(f"unix://{place}/d/agent.sock")
+    password = (place / "d/password").read_text().strip()
+    plain = redis.Redis(unix_socket_path=f"{place}/d/sockets/bench-redis-node-0.sock", password=password)
+    ways = dict.fromkeys(("put", "shared"), lambda key: db.get(key).data) | {"redis-py": plain.get}
+    if WITH_VINEYARD:
+        store = vineyard.connect(f"{place}/vineyard.sock")
+        ways["vineyard"] = lambda key: store.get(vineyard.ObjectID(int(key)))
     print("ready", flush=True)
     for line in sys.stdin:
         way, key, since = line.split()
         data = ways[way](key)
         assert data[0] == data[-1] == 7
         print(time.monotonic() - float(since), flush=True)
+        del data
 
 
-def measure(db: framedb.FrameDB, source: str, size: tuple[int, int], readers: list[subprocess.Popen[str]]) -> None:
-    """Print how the two ways compare for frames of one size."""
-    width, height = size
+@contextmanager
+def written(db: framedb.FrameDB, store: Any, way: str, size: str, data: bytes) -> Iterator[str]:
+    """Store a frame, yield its key, and remove it."""
+    if way == "vineyard":
+        stored = store.put(np.frombuffer(data, np.uint8))
+        yield str(int(stored))
+        store.delete(stored)
+    else:
+        key = db.put(SOURCE, {size: data}, format="bgr24", share=way == "shared")
+        yield f"{key}__{size}"
+        db.ack(key)
+
+
+def measure(db: framedb.FrameDB, store: Any, name: str, readers: list[subprocess.Popen[str]]) -> None:
+    """Print how the ways compare for frames of one size."""
+    width, height = SIZES[name]
     data = b"\7" * (width * height * 3)
-    blocks: dict[str, list[float]] = {"framedb": [], "redis-py": []}
-    for _ in range(BLOCKS):
-        waits: dict[str, list[float]] = {"framedb": [], "redis-py": []}
-        for n in range(ROUNDS):
-            way = ("framedb", "redis-py")[n % 2]
-            key = db.put(source, {f"{width}x{height}": data}, format="bgr24")
-            since = time.monotonic()
-            for reader in readers:
-                print(way, f"{key}__{width}x{height}", since, file=reader.stdin, flush=True)
-            waits[way] += [float(reader.stdout.readline()) for reader in readers]
-            db.ack(key)
-        for way, all_of in waits.items():
-            blocks[way].append(statistics.median(all_of))
-    ratios = sorted(r / f for r, f in zip(blocks["redis-py"], blocks["framedb"], strict=True))
-    ours, theirs = (statistics.median(blocks[way]) * 1e6 for way in ("framedb", "redis-py"))
-    name = next(name for name, s in FRAMES.items() if s == size)
-    what = f"a new frame of {name}, {len(readers)} readers, against redis-py"
-    spread = f"{statistics.median(ratios):.1f} ({ratios[0]:.1f} to {ratios[-1]:.1f})"
-    print(f"{what:<60}{spread:<20}{ours:.0f} µs, {theirs:.0f} µs", flush=True)
+    rounds: list[dict[str, float]] = []
+    for _ in range(ROUNDS):
+        waits: dict[str, list[float]] = {way: [] for way in WAYS}
+        for way in WAYS * FRAMES_A_ROUND:
+            with written(db, store, way, f"{width}x{height}", data) as key:
+                order = f"{way} {key} {time.monotonic()}\n".encode()
+                for reader in readers:
+                    os.write(reader.stdin.fileno(), order)
+                waits[way] += [float(reader.stdout.readline()) for reader in readers]
+        rounds.append({way: statistics.median(waits[way]) for way in WAYS})
+    for ours, peer in PAIRS:
+        ratios = sorted(r[peer] / r[ours] for r in rounds)
+        times = ", ".join(f"{statistics.median(r[way] for r in rounds) * 1e6:.0f} µs" for way in (ours, peer))
+        what = f"{name}, {ours}, {len(readers)} readers, against {peer}"
+        spread = f"{statistics.median(ratios):.1f} ({ratios[0]:.1f} to {ratios[-1]:.1f})"
+        print(f"{what:<52}{spread:<24}{times}", flush=True)
+
+
+def start_vineyard(stack: ExitStack, socket: Path) -> Any:
+    """Start a server that listens on a unix socket only, and return a client."""
+    program = Path(vineyard.bdist.__path__[0]) / "vineyardd"
+    command = [program, f"--socket={socket}", "--meta=local", "--norpc", "--size=1G"]
+    stack.callback(stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL)).terminate)
+    eventually(socket.exists, "vineyardd does not start")
+    return vineyard.connect(str(socket))
 
 
 def main() -> None:
-    """Start an agent and the readers, and measure."""
-    from agents import Agent
-
-    agent = Agent()
-    try:
-        agent.start()
-        with framedb.connect(agent.addr) as db:
-            db.create_cluster("bench")
-            source = db.map("bench", groups=False, ref_count=1).source
-            socket, password = agent.dir / "d/sockets/bench-redis-node-0.sock", (agent.dir / "d/password").read_text()
-            env = {"FRAMEDB_ADDR": agent.addr, "BENCH_REDIS": str(socket), "BENCH_PASSWORD": password.strip()}
-            for n in (2, 8):
-                with ExitStack() as stack:
-                    command, pipe = [sys.executable, __file__, "read"], subprocess.PIPE
-                    readers = [
-                        stack.enter_context(
-                            subprocess.Popen(command, env={**os.environ, **env}, stdin=pipe, stdout=pipe, text=True)
-                        )
-                        for _ in range(n)
-                    ]
-                    for reader in readers:
-                        assert reader.stdout.readline() == "ready\n"
-                    for size in FRAMES.values():
-                        measure(db, source, size, readers)
-    finally:
-        agent.remove()
+    """Start the servers and the readers, and measure."""
+    print("Python", sys.version.split()[0])
+    with ExitStack() as stack:
+        agent = Agent()
+        stack.callback(agent.remove)
+        db = stack.enter_context(framedb.connect(agent.start().addr))
+        db.create_cluster("bench")
+        db.map(SOURCE, groups=False, ref_count=1)
+        store = start_vineyard(stack, agent.dir / "vineyard.sock") if WITH_VINEYARD else None
+        command, pipe = [sys.executable, __file__, agent.dir], subprocess.PIPE
+        readers = [stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True)) for _ in range(8)]
+        for reader in readers:
+            assert reader.stdout.readline() == "ready\n"
+        for n in (2, 8):
+            for name in SIZES:
+                measure(db, store, name, readers[:n])
 
 
 if __name__ == "__main__":
-    read() if sys.argv[1:] == ["read"] else main()
+    read(Path(sys.argv[1])) if sys.argv[1:] else main()

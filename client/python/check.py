@@ -102,8 +102,13 @@ def test():
 
 
 def bench():
-    """Compare with redis-py."""
-    return subprocess.run([environment(*pythons()[-1]), str(HERE / "bench.py")]).returncode
+    """Compare with redis-py and vineyard, with each Python."""
+    for version, program in pythons():
+        python = environment(version, program)
+        peer = "vineyard==0.24.2; python_version < '3.12'"
+        subprocess.run([python, "-m", "pip", "install", "-q", "--disable-pip-version-check", peer], check=True)
+        subprocess.run([python, str(HERE / "bench.py")], check=True)
+    return 0
 
 
 def lint():

@@ -9,7 +9,7 @@ import math
 import secrets
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timezone
 from functools import partial
 from typing import Any
@@ -22,6 +22,7 @@ from ._frame import meta_text
 from ._images import dimensions, encode
 from ._memory import Master, Memory
 from ._redis import Argument, Connection, RedisError
+from ._share import Sharer
 
 _log = logging.getLogger("framedb")
 
@@ -56,6 +57,7 @@ class Data:
         self._masters: dict[tuple[str, str | None], tuple[float, Master | None]] = {}
         self._memory: Memory | None = None
         self._no_memory_until = 0.0
+        self._sharer = Sharer()
         self._known_sizes: dict[tuple[str, str], float] = {}
         self._prefix = ""
         self._number = 0
@@ -139,7 +141,13 @@ class Data:
             return f"{source}{self._prefix}{self._number - 1}"
 
     def put(
-        self, source: str, sizes: dict[str, bytes | memoryview], when: float | datetime | None, format: str, meta: Any
+        self,
+        source: str,
+        sizes: dict[str, bytes | memoryview],
+        when: float | datetime | None,
+        format: str,
+        meta: Any,
+        share: bool = False,
     ) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
         told = announcement(when, format, meta)
@@ -160,12 +168,24 @@ class Data:
         for route in routes:
             if route.ref_count > 0:  # else nobody reads there
                 wanted = {s: sizes[s] for s in route.sizes or sorted(sizes)}
-                self._put(route, source, frame, wanted, told)
+                write = partial(self._put, route, source, frame, wanted, told)
+                if share and route.tag == self.route(source).tag:  # the copy that this machine reads
+                    self._share(source, {f"{frame}__{s}": data for s, data in wanted.items()}, write)
+                else:
+                    write()
         return frame
+
+    def _share(self, source: str, values: dict[str, bytes | memoryview], write: Callable[[], int]) -> None:
+        agent, master = self._client.current(), self.master(source, None)
+        if agent.address.socket and master:
+            self._sharer.share(agent.address.socket, agent.token, master, values, write)
+        else:
+            write()
 
     def _put(
         self, route: Route, source: str, frame: str, sizes: dict[str, bytes | memoryview], told: tuple[int, str, str]
-    ) -> None:
+    ) -> int:
+        """Store a frame on one node tag, and return its mark there: 0 if it has none."""
         store: list[Argument] = ["MSET", f"ref__{frame}", route.ref_count]
         for size, data in sizes.items():
             store += [f"{frame}__{size}", data]
@@ -176,21 +196,22 @@ class Data:
         # Looked up before, so that a failure there is not taken for one of the write.
         function = route.cluster.run(partial(self._announcer, route.cluster)) if route.groups else ""
 
-        def write(connection: Connection) -> None:
+        def write(connection: Connection) -> int:
             if not function:
                 _raise_refusal(connection.pipeline([store, *learn])[:1])
-                return
+                return 0
             call: list[Argument] = ["FCALL", function, 0, *announce]
-            replies = connection.pipeline([["MULTI"], store, call, ["EXEC"], *learn])[:4]
+            replies = connection.pipeline([["MULTI"], store, call, ["PEXPIRETIME", store[1]], ["EXEC"], *learn])[:5]
             _raise_refusal(replies)  # of the command at fault, not of EXEC, which comes behind it
-            stored, announced = replies[-1]
+            stored, announced, mark = replies[-1]
             _raise_refusal([stored])
             if isinstance(announced, RedisError):  # the function is gone: the cluster came back empty
                 route.cluster.functions.clear()
                 if again := self._announcer(route.cluster, connection):
                     connection.pipeline([["FCALL", again, 0, *announce]])
+            return max(0, int(mark))
 
-        route.cluster.run(write, repeatable=False)
+        return route.cluster.run(write, repeatable=False)
 
     def store(self, source: str, values: Mapping[str, Argument]) -> None:
         """Store values by any keys where the source writes to on this node: all of them or none."""
@@ -323,14 +344,14 @@ class Data:
 
     def close(self) -> None:
         """Close all connections to Redis. That for shared memory lasts as long as a view that came by it."""
-        self._memory = None
+        self._memory, self._sharer = None, Sharer()
         for cluster in self._clusters.values():
             cluster.close()
 
     def after_fork(self) -> None:
         """Forget, in a child, the connections of its parent, and number frames anew."""
         self._lock = threading.Lock()
-        self._prefix = ""
+        self._prefix, self._sharer = "", Sharer()
         if self._memory:
             self._memory.forget()
             self._memory = None

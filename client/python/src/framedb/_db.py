@@ -64,6 +64,7 @@ class FrameDB:
         time: float | datetime | None = None,
         format: str = "jpeg",
         meta: Any = None,
+        share: bool = False,
     ) -> str:
         """Store a frame and return its key.
 
@@ -74,11 +75,14 @@ class FrameDB:
         `time` is when the frame was taken, in seconds since 1970 or as a datetime. `meta` is data of your
         own for the consumers, up to 4 KiB of JSON.
 
+        `share` also puts the frame into the shared memory of this machine's agent, so that readers here have
+        it at once. It pays from about 100 KiB on, and needs Redis' password.
+
         Raises NotFoundError (the source is not mapped), InvalidArgumentError, UnavailableError,
         OutcomeUnknownError (it may be stored).
         """
         sizes, raw = encoded(images, format)
-        return self._data.put(source, sizes, time, raw, meta)
+        return self._data.put(source, sizes, time, raw, meta, share)
 
     def get(self, key: str, size: str = "") -> FrameData:
         """Return a frame that is in memory, in its largest size or in the one given.

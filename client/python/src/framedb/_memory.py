@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 _VERSION = 1
 _MAX_PACKET = 64 << 10
-_MAX_KEYS = 128
+MAX_KEYS = 128
 _MAX_RELEASED = 1024
 _DESCRIPTORS = 253
 _WITHIN = 1.0  # seconds for an answer
@@ -51,6 +51,25 @@ class Master(NamedTuple):
     port: int
 
 
+def dial(agent_socket: str, token: str, number: int, within: float) -> socket.socket:
+    """Connect as the reader with this number. Raises OSError when the agent gives no shared memory."""
+    connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    try:
+        connection.settimeout(within)
+        connection.connect(agent_socket + ".shm")
+        connection.send(struct.pack("<BHQ", 1, _VERSION, number) + text(token))
+        welcome = connection.recv(_MAX_PACKET)
+        if not welcome or welcome[0] != 2:
+            raise ConnectionError("the agent gives no shared memory")
+        (length,) = struct.unpack_from("<H", welcome, 3)
+        if length:
+            raise ConnectionError(f"the agent gives no shared memory: {welcome[5:].decode(errors='replace')}")
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
 class Memory:
     """A connection for shared memory. It lasts as long as a view that came by it."""
 
@@ -61,20 +80,7 @@ class Memory:
         self._segments: dict[int, mmap.mmap] = {}
         self._released: deque[int] = deque()
         self._failed = False
-        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        try:
-            self._socket.settimeout(_WITHIN)
-            self._socket.connect(agent_socket + ".shm")
-            self._socket.send(struct.pack("<BHQ", 1, _VERSION, self.number) + _text(token))
-            welcome = self._socket.recv(_MAX_PACKET)
-            if not welcome or welcome[0] != 2:
-                raise ConnectionError("the agent gives no shared memory")
-            (length,) = struct.unpack_from("<H", welcome, 3)
-            if length:
-                raise ConnectionError(f"the agent gives no shared memory: {welcome[5:].decode(errors='replace')}")
-        except BaseException:
-            self._socket.close()
-            raise
+        self._socket = dial(agent_socket, token, self.number, _WITHIN)
 
     def frames(
         self, told: Iterable[dict[str, Any]], master_of: Callable[[str], Master | None]
@@ -89,8 +95,8 @@ class Memory:
                 large.setdefault(master, []).append(key)
         views: dict[str, memoryview] = {}
         for master, keys in large.items():
-            for start in range(0, len(keys), _MAX_KEYS):
-                views |= self._pin(master, keys[start : start + _MAX_KEYS], places)
+            for start in range(0, len(keys), MAX_KEYS):
+                views |= self._pin(master, keys[start : start + MAX_KEYS], places)
         return {k: views[k] if k in views else memoryview(bytes(self._at(place))) for k, place in places.items()}
 
     def _pin(self, master: Master, keys: list[str], places: dict[str, Place]) -> dict[str, memoryview]:
@@ -110,8 +116,8 @@ class Memory:
         A key is missing in the answer if the agent cannot give it. Views stay right as those of `frames`.
         """
         views: dict[str, memoryview | None] = {}
-        for start in range(0, len(keys), _MAX_KEYS):
-            some = keys[start : start + _MAX_KEYS]
+        for start in range(0, len(keys), MAX_KEYS):
+            some = keys[start : start + MAX_KEYS]
             for key, (status, pin, place) in zip(some, self._ask(some, master, [], _FRESH * fresh), strict=True):
                 if status == _MISSING:
                     views[key] = None if fresh else self.get(master, [key], fresh=True).get(key)
@@ -140,9 +146,9 @@ class Memory:
             self._failed = True  # until the answer was read; the connection stays, for the agent drops pins with it
             released = [self._released.popleft() for _ in range(min(len(self._released), _MAX_RELEASED))]
             request = [struct.pack(f"<BBH{len(released)}I", 3, flags, len(released), *released)]
-            request += [_text(master.cluster), _text(master.host)] if master else [_text(""), _text("")]
+            request += [text(master.cluster), text(master.host)] if master else [text(""), text("")]
             request.append(struct.pack("<HH", master.port if master else 0, len(keys)))
-            request += map(_text, keys)
+            request += map(text, keys)
             request.append(struct.pack(f"<H{len(segments)}Q", len(segments), *segments))
             self._socket.send(b"".join(request))
             packet, descriptors, _, _ = socket.recv_fds(self._socket, _MAX_PACKET, _DESCRIPTORS)
@@ -237,6 +243,7 @@ class _Pin:
         self._memory.release(self._number)
 
 
-def _text(text: str) -> bytes:
-    data = text.encode()
+def text(value: str) -> bytes:
+    """Return a string as packets carry it."""
+    data = value.encode()
     return struct.pack("<H", len(data)) + data

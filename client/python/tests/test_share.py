@@ -1,0 +1,43 @@
+"""Writers that put frames into the agent's shared memory."""
+
+from __future__ import annotations
+
+import itertools
+import re
+import urllib.request
+
+import numpy as np
+from agents import Agent, eventually
+
+import framedb
+
+
+def counter(agent: Agent, name: str) -> float:
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{agent.tcp}/metrics") as answer:
+        return float(re.findall(rf"^framedb_shared_memory_{name}_total (\S+)", answer.read().decode(), re.M)[0])
+
+
+def test_shared_frames_are_not_read_from_redis(agent: Agent, db: framedb.FrameDB, source: str) -> None:
+    numbers = itertools.count()
+
+    def comes_from_its_writer() -> bool:
+        n, written, filled = next(numbers) % 256, counter(agent, "written"), counter(agent, "filled")
+        images = {"1x1": b"abc", "512x512": np.full((512, 512, 3), n, np.uint8)}
+        db.put(source, images, format="bgr24", share=True)
+        (frame,) = frames.take(timeout=60)
+        assert frame.data == bytes([n]) * (512 * 512 * 3)
+        return (counter(agent, "written"), counter(agent, "filled")) == (written + 2, filled)
+
+    with framedb.consume(source) as frames:
+        eventually(comes_from_its_writer, "the agent reads shared frames from Redis")
+
+
+def test_sharing_without_shared_memory() -> None:
+    agent = Agent(FRAMEDB_SHARED_MEMORY_BYTES="0")
+    try:
+        with framedb.connect(agent.start().addr) as db:
+            db.create_cluster("alpha")
+            key = db.put(db.map("camera").source, {"1x1": b"abc"}, share=True)
+            assert db.get(key).data == b"abc"
+    finally:
+        agent.remove()
