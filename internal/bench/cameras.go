@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -63,18 +64,18 @@ func measureCameras(ctx context.Context, b *bench) error {
 	var n numbers
 	ways := []struct {
 		by   string
-		send func(context.Context, wire.SourceID) error
+		send func(context.Context, wire.SourceID, time.Time) error
 	}{
-		{"client.Ingest, the agent's unix socket", func(ctx context.Context, source wire.SourceID) error {
+		{"client.Ingest, the agent's unix socket", func(ctx context.Context, source wire.SourceID, _ time.Time) error {
 			f := ingest.Frame{Key: n.next(source), TTL: cameraTTL, Sizes: cameraSizes}
 			return allStored(b.at.db.Client().Ingest(ctx, source, []ingest.Frame{f}, client.IngestOptions{Level: ingest.Level{Promise: ingest.Master}}))
 		}},
-		{"FrameDB.StoreOnce, Redis' unix socket", func(ctx context.Context, source wire.SourceID) error {
+		{"FrameDB.StoreOnce, Redis' unix socket", func(ctx context.Context, source wire.SourceID, _ time.Time) error {
 			f := ingest.Frame{Key: n.next(source), TTL: cameraTTL, Sizes: cameraSizes}
 			return allStored(b.at.db.StoreOnce(ctx, source, []ingest.Frame{f}, frames.PutOptions{}))
 		}},
 	}
-	sources, err := cameraSources(ctx, b)
+	sources, err := cameraSources(ctx, b, "camera", nil)
 	if err != nil {
 		return err
 	}
@@ -103,11 +104,11 @@ func measureCameras(ctx context.Context, b *bench) error {
 }
 
 // cameraSources are mapped to the cluster.
-func cameraSources(ctx context.Context, b *bench) ([]wire.SourceID, error) {
+func cameraSources(ctx context.Context, b *bench, prefix string, metadata json.RawMessage) ([]wire.SourceID, error) {
 	var all []wire.SourceID
 	for i := range cameras {
-		source := wire.SourceID(fmt.Sprintf("camera-%d", i))
-		if _, err := b.at.db.Client().CreateMapping(ctx, source, wire.CreateMapping{NodeTag: benchTag, Cluster: benchCluster}); err != nil {
+		source := wire.SourceID(fmt.Sprintf("%s-%d", prefix, i))
+		if _, err := b.at.db.Client().CreateMapping(ctx, source, wire.CreateMapping{NodeTag: benchTag, Cluster: benchCluster, Metadata: metadata}); err != nil {
 			return nil, err
 		}
 		all = append(all, source)
@@ -123,7 +124,7 @@ type filmed struct {
 
 // film has each source's camera send at its rate for cameraFor. The time of a
 // frame begins when it was due, also when those before it are not through.
-func film(ctx context.Context, sources []wire.SourceID, send func(context.Context, wire.SourceID) error) (filmed, error) {
+func film(ctx context.Context, sources []wire.SourceID, send func(context.Context, wire.SourceID, time.Time) error) (filmed, error) {
 	const interval = time.Second / cameraRate
 	took := make([][]time.Duration, len(sources))
 	errs := make([]error, len(sources))
@@ -139,7 +140,7 @@ func film(ctx context.Context, sources []wire.SourceID, send func(context.Contex
 					took[i] = append(took[i], time.Since(due))
 					return
 				}
-				errs[i] = send(ctx, source)
+				errs[i] = send(ctx, source, due)
 				took[i] = append(took[i], time.Since(due))
 			}
 		})

@@ -56,21 +56,6 @@ func (c dataCase) String() string {
 	return fmt.Sprintf("%s %s%v, %s", verb, many, c.size, c.to.transport)
 }
 
-// asked is the least ratio to plain go-redis.
-func (c dataCase) asked() float64 {
-	switch {
-	case c.write || c.batch > 1:
-		return 1
-	case c.size == 100<<10 && c.to.socket == "":
-		return 1.3
-	case c.size == 100<<10:
-		return 1.8
-	case c.size == 1<<20:
-		return 2.5
-	}
-	return 1
-}
-
 func measureData(ctx context.Context, b *bench) error {
 	for _, c := range dataCases(b.at.targets) {
 		if !strings.Contains(c.String(), b.match) {
@@ -113,7 +98,7 @@ func (c dataCase) measure(ctx context.Context, b *bench) ([]row, error) {
 func (c dataCase) rows(ours, plain, named string, got [][]sample) []row {
 	toPlain, toNamed := ratios(got[0], got[1]), ratios(got[0], got[2])
 	rows := []row{c.row(ours, got[0]), c.row(plain, got[1]), c.row(named, got[2])}
-	rows[1].Ratio, rows[1].Asked = &toPlain, atLeast(toPlain, c.asked())
+	rows[1].Ratio, rows[1].Asked = &toPlain, atLeast(toPlain, 1)
 	rows[2].Ratio = &toNamed
 	return rows
 }
@@ -203,10 +188,11 @@ func (c dataCase) goRedis(keys []string, value []byte) contestant {
 			return pipelinedGet(ctx, c.to.redis, keys, int(c.size))
 		})
 	}
-	return c.contestant("go-redis Get(ctx, k).Bytes()", func(ctx context.Context) error {
-		v, err := c.to.redis.Get(ctx, keys[0]).Bytes()
-		if err == nil && len(v) != int(c.size) {
-			err = fmt.Errorf("%d bytes", len(v))
+	buffer := make([]byte, c.size+2) // with room for the line end it needs fewer system calls
+	return c.contestant("go-redis GetToBuffer", func(ctx context.Context) error {
+		n, err := c.to.redis.GetToBuffer(ctx, keys[0], buffer).Result()
+		if err == nil && n != int(c.size) {
+			err = fmt.Errorf("%d bytes", n)
 		}
 		return err
 	})

@@ -102,6 +102,7 @@ func groups() []group {
 		{"decr", measureDecrement, true},
 		{"lookup", measureLookup, true},
 		{"ingest", measureIngest, true},
+		{"consumers", measureConsumers, true},
 		{"objects", measureObjects, false},
 		{"consensus", measureConsensus, false},
 		{"failover", measureFailover, false},

@@ -137,12 +137,12 @@ func readAlone(ctx context.Context, task string, stdin, stdout *os.File) error {
 }
 
 // newFrame is the key of the n-th frame that a writer writes.
-func newFrame(n uint64) string {
-	return wire.NewFrameKey(benchSource, 0, 0, n).Data("3x3")
-}
+func newFrame(n uint64) wire.FrameKey { return wire.NewFrameKey(benchSource, 0, 0, n) }
+
+const viewSize = "3x3"
 
 func (r *frameReader) look(ctx context.Context, o order) error {
-	key, size := newFrame(o.Number), int(o.Size)
+	key, size := newFrame(o.Number).Data(viewSize), int(o.Size)
 	if o.Way == byGoRedis {
 		if len(r.buffer) != size+2 { // room for the line end: its quicker way
 			r.buffer = make([]byte, size+2)

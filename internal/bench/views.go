@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// viewReaders is how many processes read each frame.
-	viewReaders = 8
 	// framesKept is how many frames the writer leaves in Redis; it removes as many at a
 	// time.
 	framesKept = 8
@@ -30,7 +28,14 @@ func measureViews(ctx context.Context, b *bench) error {
 	if err := measureViewsThere(ctx, b); err != nil {
 		return err
 	}
-	for _, c := range []viewCase{{300 << 10, 1.6, 0.6}, {6 << 20, 4, 0.35}} {
+	for _, c := range []viewCase{
+		{size: 300 << 10, processes: 8, faster: 1.6, cpu: 0.6},
+		{size: 6 << 20, processes: 8, faster: 4, cpu: 0.35},
+		{size: 300 << 10, processes: 2, share: true, faster: 3},
+		{size: 6 << 20, processes: 2, share: true, faster: 30},
+		{size: 300 << 10, processes: 2, share: true, fromStart: true, faster: 1.4},
+		{size: 6 << 20, processes: 2, share: true, fromStart: true, faster: 1.8},
+	} {
 		if !strings.Contains(c.String(), b.match) {
 			continue
 		}
@@ -44,13 +49,23 @@ func measureViews(ctx context.Context, b *bench) error {
 
 // viewCase is one comparison of many readers of one new frame after the other.
 type viewCase struct {
-	size frameSize
-	// faster is asked of the time to a view, and cpu of the processor time.
+	size      frameSize
+	processes int  // that read each frame
+	share     bool // FrameDB's writer puts the frame into shared memory
+	fromStart bool // the time counts from the start of the write, not from its acknowledgement
+	// faster is asked of the time to a view, and cpu of the processor time (0: nothing).
 	faster, cpu float64
 }
 
 func (c viewCase) String() string {
-	return fmt.Sprintf("a new frame of %v, %d readers", c.size, viewReaders)
+	kind, since := "new", "acknowledgement"
+	if c.share {
+		kind = "shared"
+	}
+	if c.fromStart {
+		since = "start"
+	}
+	return fmt.Sprintf("a %s frame of %v, %d readers, from the write's %s", kind, c.size, c.processes, since)
 }
 
 // viewing is a writer with its readers.
@@ -65,7 +80,7 @@ type viewing struct {
 }
 
 func (c viewCase) measure(ctx context.Context, b *bench) (err error) {
-	v := &viewing{bench: b, viewCase: c, used: make([]time.Duration, viewReaders), value: randomBytes(int(c.size))}
+	v := &viewing{bench: b, viewCase: c, used: make([]time.Duration, c.processes), value: randomBytes(int(c.size))}
 	v.value[0], v.value[len(v.value)-1] = frameEnds, frameEnds
 	defer func() {
 		for _, r := range v.readers {
@@ -80,7 +95,7 @@ func (c viewCase) measure(ctx context.Context, b *bench) (err error) {
 	defer answers.Close()
 	defer theirEnd.Close()
 	v.answers = answers
-	for n := range viewReaders {
+	for n := range c.processes {
 		r, err := startViewReader(n, b.at.agent.socket(), v.near().socket, theirEnd)
 		if err != nil {
 			return err
@@ -131,10 +146,14 @@ func (v *viewing) slot(ctx context.Context, way byte, d time.Duration) (sample, 
 // had it.
 func (v *viewing) frame(ctx context.Context, way byte) ([]time.Duration, error) {
 	v.written++
-	if err := v.near().framedb.Put(ctx, []frames.Pair{{Key: newFrame(v.written), Value: v.value}}, frames.PutOptions{}); err != nil {
+	since := monotonic()
+	if _, err := v.at.db.PutFrame(ctx, newFrame(v.written), map[string][]byte{viewSize: v.value}, frames.PutOptions{Share: v.share && way == byView}); err != nil {
 		return nil, err
 	}
-	packet, err := binary.Append(nil, binary.LittleEndian, order{way, uint32(v.size), v.written, monotonic()})
+	if !v.fromStart {
+		since = monotonic()
+	}
+	packet, err := binary.Append(nil, binary.LittleEndian, order{way, uint32(v.size), v.written, since})
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +185,7 @@ func (v *viewing) frame(ctx context.Context, way byte) ([]time.Duration, error) 
 func (v *viewing) unlink(ctx context.Context, newest uint64) error {
 	var old []string
 	for n := newest; n < 2*framesKept && n < v.written; n++ {
-		old = append(old, newFrame(v.written-n))
+		old = append(old, newFrame(v.written-n).Count(), newFrame(v.written-n).Data(viewSize))
 	}
 	if len(old) == 0 {
 		return nil
@@ -176,11 +195,17 @@ func (v *viewing) unlink(ctx context.Context, newest uint64) error {
 
 // cpu is what all processes have used: readers, agent, Redis and this one.
 func (v *viewing) cpu() (time.Duration, error) {
-	all := cpuOfThis()
+	all, err := v.cpuWithServers()
 	for _, used := range v.used {
 		all += used
 	}
-	for _, pid := range append(v.at.agent.leftRedis(), v.at.agent.cmd.Process.Pid) {
+	return all, err
+}
+
+// cpuWithServers is what this process, the agent and Redis have used.
+func (b *bench) cpuWithServers() (time.Duration, error) {
+	all := cpuOfThis()
+	for _, pid := range append(b.at.agent.leftRedis(), b.at.agent.cmd.Process.Pid) {
 		used, err := cpuTime(pid)
 		if err != nil {
 			return 0, err
@@ -200,10 +225,12 @@ func (c viewCase) rows(ours, theirs string, got [][]sample) []row {
 	for i, by := range []string{ours, theirs} {
 		s := typical(got[i])
 		rows = append(rows, row{
-			Group: "views", Measured: c.String(), By: by, Result: float64(s.p50) / 1e3, Unit: "µs from its acknowledgement", P50: s.p50, CPU: cpu[i], Alloc: -1,
+			Group: "views", Measured: c.String(), By: by, Result: float64(s.p50) / 1e3, Unit: "µs", P50: s.p50, CPU: cpu[i], Alloc: -1,
 		})
 	}
-	rows[0].Asked = &figure{Text: fmt.Sprintf("processor time of all ≤ %.2f of go-redis', is %.2f", c.cpu, less), Verdict: judge(less <= c.cpu)}
+	if c.cpu > 0 {
+		rows[0].Asked = &figure{Text: fmt.Sprintf("processor time of all ≤ %.2f of go-redis', is %.2f", c.cpu, less), Verdict: judge(less <= c.cpu)}
+	}
 	rows[1].Ratio, rows[1].Asked = &faster, atLeast(faster, c.faster)
 	return rows
 }
