@@ -59,6 +59,9 @@ type Config struct {
 	// and reports whether it answered: it is asked before another node takes over
 	// what it owns. Nil: there is no way.
 	Answers func(context.Context, *wire.Node) bool
+	// AllKeepAddress reports whether every registered agent knows the field
+	// wire.ClusterStatus.StableAddress. Nil means that they do.
+	AllKeepAddress func() bool
 	// Ownership says when clusters change hands; zero is DefaultOwnership.
 	Ownership Ownership
 
@@ -112,6 +115,9 @@ type Actors struct {
 func New(cfg Config) (*Actors, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.AllKeepAddress == nil {
+		cfg.AllKeepAddress = func() bool { return true }
 	}
 	if cfg.Timing == (instance.Timing{}) {
 		cfg.Timing = instance.DefaultTiming()

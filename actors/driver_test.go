@@ -151,6 +151,10 @@ func (f *faulty) ServeTag(_ context.Context, tag wire.NodeTag, member wire.Frame
 	return nil
 }
 
+func (f *faulty) ServeMaster(context.Context, wire.FrameDBID) (wire.Endpoint, error) {
+	return wire.Endpoint{}, nil
+}
+
 var _ deploy.StorageDriver = (*faulty)(nil)
 
 // disk is the key under which a persistent FrameDB is kept among the clusters.

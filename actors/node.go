@@ -122,6 +122,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Cluster: kid.Cluster, Namespace: n.a.cfg.Namespace,
 		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayBegin(kid.epoch), Lease: n.a.lease,
 		Store: n.a.cfg.Store, Driver: n.a.cfg.Driver, Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
+		AllKeepAddress: n.a.cfg.AllKeepAddress, SettleSocket: n.a.settleSocket,
 		Tags: n.a.tags, Record: record, Observer: observer,
 		Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}

@@ -39,40 +39,16 @@ func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[
 	chosen := map[wire.NodeTag]wire.ClusterName{}
 	for _, tag := range tags {
 		chosen[tag] = ""
-		name, ok := onlyOne(v, tag)
-		if !ok {
+		used := v.ClustersInUse(tag)
+		if len(used) != 1 {
 			continue
 		}
+		name := used[0]
 		if i := items[state.Item{Cluster: name}]; i.phase == wire.PhaseReady || i.phase == wire.PhaseDegraded {
 			chosen[tag] = name
 		}
 	}
 	return chosen
-}
-
-// onlyOne finds the cluster that all sources of a tag use. Those that were never ready,
-// or are being removed, do not count while nobody uses them.
-func onlyOne(v *state.View, tag wire.NodeTag) (wire.ClusterName, bool) {
-	var there, used []wire.ClusterName
-	all := v.ClustersOnTag(tag)
-	if len(all) == 1 {
-		return all[0].Name, true // however often its sources change
-	}
-	for _, c := range all {
-		if v.CountMappingsTo(c.Name) > 0 {
-			used = append(used, c.Name)
-		}
-		if c.Status.Phase == wire.PhaseReady || c.Status.Phase == wire.PhaseDegraded {
-			there = append(there, c.Name)
-		}
-	}
-	if len(used) == 0 {
-		used = there
-	}
-	if len(used) != 1 {
-		return "", false
-	}
-	return used[0], true
 }
 
 // follow has the node actor look at each change of the node's row or of an

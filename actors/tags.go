@@ -21,6 +21,8 @@ type tags struct {
 
 	mu      sync.Mutex
 	serving map[wire.NodeTag]wire.ClusterName // guarded by mu
+	// linked is the cluster to which each tag's socket leads now.
+	linked map[wire.NodeTag]wire.ClusterName // guarded by mu
 	// moving is held by whoever moves the tag's socket.
 	moving map[wire.NodeTag]chan struct{} // guarded by mu
 }
@@ -30,7 +32,7 @@ var _ instance.Tags = (*tags)(nil)
 func newTags(driver deploy.Driver) *tags {
 	return &tags{
 		driver: driver, serving: map[wire.NodeTag]wire.ClusterName{},
-		moving: map[wire.NodeTag]chan struct{}{},
+		linked: map[wire.NodeTag]wire.ClusterName{}, moving: map[wire.NodeTag]chan struct{}{},
 	}
 }
 
@@ -69,6 +71,22 @@ func (t *tags) Serves(tag wire.NodeTag, cluster wire.ClusterName) bool {
 
 // Point implements instance.Tags.
 func (t *tags) Point(ctx context.Context, tag wire.NodeTag, cluster wire.ClusterName, member wire.FrameDBID) error {
+	return t.moveIf(ctx, tag, member, func() bool { return t.Serves(tag, cluster) })
+}
+
+// withdraw removes a tag's socket if it leads to a cluster that no longer serves
+// the tag.
+func (t *tags) withdraw(ctx context.Context, tag wire.NodeTag) error {
+	return t.moveIf(ctx, tag, "", func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.linked[tag] != "" && t.linked[tag] != t.serving[tag]
+	})
+}
+
+// moveIf points the tag's socket at the member if due, which is called with the
+// tag's lock held, returns true.
+func (t *tags) moveIf(ctx context.Context, tag wire.NodeTag, member wire.FrameDBID, due func() bool) error {
 	moving := t.lock(tag)
 	select {
 	case moving <- struct{}{}:
@@ -76,10 +94,16 @@ func (t *tags) Point(ctx context.Context, tag wire.NodeTag, cluster wire.Cluster
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if !t.Serves(tag, cluster) {
+	if !due() {
 		return nil
 	}
-	return t.driver.ServeTag(ctx, tag, member)
+	if err := t.driver.ServeTag(ctx, tag, member); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.linked[tag], _, _ = member.SplitMember()
+	return nil
 }
 
 func (t *tags) lock(tag wire.NodeTag) chan struct{} {
@@ -106,5 +130,28 @@ func (a *Actors) clearTag(ctx context.Context, tag wire.NodeTag) {
 		case <-time.After(pause.NextBackOff()):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// settleWithin bounds how long routing messages wait for a tag's socket.
+const settleWithin = 5 * time.Second
+
+// settleSocket makes sure that the socket of the cluster's tag does not lead to a
+// cluster that sources have just left. A writer that hears of its move reconnects
+// at once, and would otherwise go on writing to the former cluster.
+func (a *Actors) settleSocket(ctx context.Context, cluster wire.ClusterName) {
+	view := a.cfg.Store.View()
+	row, ok := view.Cluster(cluster)
+	if !ok || len(view.ClustersOnTag(row.NodeTag)) == 1 {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, settleWithin)
+	defer cancel()
+	err := a.look(limited)
+	if err == nil {
+		err = a.tags.withdraw(limited, row.NodeTag)
+	}
+	if err != nil && ctx.Err() == nil {
+		a.log.Warn("writers are told of a routing change before the tag's socket is updated", "tag", row.NodeTag, "err", err)
 	}
 }

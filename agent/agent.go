@@ -256,7 +256,7 @@ func (a *agent) openDriver(ctx context.Context) error {
 func (a *agent) openProcesses(context.Context) error {
 	driver, err := process.New(process.Config{
 		Dir: a.dir.join(processDir), SocketDir: a.cfg.SocketDir, Password: a.password, Node: a.node, Host: a.cfg.Advertise,
-		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel,
+		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel, Forwarder: a.cfg.forwarder,
 		BasePort: a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
 		StorageDir: a.dir.join(storageDir), TiDBServer: a.cfg.TiDBServer, MariaDB: a.cfg.MariaDB, BaseStoragePort: a.cfg.StoragePort,
 		StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
@@ -313,7 +313,7 @@ func (a *agent) startActors(context.Context) error {
 		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters},
-		Leader: a.leads, Alive: a.alive, Answers: a.answers,
+		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress,
 		Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {

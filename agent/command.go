@@ -27,6 +27,9 @@ wins over the environment, which wins over the file.`,
 			if err != nil {
 				return err
 			}
+			if cfg.forwarder, err = forwarderProgram(cmd.Root()); err != nil {
+				return err
+			}
 			if checkOnly {
 				return check(cmd.OutOrStdout(), cfg)
 			}

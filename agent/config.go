@@ -186,6 +186,7 @@ type Config struct {
 
 	// temporary says that DataDir was made by this process and goes with it.
 	temporary bool
+	forwarder string // process.Config.Forwarder
 	former    former
 	notes     []string // for the log: values that are not used as they were typed
 }

@@ -27,6 +27,9 @@ import (
 const childEnv = "FRAMEDB_TEST_AGENT"
 
 func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == ForwardCommand().Name() {
+		os.Exit(forwarderChild())
+	}
 	if os.Getenv(childEnv) != "" {
 		os.Exit(child())
 	}
@@ -42,6 +45,9 @@ func child() int {
 	var cfg Config
 	if err == nil {
 		cfg, err = Load(flags, os.Environ())
+	}
+	if os.Getenv(forwardersEnv) != "" && err == nil {
+		cfg.forwarder, err = os.Executable()
 	}
 	if size := os.Getenv(tmpfsEnv); size != "" && err == nil {
 		err = mountTmpfs(cfg.DataDir, size)

@@ -27,7 +27,8 @@ const (
 const (
 	fieldsMemory     = 1 // wire.Node.Memory and wire.ClusterSpec.MaxMemoryDefault
 	fieldsSubfolders = 2 // wire.IngestDirectory.Subfolders
-	fieldsKept       = fieldsSubfolders
+	fieldsAddress    = 3 // wire.ClusterStatus.StableAddress
+	fieldsKept       = fieldsAddress
 )
 
 // register tells the others what this node is, once there is a leader. Until
@@ -128,6 +129,10 @@ func (a *agent) registerMemory(ctx context.Context) {
 
 func (a *agent) allKnowMemory() bool {
 	return allKeep(fieldsMemory, a.node, a.gossip.Members(), a.store.View().Nodes())
+}
+
+func (a *agent) allKeepAddress() bool {
+	return allKeep(fieldsAddress, a.node, a.gossip.Members(), a.store.View().Nodes())
 }
 
 // allKeep reports whether this agent and all that are registered keep so many

@@ -51,6 +51,14 @@ type Driver interface {
 	// path, or spelled like a member's ID), ErrConflict (something that is no
 	// such link has that name), ErrDiskFull.
 	ServeTag(ctx context.Context, tag wire.NodeTag, member wire.FrameDBID) error
+	// ServeMaster makes the stable address of the member's cluster, and
+	// <socket dir>/_<cluster>.sock, lead to the member, which is the master. It
+	// is called after Observe and ServeTag. It returns the address if that is in
+	// place, even together with an error; otherwise the zero Endpoint.
+	//
+	// Errors: ErrInvalidArgument (not a member's ID), ErrNotFound, ErrConflict
+	// (another file has the socket's name), ErrUnavailable, ErrDiskFull, ctx's.
+	ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.Endpoint, error)
 	// NodeBound reports whether what was deployed is on this machine alone: the
 	// driver of another node neither sees nor ends it.
 	NodeBound() bool

@@ -2178,7 +2178,7 @@ components:
       properties:
         serviceIp: {type: string}
         sentinelPort: {$ref: '#/components/schemas/Port'}
-        serviceName: {type: string}
+        serviceName: {type: string, description: 'with redisPort, the address that always leads to the master'}
         redisPort: {$ref: '#/components/schemas/Port'}
         masterIP: {type: string}
         nodeTag: {$ref: '#/components/schemas/NodeTag'}
@@ -2249,6 +2249,7 @@ components:
             reason: {type: string}
             observed_generation: {type: integer}
             ready_members: {type: integer}
+            stable_address: {$ref: '#/components/schemas/Endpoint'}
             master: {$ref: '#/components/schemas/FrameDBID'}
             owner: {$ref: '#/components/schemas/NodeName'}
             owner_epoch: {type: integer}
@@ -2627,6 +2628,7 @@ components:
         leader: {type: string, description: empty while there is none}
         index: {type: integer}
         started_at: {type: string, format: date-time}
+        shared_tags: {type: array, items: {$ref: '#/components/schemas/NodeTag'}, description: 'node tags on which several clusters are in use; they have no socket of their own'}
         deployment: {type: string, description: 'names FrameDB as a whole, from when its agents first came together; sent as X-Framedb-Deployment, an agent of another one refuses the request (421)'}
         members:
           type: array

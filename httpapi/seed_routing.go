@@ -54,7 +54,8 @@ func (s *Server) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo 
 	}
 	for i, m := range mappings {
 		info.NodeTags[i] = m.NodeTag
-		info.Nodes[i] = wire.NodeEntryOf(*m, rowsOf(v.InstancesOf(m.Cluster)), s.dnsNamespace())
+		cluster, _ := v.Cluster(m.Cluster)
+		info.Nodes[i] = wire.NodeEntryOf(*m, rowsOf(v.InstancesOf(m.Cluster)), s.dnsNamespace()).Via(cluster)
 	}
 	return info
 }
@@ -145,7 +146,7 @@ func mappingIn(v *state.View, source wire.SourceID, tag wire.NodeTag) (*wire.Map
 }
 
 // seedUpdateMapping asks Sentinel again who the master of a mapping's cluster
-// is, has what is stored brought in line, and answers with the master of now.
+// is, updates the stored state, and answers with an address of that master.
 func (s *Server) seedUpdateMapping(c *gin.Context, in *seedMapping) (reply, error) {
 	if err := in.check(); err != nil {
 		return reply{}, err
@@ -162,10 +163,13 @@ func (s *Server) seedUpdateMapping(c *gin.Context, in *seedMapping) (reply, erro
 	if err := s.synchronizeCluster(c, m.Cluster); err != nil {
 		return reply{}, err
 	}
-	info := s.mappingInfoOf(s.cfg.Store.View(), in.Source)
+	v = s.cfg.Store.View()
+	cluster, _ := v.Cluster(m.Cluster)
+	info := s.mappingInfoOf(v, in.Source)
 	for i := range info.Nodes {
 		if e := &info.Nodes[i]; e.Cluster == m.Cluster {
 			e.MasterIP, e.RedisPort = now.Master.Host, now.Master.Port
+			*e = e.Via(cluster)
 		}
 	}
 	return ok(info)

@@ -67,6 +67,7 @@ func (s *Server) status(v *state.View, brief bool) wire.Status {
 	}
 	if !brief {
 		status.Clusters, status.Storage = rowsOf(v.Clusters()), rowsOf(v.PersistentInstances())
+		status.SharedTags = v.SharedTags()
 	}
 	return status
 }

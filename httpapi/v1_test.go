@@ -228,7 +228,7 @@ func TestBriefStatus(t *testing.T) {
 	for _, q := range []string{"?brief=true", "?brief", "?consistent&brief=1"} {
 		brief := decoded[map[string]json.RawMessage](t, a.get("/v1/status"+q).want(t, 200))
 		for name, value := range whole {
-			left := name == "clusters" || name == "storage" || name == "degraded"
+			left := name == "clusters" || name == "storage" || name == "degraded" || name == "shared_tags"
 			if got, told := brief[name]; told == left || told && string(got) != string(value) {
 				t.Errorf("%s: %s is %s", q, name, got)
 			}

@@ -65,7 +65,7 @@ func (i *Instance) publisherConfig() routing.Config {
 	return routing.Config{
 		Context: i.cfg.Context, Jobs: i.cfg.Jobs, Cluster: i.cfg.Cluster, Namespace: i.cfg.Namespace,
 		Store: i.cfg.Store, Outbox: i.cfg.Record.Outbox, Redis: i.cfg.Record.conns.At,
-		Logger: i.cfg.Logger, Sent: i.cfg.Observer.Published,
+		Logger: i.cfg.Logger, Sent: i.cfg.Observer.Published, BeforeChanges: i.cfg.SettleSocket,
 	}
 }
 

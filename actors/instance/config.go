@@ -70,6 +70,12 @@ type Config struct {
 	Begin time.Time
 	Lease Lease
 
+	// AllKeepAddress reports whether every registered agent knows the field
+	// wire.ClusterStatus.StableAddress.
+	AllKeepAddress func() bool
+	// SettleSocket is routing.Config.BeforeChanges.
+	SettleSocket func(context.Context, wire.ClusterName)
+
 	Store     Store
 	Driver    deploy.Driver
 	Sentinels *sentinel.Client

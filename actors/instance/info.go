@@ -36,6 +36,7 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 			info.Unsaved = name
 		}
 	}
+	info.RefusedWrites, _ = strconv.ParseInt(strings.TrimPrefix(fields["errorstat_READONLY"], "count="), 10, 64)
 	info.Settings.Priority, _ = strconv.Atoi(settings[priorityName])
 	info.Settings.RefusesStale = settings[serveStaleName] == "no"
 	info.Settings.Others = settings

@@ -51,6 +51,8 @@ type Info struct {
 	// Unsaved names the field of INFO that says that the backup could not be
 	// written to disk, for which Redis refuses writes; empty when it could.
 	Unsaved string
+	// RefusedWrites counts the commands that it answered with READONLY.
+	RefusedWrites int64
 
 	UsedMemory   int64 // bytes
 	Clients      int64

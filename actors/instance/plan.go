@@ -40,6 +40,10 @@ type Past struct {
 	RestartAt  time.Time
 	// Reign is the last master that was confirmed.
 	Reign Reign
+	// RefusedWrites is each replica's count when its writers were last disconnected.
+	RefusedWrites map[wire.FrameDBID]int64
+	// stable is the address that the driver last returned from ServeMaster.
+	stable wire.Endpoint
 	// logged is what the last plan was to do, so that a plan that is the same
 	// again and again is told once.
 	logged string
@@ -74,6 +78,7 @@ func MakePlan(in Input) Plan {
 		p.setSentinels()
 		p.resetSentinel()
 		p.serveTag()
+		p.serveMaster()
 	}
 	return Plan{Actions: p.actions, Report: p.report(), Handover: decision, Reign: p.reign()}
 }

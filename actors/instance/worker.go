@@ -77,6 +77,7 @@ func (w *worker) round(ctx context.Context) result {
 		return result{Outcome: round.Outcome{Err: err, Untold: err}} // what was seen may be cut off
 	}
 	res.Ready = res.Ready && plan.Report.Status.Phase == wire.PhaseReady && asks == nil
+	w.reportAddress(&plan.Report.Status)
 	res.Untold = w.store(ctx, &in, &plan.Report)
 	res.Err = errors.Join(in.Seen.Err, res.Untold)
 	return res
@@ -131,7 +132,7 @@ func (w *worker) outcome(in *Input, plan *Plan) result {
 		}
 	}
 	for _, a := range plan.Actions {
-		if _, serve := a.(ServeTag); !serve {
+		if !routine(a) {
 			res.Acted, res.Ready = true, false
 		}
 	}
@@ -172,7 +173,7 @@ func (w *worker) act(ctx context.Context, in *Input, plan *Plan) (purged bool) {
 func (w *worker) log(actions []Action) {
 	var steps []string
 	for _, a := range actions {
-		if _, routine := a.(ServeTag); !routine {
+		if !routine(a) {
 			steps = append(steps, a.String())
 		}
 	}
@@ -196,6 +197,7 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 		past.FailoverAt = in.Now
 		return w.failover(ctx, a)
 	case Follow:
+		w.redirect(ctx, in, a.Master)
 		return w.follow(ctx, a)
 	case Restart:
 		past.RestartAt = in.Now
@@ -208,6 +210,11 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 		return w.configSet(ctx, a)
 	case ServeTag:
 		return w.cfg.Tags.Point(ctx, a.Tag, w.cfg.Cluster, a.Member)
+	case ServeMaster:
+		return w.serveMaster(ctx, a)
+	case DropWriters:
+		w.dropWriters(ctx, a)
+		return nil
 	case Purge:
 		return w.purge(ctx)
 	}
@@ -264,6 +271,9 @@ func (w *worker) store(ctx context.Context, in *Input, r *Report) error {
 	cmd := state.ReportCluster{Name: w.cfg.Cluster, Status: r.Status, Instances: r.Instances}
 	if _, err := w.cfg.Store.Propose(ctx, "", cmd); err != nil {
 		return fmt.Errorf("store the report of %s: %w", w.cfg.Cluster, err)
+	}
+	if r.Status.StableAddress != in.Cluster.Status.StableAddress {
+		w.cfg.Record.Outbox.Refresh()
 	}
 	return nil
 }

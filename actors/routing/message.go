@@ -65,7 +65,8 @@ func (c *composer) entry(m *wire.Mapping) wire.NodeEntry {
 		}
 		c.members[m.Cluster] = members
 	}
-	return wire.NodeEntryOf(*m, members, c.namespace)
+	cluster, _ := c.view.Cluster(m.Cluster)
+	return wire.NodeEntryOf(*m, members, c.namespace).Via(cluster)
 }
 
 func compose(s wire.SourceID, command wire.RoutingCommand, payload any) (message, error) {

@@ -36,6 +36,8 @@ type Config struct {
 	// Redis gives the client of one member.
 	Redis  func(wire.Endpoint) *redis.Client
 	Logger *slog.Logger
+	// BeforeChanges is called before changes of mappings are sent. It may block.
+	BeforeChanges func(context.Context, wire.ClusterName)
 	// Sent is called with the number of messages that were sent.
 	Sent func(n int)
 }
@@ -82,7 +84,7 @@ func NewPublisher(cfg Config) *Publisher {
 	pause.InitialInterval, pause.MaxInterval = firstPause, maxPause
 	return &Publisher{
 		cfg: cfg, pause: pause,
-		sender: sender{cluster: cfg.Cluster, namespace: cfg.Namespace, store: cfg.Store, box: cfg.Outbox},
+		sender: sender{cluster: cfg.Cluster, namespace: cfg.Namespace, store: cfg.Store, box: cfg.Outbox, before: cfg.BeforeChanges},
 	}
 }
 

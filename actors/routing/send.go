@@ -23,6 +23,7 @@ type sender struct {
 	namespace string
 	store     Store
 	box       *Outbox
+	before    func(context.Context, wire.ClusterName)
 }
 
 // run sends everything that waits, until there is no more, ctx ends, or an
@@ -52,6 +53,7 @@ func (s *sender) run(ctx context.Context, rdb *redis.Client) (int, error) {
 
 func (s *sender) sendChanges(ctx context.Context, rdb *redis.Client, b batch) (int, error) {
 	c := newComposer(s.store.View(), s.namespace)
+	s.before(ctx, s.cluster)
 	var messages []message
 	for _, ch := range b.changes {
 		m, ok, err := c.change(ch)

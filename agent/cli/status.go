@@ -117,6 +117,9 @@ func (s *session) printStatus(st *statusReport, term uint64, addr string, now ti
 		fmt.Fprintln(s.out)
 		s.clusterTable(worstFirst(st.Clusters, clusterUrgency))
 		s.noteMore(len(st.Clusters), "framedb cluster list")
+		if len(st.SharedTags) > 0 {
+			fmt.Fprintf(s.out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", join(st.SharedTags))
+		}
 	}
 	if len(st.Storage) > 0 {
 		fmt.Fprintln(s.out)

@@ -16,15 +16,15 @@ type NodeEntry struct {
 	// ServiceIP and SentinelPort are where a Sentinel of the cluster answers.
 	ServiceIP    string `json:"serviceIp"`
 	SentinelPort int    `json:"sentinelPort"`
-	// ServiceName is the cluster's service, "C-redis.<namespace>.svc.cluster.local". Where
-	// there is no Kubernetes to resolve that, it is the master's address.
-	ServiceName string `json:"serviceName"`
-	// RedisPort and MasterIP are the last known master; Sentinel has the truth.
-	RedisPort int             `json:"redisPort"`
-	MasterIP  string          `json:"masterIP"`
-	NodeTag   NodeTag         `json:"nodeTag"`
-	Cluster   ClusterName     `json:"cluster_name"`
-	Metadata  json.RawMessage `json:"metadata"`
+	// ServiceName, MasterIP and RedisPort are the cluster's stable address. While it
+	// has none they are the last known master, except that on Kubernetes ServiceName
+	// is then "C-redis.<namespace>.svc.cluster.local".
+	ServiceName string          `json:"serviceName"`
+	RedisPort   int             `json:"redisPort"`
+	MasterIP    string          `json:"masterIP"`
+	NodeTag     NodeTag         `json:"nodeTag"`
+	Cluster     ClusterName     `json:"cluster_name"`
+	Metadata    json.RawMessage `json:"metadata"`
 }
 
 // NodeEntryOf builds the entry of a mapping from the members of its cluster.
@@ -43,6 +43,16 @@ func NodeEntryOf(m Mapping, members []Instance, namespace string) NodeEntry {
 	}
 	if namespace == "" {
 		e.ServiceName = e.MasterIP
+	}
+	return e
+}
+
+// Via returns the entry with the cluster's stable address in place of the master's
+// own, if the cluster has one. The cluster may be nil.
+func (e NodeEntry) Via(c *Cluster) NodeEntry {
+	if c != nil && c.Status.StableAddress.Port != 0 {
+		at := c.Status.StableAddress
+		e.ServiceName, e.MasterIP, e.RedisPort = at.Host, at.Host, at.Port
 	}
 	return e
 }

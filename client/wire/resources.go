@@ -102,6 +102,10 @@ type ClusterStatus struct {
 	ReadyMembers       int    `json:"ready_members"`
 	// Master is the last known master; Sentinel has the truth.
 	Master FrameDBID `json:"master,omitempty"`
+	// StableAddress always leads to the current master, for clients that do not use
+	// Sentinel. It is zero until the cluster has had a master, and while an agent
+	// of an older version is registered.
+	StableAddress Endpoint `json:"stable_address,omitzero"`
 	// Owner is the node whose agent works on this cluster.
 	Owner NodeName `json:"owner,omitempty"`
 	// OwnerEpoch grows with each change of owner and fences the former one.
@@ -300,6 +304,9 @@ type Status struct {
 	Leader    NodeName  `json:"leader"`
 	Index     uint64    `json:"index"`
 	StartedAt time.Time `json:"started_at"`
+	// SharedTags are the node tags on which several clusters are in use. They have
+	// no <tag>.sock; each cluster has its _<cluster>.sock.
+	SharedTags []NodeTag `json:"shared_tags,omitempty"`
 	// Deployment names FrameDB as a whole, from when its agents first came
 	// together; empty before. `framedb raft recover` gives it another name.
 	Deployment string               `json:"deployment"`

@@ -138,7 +138,7 @@ func TestEachObjectComesBack(t *testing.T) {
 	}
 	pods, all := podUIDs(t, name), left(t, name)
 	for _, object := range []string{
-		"service/" + name + "-redis", "service/" + name + "-redis-headless", "service/" + name + "-redis-metrics",
+		"service/" + name + "-redis", "service/" + name + "-redis-headless", "service/" + name + "-redis-metrics", "service/" + name + "-redis-master",
 		"configmap/" + name + "-redis", "secret/" + name + "-redis",
 		"poddisruptionbudget/" + name + "-redis-node", "statefulset/" + name + "-redis-node",
 	} {

@@ -96,6 +96,34 @@ func TestMasterDies(t *testing.T) {
 		_, err := application(on, "-s", "/sockets/"+tag+".sock", "set", "s", "again")
 		return err
 	})
+	followsTheMaster(t, name)
+}
+
+// followsTheMaster checks the addresses for clients without Sentinel, before and
+// after a planned failover.
+func followsTheMaster(t *testing.T, name string) {
+	t.Helper()
+	service := name + "-redis-master." + namespace + ".svc.cluster.local"
+	mapping := fmt.Sprintf(`{"sourceId": "old-camera", "nodeTag": %q}`, tag)
+	if got := call(t, "/routing/createMapping", mapping); !strings.Contains(string(got), `"serviceName":"`+service+`"`) {
+		t.Errorf("the mapping does not name %s: %s", service, got)
+	}
+	call(t, "/routing/removeMapping", mapping)
+	writes := func() error {
+		_, err := application(nodeOf(t, master(t, name)), "-s", "/sockets/_"+name+".sock", "incr", "n")
+		for _, node := range []string{"node1", "node2", "node3"} {
+			_, refused := application(node, "-h", service, "incr", "n")
+			err = errors.Join(err, refused)
+		}
+		return err
+	}
+	eventually(t, time.Minute, "the master Service and the cluster's socket take writes", writes)
+	eventually(t, 2*time.Minute, "a planned failover", func() error {
+		_, err := api("POST", "/v1/clusters/"+name+"/failover", "{}")
+		return err
+	})
+	eventually(t, time.Minute, "all are well again", ready(name, 3))
+	eventually(t, time.Minute, "they take writes after the failover", writes)
 }
 
 // TestScale grows a cluster, and shrinks it to one member that is not the

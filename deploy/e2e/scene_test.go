@@ -111,6 +111,7 @@ func (s *scene) inOrder(t *testing.T) error {
 		want[on+"/"+pod+".sock"] = true
 		if pod == m {
 			want[on+"/"+tag+".sock"] = true
+			want[on+"/_"+faultCluster+".sock"] = true
 		}
 		role, err := application(on, "-s", "/sockets/"+pod+".sock", "role")
 		if err != nil || strings.HasPrefix(role, "master") != (pod == m) {

@@ -60,7 +60,7 @@ func (b *bed) objectNames() []string {
 
 var alphasObjects = []string{
 	"ConfigMap alpha-redis", "PodDisruptionBudget alpha-redis-node", "Secret alpha-redis",
-	"Service alpha-redis", "Service alpha-redis-headless", "StatefulSet alpha-redis-node",
+	"Service alpha-redis", "Service alpha-redis-headless", "Service alpha-redis-master", "StatefulSet alpha-redis-node",
 }
 
 func TestApplyMakesTheObjectsOnce(t *testing.T) {
@@ -272,8 +272,8 @@ func TestRemoveLeavesNothing(t *testing.T) {
 			t.Errorf("left: %s", name)
 		}
 	}
-	if got := len(b.objectNames()); got != 7 {
-		t.Errorf("%d objects of the other cluster are left, want 7", got)
+	if got := len(b.objectNames()); got != 8 {
+		t.Errorf("%d objects of the other cluster are left, want 8", got)
 	}
 	if err := b.Remove(b.ctx, "alpha"); err != nil {
 		t.Errorf("nothing to remove: %v", err)

@@ -45,6 +45,8 @@ type knowledge struct {
 	peer string
 	// stays says why a member beyond the replicas is kept, by ordinal.
 	stays map[int]string
+	// labelled are the pods that have masterLabel.
+	labelled []wire.FrameDBID
 }
 
 var _ deploy.Driver = (*Driver)(nil)

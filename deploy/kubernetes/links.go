@@ -106,7 +106,28 @@ func (l *links) align() error {
 			problems = append(problems, sockets.Link(l.dir, tag, ""))
 		}
 	}
-	return errors.Join(append(problems, l.sweep(pods))...)
+	return errors.Join(append(problems, l.alignClusters(), l.sweep(pods))...)
+}
+
+// alignClusters links the socket of each cluster whose master is on this node, and
+// removes the links of other clusters.
+func (l *links) alignClusters() error {
+	linked, err := sockets.LinkedClusters(l.dir)
+	masters := map[wire.ClusterName]wire.FrameDBID{}
+	for _, cluster := range linked {
+		masters[cluster] = ""
+	}
+	for _, obj := range l.pods.GetStore().List() {
+		if p, ok := obj.(*corev1.Pod); ok && p.Labels[masterLabel] == isMaster {
+			if cluster, _, ok := wire.FrameDBID(p.Name).SplitMember(); ok {
+				masters[cluster] = wire.FrameDBID(p.Name)
+			}
+		}
+	}
+	for cluster, master := range masters {
+		err = errors.Join(err, sockets.LinkCluster(l.dir, cluster, master))
+	}
+	return err
 }
 
 // wanted are the tags of the marked pods. Where several clusters serve a tag it

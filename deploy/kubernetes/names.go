@@ -28,6 +28,9 @@ const (
 	tagLabel     = "framedb"
 	// servesLabel stands on the pod to which a tag's socket leads.
 	servesLabel = "framedb/serves"
+	// masterLabel has the value isMaster on the pod of a cluster's master.
+	masterLabel = "framedb/master"
+	isMaster    = "true"
 	// specAnnotation holds the spec that was last applied, as JSON.
 	specAnnotation = "framedb/spec"
 )
@@ -37,6 +40,7 @@ const setSuffix = "-redis-node"
 func setName(c wire.ClusterName) string      { return string(c) + setSuffix }
 func serviceName(c wire.ClusterName) string  { return string(c) + "-redis" }
 func headlessName(c wire.ClusterName) string { return string(c) + "-redis-headless" }
+func masterName(c wire.ClusterName) string   { return string(c) + "-redis-master" }
 func metricsName(c wire.ClusterName) string  { return string(c) + "-redis-metrics" }
 
 // clusterOf takes a StatefulSet's name apart.
@@ -58,6 +62,11 @@ func (l *Layout) host(c wire.ClusterName, ordinal int) string {
 
 func (l *Layout) redis(c wire.ClusterName, ordinal int) wire.Endpoint {
 	return wire.Endpoint{Host: l.host(c, ordinal), Port: redisPort}
+}
+
+// master is the cluster's stable address.
+func (l *Layout) master(c wire.ClusterName) wire.Endpoint {
+	return wire.Endpoint{Host: masterName(c) + "." + l.Namespace + ".svc." + l.ClusterDomain, Port: redisPort}
 }
 
 // selector selects a cluster's pods.

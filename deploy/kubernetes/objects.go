@@ -108,12 +108,15 @@ func (d *Design) configMap() *corev1.ConfigMap {
 }
 
 // services: the headless one gives each pod its name, from the moment that it
-// has an address; the others lead to those that are ready.
+// has an address. The master Service follows the label alone, because readiness
+// lags by a probe period. The others lead to the pods that are ready.
 func (d *Design) services() []*corev1.Service {
 	redis := []corev1.ServicePort{port("redis", redisPort), port("redis-sentinel", sentinelPort)}
 	headless := d.service(headlessName(d.Name), redis...)
 	headless.Spec.ClusterIP, headless.Spec.PublishNotReadyAddresses = corev1.ClusterIPNone, true
-	all := []*corev1.Service{headless, d.service(serviceName(d.Name), redis...)}
+	master := d.service(masterName(d.Name), redis...)
+	master.Spec.Selector, master.Spec.PublishNotReadyAddresses = with(d.selector(), map[string]string{masterLabel: isMaster}), true
+	all := []*corev1.Service{headless, d.service(serviceName(d.Name), redis...), master}
 	if d.Spec.EnableMetrics {
 		all = append(all, d.service(metricsName(d.Name), port("metrics", metricsPort)))
 	}

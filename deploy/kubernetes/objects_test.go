@@ -148,6 +148,7 @@ func TestNamesOfTheFirstFrameDB(t *testing.T) {
 	}
 	want := map[string]string{
 		"cluster-alpha-redis": "redis redis-sentinel ", "cluster-alpha-redis-headless": "redis redis-sentinel ",
+		"cluster-alpha-redis-master":  "redis redis-sentinel ",
 		"cluster-alpha-redis-metrics": "metrics ",
 	}
 	if !reflect.DeepEqual(names, want) || o.Set.Name != "cluster-alpha-redis-node" {

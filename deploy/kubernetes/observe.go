@@ -48,6 +48,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	if err != nil {
 		return deploy.Deployment{}, err
 	}
+	k.labelled = labelledMaster(pods)
 	// The Secret is what Remove deletes last.
 	peer, err := d.peerOf(ctx, k, name, &s, pods)
 	if err != nil || s.set == nil && len(pods) == 0 && s.secret == nil {

@@ -29,6 +29,7 @@ func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 		{api.Budgets(ns).Delete, setName(name)},
 		{api.Services(ns).Delete, serviceName(name)},
 		{api.Services(ns).Delete, headlessName(name)},
+		{api.Services(ns).Delete, masterName(name)},
 		{api.Services(ns).Delete, metricsName(name)},
 		{api.ConfigMaps(ns).Delete, serviceName(name)},
 		{api.Secrets(ns).Delete, serviceName(name)},

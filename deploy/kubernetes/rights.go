@@ -36,7 +36,7 @@ func Rights() []Right {
 	manage := []string{"list", "watch", "create", "patch", "delete"}
 	read := append([]string{"get"}, manage...)
 	all := []Right{
-		{OwnNamespace, "", "pods", []string{"list", "watch", "patch", "delete"}, "members are seen, restarted, and marked when the tag's socket leads to them"},
+		{OwnNamespace, "", "pods", []string{"list", "watch", "patch", "delete"}, "members are watched and restarted, and the master is labelled"},
 		{OwnNamespace, "", "secrets", read, "passwords of the deployment and of each cluster"},
 		{OwnNamespace, "", "configmaps", manage, "configuration of clusters"},
 		{OwnNamespace, "", "services", manage, "names and addresses of clusters"},

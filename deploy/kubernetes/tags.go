@@ -27,19 +27,19 @@ func (d *Driver) ServeTag(ctx context.Context, tag wire.NodeTag, member wire.Fra
 	}
 	before := d.led(tag)
 	if before != "" && before != member {
-		if err := d.label(ctx, before, nil); err != nil {
+		if err := d.label(ctx, before, servesLabel, ""); err != nil {
 			return err
 		}
 	}
 	for _, p := range d.marked(cluster, tag) {
 		if wire.FrameDBID(p.Name) != member {
-			if err := d.label(ctx, wire.FrameDBID(p.Name), nil); err != nil {
+			if err := d.label(ctx, wire.FrameDBID(p.Name), servesLabel, ""); err != nil {
 				return err
 			}
 		}
 	}
 	if member != "" && !d.isMarked(member, tag) {
-		if err := d.label(ctx, member, &tag); err != nil {
+		if err := d.label(ctx, member, servesLabel, string(tag)); err != nil {
 			return err
 		}
 	}
@@ -83,16 +83,35 @@ func (d *Driver) isMarked(member wire.FrameDBID, tag wire.NodeTag) bool {
 	return false
 }
 
-// label marks a pod with a tag, or with none; a pod that is gone needs none.
-func (d *Driver) label(ctx context.Context, member wire.FrameDBID, tag *wire.NodeTag) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": map[string]any{servesLabel: tag}}})
+// dropStaleTag removes the tag's label from the pods of a cluster that does not
+// serve the tag. A former owner, or this agent before a restart, may have left it.
+func (d *Driver) dropStaleTag(ctx context.Context, cluster wire.ClusterName, tag wire.NodeTag) error {
+	if serving, _, _ := d.led(tag).SplitMember(); serving == cluster {
+		return nil
+	}
+	for _, p := range d.marked(cluster, tag) {
+		if err := d.label(ctx, wire.FrameDBID(p.Name), servesLabel, ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// label sets a label of a pod. An empty value removes it, which also succeeds if
+// the pod is gone.
+func (d *Driver) label(ctx context.Context, member wire.FrameDBID, key, value string) error {
+	labels := map[string]any{key: nil}
+	if value != "" {
+		labels[key] = value
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": labels}})
 	if err != nil {
 		return err
 	}
 	_, err = d.cfg.Client.Pods(d.cfg.Namespace).Patch(ctx, string(member), types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: manager})
-	if err != nil && !(tag == nil && apierrors.IsNotFound(err)) {
-		return apiError("mark the pod "+string(member), err)
+	if err != nil && !(value == "" && apierrors.IsNotFound(err)) {
+		return apiError("label the pod "+string(member), err)
 	}
 	return nil
 }

@@ -345,9 +345,19 @@ func (a *application) endSurplus(ctx context.Context) {
 		case a.stays(m):
 			a.turn.reasons[s.conf()] = "is beyond the replicas, but still the master: waits for a failover to a member that stays"
 		default:
-			if err := a.endMember(ctx, a.turn, m); err != nil {
+			if err := a.retire(ctx, m); err != nil {
 				a.fail(s, err)
 			}
 		}
 	}
+}
+
+// retire ends a member beyond the spec. The forwarder forgets it first, because
+// another cluster may get its ports.
+func (a *application) retire(ctx context.Context, m *member) error {
+	staying := slices.DeleteFunc(slices.Clone(a.c.members), func(m *member) bool { return !a.stays(m) })
+	if err := a.updateForwarder(a.c, staying); err != nil {
+		return err
+	}
+	return a.endMember(ctx, a.turn, m)
 }

@@ -60,6 +60,10 @@ type Config struct {
 	// RedisSentinel is the program for Sentinels; default redis-sentinel in
 	// PATH and, where there is none, RedisServer: they are one program.
 	RedisSentinel string
+	// Forwarder is the program that runs forward.Serve when it is started as
+	// "<Forwarder> forward <file> <host:port>". If it is empty, clusters have no
+	// stable address.
+	Forwarder string
 	// BasePort is where the search for a Redis port begins, default 6379;
 	// BaseSentinelPort that for a Sentinel port, default 26379. A member keeps
 	// its ports for life.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/framedb/framedb/client/sentinel"
@@ -86,6 +87,7 @@ func (d *Driver) openDirs() error {
 		if err != nil {
 			return err
 		}
+		d.ports.own(c.forwarder.Port)
 		for _, m := range c.members {
 			d.ports.own(m.file.RedisPort, m.file.SentinelPort)
 		}
@@ -133,7 +135,8 @@ func (d *Driver) names(procs table) ([]wire.ClusterName, error) {
 		}
 	}
 	for conf := range procs {
-		names = append(names, wire.ClusterName(filepath.Base(filepath.Dir(filepath.Dir(conf)))))
+		name, _, _ := strings.Cut(strings.TrimPrefix(conf, d.cfg.Dir+"/"), "/")
+		names = append(names, wire.ClusterName(name))
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil

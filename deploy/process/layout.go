@@ -20,6 +20,7 @@ import (
 //
 //	<cluster>/spec.json            the spec of the last Apply
 //	<cluster>/born                 present once a Redis of it may have been started
+//	<cluster>/forwarder.conf       forwarderFile, with forwarder.log and forwarder.pid
 //	<cluster>/<ordinal>/ports.json memberFile
 //	<cluster>/<ordinal>/redis.conf, redis.log, redis.pid, appendonlydir/
 //	<cluster>/<ordinal>/sentinel.conf, sentinel.log, sentinel.pid
@@ -48,6 +49,8 @@ type cluster struct {
 	spec    wire.ClusterSpec
 	marked  bool      // the file "born" is there
 	members []*member // by ordinal
+
+	forwarder server // its port is 0 if the cluster never had one
 }
 
 // exists says that there is something of the cluster.
@@ -143,6 +146,9 @@ func (c *cluster) memberOf(s server) *member {
 func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 	c := &cluster{name: name, dir: d.clusterDir(name)}
 	if err := c.readSpec(); err != nil {
+		return nil, err
+	}
+	if err := c.readForwarder(procs); err != nil {
 		return nil, err
 	}
 	ordinals, err := c.ordinals(procs)

@@ -124,7 +124,7 @@ func (d *Driver) scan() (table, error) { return d.scanBy(d.serverOf) }
 
 // scanFor finds the servers of the same sort as s.
 func (d *Driver) scanFor(s server) (table, error) {
-	if s.kind == redisServer || s.kind == sentinelServer {
+	if s.kind == redisServer || s.kind == sentinelServer || s.kind == forwarderServer {
 		return d.scan()
 	}
 	return d.scanStorage()
@@ -166,7 +166,7 @@ func (d *Driver) scanBy(serverOf func(argv []string) (server, bool)) (table, err
 // by chance, as somebody has who reads the configuration file.
 func (d *Driver) serverOf(argv []string) (server, bool) {
 	if len(argv) < 6 {
-		return server{}, false
+		return d.forwarderOf(argv)
 	}
 	dir, file := filepath.Split(argv[1])
 	port, err := strconv.Atoi(argv[5])

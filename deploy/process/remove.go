@@ -48,7 +48,7 @@ func (d *Driver) remove(ctx context.Context, name wire.ClusterName, away func(di
 	if err != nil {
 		return err
 	}
-	if err := d.endAll(ctx, c.members, endGrace); err != nil {
+	if err := d.endCluster(ctx, c, endGrace); err != nil {
 		return fmt.Errorf("remove cluster %s: %w", name, err)
 	}
 	for _, m := range c.members {
@@ -62,8 +62,15 @@ func (d *Driver) remove(ctx context.Context, name wire.ClusterName, away func(di
 	for _, m := range c.members {
 		d.ports.release(m.file.RedisPort, m.file.SentinelPort)
 	}
+	d.ports.release(c.forwarder.Port)
 	clear(t.reasons)
 	return nil
+}
+
+// endCluster ends the forwarder after the members, so that it passes on their last
+// messages. It has no data and needs no time to stop.
+func (d *Driver) endCluster(ctx context.Context, c *cluster, grace time.Duration) error {
+	return errors.Join(d.endAll(ctx, c.members, grace), d.end(ctx, c.forwarder, 0))
 }
 
 // endAll ends members: their Sentinels first, which would call the others down.
@@ -153,7 +160,7 @@ func (d *Driver) closeCluster(ctx context.Context, name wire.ClusterName, procs 
 	if err != nil {
 		return err
 	}
-	return d.endAll(ctx, c.members, closeGrace)
+	return d.endCluster(ctx, c, closeGrace)
 }
 
 // parallel does work for all items, some at a time, and returns the errors in

@@ -24,6 +24,8 @@ const (
 	sentinelServer kind = "sentinel"
 	mariadbServer  kind = "mariadbd"
 	tidbServer     kind = "tidb-server"
+
+	forwarderServer kind = "forwarder"
 )
 
 const (
@@ -48,8 +50,8 @@ type server struct {
 	wire.Endpoint
 	socket string
 	found  []proc // what runs as it, where that was looked for
-	// program and answers are a database's: what is run, and whether it lets
-	// anyone in.
+	// program and answers are set for databases and forwarders: what is run, and
+	// whether it accepts clients.
 	program string
 	answers func(context.Context) bool
 }
@@ -65,6 +67,8 @@ func (s server) file(suffix string) string { return filepath.Join(s.dir, string(
 // are gone.
 func (s server) args() []string {
 	switch s.kind {
+	case forwarderServer:
+		return []string{ForwardCommand, s.conf(), address(s.Endpoint)}
 	case mariadbServer:
 		return []string{"--defaults-file=" + s.conf(), "--bind-address=" + s.Host, "--port=" + strconv.Itoa(s.Port)}
 	case tidbServer:

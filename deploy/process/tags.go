@@ -14,7 +14,13 @@ func (d *Driver) ServeTag(_ context.Context, tag wire.NodeTag, member wire.Frame
 	return sockets.Link(d.cfg.SocketDir, tag, member)
 }
 
-// dropLinks removes the tags' links to a member's socket that is going.
+func (d *Driver) linkCluster(name wire.ClusterName, master wire.FrameDBID) error {
+	d.tags.Lock()
+	defer d.tags.Unlock()
+	return sockets.LinkCluster(d.cfg.SocketDir, name, master)
+}
+
+// dropLinks removes all links to a member's socket.
 func (d *Driver) dropLinks(id wire.FrameDBID) error {
 	d.tags.Lock()
 	defer d.tags.Unlock()

@@ -1,5 +1,5 @@
 // Package sockets keeps the links in a socket directory by which applications
-// find the master of their node tag: <dir>/<node tag>.sock leads to
+// find a master: <dir>/<node tag>.sock and <dir>/_<cluster>.sock lead to
 // <dir>/<member>.sock.
 package sockets
 
@@ -19,6 +19,10 @@ import (
 const MaxPath = 107
 
 const suffix = ".sock"
+
+// clusterPrefix begins the name of a cluster's link. No tag or member begins with
+// it. Persistent instances use it too, but never share a name with a cluster.
+const clusterPrefix = "_"
 
 // Path is where a member's socket is.
 func Path(dir string, member wire.FrameDBID) string {
@@ -53,7 +57,15 @@ func Link(dir string, tag wire.NodeTag, member wire.FrameDBID) error {
 	if err := CheckTag(dir, tag); err != nil {
 		return err
 	}
-	link := tagLink(dir, tag)
+	return point(tagLink(dir, tag), member)
+}
+
+// LinkCluster is Link for a cluster's own socket.
+func LinkCluster(dir string, cluster wire.ClusterName, member wire.FrameDBID) error {
+	return point(filepath.Join(dir, clusterPrefix+string(cluster)+suffix), member)
+}
+
+func point(link string, member wire.FrameDBID) error {
 	if err := mayReplace(link); err != nil {
 		return err
 	}
@@ -66,37 +78,60 @@ func Link(dir string, tag wire.NodeTag, member wire.FrameDBID) error {
 	return replaceLink(link, string(member)+suffix)
 }
 
-// Links are the tags' links that there are, each with what it leads to.
+// Links returns the tags that have a link, each with the member that it leads to.
 func Links(dir string) (map[wire.NodeTag]wire.FrameDBID, error) {
-	links := map[wire.NodeTag]wire.FrameDBID{}
+	all, err := allLinks(dir)
+	tags := map[wire.NodeTag]wire.FrameDBID{}
+	for name, member := range all {
+		if !strings.HasPrefix(name, clusterPrefix) {
+			tags[wire.NodeTag(name)] = member
+		}
+	}
+	return tags, err
+}
+
+// LinkedClusters returns the clusters that have a link to one of their members.
+func LinkedClusters(dir string) (clusters []wire.ClusterName, err error) {
+	all, err := allLinks(dir)
+	for name, member := range all {
+		if cluster, _, ok := member.SplitMember(); ok && name == clusterPrefix+string(cluster) {
+			clusters = append(clusters, cluster)
+		}
+	}
+	return clusters, err
+}
+
+// allLinks returns the links by file name, without the suffix.
+func allLinks(dir string) (map[string]wire.FrameDBID, error) {
+	links := map[string]wire.FrameDBID{}
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the sockets: %w", err)
 	}
 	for _, e := range entries {
-		tag, isSock := strings.CutSuffix(e.Name(), suffix)
+		name, isSock := strings.CutSuffix(e.Name(), suffix)
 		if e.Type()&fs.ModeSymlink == 0 || !isSock {
 			continue
 		}
 		target, err := os.Readlink(filepath.Join(dir, e.Name()))
 		if member, isSock := strings.CutSuffix(target, suffix); err == nil && isSock {
-			links[wire.NodeTag(tag)] = wire.FrameDBID(member)
+			links[name] = wire.FrameDBID(member)
 		}
 	}
 	return links, nil
 }
 
-// Unlink removes the tags' links to a member's socket that is going.
+// Unlink removes all links to a member's socket.
 func Unlink(dir string, member wire.FrameDBID) error {
-	links, err := Links(dir)
+	links, err := allLinks(dir)
 	if err != nil {
 		return err
 	}
-	for tag, target := range links {
+	for name, target := range links {
 		if target != member {
 			continue
 		}
-		if err := Remove(tagLink(dir, tag)); err != nil {
+		if err := Remove(filepath.Join(dir, name+suffix)); err != nil {
 			return err
 		}
 	}
@@ -123,7 +158,7 @@ func mayReplace(link string) error {
 	case err != nil:
 		return fmt.Errorf("look at %s: %w", link, err)
 	case info.Mode()&fs.ModeSymlink == 0:
-		return wire.InField("node_tag", wire.Errorf(wire.CodeConflict, "%s is there already and no link of a tag: rename the tag or set another socket_dir", link))
+		return wire.Errorf(wire.CodeConflict, "%s exists and is not a link: remove it, use another name, or set another socket_dir", link)
 	}
 	return nil
 }

@@ -1,0 +1,202 @@
+package forward
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// bed is a forwarder in front of one Redis and its Sentinel.
+type bed struct {
+	t               testing.TB
+	redis, sentinel *redistest.Server
+	addr, file      string
+	stopped         chan struct{}
+}
+
+func newBed(t testing.TB) *bed {
+	l := proctest.Listen(t)
+	b := &bed{t: t, addr: l.Addr().String(), file: filepath.Join(t.TempDir(), "forwarder.conf"), stopped: make(chan struct{})}
+	b.newMaster()
+	go func() {
+		defer close(b.stopped)
+		if err := Serve(t.Context(), l, b.file, slog.New(slog.DiscardHandler)); err != nil {
+			t.Error(err)
+		}
+	}()
+	t.Cleanup(func() { <-b.stopped })
+	return b
+}
+
+// newMaster starts servers and puts them into the file. Previous ones keep running.
+func (b *bed) newMaster() {
+	b.redis = redistest.Start(b.t)
+	b.sentinel = redistest.StartSentinel(b.t, b.redis.Endpoint, 2, redistest.Password)
+	b.configure(redistest.Password, b.redis.Endpoint)
+}
+
+func (b *bed) configure(password string, members ...wire.Endpoint) {
+	text, _ := json.Marshal(Config{Password: password, Members: members, Sentinels: []wire.Endpoint{b.sentinel.Endpoint}})
+	must(b.t, os.WriteFile(b.file+".new", text, 0o600))
+	must(b.t, os.Rename(b.file+".new", b.file))
+}
+
+// send opens a connection and sends the password and one command.
+func (b *bed) send(command string) *net.TCPConn {
+	conn, err := net.Dial("tcp", b.addr)
+	must(b.t, err)
+	b.t.Cleanup(func() { conn.Close() })
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	fmt.Fprintf(conn, "AUTH %s\r\n%s\r\n", redistest.Password, command)
+	return conn.(*net.TCPConn)
+}
+
+func (b *bed) expect(conn net.Conn, reply string) {
+	b.t.Helper()
+	want := "+OK\r\n" + reply + "\r\n"
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
+		b.t.Fatalf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func (b *bed) expectEnd(conn net.Conn) {
+	b.t.Helper()
+	if rest, err := io.ReadAll(conn); err != nil || len(rest) > 0 {
+		b.t.Fatalf("got %q, %v; want the end of the connection", rest, err)
+	}
+}
+
+func client(t testing.TB, addr string) *redis.Client {
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Password: redistest.Password, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
+	t.Cleanup(func() { rdb.Close() })
+	return rdb
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestBytesArriveUnchanged(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	rdb := client(t, b.addr)
+	for _, size := range []int{0, 1, 300 << 10, 24 << 20} {
+		frame := make([]byte, size)
+		rand.Read(frame)
+		must(t, rdb.Set(t.Context(), "frame", frame, 0).Err())
+		if got, err := rdb.Get(t.Context(), "frame").Result(); err != nil || got != string(frame) {
+			t.Errorf("a frame of %d bytes came back changed, with %d bytes: %v", size, len(got), err)
+		}
+	}
+	conn := b.send("PING")
+	conn.CloseWrite() // as nc does
+	b.expect(conn, "+PONG")
+	b.expectEnd(conn)
+}
+
+func TestClientsLeaveAFormerMaster(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	conn := b.send("INCR n")
+	b.expect(conn, ":1")
+	b.newMaster()
+	b.expectEnd(conn)
+	b.expect(b.send("INCR n"), ":1")
+}
+
+func TestAConnectionWaitsForTheMaster(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.redis.Kill()
+	conn := b.send("PING")
+	b.redis.Restart()
+	b.expect(conn, "+PONG")
+}
+
+func TestTheMasterIsFoundWithoutSentinels(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.sentinel.Kill()
+	b.expect(b.send("PING"), "+PONG")
+}
+
+func TestLookUpsFollowTheFile(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.configure("another password", b.redis.Endpoint)
+	masters, err := newTracker(b.file, slog.New(slog.DiscardHandler))
+	must(t, err)
+	defer func() { masters.client.Close() }()
+	b.configure(redistest.Password, b.redis.Endpoint)
+	must(t, masters.reload())
+	redistest.Eventually(t, "the new password is used", func() error {
+		if masters.lookUp(t.Context()) == nil {
+			return wire.ErrUnavailable
+		}
+		return nil
+	})
+	b.configure(redistest.Password)
+	must(t, masters.reload())
+	if m := masters.lookUp(t.Context()); m != nil {
+		t.Errorf("%v is not a member, yet it is taken for the master", m.Endpoint)
+	}
+}
+
+func TestItStopsWhenTheClusterIsGone(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.expect(b.send("PING"), "+PONG")
+	b.redis.Kill()
+	must(t, os.Remove(b.file))
+	select {
+	case <-b.stopped:
+	case <-time.After(time.Minute):
+		t.Fatal("it still runs")
+	}
+}
+
+// BenchmarkForwarder compares one client that talks to Redis directly with one
+// that goes through the forwarder.
+func BenchmarkForwarder(b *testing.B) {
+	bed, ctx := newBed(b), context.Background()
+	compare := func(name string, size int, do func(*redis.Client) error) {
+		for _, way := range [][2]string{{"direct", bed.redis.Addr()}, {"forwarded", bed.addr}} {
+			b.Run(name+"/"+way[0], func(b *testing.B) {
+				rdb := client(b, way[1])
+				b.SetBytes(int64(size))
+				for b.Loop() {
+					must(b, do(rdb))
+				}
+			})
+		}
+	}
+	compare("PING", 0, func(rdb *redis.Client) error { return rdb.Ping(ctx).Err() })
+	for _, size := range []int{300 << 10, 1920 * 1080 * 3} {
+		frame := make([]byte, size)
+		key := fmt.Sprintf("%dKiB", size>>10)
+		must(b, bed.redis.Client().Set(ctx, key, frame, 0).Err())
+		compare("SET-"+key, size, func(rdb *redis.Client) error { return rdb.Set(ctx, key, frame, 0).Err() })
+		compare("GET-"+key, size, func(rdb *redis.Client) error { return rdb.Get(ctx, key).Err() })
+	}
+}

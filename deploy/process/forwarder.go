@@ -1,0 +1,170 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/forward"
+	"github.com/framedb/framedb/deploy/sockets"
+)
+
+// ForwardCommand is the first argument of Config.Forwarder.
+const ForwardCommand = "forward"
+
+// forwarderFile is forwarder.conf. The cluster keeps the port for life.
+type forwarderFile struct {
+	Listen wire.Endpoint `json:"listen"`
+	forward.Config
+}
+
+// ServeMaster implements deploy.Driver. It links the cluster's socket and starts
+// the forwarder if that does not run. The forwarder finds the master by itself.
+func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.Endpoint, error) {
+	name, _, ok := master.SplitMember()
+	if !ok {
+		return wire.Endpoint{}, wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is not the ID of a member", master))
+	}
+	t, err := d.take(ctx, name)
+	if err != nil {
+		return wire.Endpoint{}, err
+	}
+	defer d.give(t)
+	var at wire.Endpoint
+	linkErr := d.linkCluster(name, master)
+	if d.cfg.Forwarder != "" {
+		at, err = d.ensureForwarder(ctx, name)
+	}
+	return at, errors.Join(err, linkErr)
+}
+
+func (d *Driver) ensureForwarder(ctx context.Context, name wire.ClusterName) (wire.Endpoint, error) {
+	c, running, err := d.seeForwarder(name)
+	if err != nil {
+		return wire.Endpoint{}, err
+	}
+	if len(c.members) == 0 {
+		return wire.Endpoint{}, wire.Errorf(wire.CodeNotFound, "cluster %s has no members on this node", name)
+	}
+	if host := c.members[0].file.Host; running && c.forwarder.Host == host {
+		err = d.updateForwarder(c, c.members)
+	} else {
+		err = d.startForwarder(ctx, c, host)
+	}
+	if err != nil {
+		return wire.Endpoint{}, fmt.Errorf("forwarder: %w", err)
+	}
+	return c.forwarder.Endpoint, nil
+}
+
+// seeForwarder loads a cluster and reports whether its forwarder runs. The process
+// table is read only if the files do not show a running one.
+func (d *Driver) seeForwarder(name wire.ClusterName) (*cluster, bool, error) {
+	c, err := d.see(name)
+	if err != nil {
+		return nil, false, err
+	}
+	_, running, why, err := d.find(c.forwarder)
+	if err != nil || running && c.forwarder.Port != 0 {
+		return c, running, err
+	}
+	if why != "" {
+		d.log.Warn("a forwarder ended", "cluster", name, "why", why, "log", c.forwarder.log())
+	}
+	procs, err := d.scan()
+	if err != nil {
+		return nil, false, err
+	}
+	if c, err = d.load(name, procs); err != nil {
+		return nil, false, err
+	}
+	id, running, _, err := d.find(c.forwarder)
+	if running {
+		err = writeJSON(c.forwarder.pidFile(), id)
+	}
+	return c, running, err
+}
+
+// startForwarder starts the forwarder on host. A new one takes the next Redis
+// port, which firewalls already allow.
+func (d *Driver) startForwarder(ctx context.Context, c *cluster, host string) (err error) {
+	s := &c.forwarder
+	if err := d.end(ctx, *s, endGrace); err != nil { // it may run on a former host
+		return err
+	}
+	fresh := s.Port == 0
+	if fresh {
+		if s.Port, err = d.takePort(ctx, d.cfg.BasePort); err != nil {
+			return err
+		}
+	}
+	s.Host, s.program = host, d.cfg.Forwarder
+	s.answers = func(ctx context.Context) bool {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(s.Endpoint))
+		return err == nil && conn.Close() == nil
+	}
+	if err = d.start(ctx, *s, d.forwarderConf(c, c.members)); err != nil && fresh && !s.noted() {
+		// No client knows the port yet, so the next attempt may choose another.
+		d.ports.release(s.Port)
+		return errors.Join(err, sockets.Remove(s.conf()))
+	}
+	return err
+}
+
+// updateForwarder rewrites the forwarder's file if members or password changed.
+func (d *Driver) updateForwarder(c *cluster, members []*member) error {
+	if c.forwarder.Port == 0 {
+		return nil
+	}
+	want := d.forwarderConf(c, members)
+	if have, err := os.ReadFile(c.forwarder.conf()); err == nil && bytes.Equal(have, want) {
+		return nil
+	}
+	return writeFile(c.forwarder.conf(), want)
+}
+
+func (d *Driver) forwarderConf(c *cluster, members []*member) []byte {
+	f := forwarderFile{Listen: c.forwarder.Endpoint, Config: forward.Config{Password: d.Password()}}
+	for _, m := range members {
+		f.Members = append(f.Members, m.redis(d).Endpoint)
+		f.Sentinels = append(f.Sentinels, m.sentinel().Endpoint)
+	}
+	text, _ := json.Marshal(f) // strings and numbers always marshal
+	return append(text, '\n')
+}
+
+// readForwarder reads the forwarder's address from its file or, if that is lost,
+// from the process table. The address stays zero if the cluster never had one.
+func (c *cluster) readForwarder(procs table) error {
+	s := server{kind: forwarderServer, dir: c.dir}
+	s.found = procs[s.conf()]
+	var f forwarderFile
+	switch err := readJSON(s.conf(), &f); {
+	case err == nil:
+		s.Endpoint = f.Listen
+	case !isLost(err):
+		return err
+	case len(s.found) > 0:
+		s.Endpoint = s.found[0].Endpoint
+	}
+	c.forwarder = s
+	return nil
+}
+
+// forwarderOf recognizes the command line of a forwarder of this driver.
+func (d *Driver) forwarderOf(argv []string) (server, bool) {
+	if len(argv) != 4 || argv[1] != ForwardCommand {
+		return server{}, false
+	}
+	at, err := netip.ParseAddrPort(argv[3])
+	name := wire.ClusterName(filepath.Base(filepath.Dir(argv[2])))
+	s := server{kind: forwarderServer, dir: d.clusterDir(name), Endpoint: wire.Endpoint{Host: at.Addr().String(), Port: int(at.Port())}}
+	return s, err == nil && name.Validate() == nil && s.conf() == argv[2]
+}
