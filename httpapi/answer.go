@@ -40,6 +40,8 @@ func wrap(c *gin.Context, body any) envelope {
 			e.Data = body
 		case memoryInfo:
 			e.Port = body.Port
+		case storageInfo:
+			e.Port = body.port()
 		}
 	}
 	return e

@@ -108,12 +108,15 @@ func (r *redisConfig) UnmarshalJSON(text []byte) error {
 	}
 	*r = redisConfig{}
 	for _, line := range lines {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		quoted, err := json.Marshal(strings.Trim(strings.TrimSpace(value), `"`))
+		words := strings.Fields(line)
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+			continue
+		}
+		quoted, err := json.Marshal(strings.Trim(strings.Join(words[1:], " "), `"'`))
 		if err != nil {
 			return err
 		}
-		(*r)[strings.ToLower(name)] = quoted
+		(*r)[strings.ToLower(words[0])] = quoted
 	}
 	return nil
 }
@@ -148,6 +151,9 @@ func (r redisConfig) update(field string) (wire.UpdateCluster, error) {
 type filter struct {
 	ID  wire.FrameDBID `json:"framedb_id"`
 	Tag wire.NodeTag   `json:"node_tag"`
+	// Node is a node's name or a node tag, as in place.
+	Node   string     `json:"node_id"`
+	Status wire.Phase `json:"status"`
 }
 
 func filterOf(c *gin.Context) (f filter, err error) {
@@ -163,8 +169,9 @@ func filterOf(c *gin.Context) (f filter, err error) {
 	return f, err
 }
 
-func (f *filter) matches(id wire.FrameDBID, tag wire.NodeTag) bool {
-	return (f.ID == "" || f.ID == id) && (f.Tag == "" || f.Tag == tag)
+func (f *filter) matches(id wire.FrameDBID, tag wire.NodeTag, node wire.NodeName, status wire.Phase) bool {
+	return (f.ID == "" || f.ID == id) && (f.Tag == "" || f.Tag == tag) && (f.Status == "" || f.Status == status) &&
+		(f.Node == "" || f.Node == string(node) || f.Node == string(tag))
 }
 
 // redisSpelling is how callers spell what the store finds wrong with settings.

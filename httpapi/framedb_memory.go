@@ -98,10 +98,9 @@ func (s *Server) seedListMemory(c *gin.Context) (reply, error) {
 	v := s.cfg.Store.View()
 	infos := []memoryInfo{}
 	for _, row := range v.Clusters() {
-		if !only.matches(wire.FrameDBID(row.Name), row.NodeTag) {
-			continue
+		if info := s.memoryInfoOf(v, wire.FrameDBID(row.Name), row); only.matches(info.ID, info.NodeTag, info.Node, info.Status) {
+			infos = append(infos, info)
 		}
-		infos = append(infos, s.memoryInfoOf(v, wire.FrameDBID(row.Name), row))
 	}
 	return ok(infos)
 }
@@ -208,6 +207,8 @@ func (s *Server) seedRemoveMemory(c *gin.Context) (reply, error) {
 type configBody struct {
 	RedisConfig redisConfig `json:"redis_config"`
 	Config      redisConfig `json:"config"`
+	// Metadata replaces the cluster's metadata.
+	Metadata *json.RawMessage `json:"metadata"`
 }
 
 // seedConfigMemory changes parameters of Redis while it runs.
@@ -233,22 +234,26 @@ func (s *Server) seedConfigMemory() handler {
 			}
 			delete(config, "redis_config") // each is null
 			delete(config, "config")
+			delete(config, "metadata")
 		}
-		return s.configMemory(c, config, field)
+		return s.configMemory(c, config, field, in.Metadata)
 	}
 }
 
-func (s *Server) configMemory(c *gin.Context, config redisConfig, field string) (reply, error) {
+func (s *Server) configMemory(c *gin.Context, config redisConfig, field string, metadata *json.RawMessage) (reply, error) {
 	id, row, err := s.memoryAt(c)
 	if err != nil {
 		return reply{}, err
 	}
-	if len(config) == 0 {
+	if len(config) == 0 && metadata == nil {
 		return reply{}, wire.InField("redis_config", wire.Errorf(wire.CodeMissingField, "is required, with a parameter of Redis in it"))
 	}
 	update, err := config.update(field)
 	if err != nil {
 		return reply{}, err
+	}
+	if metadata != nil {
+		update.Metadata = *metadata
 	}
 	now, err := s.updateCluster(c, state.UpdateCluster{Name: row.Name, UpdateCluster: update})
 	if err != nil {

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
+	"strconv"
 
 	"github.com/gin-gonic/gin"
 
@@ -113,6 +115,14 @@ type storageInfo struct {
 	Version     string                  `json:"version"`
 }
 
+// port is that of the URL, or 0 while there is none.
+func (i storageInfo) port() (port int) {
+	if u, err := url.Parse(i.URL); err == nil {
+		port, _ = strconv.Atoi(u.Port())
+	}
+	return port
+}
+
 func (s *Server) storageInfoOf(p *wire.PersistentInstance) storageInfo {
 	return storageInfo{
 		ID: p.ID, Node: p.Status.Node, NodeTag: p.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: p.NodeTag},
@@ -141,7 +151,7 @@ func (s *Server) seedListStorage(c *gin.Context) (reply, error) {
 	}
 	infos := []storageInfo{}
 	for _, p := range s.cfg.Store.View().PersistentInstances() {
-		if !only.matches(p.ID, p.NodeTag) {
+		if !only.matches(p.ID, p.NodeTag, p.Status.Node, p.Status.Phase) {
 			continue
 		}
 		infos = append(infos, s.storageInfoOf(p))

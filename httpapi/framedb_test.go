@@ -61,6 +61,29 @@ func TestFrameDBInstances(t *testing.T) {
 	sameJSON(t, a.get("/framedb/instances").want(t, 200).body, listed(`[]`))
 }
 
+func TestFrameDBFiltersAndUpdates(t *testing.T) {
+	a := newAPI(t)
+	a.post("/framedb/instances", `{"framedb_id":"hot","node_id":"n1","redis_config":["# tuned","","hz\t20"]}`).want(t, 200)
+	a.post("/framedb/persistent-instances", `{"framedb_id":"disk","node_id":"n1"}`).want(t, 200)
+	for filter, want := range map[string]int{
+		`{}`: 1, `{"node_id":"n1"}`: 1, `{"node_id":"node-1"}`: 1, `{"node_id":"n2"}`: 0, `{"status":"ready"}`: 1, `{"status":"creating"}`: 0,
+	} {
+		for _, path := range []string{"/framedb/instances", "/framedb/persistent-instances"} {
+			if got := decoded[map[string]any](t, a.do("GET", path, filter).want(t, 200))["data"].([]any); len(got) != want {
+				t.Errorf("%s with %s lists %d, want %d", path, filter, len(got), want)
+			}
+		}
+	}
+	for _, c := range []struct{ body, hz, metadata string }{
+		{`{"metadata":{"a":1}}`, "20", `{"a":1}`},
+		{`{"metadata":{"b":2},"redis_config":["hz 30"]}`, "30", `{"b":2}`},
+		{`{"metadata":null,"hz":40}`, "40", `{"b":2}`},
+	} {
+		config := `{"maxmemory":0,"maxmemory-policy":"noeviction","appendonly":"no","hz":"` + c.hz + `"}`
+		sameJSON(t, a.post("/framedb/instances/hot/update", c.body).want(t, 200).body, onPort(memoryOf("hot", "hot", config, c.metadata, 1)))
+	}
+}
+
 // Clusters that were made otherwise are FrameDBs, too.
 func TestFrameDBInstancesOfOtherClusters(t *testing.T) {
 	a := newAPI(t).populate()
@@ -87,12 +110,13 @@ func storageOf(id, tag, size, replication, params string) string {
 
 func TestFrameDBPersistentInstances(t *testing.T) {
 	a := newAPI(t)
+	withPort := func(result string) string { return `{"success":true,"port":4000,"result":` + result + `}` }
 	made := a.post("/framedb/persistent-instances", `{"framedb_id":"disk","node_selector":{"framedb":"node-1"},"storage_size":"20Gi","replication":3,"db_params":{"max_connections":7},"unknown":{}}`)
-	sameJSON(t, made.want(t, 200).body, success(storageOf("disk", "node-1", "20Gi", `{"pd":1,"tikv":3,"tidb":1}`, `{"tidb":{"max_connections":7}}`)))
+	sameJSON(t, made.want(t, 200).body, withPort(storageOf("disk", "node-1", "20Gi", `{"pd":1,"tikv":3,"tidb":1}`, `{"tidb":{"max_connections":7}}`)))
 	changed := a.post("/framedb/persistent-instances/disk/update", `{"storageSize":"30Gi","replication":{"tidb":2},"parameters":{"tikv":{"a":1}}}`)
 	want := storageOf("disk", "node-1", "30Gi", `{"pd":1,"tikv":3,"tidb":2}`, `{"tikv":{"a":1},"tidb":{"max_connections":7}}`)
-	sameJSON(t, changed.want(t, 200).body, success(want))
-	sameJSON(t, a.get("/framedb/persistent-instances/disk").want(t, 200).body, success(want))
+	sameJSON(t, changed.want(t, 200).body, withPort(want))
+	sameJSON(t, a.get("/framedb/persistent-instances/disk").want(t, 200).body, withPort(want))
 	sameJSON(t, a.get("/framedb/persistent-instances").want(t, 200).body, listed(`[`+want+`]`))
 	sameJSON(t, a.do("DELETE", "/framedb/persistent-instances/disk", "").want(t, 200).body, success(`{"framedb_id":"disk","state":"removed"}`))
 	sameJSON(t, a.get("/framedb/persistent-instances").want(t, 200).body, listed(`[]`))

@@ -633,7 +633,7 @@ paths:
       summary: Change parameters of Redis while it runs, in all members of the cluster
       description: The parameters stand in redis_config, in config, or as the fields of the body.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
-      requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig}, additionalProperties: true}}}}
+      requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig, metadata: {type: object}}, additionalProperties: true}}}}
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
   /framedb/instances/{framedb_id}/update:
     parameters: *framedbPath
@@ -643,7 +643,7 @@ paths:
       summary: The same as config
       description: The parameters stand in redis_config, in config, or as the fields of the body.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
-      requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig}, additionalProperties: true}}}}
+      requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig, metadata: {type: object}}, additionalProperties: true}}}}
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
   /framedb/persistent-instances/{framedb_id}/update:
     parameters: *framedbPath
@@ -1851,7 +1851,7 @@ components:
           schema:
             type: object
             required: [success, result]
-            properties: {success: {const: true}, result: {$ref: '#/components/schemas/SeedStorage'}}
+            properties: {success: {const: true}, result: {$ref: '#/components/schemas/SeedStorage'}, port: {$ref: '#/components/schemas/Port'}}
     SeedMemory:
       description: the FrameDB in memory
       content:
