@@ -59,7 +59,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		}
 		members = d.look(ctx, name, peer, pods)
 	}
-	return d.release(ctx, &design, pods, members)
+	return errors.Join(d.release(ctx, &design, pods, members), d.replaceStuck(ctx, name, &s))
 }
 
 // keep says how many members there have to be: all that the spec asks for, and

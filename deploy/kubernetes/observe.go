@@ -235,8 +235,7 @@ func (d *Driver) miss(m *deploy.Member, s *sight, p pod) {
 			m.Redis.Reason = "its socket is gone from " + d.cfg.SocketDir
 		}
 	}
-	if set := s.set; set != nil && p.revision != "" && set.Status.ObservedGeneration == set.Generation &&
-		set.Status.UpdateRevision != "" && p.revision != set.Status.UpdateRevision {
+	if s.superseded(p) {
 		m.Redis.NeedsRestart = true
 		m.Redis.Reason = "its pod was made by an earlier specification"
 	}
