@@ -54,6 +54,7 @@ func (s *Server) look(ctx context.Context, v *state.View, name wire.ClusterName,
 		}
 		for _, source := range quiet {
 			if frame, found := next.scanned.newest[source]; found {
+				frame.sizes = maps.Clone(frame.sizes) // measure writes it while requests read the previous result
 				next.sources[source] = frame
 			}
 		}

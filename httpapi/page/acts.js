@@ -1,7 +1,8 @@
 // What changes something. Each shows the `framedb` command that does the same.
-import { h, say } from './dom.js';
-import { change, get, path } from './api.js';
+import { h } from './dom.js';
+import { change, get, path, retry } from './api.js';
 import { ask } from './ask.js';
+import { pollNow } from './poll.js';
 import { count, memory, shell } from './words.js';
 
 const sizes = { MiB: 2 ** 20, GiB: 2 ** 30 };
@@ -10,28 +11,30 @@ const inBytes = (text) => { const [, n, unit] = /^([0-9.]+)(MiB|GiB)$/.exec(text
 const size = { pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB)', hint: 'Such as 512MiB or 4GiB' };
 const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, max: 100, required: true, hint: 'Redis servers in all, the master among them' };
 const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).flatMap((m) => m.tags))].sort();
-const reload = () => dispatchEvent(new Event('changed'));
+const majority = (replicas) => Math.floor(replicas / 2) + 1;
 
 // act is ask() for a change after which the open view is read again.
-const act = (question) => ask({ ...question, async done(values) { const answer = await question.done(values); reload(); return answer; } });
+const act = (question) => ask({ ...question, async done(values) { await question.done(values); pollNow(); } });
 
 // withStatus asks what there is now, before the question is shown.
-const withStatus = (question) => async () => { try { act(question(await get('v1/status'))); } catch (e) { say(e.message); } };
+const withStatus = (question) => async () => act(question(await retry(() => get('v1/status'))));
 
 export const createCluster = withStatus((status) => ({
 	title: 'Create a cluster', text: 'Redis with its Sentinels, on the node that carries the tag. Sources can write to it as soon as it is ready.',
 	fields: [{ name: 'name', label: 'Name', hint: 'Lower-case letters, digits and -', pattern: '[a-z0-9]([a-z0-9\\-]*[a-z0-9])?', maxlength: 40, required: true }, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
 		{ ...members, value: 3 }, { name: 'memory', label: 'Memory of each', ...size, hint: 'Empty: a part of the node’s memory' }],
-	line: (v) => `framedb cluster create ${v.name || 'NAME'} --node-tag ${v.tag} --replicas ${v.replicas}${v.memory && ` --max-memory ${v.memory}`}`,
+	line: (v) => `framedb cluster create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'} --replicas ${v.replicas}${v.memory && ` --max-memory ${v.memory}`}`,
 	confirm: 'Create the cluster',
-	done: (v) => change('POST', 'v1/clusters?wait=0', { name: v.name, node_tag: v.tag, replicas: +v.replicas, quorum: Math.floor(v.replicas / 2) + 1, ...(v.memory && { max_memory: inBytes(v.memory) }) }),
+	done: (v) => change('POST', 'v1/clusters?wait=0', { name: v.name, node_tag: v.tag, replicas: +v.replicas, quorum: majority(v.replicas), ...(v.memory && { max_memory: inBytes(v.memory) }) }),
 	success: (v) => `${v.name} is being created.`,
 }));
+// A quorum that was a majority stays a majority. Any other is kept as far as it fits.
+const quorumFor = (c, replicas) => (c.quorum === majority(c.replicas) ? majority(replicas) : Math.min(c.quorum, replicas));
 export const scaleCluster = (c) => act({
 	title: `Scale ${c.name}`, text: `It has ${count(c.replicas, 'member')}. Sources continue to write meanwhile.`,
 	fields: [{ ...members, value: c.replicas }],
-	line: (v) => `framedb cluster scale ${c.name} --replicas ${v.replicas}`, confirm: 'Scale the cluster',
-	done: (v) => change('PATCH', `v1/clusters/${path(c.name)}?wait=0`, { replicas: +v.replicas, ...(c.quorum > v.replicas && { quorum: +v.replicas }) }),
+	line: (v) => `framedb cluster scale ${c.name} --replicas ${v.replicas} --quorum ${quorumFor(c, v.replicas)}`, confirm: 'Scale the cluster',
+	done: (v) => change('PATCH', `v1/clusters/${path(c.name)}?wait=0`, { replicas: +v.replicas, quorum: quorumFor(c, v.replicas) }),
 	success: (v) => `${c.name} is being scaled to ${count(+v.replicas, 'member')}.`,
 });
 export const limitCluster = (c) => act({
@@ -50,7 +53,7 @@ export const removeCluster = (c, sources) => act({
 
 export const drainNode = (m, undo = false) => act({
 	title: undo ? `Let ${m.name} take work again?` : `Drain ${m.name}?`,
-	text: undo ? 'It can get clusters again.' : 'It takes no further work, and gives away what another node can have. Frames do not move.',
+	text: undo ? 'It can get clusters again.' : 'It takes no new work, and other nodes take over what they can. Frames do not move.',
 	line: () => `framedb node drain ${m.name}${undo ? ' --undo' : ''}`, confirm: undo ? 'End the drain' : 'Drain the node',
 	done: () => change('PUT', `v1/nodes/${path(m.name)}/drain`, { draining: !undo }),
 	success: () => (undo ? `${m.name} takes work again.` : `${m.name} is being drained.`),
@@ -63,14 +66,14 @@ export const removeNode = (name) => act({
 });
 
 export const mapSource = withStatus((status) => ({
-	title: 'Map a source', text: 'Choose on which node a camera writes its frames.',
+	title: 'Map a source', text: status.clusters.length ? 'Choose the node on which a camera writes its frames.' : 'A source needs a cluster to write to. Create one under Clusters first.',
 	fields: [{ name: 'name', label: 'Source', pattern: '[A-Za-z0-9][A-Za-z0-9\\-_.:@]*', maxlength: 200, required: true }, { name: 'tag', label: 'Node tag', options: [...new Set(status.clusters.map((c) => c.node_tag))].sort() }],
-	line: (v) => `framedb source map ${v.name || 'SOURCE'} --node-tag ${v.tag} --groups`, confirm: 'Map the source',
+	line: (v) => `framedb source map ${v.name || 'SOURCE'} --node-tag ${v.tag ?? 'TAG'} --groups`, confirm: 'Map the source',
 	done: (v) => change('POST', `v1/sources/${path(v.name)}/mappings`, { node_tag: v.tag, metadata: { groups: true, ref_count: 1 } }),
 	success: (v) => `${v.name} is mapped. Its picture shows with the first frame.`,
 }));
 export const unmapSource = (s) => act({
-	title: `Unmap ${s.source_id}?`, text: `It has nowhere to write on the node tag ${s.node_tag} then. Frames in memory stay until they are consumed.`,
+	title: `Unmap ${s.source_id}?`, text: `It can no longer write on the node tag ${s.node_tag}. Frames in memory stay until they are consumed.`,
 	line: () => `framedb source unmap ${shell(s.source_id)} --node-tag ${s.node_tag}`, confirm: 'Unmap the source', danger: true,
 	done: () => change('DELETE', `v1/sources/${path(s.source_id)}/mappings/${path(s.node_tag)}`),
 	success: () => { location.hash = '#/sources'; return `${s.source_id} is unmapped.`; },
@@ -82,4 +85,4 @@ export const firstSteps = (tag, withCluster) => [
 	`framedb source map camera-001 --node-tag ${tag} --groups`,
 	'ffmpeg -i rtsp://camera/1 -f image2pipe -c:v mjpeg - | framedb ingest --source camera-001 -',
 ].filter(Boolean);
-export const onlyLooks = (what) => h('p.hint', `Your token may look only. ${what} needs a token with the role admin.`);
+export const needsAdmin = (what) => h('p.hint', `${what} needs a token with the role admin.`);

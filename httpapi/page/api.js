@@ -1,6 +1,4 @@
-// Asks the agent. The token goes in a header, so no other site can use it, and stays with this tab: it is in no address, in
-// no cookie, and in no log.
-
+// Requests to the agent. The token stays in this tab and is sent in a header, so no other site can use it.
 import { sentence } from './words.js';
 
 const kept = 'framedb-token';
@@ -14,94 +12,107 @@ export function setToken(token) {
 	if (token) sessionStorage.setItem(kept, token); else sessionStorage.removeItem(kept);
 }
 
-// Failure is an answer that is no success. Its status is 0 when no agent answered.
+// Failure is a failed request. Its status is 0 if no complete response arrived.
 export class Failure extends Error {
 	constructor(status, body) {
 		super(sentence(body.message ?? 'The agent does not answer.'));
 		this.status = status;
 		this.code = body.code;
-		this.field = body.field;
 	}
+	get transient() { return this.status === 0 || this.status === 429 || this.status >= 500; }
 }
 
-// Who wants to know whether the agent answers, and when it asks for a token.
+// Callbacks: the agent answered, did not answer, or refused the token.
 export const heard = { answers() {}, lost() {}, locked() {} };
 
 // path joins and encodes segments of a path below the page's own address.
 export const path = (...parts) => parts.map((part) => encodeURIComponent(part)).join('/');
 export const address = (of) => new URL(of, document.baseURI.replace(/[#?].*/, ''));
+export const objectPath = (id, key) => `v1/framedbs/${path(id)}/objects/${path(...key.split('/'))}`;
 
-// send asks and returns the Response of a success, or of 304.
-export async function send(of, { headers = {}, ...more } = {}) {
+// A frozen agent or a dead link gives no error, so the wait for the headers of a response is bounded.
+const headersWithin = 15000;
+
+// send returns the status, the headers and the body of a successful response. `as` is 'json', 'text' or 'blob'.
+// It throws a Failure, or an AbortError once the signal is aborted.
+export async function send(of, { as = 'json', headers = {}, signal, ...more } = {}) {
 	if (session.token) headers.Authorization = `Bearer ${session.token}`;
-	let answer;
+	const request = new AbortController();
+	const abort = () => request.abort();
+	const timer = setTimeout(abort, headersWithin);
+	signal?.addEventListener('abort', abort);
+	let answer, body;
 	try {
-		answer = await fetch(address(of), { headers, cache: 'no-store', ...more });
-	} catch (e) {
-		if (e.name === 'AbortError') throw e;
+		signal?.throwIfAborted();
+		answer = await fetch(address(of), { headers, cache: 'no-store', signal: request.signal, ...more });
+		clearTimeout(timer);
+		if (answer.status >= 400) body = errorBody(answer.status, await answer.text());
+		else if (answer.status !== 204 && answer.status !== 304) body = await answer[as]();
+	} catch {
+		signal?.throwIfAborted();
 		heard.lost();
 		throw new Failure(0, {});
+	} finally {
+		clearTimeout(timer);
+		signal?.removeEventListener('abort', abort);
 	}
-	if (answer.ok || answer.status === 304) {
-		heard.answers();
-		return answer;
-	}
-	const failure = new Failure(answer.status, await answer.json().catch(() => ({ message: `The agent, or a proxy before it, answers ${answer.status}.` })));
+	await released;
+	signal?.throwIfAborted();
+	const failure = answer.status >= 400 && new Failure(answer.status, body);
+	if (answer.status >= 502 && !failure.code) heard.lost(); else heard.answers();
 	if (answer.status === 401) heard.locked(failure);
-	else if (answer.status >= 502 && !failure.code) heard.lost();
-	else heard.answers();
-	throw failure;
+	if (failure) throw failure;
+	return { status: answer.status, headers: answer.headers, body };
 }
 
-export const get = async (of, more) => (await send(of, more)).json();
+// errorBody parses an error of the agent. Anything else comes from a proxy.
+export function errorBody(status, text) {
+	try {
+		const body = JSON.parse(text);
+		if (typeof body.message === 'string') return body;
+	} catch { /* not JSON */ }
+	return { message: `The agent, or a proxy in front of it, answered with status ${status}.` };
+}
 
-// change sends a body as JSON. The key lets the agent recognize a repetition.
-export async function change(method, of, body) {
+// Responses wait while a pointer is down: if a button is redrawn between press and release, the click is lost.
+let released;
+addEventListener('pointerdown', () => {
+	released = new Promise((done) => {
+		addEventListener('pointerup', () => setTimeout(done), { once: true });
+		setTimeout(done, 1000);
+	});
+});
+
+export const get = async (of, more) => (await send(of, more)).body;
+
+// change sends a body as JSON. All attempts have the same idempotency key, so the agent applies it once.
+export function change(method, of, body) {
 	const headers = { 'Idempotency-Key': crypto.getRandomValues(new BigUint64Array(2)).join('-') };
 	if (body) headers['Content-Type'] = 'application/json';
-	const answer = await send(of, { method, headers, body: body && JSON.stringify(body) });
-	return answer.status === 204 ? null : answer.json();
+	return retry(() => send(of, { method, headers, body: body && JSON.stringify(body) }));
 }
 
-// ---- What a view asks again and again
-let view = new AbortController();
-export function newView() {
-	view.abort();
-	view = new AbortController();
-	return view.signal;
-}
-
-// pause ends early when the view closes, and when the page has changed something.
-const pause = (ms, signal) => new Promise((done) => {
-	const ends = new AbortController();
-	const end = () => { clearTimeout(timer); ends.abort(); done(); };
-	const timer = setTimeout(end, Math.min(ms, 2 ** 31 - 1));
-	signal.addEventListener('abort', end, { signal: ends.signal });
-	addEventListener('changed', end, { signal: ends.signal });
-});
-const looking = (signal) => new Promise((done) => {
-	if (!document.hidden) return done();
-	const ends = new AbortController();
-	const look = () => { if (!document.hidden || signal.aborted) { ends.abort(); done(); } };
-	document.addEventListener('visibilitychange', look, { signal: ends.signal });
-	signal.addEventListener('abort', look, { signal: ends.signal });
-});
-
-// every calls f(signal) now and then `ms` after it has ended, as long as the view is open and somebody looks. A failure
-// is told by the banner or stays for the next time; onfail hears of it.
-export async function every(ms, f, onfail = () => {}) {
-	const { signal } = view;
-	for (;;) {
-		await looking(signal);
-		if (signal.aborted) return;
+// retry repeats f after transient failures: until the signal is aborted or, without a signal, for about ten seconds.
+export async function retry(f, signal) {
+	for (let failed = 1; ; failed++) {
 		try {
-			await f(signal);
+			return await f();
 		} catch (e) {
-			if (signal.aborted) return;
-			if (!(e instanceof Failure)) console.error(e);
-			onfail(e);
-			await pause(Math.max(0, 3000 - ms), signal);
+			if (!e.transient || !signal && failed > 6) throw e;
 		}
-		await pause(ms, signal);
+		do await sleep(backoff(failed), signal); while (document.hidden && signal?.aborted === false);
 	}
 }
+
+// backoff is the wait in milliseconds after a number of failures in a row.
+export const backoff = (failed) => Math.min(3000, 125 * 2 ** failed);
+
+// sleep ends early when one of the signals is aborted.
+export const sleep = (ms, ...signals) => new Promise((done) => {
+	const ended = new AbortController();
+	const end = () => { clearTimeout(timer); ended.abort(); done(); };
+	const timer = setTimeout(end, ms);
+	for (const signal of signals) {
+		if (signal?.aborted) end(); else signal?.addEventListener('abort', end, { signal: ended.signal });
+	}
+});

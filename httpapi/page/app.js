@@ -1,31 +1,35 @@
 // The frame of the page: which view is open, who looks, and whether the agent answers.
 import { $, current, flat, h, icon, say, state } from './dom.js';
-import { Failure, get, heard, newView, session, setToken } from './api.js';
+import { backoff, Failure, get, heard, session, setToken } from './api.js';
 import { button } from './ask.js';
 import { clusters } from './clusters.js';
 import { objects } from './objects.js';
 import { overview } from './overview.js';
+import { newView } from './poll.js';
 import { source } from './source.js';
 import { sources } from './sources.js';
 import { token } from './token.js';
 
 // A view is a function of the parts of the address that returns its elements. What keys do in it, it puts into `keys`.
-const views = { '': overview, sources: (id) => (id ? source(id, keys) : sources()), objects, clusters };
+const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), objects, clusters };
 let keys = {};
+let connected = false; // the agent has answered the first request
 
 function show(quietly) {
+	if (!connected) return;
+	document.querySelector('dialog')?.close();
 	const [, view = '', ...rest] = location.hash.split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
 	newView();
 	keys = {};
 	const scroll = scrollY;
 	const kids = session.role ? (views[view] ?? overview)(...rest) : token(begin);
 	$('main').replaceChildren(...flat(kids));
-	$('main').className = session.role ? view || 'overview' : 'locked';
+	$('main').className = session.role ? views[view] && view || 'overview' : 'locked';
 	$('nav').hidden = !session.role;
 	for (const a of $('nav').children) current(a, a.hash === `#/${view}`);
 	title();
 	scrollTo(0, quietly === true ? scroll : 0);
-	if (quietly !== true) $('main').querySelector('h1')?.focus({ preventScroll: true });
+	if (quietly !== true) ($('main').querySelector('.token input') ?? $('main').querySelector('h1'))?.focus({ preventScroll: true });
 }
 
 // title follows the heading of the view.
@@ -52,8 +56,8 @@ heard.lost = () => {
 	gone = true;
 	who();
 	document.body.classList.add('gone');
-	$('lost').replaceChildren(h('p', { role: 'alert' }, icon('wrong'), h('b', `${session.node || 'The agent'} does not answer.`),
-		` What you see is from ${since.toLocaleTimeString('en-GB')}. This page tries again every few seconds.`));
+	$('lost').replaceChildren(h('p', { role: 'alert' }, icon('wrong'), h('span', h('b', `${session.node || 'The agent'} does not answer.`),
+		` What you see is from ${since.toLocaleTimeString('en-GB')}. This page tries again every few seconds.`)));
 };
 heard.locked = (failure) => {
 	if (!session.role) return;
@@ -64,14 +68,15 @@ heard.locked = (failure) => {
 };
 
 // ---- Who looks
-async function begin(quietly) {
+async function begin(quietly, failed = 0) {
 	try {
 		Object.assign(session, await get('v1/session'));
 	} catch (e) {
 		if (!(e instanceof Failure)) throw e;
-		if (e.status !== 401) return unreachable(e);
+		if (e.status !== 401) return unreachable(e, failed + 1);
 		session.refused = session.token ? e.message : '';
 	}
+	connected = true;
 	who();
 	$('foot').replaceChildren(...(session.role ? [h('span', `FrameDB ${session.version}`), h('span', 'In a shell: ', h('code', 'framedb status'))] : []));
 	show(quietly);
@@ -89,13 +94,22 @@ function forget() {
 	show();
 }
 
-// unreachable is shown when the first question has no answer.
-function unreachable(e) {
-	$('main').replaceChildren(h('section.empty', h('h1', { tabindex: -1 }, e.status ? 'FrameDB is not ready' : 'The agent does not answer'), h('p', e.message),
-		h('p', e.status === 403 ? 'Open the page by an address that the agent knows.' : 'This page tries again every few seconds.')));
-	if (e.status !== 403) setTimeout(() => begin(true), 3000);
+// unreachable shows why the first request failed, and repeats it.
+function unreachable(e, failed) {
+	const refused = e.status === 403;
+	$('main').replaceChildren(h('section.empty', h('h1', { tabindex: -1 }, refused ? 'The agent refuses this address' : e.code ? 'FrameDB is not ready' : 'The agent does not answer'),
+		e.status > 0 && h('p', e.message), !refused && h('p', 'This page tries again every few seconds.')));
+	if (!refused) setTimeout(() => begin(true, failed), backoff(failed));
 }
 
+// Nobody awaits what a click starts. Its failure is shown here; an abort only means that the view was closed.
+addEventListener('unhandledrejection', (e) => {
+	if (e.reason instanceof Failure) say(e.reason.message);
+	else if (e.reason?.name !== 'AbortError') return;
+	e.preventDefault();
+});
+// A file that is dropped beside the drop area must not replace the page.
+for (const name of ['dragover', 'drop']) addEventListener(name, (e) => { if (e.dataTransfer.types.includes('Files')) e.preventDefault(); });
 addEventListener('hashchange', show);
 document.querySelector('.skip').onclick = (e) => { e.preventDefault(); $('main').focus(); };
 addEventListener('keydown', (e) => {
@@ -103,4 +117,5 @@ addEventListener('keydown', (e) => {
 	const act = e.key === '/' && $('filter') ? () => $('filter').focus() : keys[e.key];
 	if (act) { e.preventDefault(); act(); }
 });
+$('main').replaceChildren(h('p.none', 'Connecting …'));
 begin(true);

@@ -10,27 +10,29 @@ export function button(text, onclick, { kind = '', sign, needs, label, ...more }
 // ask shows what is going to happen, with the command that does the same, and does it after a click. `done` gets the values
 // of the fields; when it fails the reason is shown and the question stays.
 export function ask({ title, text, fields = [], line, confirm, danger, retype, done, success }) {
+	if (document.querySelector('dialog[open]')) return; // a double click
 	const values = () => Object.fromEntries(new FormData(form));
 	const code = h('code');
 	const trouble = h('p.trouble', { role: 'alert' });
 	const go = h('button', { class: `button ${danger ? 'danger' : 'main'}` }, confirm);
 	const check = () => {
 		setCommand(code, line(values()));
-		go.disabled = !form.checkValidity() || retype && form.elements.retype.value !== retype;
+		go.disabled = form.hasAttribute('aria-busy') || !form.checkValidity() || retype && form.elements.retype.value !== retype;
 	};
 	const field = ({ name, label, hint, options, ...more }) => h('label.field', h('span', label),
-		options ? h('select', { name }, options.map((o) => h('option', o))) : h('input', { name, autocomplete: 'off', spellcheck: 'false', ...more }), hint && h('small', hint));
+		options ? h('select', { name, required: true }, options.map((o) => h('option', o))) : h('input', { name, autocomplete: 'off', spellcheck: 'false', ...more }), hint && h('small', hint));
 	const form = h('form', { method: 'dialog', oninput: check, async onsubmit(e) {
 		e.preventDefault();
 		go.disabled = true;
 		trouble.replaceChildren();
 		form.setAttribute('aria-busy', 'true');
 		try {
-			const answer = await done(values());
+			await done(values());
 			dialog.close();
-			say(success?.(values(), answer) ?? 'Done.');
+			say(success(values()));
 		} catch (failure) {
 			trouble.replaceChildren(icon('wrong'), failure.message);
+			if (!dialog.open) say(failure.message);
 		}
 		form.removeAttribute('aria-busy');
 		check();
@@ -39,9 +41,9 @@ export function ask({ title, text, fields = [], line, confirm, danger, retype, d
 	h('div.fields', flat([fields.map(field), retype && field({ name: 'retype', label: `Type ${retype} to continue`, required: true })])),
 	h('div.same', h('span', 'The same in a shell'), h('div.command', code)), trouble,
 	h('div.choice', h('button', { type: 'button', class: 'button', onclick: () => dialog.close() }, 'Cancel'), go));
-	const dialog = h('dialog', { 'aria-labelledby': 'asked', onclose() { dialog.remove(); }, onclick(e) { if (e.target === dialog) dialog.close(); } }, form);
+	const dialog = h('dialog', { 'aria-labelledby': 'asked', onclose() { dialog.remove(); }, onpointerdown(e) { if (e.target === dialog) dialog.close(); } }, form);
 	document.body.append(dialog);
 	check();
 	dialog.showModal();
-	(form.querySelector('input, select') ?? go).focus();
+	(form.querySelector('input, select') ?? (danger ? go.previousSibling : go)).focus();
 }

@@ -1,8 +1,9 @@
 // Clusters, with what changes them.
 import { empty, h, head, swap, table } from './dom.js';
-import { every, get, may } from './api.js';
+import { get, may } from './api.js';
+import { every } from './poll.js';
 import { button } from './ask.js';
-import { createCluster, limitCluster, onlyLooks, removeCluster, scaleCluster } from './acts.js';
+import { createCluster, limitCluster, needsAdmin, removeCluster, scaleCluster } from './acts.js';
 import { memoryBar, phase } from './overview.js';
 import { refreshAll, sourcesNow } from './live.js';
 
@@ -21,7 +22,7 @@ export function clusters() {
 			h('p.hint', ['master', 'replica'].map((is) => h('span.members', h('i', { class: is }), is))),
 		] : empty('There is no cluster', 'A cluster is Redis in the memory of nodes that carry one tag, with its replicas.', `framedb cluster create cameras --node-tag ${status.members[0]?.tags[0] ?? 'TAG'}`)));
 	});
-	return [head('Clusters', make), !may('admin') && onlyLooks('Changing a cluster'), body];
+	return [head('Clusters', make), !may('admin') && needsAdmin('Changing a cluster'), body];
 }
 
 function row(c, members, use, sources) {

@@ -1,5 +1,5 @@
 // What is known of the sources: their newest frames, and from those how fast they come.
-import { get } from './api.js';
+import { get, path } from './api.js';
 
 const remembered = 70; // seconds
 const windowOf = 10; // seconds over which a frame rate is taken
@@ -20,7 +20,7 @@ class Source {
 		if (prefix && Number(n) !== this.samples.at(-1)?.n) this.samples.push({ t: taken || agentTime(), n: Number(n) });
 		while (this.samples.length > 2 && this.samples[1].t < agentTime() - remembered) this.samples.shift();
 		this.first ??= agentTime();
-		Object.assign(this, { age_ms: null, sizes: {}, format: '', unreachable: '' }, row, { seen: now });
+		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', unreachable: '' }, row, { seen: now });
 	}
 	// age is how old the newest frame is now, in seconds; null when nobody knows.
 	get age() { return this.age_ms == null ? null : this.age_ms / 1000 + Date.now() / 1000 - this.seen; }
@@ -48,6 +48,7 @@ const known = new Map(); // by source and node tag
 const keyOf = (row) => `${row.source_id} ${row.node_tag}`;
 export const sourcesNow = () => [...known.values()];
 export const mappingsOf = (id) => sourcesNow().filter((s) => s.source_id === id);
+export const sourceAddress = (id, tag) => `#/sources/${tag ? path(id, tag) : path(id)}`;
 
 function take(rows) {
 	for (const row of rows) {
@@ -75,7 +76,11 @@ export async function refreshAll(signal) {
 // refresh asks for some.
 export async function refresh(ids, signal) {
 	for (let i = 0; i < ids.length; i += 50) {
-		take(await get(`v1/newest?${ids.slice(i, i + 50).map((id) => `source=${encodeURIComponent(id)}`).join('&')}`, { signal }));
+		const some = ids.slice(i, i + 50);
+		const rows = await get(`v1/newest?${some.map((id) => `source=${encodeURIComponent(id)}`).join('&')}`, { signal });
+		take(rows);
+		const there = new Set(rows.map(keyOf));
+		for (const [key, s] of known) if (some.includes(s.source_id) && !there.has(key)) known.delete(key);
 	}
 }
 

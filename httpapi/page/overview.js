@@ -1,14 +1,13 @@
 // The first view: what is wrong with its remedy, what happens, and what there is.
 import { chart, command, empty, flat, h, icon, state, swap, table, unseen } from './dom.js';
-import { every, get } from './api.js';
+import { get } from './api.js';
+import { every } from './poll.js';
 import { button } from './ask.js';
 import { drainNode, firstSteps, removeNode } from './acts.js';
-import { refreshAll, sourcesNow } from './live.js';
-import { Picture } from './pictures.js';
+import { refreshAll, sourceAddress, sourcesNow } from './live.js';
+import { inTurn, Picture, showOnce } from './pictures.js';
 import { plots } from './plots.js';
 import { count, memory, number, sentence, sum, time } from './words.js';
-
-export const sourceAddress = (id) => `#/sources/${encodeURIComponent(id)}`;
 
 const most = 12; // findings that are shown
 
@@ -18,7 +17,7 @@ export function overview() {
 	const [findings, strip, rates, all] = [h('div'), h('nav.now', { 'aria-label': 'Newest pictures', hidden: true }), h('div'), h('div')];
 	let status, activity, problems;
 	const verdict = () => {
-		if (status && !status.clusters.length && !status.storage.length) title.textContent = 'Nothing is stored yet';
+		if (!problems && status && !status.clusters.length && !status.storage.length) title.textContent = 'Nothing is stored yet';
 		else if (problems != null) title.textContent = problems ? `${count(problems, 'problem')} to solve` : 'All is well';
 	};
 
@@ -51,8 +50,9 @@ export function overview() {
 		await refreshAll(signal);
 		const list = sourcesNow().filter((s) => !s.empty).slice(0, 8);
 		strip.hidden = !list.length;
-		swap(strip, list.map((s) => s.source_id + s.silent).join(' '), () => list.map((s) => newest(s, signal)));
+		swap(strip, list.map((s) => [s.source_id, s.node_tag, s.silent]).join(' '), () => list.map(newest));
 		draw();
+		await inTurn(strip.children, (a) => a.show(signal));
 	});
 	return [h('div.head', title, figures), findings, strip, rates, all];
 }
@@ -68,10 +68,12 @@ function drawFigures(el, status, activity) {
 	].filter(Boolean).map(([figure, what]) => h('span', h('b', figure), ` ${what}`))));
 }
 
-function newest(s, signal) {
-	const img = h('img', { alt: s.source_id, width: 160, height: 90, hidden: true });
-	new Picture(img).show(s.source_id, { width: 160, tag: s.node_tag, signal });
-	return h('a', { href: sourceAddress(s.source_id), title: s.source_id, class: s.silent && 'silent' }, h('span.frame', img));
+function newest(s) {
+	const img = h('img', { alt: '', width: 160, height: 90, hidden: true });
+	const picture = new Picture(img);
+	const a = h('a', { href: sourceAddress(s.source_id, s.node_tag), title: s.source_id, class: s.silent && 'silent' }, h('span.frame', img), h('small', s.source_id));
+	a.show = (signal) => picture.show(s.source_id, { width: 240, tag: s.node_tag, signal });
+	return a;
 }
 
 function finding(f, signal) {
@@ -98,7 +100,7 @@ function remedyButton(f) {
 function proof(f, age, signal) {
 	if (f.source_id && !f.group) {
 		const img = h('img.proof', { alt: `Last picture of ${f.source_id}`, width: 112, height: 63, hidden: true });
-		new Picture(img).show(f.source_id, { width: 224, signal });
+		queueMicrotask(() => showOnce(img, f.source_id, { width: 224, signal })); // once it is on the page
 		return h('span.frame', img);
 	}
 	return h('div.proof', f.age_ms ? [age, f.group ? 'behind' : 'silent'] : icon(f.grade));

@@ -1,48 +1,57 @@
 // Pictures come by fetch, since an <img> cannot send a token.
-import { Failure, send } from './api.js';
+import { Failure, retry, send } from './api.js';
 
 // Picture shows pictures of a source in an <img>, one after another.
 export class Picture {
-	constructor(img) { this.img = img; this.etag = ''; this.url = ''; }
-	// show asks for a frame, or for the newest one. It returns the name of the frame, and '' when none can be shown: `why`
-	// tells the reason then.
-	async show(source, { width = 320, frame = '', tag = '', signal } = {}) {
+	frame = ''; // name of the frame that is shown
+	why = ''; // why the last request gave no picture
+	#etag = '';
+	#requests = 0;
+	constructor(img) { this.img = img; }
+
+	// show fetches the given frame, or the newest one. Of overlapping calls the last one wins. It throws transient failures.
+	async show(source, { width = 320, frame = '', tag = '', signal }) {
+		const request = ++this.#requests;
 		const query = new URLSearchParams({ width, ...(frame && { frame }), ...(tag && { node_tag: tag }) });
+		let url;
 		try {
-			const answer = await send(`v1/frames/${encodeURIComponent(source)}/picture?${query}`, { headers: this.etag ? { 'If-None-Match': this.etag } : {}, signal });
-			if (answer.status !== 304) await this.set(await answer.blob(), answer.headers.get('ETag'), signal);
+			const { body, headers } = await send(`v1/frames/${encodeURIComponent(source)}/picture?${query}`, { as: 'blob', headers: this.#etag ? { 'If-None-Match': this.#etag } : {}, signal });
+			if (body) await load(new Image(), url = URL.createObjectURL(body)); // a broken picture must not replace a good one
+			if (request !== this.#requests) return;
 			this.why = '';
-			this.frame = answer.headers.get('X-Framedb-Frame') ?? this.frame;
-			return this.frame;
+			this.img.hidden = false;
+			if (!body) return; // not modified
+			this.frame = headers.get('X-Framedb-Frame');
+			this.#etag = headers.get('ETag');
+			await load(this.img, url);
 		} catch (e) {
-			if (!(e instanceof Failure)) throw e;
-			if (e.status === 404 && this.url && !frame) return this.frame; // consumers were quicker: the last picture stays
-			if (e.status === 404 || e.status === 409) this.why = e.message;
-			return '';
+			if (!(e instanceof Failure) || e.transient) throw e;
+			const consumed = e.status === 404 && this.frame && !frame; // the last picture stays
+			if (request === this.#requests && !consumed) this.why = e.message;
+		} finally {
+			if (url) URL.revokeObjectURL(url);
 		}
-	}
-	async set(blob, etag, signal) {
-		const url = URL.createObjectURL(blob);
-		const next = new Image();
-		next.src = url;
-		try { await next.decode(); } catch { URL.revokeObjectURL(url); throw new Failure(409, { message: 'The browser cannot show this picture.' }); }
-		const old = this.url;
-		if (signal?.aborted) { URL.revokeObjectURL(url); return; }
-		this.img.src = url;
-		this.img.hidden = false;
-		this.url = url;
-		this.etag = etag;
-		if (old) URL.revokeObjectURL(old);
-	}
-	// drop frees the memory.
-	drop() {
-		if (this.url) URL.revokeObjectURL(this.url);
-		this.url = this.etag = '';
 	}
 }
 
-// inTurn calls f for each of a list, some at a time.
+// load sets the source of an <img> and waits until it is loaded.
+export function load(img, url) {
+	const loaded = new AbortController();
+	return new Promise((done, failed) => {
+		img.addEventListener('load', done, { signal: loaded.signal });
+		img.addEventListener('error', () => failed(new Failure(409, { message: 'The browser cannot show this picture.' })), { signal: loaded.signal });
+		img.src = url;
+	}).finally(() => loaded.abort());
+}
+
+// showOnce fetches one picture into an <img>. It retries as long as the <img> is on the page.
+export const showOnce = (img, source, options) => retry(() => img.isConnected && new Picture(img).show(source, options), options.signal);
+
+// inTurn calls f for each item of a list, a few at a time. After all calls it throws the first failure, if any.
 export async function inTurn(list, f, some = 4) {
-	const rest = [...list];
-	await Promise.all(Array.from({ length: some }, async () => { while (rest.length) await f(rest.shift()); }));
+	const [rest, failures] = [[...list], []];
+	await Promise.all(Array.from({ length: some }, async () => {
+		while (rest.length) try { await f(rest.shift()); } catch (e) { failures.push(e); }
+	}));
+	if (failures.length) throw failures[0];
 }

@@ -1,9 +1,10 @@
 // The wall: the newest picture of each camera. Only what is in view is asked for.
 import { chart, empty, h, head, icon } from './dom.js';
-import { every, get } from './api.js';
+import { Failure, get } from './api.js';
+import { every } from './poll.js';
 import { button } from './ask.js';
 import { firstSteps, mapSource } from './acts.js';
-import { agentTime, groupsBySource, late, refresh, refreshAll, sourcesNow } from './live.js';
+import { agentTime, groupsBySource, late, refresh, refreshAll, sourceAddress, sourcesNow } from './live.js';
 import { inTurn, Picture } from './pictures.js';
 import { bytes, number, rate, time } from './words.js';
 
@@ -25,20 +26,21 @@ export function sources() {
 	const search = h('input', { type: 'search', id: 'filter', placeholder: 'Filter by name', 'aria-label': 'Filter by name', autocomplete: 'off', spellcheck: 'false', oninput: sift });
 
 	// sort puts silent sources first, then those that a group is behind of. It leaves tiles in their place while nothing changed.
-	let order = '';
+	let order = [];
 	function sort(list) {
 		const rank = (s) => (s.silent ? 0 : groupsOf(s).some(late) ? 1 : s.empty ? 3 : 2);
 		const sorted = list.toSorted((a, b) => rank(a) - rank(b) || (a.source_id < b.source_id ? -1 : 1));
-		const next = sorted.map((s) => `${s.source_id} ${s.node_tag}`).join('\n');
-		if (next === order) return;
-		order = next;
+		if (sorted.length === order.length && sorted.every((s, i) => s === order[i])) return;
+		order = sorted;
 		const gone = new Set(tiles.keys());
 		for (const s of sorted) {
 			if (!tiles.has(s)) { tiles.set(s, tile(s)); watcher.observe(tiles.get(s).el); }
 			gone.delete(s);
 		}
-		for (const s of gone) { const t = tiles.get(s); watcher.unobserve(t.el); inView.delete(t); t.picture.drop(); tiles.delete(s); }
+		for (const s of gone) { const t = tiles.get(s); watcher.unobserve(t.el); inView.delete(t); tiles.delete(s); }
+		const focused = document.activeElement;
 		wall.replaceChildren(...sorted.map((s) => tiles.get(s).el));
+		if (wall.contains(focused)) focused.focus({ preventScroll: true });
 	}
 	function sift() {
 		const wanted = search.value.trim().toLowerCase();
@@ -50,13 +52,14 @@ export function sources() {
 	}
 	const body = h('div', h('p.none', 'Reading the sources …'));
 	every(10000, async (signal) => {
-		const [status] = await Promise.all([get('v1/status', { signal }), refreshAll(signal), refreshGroups(signal)]);
+		const [status] = await Promise.all([get('v1/status', { signal }), refreshAll(signal)]);
 		const list = sourcesNow();
 		sort(list);
 		sift();
 		if (list.length) { if (!wall.isConnected) body.replaceChildren(wall, none); }
 		else body.replaceChildren(empty('No camera is mapped', 'Say where one writes, then send its frames.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', !status.clusters.length)));
 	});
+	every(5000, async (signal) => { await refreshGroups(signal); sort(sourcesNow()); sift(); });
 	// Each tile in view is asked for once a second, and one that came into view at once.
 	every(200, async (signal) => {
 		const now = Date.now();
@@ -65,7 +68,7 @@ export function sources() {
 		for (const t of due) t.asked = now;
 		await refresh([...new Set(due.map((t) => t.s.source_id))], signal);
 		for (const t of due) t.draw();
-		await inTurn(due.filter((t) => motion.playing || !t.picture.url), (t) => inView.has(t) && t.show(signal));
+		await inTurn(due.filter((t) => motion.playing || !t.picture.frame), (t) => inView.has(t) && t.show(signal));
 	});
 	const pause = button('', () => { motion.playing = !motion.playing; label(); }, { kind: 'quiet' });
 	const label = () => pause.replaceChildren(icon(motion.playing ? 'pause' : 'play'), motion.playing ? 'Pause' : 'Play');
@@ -85,19 +88,26 @@ const lagText = (s, g) => {
 	return g.waiting ? `${number(g.waiting)} waiting` : s.silent ? 'waits for frames' : 'up to date';
 };
 
+// noPicture returns why a source has no picture, or ''.
+export const noPicture = (s, picture) => (s.unreachable ? `Cluster ${s.cluster} is unreachable` : s.empty && !picture.frame ? 'No frame in memory' : picture.why);
+
 function tile(s) {
 	const img = h('img', { alt: '', width: 640, height: 360, decoding: 'async', hidden: true });
 	const [age, size, why, fps, lags] = [h('span.age', { hidden: true }), h('span.age.size'), h('p.why', { hidden: true }), h('span.fps'), h('ul.lags')];
 	const beat = pulse(s);
 	const picture = new Picture(img);
 	const el = h('article.tile', h('div.shot', img, why, size, age),
-		h('div.line', h('h2', h('a', { href: `#/sources/${encodeURIComponent(s.source_id)}`, title: s.source_id }, s.source_id)), fps), beat.el, lags);
+		h('div.line', h('h2', h('a', { href: sourceAddress(s.source_id, s.node_tag), title: `${s.source_id} on ${s.node_tag}` }, s.source_id)), fps), beat.el, lags);
 	const t = { s, el, picture, draw, asked: 0, async show(signal) {
-		if (picture.url && picture.frame === s.frame) return;
-		const frame = s.empty ? '' : await picture.show(s.source_id, { width: 400, tag: s.node_tag, signal });
-		why.hidden = Boolean(frame) || !picture.why && !s.empty;
-		why.textContent = s.empty ? 'No frame in memory' : picture.why ?? '';
-		img.hidden = !picture.url || !why.hidden;
+		let failure = '';
+		try {
+			if (!s.empty && !s.unreachable && picture.frame !== s.frame) await picture.show(s.source_id, { width: 400, tag: s.node_tag, signal });
+		} catch (e) {
+			if (!(e instanceof Failure)) throw e;
+			if (!picture.frame) failure = e.message; // the other tiles continue
+		}
+		why.textContent = noPicture(s, picture) || failure;
+		why.hidden = !why.textContent;
 	} };
 	function draw() {
 		el.classList.toggle('silent', s.silent);

@@ -7,11 +7,16 @@ export function token(begin) {
 	const input = h('input', { type: 'password', name: 'token', autocomplete: 'current-password', required: true, 'aria-describedby': 'trouble' });
 	return h('form.token.panel', { novalidate: true, async onsubmit(e) {
 		e.preventDefault();
-		if (!input.value.trim()) { trouble.replaceChildren(icon('wrong'), 'Type or paste a token.'); input.focus(); return; }
-		setToken(input.value.trim());
+		const text = input.value.trim();
+		if (!/^[!-~]+$/.test(text)) { // fetch cannot send other characters in a header
+			trouble.replaceChildren(icon('wrong'), text ? 'A token has only ASCII characters and no spaces. Paste it without its name and role.' : 'Type or paste a token.');
+			input.select();
+			return;
+		}
+		setToken(text);
 		await begin();
 	} },
-	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'The people who run it have one for you: a line of the agents’ api_tokens_file.'),
+	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file.'),
 	h('label.field', h('span', 'Token'), input), trouble, h('button.button.main', 'Continue'),
-	facts([['reader', 'looks'], ['writer', 'also uploads and deletes objects'], ['admin', 'also changes clusters, sources and nodes']]));
+	facts([['reader', 'views everything'], ['writer', 'also uploads and deletes objects'], ['admin', 'also changes clusters, sources and nodes']]));
 }

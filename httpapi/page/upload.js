@@ -1,8 +1,8 @@
 // Uploads with progress, which fetch does not tell.
 import { h, icon, say } from './dom.js';
-import { address, path, session } from './api.js';
+import { address, errorBody, Failure, objectPath, retry, session } from './api.js';
 import { button } from './ask.js';
-import { bytes, sentence } from './words.js';
+import { bytes } from './words.js';
 
 // upload stores files one after another below a prefix, and calls stored() when it has done so. What failed stays in the
 // list with its reason. An object is replaced only after a click.
@@ -16,13 +16,17 @@ export async function upload(id, prefix, files, queue, stored) {
 		const bar = row.children[1];
 		const failed = (...why) => bar.replaceWith(h('span.trouble', { role: 'alert' }, icon('wrong'), ...why));
 		try {
-			await put(`v1/framedbs/${path(id)}/objects/${(prefix + file.name).split('/').map(encodeURIComponent).join('/')}`, file, replace, (part) => { bar.value = part; });
+			await file.slice(0, 1).arrayBuffer().catch(() => { throw new Error('This is a folder or an unreadable file. Use framedb object put for folders.'); });
+			await retry(() => put(objectPath(id, prefix + file.name), file, replace, (part) => { bar.value = part; }));
 			row.remove();
 			say(`${file.name} is stored.`);
 			return true;
 		} catch (e) {
-			if (e.status !== 412) failed(e.message);
-			else failed('There is an object with this name. ', button('Replace', async () => { row.children[1].replaceWith(bar); if (await send({ file, row }, true)) stored(); }, { label: `Replace ${file.name}` }));
+			const exists = e.status === 412;
+			const again = async () => { row.children[1].replaceWith(bar); if (await send({ file, row }, replace || exists)) stored(); };
+			failed(exists ? 'An object with this name exists.' : e.message,
+				exists && button('Replace', again, { label: `Replace ${file.name}` }), e.transient && button('Retry', again, { label: `Retry ${file.name}` }),
+				button('Skip', () => row.remove(), { kind: 'quiet', label: `Skip ${file.name}` }));
 			return false;
 		}
 	};
@@ -33,18 +37,12 @@ export async function upload(id, prefix, files, queue, stored) {
 
 const put = (of, file, replace, progress) => new Promise((done, failed) => {
 	const ask = new XMLHttpRequest();
-	const fail = (message) => failed(Object.assign(new Error(message), { status: ask.status }));
 	ask.open('PUT', address(of));
 	if (session.token) ask.setRequestHeader('Authorization', `Bearer ${session.token}`);
 	if (!replace) ask.setRequestHeader('If-None-Match', '*');
 	ask.setRequestHeader('Content-Type', file.type || 'application/octet-stream');
 	ask.upload.onprogress = (e) => { if (e.lengthComputable) progress(e.loaded / e.total); };
-	ask.onerror = () => fail('The agent does not answer.');
-	ask.onload = () => {
-		if (ask.status < 300) return done();
-		let why = `The agent answers ${ask.status}.`;
-		try { why = JSON.parse(ask.responseText).message; } catch { /* a proxy's words */ }
-		fail(sentence(why));
-	};
+	ask.onerror = () => failed(new Failure(0, {}));
+	ask.onload = () => (ask.status < 300 ? done() : failed(new Failure(ask.status, errorBody(ask.status, ask.responseText))));
 	ask.send(file);
 });

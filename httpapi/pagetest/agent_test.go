@@ -3,6 +3,7 @@ package pagetest
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"image"
 	"image/color"
@@ -53,24 +54,25 @@ func TestMain(m *testing.M) {
 type node struct {
 	t testing.TB
 	*proctest.Process
+	host  string
 	token string // for what the test does by itself
 }
 
-// start runs an agent with cluster cameras on it, until the end of the test. Redis ends with it.
+// start runs an agent on a loopback address of its own, until the end of the test. Redis ends with it.
 func start(t testing.TB, env ...string) *node {
 	t.Helper()
 	dir := proctest.TempDir(t)
-	n := &node{t: t}
+	n := &node{t: t, host: proctest.Loopback()}
 	n.Process = proctest.Start(t, proctest.Config{
 		Name: "framedb agent", Dir: dir,
 		Command: func(port int) *exec.Cmd {
-			cmd := exec.Command(os.Args[0], "--dev", "--data-dir", filepath.Join(dir, "d"), "--listen", fmt.Sprintf("127.0.0.1:%d", port), "--advertise", "127.0.0.1")
-			cmd.Env = append(append(os.Environ(), childEnv+"=1", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_RAFT_BIND=127.0.0.1:0", "FRAMEDB_GOSSIP_BIND=127.0.0.1:0",
-				"FRAMEDB_STOP_PROCESSES_ON_EXIT=true"), env...)
+			cmd := exec.Command(os.Args[0], "--dev", "--data-dir", filepath.Join(dir, "d"), "--listen", fmt.Sprintf("%s:%d", n.host, port), "--advertise", n.host)
+			cmd.Env = append(append(os.Environ(), childEnv+"=1", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_RAFT_BIND="+n.host+":0", "FRAMEDB_GOSSIP_BIND="+n.host+":0",
+				"FRAMEDB_NODE_NAME=edge-1", "FRAMEDB_STOP_PROCESSES_ON_EXIT=true"), env...)
 			return cmd
 		},
 		Ready: func(port int) error {
-			r, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/readyz", port))
+			r, err := http.Get(fmt.Sprintf("http://%s:%d/readyz", n.host, port))
 			if err != nil {
 				return err
 			}
@@ -85,12 +87,13 @@ func start(t testing.TB, env ...string) *node {
 		if !n.Running() {
 			n.Restart() // Redis outlives an agent that is killed
 		}
+		n.LogFailure()
 		n.Stop()
 	})
 	return n
 }
 
-func (n *node) url() string { return fmt.Sprintf("http://127.0.0.1:%d/", n.OnPort) }
+func (n *node) url() string { return fmt.Sprintf("http://%s:%d/", n.host, n.OnPort) }
 
 // ask sends a request as a program does, and fails the test unless it succeeds.
 func (n *node) ask(method, path, contentType, body string) {
@@ -100,30 +103,41 @@ func (n *node) ask(method, path, contentType, body string) {
 	}
 }
 
-func (n *node) try(method, path, contentType, body string) error {
+// try repeats a request while the agent is unavailable or overloaded.
+func (n *node) try(method, path, contentType, body string) (err error) {
+	header := http.Header{"Content-Type": {contentType}, "Idempotency-Key": {rand.Text()}, "X-Framedb-Meta-Note": {hostile}}
+	if n.token != "" {
+		header.Set("Authorization", "Bearer "+n.token)
+	}
+	eventually(func() bool {
+		var status int
+		status, err = n.request(method, path, header, body)
+		return status != 0 && status != http.StatusTooManyRequests && status < 500
+	})
+	return err
+}
+
+func (n *node) request(method, path string, header http.Header, body string) (status int, err error) {
 	req, err := http.NewRequestWithContext(n.t.Context(), method, n.url()+path, strings.NewReader(body))
 	if err != nil {
-		return err
+		return 0, err
 	}
-	req.Header.Set("Content-Type", contentType)
-	if n.token != "" {
-		req.Header.Set("Authorization", "Bearer "+n.token)
-	}
+	req.Header = header
 	r, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer r.Body.Close()
 	if text, err := io.ReadAll(r.Body); err != nil || r.StatusCode >= 300 {
-		return fmt.Errorf("%s %s: %s %s %v", method, path, r.Status, text, err)
+		return r.StatusCode, fmt.Errorf("%s %s: %s %s %v", method, path, r.Status, text, err)
 	}
-	return nil
+	return r.StatusCode, nil
 }
 
 // cameras makes cluster cameras and sources that write to it.
 func (n *node) cameras(sources ...string) {
 	n.t.Helper()
-	n.ask("POST", "v1/clusters", "application/json", `{"name":"cameras","node_tag":"node-1","replicas":1,"quorum":1,"max_memory":268435456}`)
+	n.ask("POST", "v1/clusters?wait=3m", "application/json", `{"name":"cameras","node_tag":"node-1","replicas":1,"quorum":1,"max_memory":268435456}`)
 	for _, s := range sources {
 		n.ask("POST", "v1/sources/"+s+"/mappings", "application/json", `{"node_tag":"node-1","metadata":{"groups":true,"ref_count":1}}`)
 	}
@@ -144,7 +158,7 @@ func (n *node) film(source string) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		next := time.NewTicker(100 * time.Millisecond)
+		next := time.NewTicker(250 * time.Millisecond)
 		defer next.Stop()
 		for i := 0; ; i++ {
 			select {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,12 +25,13 @@ type browser struct {
 	t       testing.TB
 	to      io.Writer
 	session string // of the tab
+	// expectsProblems keeps the browser's errors from failing the test.
+	expectsProblems bool
 
 	mu       sync.Mutex
 	last     int                   // number of the last call
 	waiting  map[int]chan response // guarded by mu
 	problems []string              // guarded by mu: errors that the browser told
-	allowed  []string              // guarded by mu: parts of errors that are expected
 }
 
 type response struct {
@@ -45,7 +47,7 @@ type message struct {
 }
 
 // open starts a browser with a window of this size. It ends with the test, which fails if the
-// browser told of an error: of a script, of a request or of the Content-Security-Policy.
+// browser reported a script error, a malformed request or a violation of the Content-Security-Policy.
 func open(t testing.TB, width, height int) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
@@ -57,7 +59,7 @@ func open(t testing.TB, width, height int) *browser {
 		t.Fatal(err)
 	}
 	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + dir, fmt.Sprintf("--window-size=%d,%d", width, height),
-		"--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
+		"--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
 	if os.Geteuid() == 0 {
 		args = append(args, "--no-sandbox") // Chromium does not start as root with it
 	}
@@ -79,11 +81,11 @@ func open(t testing.TB, width, height int) *browser {
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		cmd.Wait()
 		ours.Close()
-		<-read
 		theirs.Close()
+		<-read
 		os.RemoveAll(dir)
-		for _, problem := range b.problems {
-			t.Errorf("the browser says: %s", problem)
+		if len(b.problems) > 0 && !b.expectsProblems {
+			t.Errorf("the browser reports:\n%s", strings.Join(b.problems, "\n"))
 		}
 	})
 	b.attach(width, height)
@@ -109,6 +111,7 @@ func (b *browser) attach(width, height int) {
 	for _, domain := range []string{"Runtime", "Log", "Page"} {
 		b.call(domain+".enable", nil, nil)
 	}
+	b.call("Emulation.setFocusEmulationEnabled", map[string]any{"enabled": true}, nil) // the page does not poll in a hidden tab
 	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600}, nil)
 }
 
@@ -175,7 +178,11 @@ func (b *browser) read(from io.Reader) {
 	}
 }
 
-// hear notes events that tell of errors.
+// malformed matches the log entry of a request that is wrong in itself. Chromium logs every other
+// failed request too, but a busy agent may cause those at any time, and the page has to cope with them.
+var malformed = regexp.MustCompile(`status of (400|405|415|422)\b`)
+
+// hear records the events that report errors.
 func (b *browser) hear(m message) {
 	var p struct {
 		Type  string
@@ -193,7 +200,7 @@ func (b *browser) hear(m message) {
 		b.note(p.ExceptionDetails.Text + " " + p.ExceptionDetails.Exception.Description)
 	case m.Method == "Runtime.consoleAPICalled" && p.Type == "error":
 		b.note(fmt.Sprint("console.error: ", p.Args))
-	case m.Method == "Log.entryAdded" && p.Entry.Level == "error":
+	case m.Method == "Log.entryAdded" && p.Entry.Level == "error" && (p.Entry.Source != "network" || malformed.MatchString(p.Entry.Text)):
 		b.note(strings.Join([]string{p.Entry.Source, p.Entry.Text, p.Entry.URL}, " "))
 	}
 }
@@ -201,19 +208,7 @@ func (b *browser) hear(m message) {
 func (b *browser) note(problem string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, part := range b.allowed {
-		if strings.Contains(problem, part) {
-			return
-		}
-	}
 	b.problems = append(b.problems, problem)
-}
-
-// allow has errors pass that contain the text: the test causes them.
-func (b *browser) allow(part string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.allowed = append(b.allowed, part)
 }
 
 // noted returns the errors so far, and forgets them.

@@ -27,29 +27,29 @@ func TestTokens(t *testing.T) {
 	n.cameras("gate")
 	n.send("gate", 1)
 	b := open(t, wide, high)
-	b.allow("401") // the browser notes each refusal
 	b.visit(n.url() + "#/clusters")
-	b.reads("This FrameDB asks for a token")
+	b.shows("h1", "This FrameDB asks for a token")
 	b.shoot("token")
-	b.click("Token")
-	b.write("a-token-that-nobody-has")
+	b.fill("token", "“pasted-with-quotes”")
 	b.click("Continue")
-	b.reads("does not know the token")
-	b.click("Token")
-	b.write(reads)
+	b.shows("#trouble", "A token has only ASCII characters and no spaces. Paste it without its name and role.")
+	b.fill("token", "a-token-that-nobody-has")
 	b.click("Continue")
-	b.reads("needs a token with the role admin")
+	b.until("the agent refuses the token", "visible('#trouble').length && !visible('.token input')[0].value")
+	b.fill("token", reads)
+	b.click("Continue")
+	b.shows(".hint", "Changing a cluster needs a token with the role admin.")
 	b.until("the cluster is shown", "find('Scale cameras')")
 	if b.eval("find('Scale cameras').disabled && find('Create a cluster').disabled") != true {
 		t.Error("a reader can click what it may not do")
 	}
-	b.click("Sources")
-	b.until("pictures need the token, too", "document.querySelector('.tile .shot img:not([hidden])')")
+	b.goTo("Sources")
+	b.until("pictures need the token, too", "pictures('.tile')")
 	if at := b.eval("location.href + document.cookie").(string); strings.Contains(at, reads) {
 		t.Errorf("the token stands in %s", at)
 	}
 	b.click("Your token eve has the role reader. Use another one")
-	b.reads("This FrameDB asks for a token")
+	b.shows("h1", "This FrameDB asks for a token")
 }
 
 // When the agent goes away the page says so, keeps what it has, and comes back by itself.
@@ -60,13 +60,11 @@ func TestTheAgentGoesAway(t *testing.T) {
 	n.send("gate", 1)
 	b := open(t, wide, high)
 	b.visit(n.url())
-	b.until("the camera is shown", "document.querySelector('.now img:not([hidden])')")
-	b.allow("ERR_CONNECTION") // the browser notes each try
-	b.allow("ERR_EMPTY_RESPONSE")
-	b.allow("503") // until it is ready
+	b.until("the camera is shown", "pictures('.now')")
+	b.shows("tbody th", "cameras")
 	n.Kill()
-	b.until("the page says so", "document.querySelector('#lost').innerText.includes('does not answer')")
-	b.reads("cameras")
+	b.shows("#lost b", "edge-1 does not answer.")
+	b.shows("tbody th", "cameras")
 	b.shoot("gone")
 	n.Restart()
 	b.until("it is back", "document.querySelector('#lost').innerText === ''")
@@ -82,16 +80,15 @@ func TestAThousandSources(t *testing.T) {
 	frame := "v1/frames/cam-0500/" + url.PathEscape("cam-0500?0?0__1") + "/1920x1080"
 	n.ask("PUT", frame, "application/octet-stream", "\x00\x00\x00\x01 this is H.264")
 	b := open(t, wide, high)
-	b.allow("409") // the browser notes that there is no picture
 	b.visit(n.url() + "#/sources")
-	b.reads("All 1,000")
+	b.shows(".switch span", "All 1,000")
 	b.until("some are asked for", asked+".length > 1")
 	if most := b.eval("Math.max(..." + asked + ")").(float64); most > 50 {
 		t.Errorf("%v sources are asked for at once", most)
 	}
 	b.press("/")
 	b.write("0500")
-	b.reads("cannot be shown as a picture")
+	b.shows(".tile .why", "The frame cannot be shown as a picture: its data is not JPEG, PNG or GIF")
 	b.shoot("many")
 }
 
@@ -117,20 +114,24 @@ func (n *node) mapMany(count int) {
 	}
 }
 
-// The browser tells of what the policy forbids: else the other tests prove little.
+// The browser reports violations of the policy. Without that the other tests would prove little.
 func TestViolationsAreNoticed(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	b := open(t, wide, high)
-	b.visit(n.url())
-	b.reads("Create a cluster")
+	b.visit(n.url() + "#/constructor") // an unknown view is the overview
+	b.shows(".empty h2", "Create a cluster, then send it a camera")
 	if problems := b.noted(); len(problems) > 0 {
 		t.Error(problems)
 	}
-	b.tryEval(`document.body.append(Object.assign(document.createElement('img'), { src: 'data:image/png,x' }))`)
-	b.tryEval(`document.body.innerHTML = '<b>markup</b>'`)
-	b.until("a round trip", "true")
-	if problems := b.noted(); !slices.ContainsFunc(problems, func(p string) bool { return strings.Contains(p, "Content Security Policy") }) {
-		t.Errorf("the browser told of %q only", problems)
+	b.expectsProblems = true // reports may arrive at any later time
+	if _, err := b.tryEval(`document.body.innerHTML = '<b>markup</b>'`); err == nil {
+		t.Error("a script can turn text into markup")
+	}
+	b.eval(`document.body.append(Object.assign(document.createElement('img'), { src: 'data:image/png,x' }))`)
+	if !eventually(func() bool {
+		return slices.ContainsFunc(b.noted(), func(p string) bool { return strings.Contains(p, "Content Security Policy") })
+	}) {
+		t.Error("the browser did not report the violation")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,55 +21,56 @@ const (
 // hostile is a name that would run a script if it were taken for markup.
 const hostile = "<img src=x onerror=alert(1)>"
 
-// A person opens each view, and steps back through a camera's frames.
+// A user opens each view and steps back through a camera's frames. The page is behind a path
+// prefix, and each of its reads fails twice before it succeeds.
 func TestLookAround(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	b := open(t, wide, high)
-	b.visit(n.url())
-	b.reads("Create a cluster, then send it a camera")
-	b.shoot("empty")
-
 	n.cameras("gate-north", "dock-west")
 	n.waitingFor("gate-north")
-	n.send("gate-north", 12)
+	n.send("gate-north", 4)
+	n.send("dock-west", 1)
 	n.film("dock-west")
 	n.ask("PUT", "v1/framedbs/cameras/objects/events/"+url.PathEscape(hostile+".txt"), "text/plain", "It reads "+hostile)
-	n.ask("PUT", "v1/framedbs/cameras/objects/"+url.PathEscape("now.jpg"), "image/jpeg", picture(3))
-	b.until("the overview shows pictures of both cameras", "document.querySelectorAll('.now img:not([hidden])').length === 2")
-	b.until("the rates are drawn", "document.querySelectorAll('.plot').length === 3")
-	b.shoot("overview")
+	n.ask("PUT", "v1/framedbs/cameras/objects/now.jpg", "image/jpeg", picture(3))
+	b := open(t, wide, high)
+	b.visit(n.behindFaultyProxy())
+	b.until("the overview shows pictures of both cameras", "pictures('.now') === 2")
 
-	b.click("Sources")
-	b.until("both cameras have a picture", "document.querySelectorAll('.tile .shot img:not([hidden])').length === 2")
-	b.until("the frame rate is told", "document.querySelector('main').innerText.includes(' fps')")
+	b.goTo("Sources")
+	b.until("both cameras have a picture", "pictures('.tile') === 2")
+	b.shows(".tile .fps small", "fps")
 	b.press("/")
 	b.write("gate")
-	b.until("one is left", "[...document.querySelectorAll('.tile')].filter((x) => x.checkVisibility()).length === 1")
+	b.until("one is left", "visible('.tile').length === 1")
 	b.shoot("sources")
 
-	b.click("gate-north")
-	b.until("its picture is shown", "document.querySelector('.screen img:not([hidden])')")
-	b.until("its frames stand below it", "document.querySelectorAll('.strip img:not([hidden])').length === 12")
-	b.reads("slow")
-	newest := b.eval("document.querySelector('.about b').textContent")
+	b.goTo("gate-north")
+	b.until("its picture is shown", "pictures('.screen')")
+	b.until("its frames are below it", "pictures('.strip') >= 4")
+	b.shows(".groups b", "slow")
+	b.until("the frame has a number", "visible('.about b').length")
+	newest := int(b.eval("Number(visible('.about b')[0].textContent.slice('Frame '.length))").(float64))
 	b.press("ArrowLeft")
-	b.until("it shows the frame before", fmt.Sprintf("document.querySelector('.about b').textContent !== %q", newest))
+	b.shows(".about b", fmt.Sprint("Frame ", newest-1))
 	b.press("End")
-	b.until("it shows the newest again", fmt.Sprintf("document.querySelector('.about b').textContent === %q", newest))
+	b.shows(".about b", fmt.Sprint("Frame ", newest))
 	b.shoot("source")
 
-	b.click("Objects")
+	b.goTo("Objects")
+	b.until("the picture is previewed", "pictures('.preview')")
 	b.click("events/")
 	b.click(hostile + ".txt")
-	b.reads("It reads " + hostile)
+	b.shows(".preview pre", "It reads "+hostile)
+	b.shows(".preview dd", hostile)
 	b.shoot("objects")
-	if b.eval("document.querySelectorAll('main img[src=x]').length") != 0.0 {
-		t.Error("a name was taken for markup")
-	}
-	b.click("Clusters")
-	b.reads("1 of 1")
+
+	b.goTo("Clusters")
+	b.shows("td .members", "1 of 1")
 	b.shoot("clusters")
+	b.click("Overview")
+	b.until("the rates are drawn", "visible('.plot').length === 3")
+	b.shoot("overview")
 }
 
 // waitingFor leaves a group without a consumer, so that frames stay in memory.
@@ -79,67 +81,117 @@ func (n *node) waitingFor(source string) {
 		n.t.Fatal(err)
 	}
 	defer c.Close()
-	consumer, err := c.Consume(n.t.Context(), client.Consume{Sources: []string{source}, Group: "slow", KeepLast: 100})
-	if err != nil {
+	if !eventually(func() bool {
+		consumer, failure := c.Consume(n.t.Context(), client.Consume{Sources: []string{source}, Group: "slow", KeepLast: 100})
+		if err = failure; err == nil {
+			consumer.Close()
+		}
+		return err == nil
+	}) {
 		n.t.Fatal(err)
 	}
-	consumer.Close()
 }
 
-// Whatever changes something asks first, shows the command, and does it.
+// Every change asks first, shows its command, and takes effect. This runs on a phone's screen.
 func TestActing(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	b := open(t, narrow, higher)
-	b.visit(n.url() + "#/clusters")
+	b.visit(n.url())
+	b.shows(".empty h2", "Create a cluster, then send it a camera")
+	b.goTo("Clusters")
 	b.click("Create a cluster")
-	b.reads("The same in a shell")
-	b.write("cameras")
-	b.until("the command is shown", "document.querySelector('dialog code').textContent.startsWith('framedb cluster create cameras --node-tag node-')")
+	b.fill("name", "cameras")
+	b.fill("replicas", "1")
+	b.fill("memory", "64MiB")
 	b.shoot("create")
-	b.click("Create the cluster")
-	b.reads("ready")
+	b.confirm("Create the cluster", "framedb cluster create cameras --node-tag node-1 --replicas 1 --max-memory 64MiB")
+	b.shows("td .state", "ready")
 
-	b.click("Sources")
+	b.goTo("Sources")
 	b.click("Map a source")
-	b.reads("The same in a shell")
-	b.write("door")
-	b.click("Map the source")
-	b.reads("door")
-	b.shoot("sources-narrow")
+	b.fill("name", "door")
+	b.confirm("Map the source", "framedb source map door --node-tag node-1 --groups")
+	b.goTo("door")
+	b.shows(".screen .why", "No frame in memory")
+	b.click("Unmap")
+	b.confirm("Unmap the source", "framedb source unmap door --node-tag node-1")
+	b.shows(".empty h2", "No camera is mapped")
 
-	b.click("Objects")
-	b.until("the objects are read", "document.querySelector('.drop')")
-	file := filepath.Join(proctest.TempDir(t), "a & b?.txt")
-	if err := os.WriteFile(file, []byte("hello"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	b.upload(file)
-	b.click("a & b?.txt")
-	b.reads("hello")
-	b.allow("412") // the browser notes the refusal
-	if err := os.WriteFile(file, []byte("hello again"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	b.upload(file)
-	b.click("Replace a & b?.txt")
-	b.reads("hello again")
-	b.click("Delete")
-	b.reads("framedb object rm 'cameras/a & b?.txt'")
-	b.click("Delete the object")
-	b.reads("Nothing is here yet")
-
-	b.click("Clusters")
+	b.goTo("Clusters")
+	b.click("Scale cameras")
+	b.fill("replicas", "2")
+	b.confirm("Scale the cluster", "framedb cluster scale cameras --replicas 2 --quorum 2")
+	b.shows("td .members", "2 of 2")
+	b.click("Change the memory of cameras")
+	b.confirm("Change the limit", "framedb cluster update cameras --max-memory 96MiB")
+	b.until("Redis has the new limit", "visible('td .memory')[0].textContent.endsWith(' of 96 MiB')")
 	b.click("Remove cameras")
-	b.write("camera")
+	b.fill("retype", "camera")
 	if b.eval("find('Remove the cluster').disabled") != true {
 		t.Error("a cluster can be removed before its name is typed")
 	}
 	b.write("s")
-	b.click("Remove the cluster")
-	b.reads("There is no cluster")
+	b.confirm("Remove the cluster", "framedb cluster remove cameras")
+	b.shows(".empty h2", "There is no cluster")
+
+	b.click("Overview")
+	b.click("Drain edge-1")
+	b.confirm("Drain the node", "framedb node drain edge-1")
+	b.shows("td .state", "draining")
+	b.click("End the drain of edge-1")
+	b.confirm("End the drain", "framedb node drain edge-1 --undo")
+	b.shows("td .state", "alive, leader")
 }
 
+// The view is opened before there is a cluster. A file is dropped, replaced, downloaded and deleted.
+func TestObjects(t *testing.T) {
+	t.Parallel()
+	const name = hostile + " & 100%?#.txt"
+	n := start(t)
+	dir := proctest.TempDir(t)
+	b := open(t, wide, high)
+	b.visit(n.url() + "#/objects")
+	b.shows(".empty h2", "There is nowhere to keep objects")
+	n.cameras()
+	b.shows(".drop h2", "Nothing is here yet")
+	b.drop(name, "hello")
+	b.click(name)
+	b.shows(".preview pre", "hello")
+
+	if err := os.WriteFile(filepath.Join(dir, name), []byte("hello again"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.upload(filepath.Join(dir, name))
+	b.click("Replace " + name)
+	b.shows(".preview pre", "hello again")
+
+	downloads := filepath.Join(dir, "downloads")
+	b.call("Page.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": downloads}, nil)
+	b.click("Download")
+	var files []string
+	if !eventually(func() bool {
+		files, _ = filepath.Glob(filepath.Join(downloads, "*.txt"))
+		return slices.ContainsFunc(files, func(file string) bool { text, _ := os.ReadFile(file); return string(text) == "hello again" })
+	}) {
+		t.Errorf("the object is not among the downloads %q", files)
+	}
+
+	b.click("Delete")
+	b.confirm("Delete the object", "framedb object rm 'cameras/"+name+"'")
+	b.shows(".drop h2", "Nothing is here yet")
+}
+
+// drop drops a text file on the list of objects.
+func (b *browser) drop(name, text string) {
+	b.t.Helper()
+	b.eval(`((dataTransfer) => {
+		dataTransfer.items.add(new File([` + quoted(text) + `], ` + quoted(name) + `, { type: 'text/plain' }));
+		visible('.drop')[0].dispatchEvent(new DragEvent('drop', { dataTransfer }));
+	})(new DataTransfer())`)
+}
+
+// upload chooses a file in the file picker.
 func (b *browser) upload(file string) {
 	b.t.Helper()
 	var picker struct{ Result struct{ ObjectID string } }

@@ -15,9 +15,19 @@ const finders = `
 	const said = (x) => (x.getAttribute('aria-label') || x.textContent).trim();
 	const seen = (x) => x.checkVisibility() && x.getBoundingClientRect().width > 0;
 	const all = (text) => [...document.querySelectorAll('a, button, label, input, select')].filter((x) => seen(x) && said(x) === text);
-	const within = document.querySelector('dialog') ?? document;
-	const find = (text) => all(text).find((x) => within.contains(x));
-	const reads = (text) => within.querySelector('main, form')?.innerText.includes(text);
+	const front = document.querySelector('dialog[open]') ?? document;
+	const find = (text) => all(text).find((x) => front.contains(x));
+	const visible = (selector) => [...document.querySelectorAll(selector)].filter(seen);
+	const pictures = (selector) => visible(selector + ' img').filter((x) => x.naturalWidth > 0).length;
+	const click = (x) => {
+		if (!x || x.disabled) return false;
+		x.scrollIntoView({ block: 'center' });
+		const r = x.getClientRects()[0];
+		if (!x.contains(document.elementFromPoint(r.x + r.width / 2, r.y + r.height / 2))) return false;
+		x.focus();
+		x.click();
+		return true;
+	};
 `
 
 // eval runs an expression in the page and returns its value.
@@ -35,52 +45,87 @@ func (b *browser) tryEval(js string) (any, error) {
 		Result           struct{ Value any }
 		ExceptionDetails *struct{ Exception struct{ Description string } }
 	}
-	err := b.try("Runtime.evaluate", map[string]any{"expression": "(async () => {" + finders + "return (" + js + ")})()", "awaitPromise": true, "returnByValue": true}, &r)
+	err := b.try("Runtime.evaluate", map[string]any{"expression": "(async () => {" + finders + "return (" + js + ")})()", "awaitPromise": true, "userGesture": true, "returnByValue": true}, &r)
 	if err == nil && r.ExceptionDetails != nil {
 		err = fmt.Errorf("%s", r.ExceptionDetails.Exception.Description)
 	}
 	return r.Result.Value, err
 }
 
+// eventually polls until done returns true, and reports whether that happened in time.
+func eventually(done func() bool) bool {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(within); time.Now().Before(end); <-tick.C {
+		if done() {
+			return true
+		}
+	}
+	return false
+}
+
 // until waits until an expression is true.
 func (b *browser) until(what, js string) {
 	b.t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
+	var v any
 	var err error
-	for end := time.Now().Add(within); time.Now().Before(end); <-tick.C {
-		var v any
-		if v, err = b.tryEval(js); err == nil && v != nil && v != false && v != "" && v != 0.0 {
+	if !eventually(func() bool { v, err = b.tryEval("Boolean(" + js + ")"); return v == true }) {
+		b.shoot("failed")
+		b.t.Fatalf("not within %v: %s (%v). The page reads:\n%v", within, what, err, b.eval("document.body.innerText"))
+	}
+}
+
+// shows waits until a visible element that matches the selector has exactly this text.
+// A search for part of a text would also match hints, dialogs and the previous view.
+func (b *browser) shows(selector, text string) {
+	b.t.Helper()
+	b.until(selector+" reads "+text, "visible("+quoted(selector)+").some((x) => x.textContent.trim() === "+quoted(text)+")")
+}
+
+// visit loads the page. It loads it again if the scripts did not arrive: Chromium drops all
+// requests when a network interface of the machine changes.
+func (b *browser) visit(url string) {
+	b.t.Helper()
+	for range 5 {
+		b.call("Page.navigate", map[string]any{"url": "about:blank"}, nil)
+		b.until("the previous page is gone", "location.href === 'about:blank'")
+		b.call("Page.navigate", map[string]any{"url": url}, nil)
+		b.until("the page is loaded", "location.href !== 'about:blank' && document.readyState === 'complete'")
+		if b.eval("document.querySelector('#main > :not(noscript)') !== null") == true {
 			return
 		}
 	}
-	b.shoot("failed")
-	b.t.Fatalf("not within %v: %s (%v). The page reads:\n%v", within, what, err, b.eval("document.body.innerText"))
+	b.t.Fatalf("the scripts of %s do not start", url)
 }
 
-// reads waits until the view, or the dialog before it, has a text.
-func (b *browser) reads(text string) {
+// click waits until the control with this name is enabled and not covered, and clicks it.
+// Both happen in one task of the page, so that it cannot be redrawn in between.
+func (b *browser) click(name string) {
 	b.t.Helper()
-	b.until("it reads "+text, "reads("+quoted(text)+")")
+	b.until("there is "+name+" to click", "click(find("+quoted(name)+"))")
 }
 
-// visit opens an address.
-func (b *browser) visit(url string) {
+// goTo follows a link and waits for the view with that heading.
+func (b *browser) goTo(name string) {
 	b.t.Helper()
-	b.call("Page.navigate", map[string]any{"url": url}, nil)
+	b.click(name)
+	b.shows("h1", name)
 }
 
-// click clicks in the middle of what has this text.
-func (b *browser) click(text string) {
+// fill waits for the field with this name and replaces its text.
+func (b *browser) fill(name, text string) {
 	b.t.Helper()
-	b.until("there is "+text+" to click", "find("+quoted(text)+") && !find("+quoted(text)+").disabled")
-	at, ok := b.eval("(() => { const x = find(" + quoted(text) + `); x.scrollIntoView({ block: 'center' }); const r = x.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; })()`).([]any)
-	if !ok {
-		b.t.Fatalf("%s has no place", text)
-	}
-	for _, kind := range []string{"mousePressed", "mouseReleased"} {
-		b.call("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": at[0], "y": at[1], "button": "left", "clickCount": 1}, nil)
-	}
+	field := "front.querySelector(" + quoted("input[name="+name+"]") + ")"
+	b.until("there is a field "+name, "click("+field+") && ("+field+".select(), true)")
+	b.write(text)
+}
+
+// confirm checks the command that the dialog shows, clicks its button and waits until it closes.
+func (b *browser) confirm(button, command string) {
+	b.t.Helper()
+	b.shows("dialog code", command)
+	b.click(button)
+	b.until("the dialog closes", "!document.querySelector('dialog')")
 }
 
 // write types a text where the focus is.
