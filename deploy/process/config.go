@@ -248,7 +248,7 @@ func lookUp(path, name string) (string, error) {
 // checkVersion runs `redis-server --version`, which says "Redis server
 // v=7.0.15 sha=…".
 func checkVersion(program string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 45*time.Second) // an overloaded machine needs many seconds
 	defer cancel()
 	said, err := exec.CommandContext(ctx, program, "--version").Output()
 	_, rest, found := strings.Cut(string(said), "v=")
