@@ -365,7 +365,7 @@ func (a *agent) serve(context.Context) error {
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Members: a.members, Findings: a.findings, Ready: a.ready, Dial: network.Dial,
+		Members: a.members, Findings: a.findings, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
 		Logger: a.log, Gatherer: a.metrics, Registerer: a.metrics,
 	})
 	if err != nil {

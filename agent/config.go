@@ -103,6 +103,9 @@ type Config struct {
 	// ROLE TOKEN. Give all agents the same ones. The file is read again every few
 	// seconds.
 	APITokensFile string `koanf:"api_tokens_file"`
+	// PageHosts are further host names under which browsers may open the page,
+	// such as that of an ingress.
+	PageHosts []string `koanf:"page_host"`
 
 	// RedisServer and RedisSentinel are the programs that the process driver
 	// runs; default: looked up in PATH.

@@ -97,6 +97,7 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"empty node tag", nil, []string{"FRAMEDB_NODE_TAG="}, "", "node_tag"},
 		{"driver", nil, []string{"FRAMEDB_DRIVER=nomad"}, "", "driver"},
 		{"password file", nil, []string{"FRAMEDB_PASSWORD_FILE=/nonexistent"}, "", "password_file"},
+		{"a URL as page host", nil, []string{"FRAMEDB_PAGE_HOST=a.example,https://b.example/"}, "", "page_host"},
 		{"API tokens", nil, []string{"FRAMEDB_API_TOKENS_FILE=/nonexistent"}, "", "api_tokens_file"},
 		{"redis port", nil, []string{"FRAMEDB_REDIS_PORT=70000"}, "", "redis_port"},
 		{"join", nil, []string{"FRAMEDB_JOIN=host"}, "", "join"},

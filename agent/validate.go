@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +48,7 @@ func (c *Config) Validate() error {
 		{certs.KeyField, checkReadable(c.TLSKeyFile)},
 		{certs.CAField, checkReadable(c.TLSCAFile)},
 		{"api_tokens_file", checkTokens(c.APITokensFile)},
+		{"page_host", checkEach(c.PageHosts, checkPageHost)},
 		{"join", checkEach(c.Join, checkJoin)},
 		{"redis_port", optional(c.RedisPort, func() error { return checkPort(c.RedisPort) })},
 		{"sentinel_port", checkPort(c.SentinelPort)},
@@ -129,6 +131,15 @@ func checkHostPort(addr string) error {
 func checkAdvertise(host string) error {
 	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
 		return wire.Errorf(wire.CodeInvalidArgument, "%q is no IP address that other machines can connect to: give one of this machine", host)
+	}
+	return nil
+}
+
+var pageHost = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
+
+func checkPageHost(name string) error {
+	if !pageHost.MatchString(name) {
+		return wire.Errorf(wire.CodeInvalidArgument, "%q is not a host name: give one such as framedb.example.com, without scheme, port, path or wildcard", name)
 	}
 	return nil
 }

@@ -112,6 +112,8 @@ type Config struct {
 	Nodes     Nodes    // nil where the store is all there is
 	Password  string   // of Redis, for /v1/credentials and the frames routes
 	Tokens    *Tokens  // nil where everybody may do everything
+	// PageHosts are further host names under which browsers may use the agent. Optional.
+	PageHosts []string
 	// Members tells the agents as gossip and Raft know them now.
 	Members func() []wire.Member
 	// Findings returns the problems that only this agent can see; it may be nil.
@@ -156,6 +158,7 @@ type Server struct {
 
 	activities *activities // of clusters, for people who look
 	rates      rates
+	storage    storageUses
 	pictures   pictures
 
 	others *http.Client                // to other agents

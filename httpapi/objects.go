@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strconv"
@@ -18,6 +19,8 @@ type Objects interface {
 	// Store gives the objects of a FrameDB. It always succeeds: what is wrong
 	// with the ID, the methods tell.
 	Store(wire.FrameDBID) *objects.Store
+	// Usage estimates the bytes that a persistent instance uses.
+	Usage(context.Context, wire.FrameDBID) (int64, error)
 }
 
 const (

@@ -104,6 +104,8 @@ func (s *stores) Store(id wire.FrameDBID) *objects.Store {
 	return s.by[id]
 }
 
+func (*stores) Usage(context.Context, wire.FrameDBID) (int64, error) { return 0, wire.ErrNotFound }
+
 func (s *stores) set(id wire.FrameDBID, store *objects.Store) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1658,7 +1658,7 @@ paths:
     get:
       operationId: activity
       tags: [agent]
-      summary: Memory that clusters use, and rates of the last minutes
+      summary: Space that clusters and persistent instances use, and rates of the last minutes
       description: |
         Clusters are asked when a caller asks, and once for all who ask within a second. A rate is the difference between two such
         looks, at least 10 s apart: the first caller gets none.
@@ -1911,8 +1911,17 @@ components:
         age_ms: {type: integer, description: for how long it has been so}
     Activity:
       type: object
-      required: [clusters, rates]
+      required: [clusters, storage, rates]
       properties:
+        storage:
+          type: array
+          items:
+            type: object
+            required: [framedb_id, used_bytes]
+            properties:
+              framedb_id: {type: string}
+              used_bytes: {type: integer, description: 'tables and indexes, as the database estimates them; without logs and replicas'}
+              unreachable: {type: string, description: why the query failed; used_bytes is 0 then}
         clusters:
           type: array
           items:

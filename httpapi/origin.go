@@ -4,18 +4,15 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// checkBrowser keeps web pages that a person looks at from using an agent that
-// this person's machine reaches, behind the person's back. It looks at what
-// only browsers send; nobody else is affected.
-//
-// A page may not change anything at another origin. And since a page's own name
-// may be made to resolve to the agent's address at any time (DNS rebinding), a
-// browser has to call the agent by a name that nobody else can give out.
+// checkBrowser keeps other web sites from using the agent through a visitor's browser. It
+// refuses cross-origin changes (CSRF) and unknown host names (DNS rebinding). It checks only
+// requests with headers that browsers send, so programs are not affected.
 func (s *Server) checkBrowser(r *http.Request) error {
 	if s.origin.Check(r) != nil {
 		return wire.Errorf(wire.CodeForbidden, "a web page of another origin may not change anything here")
@@ -23,12 +20,11 @@ func (s *Server) checkBrowser(r *http.Request) error {
 	if r.Header["Origin"] == nil && r.Header["Sec-Fetch-Site"] == nil || s.isOurs(r.Host) {
 		return nil
 	}
-	return wire.Errorf(wire.CodeForbidden, "a browser asks for %q, which anybody may have named so: open the agent by its IP address, as localhost or as %q", clip(r.Host), s.cfg.Node)
+	return wire.Errorf(wire.CodeForbidden, "browsers may not use the host name %q: add it to page_host in the agent's configuration, or open the agent by its IP address, as localhost or as %q", clip(hostname(r.Host)), s.cfg.Node)
 }
 
-// isOurs reports whether a Host header is an address, or a name that leads here
-// and that no page can have: this machine's, this node's, or that of a service
-// in a Kubernetes cluster, where only the cluster itself gives out names.
+// isOurs reports whether a Host header is an IP address or a name that no other site can
+// control: localhost, the node's name, a Kubernetes service, or one of Config.PageHosts.
 func (s *Server) isOurs(host string) bool {
 	host = hostname(host)
 	if _, err := netip.ParseAddr(host); err == nil {
@@ -38,6 +34,9 @@ func (s *Server) isOurs(host string) bool {
 		if strings.HasSuffix(host, suffix) {
 			return true
 		}
+	}
+	if slices.ContainsFunc(s.cfg.PageHosts, func(name string) bool { return hostname(name) == host }) {
+		return true
 	}
 	return host == "localhost" || host == strings.ToLower(string(s.cfg.Node)) || host == s.advertised()
 }

@@ -21,7 +21,7 @@ import (
 var pageFiles embed.FS
 
 // pagePolicy lets the page load its own files and nothing else. Scripts cannot
-// make markup of text: names, keys and metadata are others' words.
+// turn text into markup: names, keys and metadata are untrusted.
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
@@ -73,7 +73,9 @@ func (f pageFile) send(c *gin.Context) (reply, error) {
 	h := c.Writer.Header()
 	h.Set("Content-Security-Policy", pagePolicy)
 	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	if c.GetHeader("Sec-Fetch-Site") != "" { // HTTPS or localhost; elsewhere browsers ignore the header and log an error
+		h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	}
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache") // browsers ask each time, and get 304
 	h.Set("ETag", f.etag)

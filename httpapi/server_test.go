@@ -212,6 +212,7 @@ func TestWebPagesOfOtherOrigins(t *testing.T) {
 func TestWebPagesThatTookOurAddress(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapiConfig) {
 		cfg.Node = "Node-7"
+		cfg.PageHosts = []string{"Frames.example"}
 		cfg.Members = func() []wire.Member {
 			return []wire.Member{{Name: "n1", Address: "n1.example:5000", Alive: true}, {Name: "Node-7", Address: "seven.example:5000", Alive: true}}
 		}
@@ -219,7 +220,7 @@ func TestWebPagesThatTookOurAddress(t *testing.T) {
 	post := func(host string, header ...string) answer {
 		return a.doAt(host, "POST", "/routing/getMapping", `{"sourceId":"cam-1"}`, header...)
 	}
-	for _, host := range []string{"evil.com:5000", "evil.com", "n1.example:5000", "node-7.evil.com:5000", "a.svc.evil.com", "localhost.evil.com", "127.0.0.1.evil.com:5000", "svc", ""} {
+	for _, host := range []string{"evil.com:5000", "evil.com", "n1.example:5000", "node-7.evil.com:5000", "a.svc.evil.com", "localhost.evil.com", "127.0.0.1.evil.com:5000", "svc", "", "a.frames.example"} {
 		before := a.store.tables(t)
 		a.doAt(host, "POST", "/cluster/removeCluster", `{"clusterName":"alpha"}`, "Origin", "http://"+host).want(t, 403).refused(t, wire.CodeForbidden, "")
 		a.doAt(host, "GET", "/v1/clusters", "", "Sec-Fetch-Site", "same-origin").want(t, 403)
@@ -230,7 +231,7 @@ func TestWebPagesThatTookOurAddress(t *testing.T) {
 	}
 	for _, host := range []string{
 		"127.0.0.1:5000", "10.1.2.3", "[::1]:5000", "[fe80::1%25eth0]:5000", "localhost:5000", "agent.localhost", "node-7:5000", "NODE-7.", "seven.example:5000",
-		"framedb.storage.svc:5000", "framedb.storage.svc.cluster.local",
+		"framedb.storage.svc:5000", "framedb.storage.svc.cluster.local", "frames.example", "frames.example:8443",
 	} {
 		if r := post(host, "Origin", "http://"+host, "Sec-Fetch-Site", "same-origin"); r.status != 200 {
 			t.Errorf("%q: %d %s", host, r.status, r.body)

@@ -14,6 +14,7 @@ import (
 // activityReport is the answer of GET /v1/activity.
 type activityReport struct {
 	Clusters []clusterUse `json:"clusters"`
+	Storage  []storageUse `json:"storage"`
 	// Rates are those of the last minutes, as far as somebody has asked: the oldest first.
 	Rates []ratePoint `json:"rates"`
 }
@@ -38,6 +39,8 @@ func (s *Server) v1Activity(c *gin.Context) (reply, error) {
 		}
 		report.Clusters = append(report.Clusters, use)
 	}
+	// Not the request's context: other callers share the result.
+	report.Storage = s.storage.of(s.stopping, s.cfg.Objects, s.cfg.Store.View().PersistentInstances())
 	return ok(report)
 }
 

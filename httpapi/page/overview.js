@@ -7,7 +7,7 @@ import { drainNode, firstSteps, removeNode } from './acts.js';
 import { refreshAll, sourceAddress, sourcesNow } from './live.js';
 import { inTurn, Picture, showOnce } from './pictures.js';
 import { plots } from './plots.js';
-import { count, memory, number, sentence, sum, time } from './words.js';
+import { count, memory, number, quantity, sentence, sum, time } from './words.js';
 
 const most = 12; // findings that are shown
 
@@ -25,7 +25,7 @@ export function overview() {
 		if (!status) return;
 		verdict();
 		rates.hidden = !status.clusters.length;
-		const parts = [status.clusters, status.storage, status.members, activity?.clusters];
+		const parts = [status.clusters, status.storage, status.members, activity?.clusters, activity?.storage];
 		swap(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity)] : [
 			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status)]));
 		drawFigures(figures, status, activity);
@@ -117,12 +117,15 @@ export function memoryBar(use, limit) {
 		chart('', '0 0 100 4', h('rect.whole', { width: 100, height: 4 }), h('rect.part', { width: Math.min(100, part * 100), height: 4 })));
 }
 
+// The size of an external database is not known.
+const storageBar = (s, use) => (s.external && use && !use.unreachable ? h('span.memory', `${memory(use.used_bytes)}, external`) : memoryBar(use, quantity(s.storage_size)));
+
 function tables(status, activity) {
 	const use = new Map(activity?.clusters.map((c) => [c.cluster, c]));
 	return h('div.halves',
-		h('section', h('h2', 'Clusters and storage'), h('div.panel', table('Clusters and storage', [['Name'], ['State'], ['Memory', 'wide'], ['Owner', 'extra']], [
+		h('section', h('h2', 'Clusters and storage'), h('div.panel', table('Clusters and storage', [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], [
 			...status.clusters.map((c) => [h('a', { href: '#/clusters' }, c.name), phase(c.status), memoryBar(use.get(c.name), c.max_memory), c.status.owner ?? 'none']),
-			...status.storage.map((s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status), h('span.memory', s.storage_size ? `on disk, ${s.storage_size}` : 'on disk'), s.status.owner ?? 'none'])]))),
+			...status.storage.map((s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status), storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'])]))),
 		nodes(status));
 }
 

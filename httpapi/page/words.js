@@ -11,10 +11,17 @@ export function bytes(n) {
 	return n < 1e9 ? `${number(n / 1e6, 1)} MB` : `${number(n / 1e9, 1)} GB`;
 }
 
-// memory is in the units of the command line: MiB and GiB.
+// memory is in the units of the command line: KiB, MiB and GiB.
 export function memory(n) {
+	if (n < 2 ** 20) return `${number(n / 2 ** 10)} KiB`;
 	const gib = n / 2 ** 30;
 	return gib < 1 ? `${number(n / 2 ** 20)} MiB` : `${number(gib, gib < 100 ? 1 : 0)} GiB`;
+}
+
+// quantity converts a size such as 10Gi or 500M to bytes.
+export function quantity(text) {
+	const [, n = 0, unit, binary] = /^(\d+)([kKMGTP])?(i)?$/.exec(text) ?? [];
+	return n * (binary ? 1024 : 1000) ** ('KMGTP'.indexOf(unit?.toUpperCase()) + 1);
 }
 
 // time is a duration in seconds.

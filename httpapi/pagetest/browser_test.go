@@ -48,7 +48,7 @@ type message struct {
 
 // open starts a browser with a window of this size. It ends with the test, which fails if the
 // browser reported a script error, a malformed request or a violation of the Content-Security-Policy.
-func open(t testing.TB, width, height int) *browser {
+func open(t testing.TB, width, height int, flags ...string) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
@@ -59,7 +59,8 @@ func open(t testing.TB, width, height int) *browser {
 		t.Fatal(err)
 	}
 	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + dir, fmt.Sprintf("--window-size=%d,%d", width, height),
-		"--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
+		"--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-proxy-server", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
+	args = append(args, flags...)
 	if os.Geteuid() == 0 {
 		args = append(args, "--no-sandbox") // Chromium does not start as root with it
 	}

@@ -92,12 +92,13 @@ func (n *node) waitingFor(source string) {
 	}
 }
 
-// Every change asks first, shows its command, and takes effect. This runs on a phone's screen.
+// Every change asks first, shows its command, and takes effect. This runs on a phone's screen,
+// under a host name that the agent knows from page_host.
 func TestActing(t *testing.T) {
 	t.Parallel()
-	n := start(t)
-	b := open(t, narrow, higher)
-	b.visit(n.url())
+	n := start(t, "FRAMEDB_PAGE_HOST=frames.test")
+	b := open(t, narrow, higher, "--host-resolver-rules=MAP frames.test "+n.host)
+	b.visit(strings.Replace(n.url(), n.host, "frames.test", 1))
 	b.shows(".empty h2", "Create a cluster, then send it a camera")
 	b.goTo("Clusters")
 	b.click("Create a cluster")
@@ -180,6 +181,19 @@ func TestObjects(t *testing.T) {
 	b.click("Delete")
 	b.confirm("Delete the object", "framedb object rm 'cameras/"+name+"'")
 	b.shows(".drop h2", "Nothing is here yet")
+}
+
+// The overview shows how much of its size a persistent instance uses.
+func TestStorageInUse(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.ask("POST", "v1/storage?wait=3m", "application/json", `{"framedb_id":"archive","node_tag":"node-1","storage_size":"10Gi"}`)
+	n.ask("PUT", "v1/framedbs/archive/objects/now.jpg", "image/jpeg", picture(0))
+	b := open(t, wide, high)
+	b.visit(n.url())
+	b.until("the usage is shown", `/^[1-9][\d,]* [KM]iB of 10\.0 GiB$/.test(visible('td .memory')[0].textContent)`)
+	b.click("archive")
+	b.until("its picture is previewed", "pictures('.preview')")
 }
 
 // drop drops a text file on the list of objects.
