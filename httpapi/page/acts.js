@@ -9,7 +9,7 @@ const sizes = { MiB: 2 ** 20, GiB: 2 ** 30 };
 // inBytes reads 512MiB or 4GiB.
 const inBytes = (text) => { const [, n, unit] = /^([0-9.]+)(MiB|GiB)$/.exec(text); return Math.round(n * sizes[unit]); };
 const size = { pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB)', hint: 'Such as 512MiB or 4GiB' };
-const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, max: 100, required: true, hint: 'Redis servers in all, the master among them' };
+const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, max: 100, required: true, hint: 'Redis servers, including the master' };
 const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).flatMap((m) => m.tags))].sort();
 const majority = (replicas) => Math.floor(replicas / 2) + 1;
 

@@ -30,7 +30,7 @@ function row(c, members, use, sources) {
 		h('b', c.name), h('span', phase(c.status), c.status.reason && h('small.reason', c.status.reason)),
 		h('span.members', Array.from({ length: c.replicas }, (_, i) => h('i', { class: members[i] ? members[i].role : 'awaited', title: members[i] ? `${members[i].framedb_id}, ${members[i].role}, ${members[i].health}` : 'starts' })), `${c.status.ready_members} of ${c.replicas}`),
 		memoryBar(use, c.max_memory), h('span.names', { title: sources.slice(0, 50).map((s) => s.source_id).join(', ') }, sources.slice(0, 20).map((s) => s.source_id).join(', ') || 'none'),
-		h('span', c.status.owner ?? 'none', h('small', ` ${c.node_tag}`)),
+		h('span.owner', c.status.owner ?? 'none', h('small', ` ${c.node_tag}`)),
 		[button('Scale', () => scaleCluster(c), { needs: 'admin', label: `Scale ${c.name}` }), button('Memory', () => limitCluster(c), { kind: 'quiet', needs: 'admin', label: `Change the memory of ${c.name}` }),
 			button('Remove', () => removeCluster(c, sources.length), { kind: 'quiet danger', needs: 'admin', label: `Remove ${c.name}` })],
 	];

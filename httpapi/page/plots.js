@@ -1,11 +1,11 @@
 // Rates of the last minutes as lines. Pointing at one reads a value.
 import { h } from './dom.js';
-import { number, rate, time } from './words.js';
+import { rate, time } from './words.js';
 
 const longest = 15 * 60000; // milliseconds that are shown
 
 export function plots(points) {
-	if (!points.length) return h('section.plots.panel', { 'aria-label': 'Rates' }, h('p.wait', 'Rates show after ten seconds. They are counted while somebody looks.'));
+	if (!points.length) return h('section.plots.panel', { 'aria-label': 'Rates' }, h('p.wait', 'Rates show after ten seconds. They are measured while this page is open.'));
 	return h('section.plots.panel', { 'aria-label': 'Rates of the last minutes' },
 		plot('Frames written', 'a second', points, (p) => p.frames),
 		plot('Frames consumed', 'a second', points, (p) => p.acknowledged),
@@ -16,11 +16,11 @@ export function plots(points) {
 function plot(title, unit, points, valueOf) {
 	const end = Date.parse(points.at(-1).until);
 	const first = Date.parse(points[0].until) - points[0].duration_ms;
-	const from = Math.max(end - longest, Math.min(first, end - longest / 5)); // a short past fills the width sooner
+	const from = Math.max(end - longest, first);
 	const span = time((end - from) / 1000);
 	const steps = points.map((p) => ({ until: Date.parse(p.until), since: Math.max(from, Date.parse(p.until) - p.duration_ms), value: valueOf(p) })).filter((p) => p.until > from);
-	const most = Math.max(...steps.map((p) => p.value), 0.1);
-	const unitOf = 10 ** Math.floor(Math.log10(most));
+	const most = Math.max(...steps.map((p) => p.value));
+	const unitOf = 10 ** Math.floor(Math.log10(most || 1));
 	const top = [1, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10].find((n) => n * unitOf >= most * 1.02) * unitOf || 10 * unitOf;
 	const x = (t) => (((t - from) / (end - from)) * 900).toFixed(1);
 	const y = (v) => (40 - (v / top) * 40).toFixed(1);
@@ -44,5 +44,5 @@ function plot(title, unit, points, valueOf) {
 				if (p) read(p, at); else read(steps.at(-1));
 			}, onpointerleave() { read(steps.at(-1)); } },
 		h('path.area', { d: `${d}V40H${x(steps[0].since)}Z` }), h('path.stroke', { d }), cursor),
-		h('div.axis', { 'aria-hidden': 'true' }, when, h('span', `0 to ${number(top, top < 1 ? 1 : 0)}`), h('span', 'now')));
+		h('div.axis', { 'aria-hidden': 'true' }, when, h('span', `0 to ${top.toLocaleString('en', { maximumSignificantDigits: 2 })}`), h('span', 'now')));
 }

@@ -148,7 +148,7 @@ func TestActing(t *testing.T) {
 // The view is opened before there is a cluster. A file is dropped, replaced, downloaded and deleted.
 func TestObjects(t *testing.T) {
 	t.Parallel()
-	const name = hostile + " & 100%?#.txt"
+	name := hostile + strings.Repeat("W", 100) + " & 100%?#.txt"
 	n := start(t)
 	dir := proctest.TempDir(t)
 	b := open(t, wide, high)
@@ -159,6 +159,7 @@ func TestObjects(t *testing.T) {
 	b.drop(name, "hello")
 	b.click(name)
 	b.shows(".preview pre", "hello")
+	b.until("the long name does not widen the page", "document.documentElement.scrollWidth <= innerWidth")
 
 	if err := os.WriteFile(filepath.Join(dir, name), []byte("hello again"), 0o600); err != nil {
 		t.Fatal(err)
