@@ -104,20 +104,71 @@ local function drop(keys, spent, from, to, size, results)
   end
 end
 
--- sizes_of returns those of the group, and all that are known of the source.
-local function sizes_of(g, source)
-  if not g.all then return g.sizes end
-  local sizes, there = redis.call('SMEMBERS', 'framedb:sizes:' .. source), {}
-  for _, s in ipairs(sizes) do there[s] = true end
-  for _, s in ipairs(g.sizes) do
-    if not there[s] then sizes[#sizes + 1] = s end
+-- A source with up to few_sizes sizes has each of them tried for each frame. For
+-- other sources a call tries search_keys keys, plus few_sizes for each frame.
+local few_sizes, search_keys = 8, 2000
+
+-- known_of returns what this call knows about the sizes of a source.
+local function known_of(search, source)
+  local known = search.sources[source]
+  if not known then
+    known = {key = 'framedb:sizes:' .. source, last = {}}
+    known.sizes = redis.call('SRANDMEMBER', known.key, few_sizes + 1)
+    search.sources[source] = known
   end
+  return known
+end
+
+-- sizes_of_frame returns the sizes of a frame whose source has many: those that its
+-- writer recorded, or else those that a search finds. When the search budget is
+-- spent, it returns the last result; the sweep removes any other data.
+local function sizes_of_frame(search, known, frame)
+  local record = 'framedb:framesizes:' .. frame
+  local sizes = redis.call('SMEMBERS', record)
+  if #sizes > 0 then
+    redis.call('UNLINK', record)
+    return sizes
+  end
+  search.budget = search.budget + few_sizes
+  if search.budget <= 0 then return known.last end
+  known.all = known.all or redis.call('SRANDMEMBER', known.key, search_keys)
+  for from = 1, #known.all, 16 do
+    local data = {}
+    for i = from, math.min(from + 15, #known.all) do data[#data + 1] = frame .. '__' .. known.all[i] end
+    if redis.call('EXISTS', unpack(data)) > 0 then
+      for i, key in ipairs(data) do
+        if redis.call('EXISTS', key) == 1 then sizes[#sizes + 1] = known.all[from + i - 1] end
+      end
+    end
+  end
+  search.budget = search.budget - #known.all + #sizes
+  if #sizes > 0 then known.last = sizes end
   return sizes
+end
+
+-- drop_known unlinks the sizes of g.spent[from] to g.spent[to] that g does not name.
+local function drop_known(search, source, keys, g, from, to, results)
+  local known, named = known_of(search, source), {}
+  if #known.sizes <= few_sizes then
+    for _, size in ipairs(g.sizes) do named[size] = true end
+    for _, size in ipairs(known.sizes) do
+      if not named[size] then drop(keys, g.spent, from, to, size, results) end
+    end
+    return
+  end
+  for j = from, to do
+    local i = g.spent[j]
+    local frame = keys[i]:sub(6)
+    for _, size in ipairs(sizes_of_frame(search, known, frame)) do
+      results[i] = results[i] - redis.call('UNLINK', frame .. '__' .. size)
+    end
+  end
 end
 
 -- unlink removes the counts that came to zero, with the data of their sizes: up
 -- to a hundred frames of one source at once.
 local function unlink(keys, groups, results)
+  local search = {budget = search_keys, sources = {}}
   for _, g in ipairs(groups) do
     local spent, from = g.spent, 1
     while from <= #spent do
@@ -128,7 +179,8 @@ local function unlink(keys, groups, results)
         counts[#counts + 1] = keys[spent[to]]
       end
       redis.call('UNLINK', unpack(counts))
-      for _, size in ipairs(sizes_of(g, source)) do drop(keys, spent, from, to, size, results) end
+      for _, size in ipairs(g.sizes) do drop(keys, spent, from, to, size, results) end
+      if g.all then drop_known(search, source, keys, g, from, to, results) end
       from = to + 1
     end
   end

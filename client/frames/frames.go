@@ -53,6 +53,7 @@ type Cluster struct {
 	watchers     sync.WaitGroup
 	buffers      buffers
 	lengths      lengths
+	listings     listings
 
 	mu      sync.Mutex
 	members []wire.Instance

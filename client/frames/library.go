@@ -21,7 +21,7 @@ type library struct {
 }
 
 var (
-	countLibrary = &library{name: "framedb", version: "5", script: script, functions: functions}
+	countLibrary = &library{name: "framedb", version: "6", script: script, functions: functions}
 	groupLibrary = &library{name: "framedb_groups", version: "6", script: func() string { return groupScript + groupSourceScript }, functions: groupFunctions}
 )
 

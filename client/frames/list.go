@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +20,10 @@ const scanCount = "1000"
 const defaultList = 1000
 
 // List returns frames of a source in the order of their keys, at most limit
-// (0 means 1,000; at most wire.MaxPage), and the cursor to go on with, empty at
-// the end. A frame that was there all the time is listed exactly once. It is
-// for people and repairs: each call looks at every key of the cluster, a
-// million of which take the master about a second, in small steps.
+// (0 means 1,000; at most wire.MaxPage), and the cursor of the next page, which is
+// empty at the end. A frame that exists during the whole listing is listed exactly
+// once. The first, second and last page scan every key of the cluster, in small
+// steps; the pages between them reuse the second scan.
 //
 // Errors: ErrInvalidArgument (source, cursor or limit), ErrUnavailable, ctx's.
 func (c *Cluster) List(ctx context.Context, source wire.SourceID, cursor string, limit int) ([]wire.FrameInfo, string, error) {
@@ -32,31 +31,36 @@ func (c *Cluster) List(ctx context.Context, source wire.SourceID, cursor string,
 	if err != nil {
 		return nil, "", err
 	}
-	if limit == 0 {
-		limit = defaultList
+	limit = cmp.Or(limit, defaultList)
+	if l := c.listings.take(cursor); l != nil && l.end(limit) < len(l.keys) {
+		// An empty page means that the frames were deleted since the scan.
+		if infos, next, err := c.nextPage(ctx, l, limit); err != nil || len(infos) > 0 {
+			return infos, next, err
+		}
 	}
-	var found *page
+	var l *listing
 	err = c.do(ctx, true, func(cn *conn) error {
-		found = &page{after: after, limit: limit, sizes: map[wire.FrameKey][]string{}}
-		return found.scan(ctx, cn, source)
+		l = newListing(source, after, limit)
+		return l.scan(ctx, cn)
 	})
 	if err != nil {
 		return nil, "", err
 	}
-	keys := found.keys()
-	var infos []wire.FrameInfo
+	return c.nextPage(ctx, l, limit)
+}
+
+// nextPage describes the next frames of a listing and caches the rest of it.
+func (c *Cluster) nextPage(ctx context.Context, l *listing, limit int) (infos []wire.FrameInfo, next string, err error) {
+	p := l.cut(limit)
 	err = c.do(ctx, true, func(cn *conn) (err error) {
-		infos, err = found.describe(ctx, cn, keys)
+		infos, err = p.describe(ctx, cn)
 		return err
 	})
-	if err != nil {
-		return nil, "", err
+	if err == nil && (len(l.keys) > 0 || l.bound != nil) {
+		next = encodeCursor(p.frames[len(p.frames)-1])
+		c.listings.keep(next, l)
 	}
-	next := ""
-	if found.more {
-		next = encodeCursor(keys[len(keys)-1])
-	}
-	return infos, next, nil
+	return infos, next, err
 }
 
 func checkList(source wire.SourceID, cursor string, limit int) (after *wire.FrameKey, err error) {
@@ -70,7 +74,7 @@ func checkList(source wire.SourceID, cursor string, limit int) (after *wire.Fram
 		return nil, nil
 	}
 	if after, err = decodeCursor(cursor); err != nil || after.Source() != source {
-		return nil, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "it is not one that a list of source %q gave", source))
+		return nil, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "not a cursor of source %q; use the one from the previous page", source))
 	}
 	return after, nil
 }
@@ -96,16 +100,14 @@ func compareKeys(a, b wire.FrameKey) int {
 	return cmp.Or(strings.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Number, b.Number))
 }
 
-// page collects the first frames after a key, with the sizes seen of them.
+// page holds the frames of one answer and the sizes that the scan found for them.
 type page struct {
-	after *wire.FrameKey
-	limit int
-	sizes map[wire.FrameKey][]string
-	more  bool // frames were left out
+	frames []wire.FrameKey
+	sizes  map[wire.FrameKey][]string
 }
 
-func (p *page) scan(ctx context.Context, cn *conn, source wire.SourceID) error {
-	pattern := "*" + escapeGlob(string(source)) + "\\?*"
+func (l *listing) scan(ctx context.Context, cn *conn) error {
+	pattern := "*" + escapeGlob(string(l.source)) + "\\?*"
 	for at := "0"; ; {
 		end := cn.Within(ctx, stall)
 		reply, err := cn.Do("SCAN", at, "MATCH", pattern, "COUNT", scanCount)
@@ -125,57 +127,21 @@ func (p *page) scan(ctx context.Context, cn *conn, source wire.SourceID) error {
 		keys, _ := parts[1].([]any)
 		for _, key := range keys {
 			if key, ok := key.(string); ok {
-				p.see(source, key)
+				l.add(key)
 			}
 		}
 		if at, _ = parts[0].(string); at == "0" || at == "" {
-			p.trim(p.limit)
+			l.trim()
 			return nil
 		}
 	}
 }
 
-// see takes a key into the page if it belongs there.
-func (p *page) see(source wire.SourceID, key string) {
-	k, size, ok := wire.ParseDataKey(key)
-	if c, isCount := wire.ParseCountKey(key); isCount {
-		k, size, ok = c, "", true
-	}
-	if !ok || k.Source() != source || p.after != nil && compareKeys(k, *p.after) <= 0 {
-		return
-	}
-	sizes := p.sizes[k]
-	if size != "" && !slices.Contains(sizes, size) {
-		sizes = append(sizes, size)
-	}
-	p.sizes[k] = sizes
-	// Sorting now and then keeps the memory bounded. What is trimmed off lies
-	// behind limit frames that are there, so it cannot belong to the page.
-	if len(p.sizes) > 4*p.limit+1000 {
-		p.trim(p.limit)
-	}
-}
-
-func (p *page) trim(limit int) {
-	keys := p.keys()
-	if len(keys) <= limit {
-		return
-	}
-	p.more = true
-	for _, k := range keys[limit:] {
-		delete(p.sizes, k)
-	}
-}
-
-func (p *page) keys() []wire.FrameKey {
-	return slices.SortedFunc(maps.Keys(p.sizes), compareKeys)
-}
-
 // describe asks for the counts and the lengths. Frames that have gone in the
 // meantime are left out.
-func (p *page) describe(ctx context.Context, cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, error) {
+func (p *page) describe(ctx context.Context, cn *conn) ([]wire.FrameInfo, error) {
 	infos := []wire.FrameInfo{}
-	for part := range slices.Chunk(keys, 256) {
+	for part := range slices.Chunk(p.frames, 256) {
 		end := cn.Within(ctx, stall)
 		some, err := p.describePart(cn, part)
 		if !end() {

@@ -17,7 +17,15 @@ const (
 	sizesPrefix = "framedb:sizes:"
 	// sizesLast is how long the set outlives the last that was learned of it.
 	sizesLast = 7 * 24 * time.Hour
+	// frameSizesPrefix begins the key of the set of sizes that one frame has.
+	frameSizesPrefix = "framedb:framesizes:"
+	// frameSizesLast is when that set expires, unless a decrement removes it first.
+	frameSizesLast = 10 * time.Minute
 )
+
+// FewSizes is how many sizes of a source a decrement tries for every frame. Writers
+// of a source with more sizes should call LearnFrames.
+const FewSizes = 8
 
 // learnAtOnce is how many sources' sizes go in one round trip.
 const learnAtOnce = 512
@@ -60,6 +68,28 @@ func (c *Cluster) learn(ctx context.Context, sources []wire.SourceID, sizes map[
 			cn.Command("EXPIRE", key, last)
 		}
 		_, err := cn.replies(2 * len(sources))
+		return err
+	})
+}
+
+// LearnFrames records the sizes of each frame of a lane for ten minutes, so that a
+// decrement that names no sizes need not search for them.
+//
+// Errors: as for any call, and ErrOverloaded.
+func (c *Cluster) LearnFrames(ctx context.Context, lane Lane) error {
+	last := strconv.Itoa(int(frameSizesLast.Seconds()))
+	return c.counted(ctx, true, func(cn *conn) error {
+		commands := 0
+		for _, f := range lane.Frames {
+			for _, pair := range f.Pairs {
+				if frame, size, isData := wire.ParseDataKey(pair.Key); isData {
+					cn.Command("SADD", frameSizesPrefix+frame.String(), size)
+					cn.Command("EXPIRE", frameSizesPrefix+frame.String(), last)
+					commands += 2
+				}
+			}
+		}
+		_, err := cn.replies(commands)
 		return err
 	})
 }
