@@ -252,9 +252,9 @@ func Flags(f *pflag.FlagSet) {
 // Errors: ErrInvalidArgument with the key in Field; the message says where the
 // value came from.
 func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
-	k := koanf.New(".")
-	old := former{tags: map[wire.NodeTag]wire.NodeTag{}}
-	if err := loadFile(k, configPath(flags, environ), &old); err != nil {
+	file, k := koanf.New("."), koanf.New(".")
+	old := former{values: map[string]string{}, tags: map[wire.NodeTag]wire.NodeTag{}}
+	if err := loadFile(file, configPath(flags, environ), &old); err != nil {
 		return Config{}, err
 	}
 	if err := loadEnv(k, environ); err != nil {
@@ -270,6 +270,13 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := k.Load(set, nil); err != nil {
 		return Config{}, fmt.Errorf("flags: %w", err)
 	}
+	for _, key := range k.Keys() { // the environment and flags were always read as typed
+		delete(old.values, key)
+	}
+	if err := file.Merge(k); err != nil {
+		return Config{}, err
+	}
+	k = file
 	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: defaultSharedMemory}
 	var err error
 	if c.BackupTargets, err = takeBackupTargets(k); err != nil {
@@ -281,8 +288,8 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := c.expandHome(); err != nil {
 		return Config{}, err
 	}
+	c.keepFormer()
 	c.applyDefaults(k.Exists("stop_processes_on_exit"))
-	c.keepName()
 	return c, c.Validate()
 }
 
@@ -384,6 +391,8 @@ func unknownKey(key, where string) error {
 	return e
 }
 
+const defaultDataDir = "/var/lib/framedb"
+
 func (c *Config) applyDefaults(stopGiven bool) {
 	if c.Dev {
 		c.temporary = c.DataDir == ""
@@ -396,7 +405,7 @@ func (c *Config) applyDefaults(stopGiven bool) {
 			c.NodeTags = []wire.NodeTag{"node-1", "node-a"}
 		}
 	} else {
-		fill(&c.DataDir, "/var/lib/framedb")
+		fill(&c.DataDir, defaultDataDir)
 		fill(&c.Advertise, ownAddress())
 		fill(&c.Listen, ":5000")
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -19,13 +20,26 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A value of the configuration file is what was typed, as in the environment: the
-// tag 010 is not the number 8, nor 1.10 the number 1.1, as YAML has it. Earlier
-// versions read it so, and former is what they made of names: where something goes
-// by that name already, it stays.
+// former holds what earlier versions read from the configuration file, where that
+// differs from the text. They followed YAML, in which 010 is the number 8 and 1.10
+// is 1.1. A deployment that already uses such a value keeps it.
 type former struct {
-	nodeName wire.NodeName
-	tags     map[wire.NodeTag]wire.NodeTag // by what was typed
+	values map[string]string             // by key
+	tags   map[wire.NodeTag]wire.NodeTag // by the typed tag
+}
+
+// formerText returns the string that earlier versions made of a YAML scalar.
+func formerText(value any) string {
+	switch v := value.(type) {
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	case bool:
+		if v {
+			return "1"
+		}
+		return "0"
+	}
+	return fmt.Sprint(value)
 }
 
 // asTyped replaces the scalars of the file's own keys by their text.
@@ -57,8 +71,10 @@ func asTyped(own *koanf.Koanf, text []byte, old *former) error {
 		if !isText {
 			continue
 		}
-		if key == "node_name" {
-			old.nodeName = wire.NodeName(fmt.Sprint(own.Get(key)))
+		if was := formerText(own.Get(key)); was != typed && key == "node_tag" {
+			old.tags[wire.NodeTag(typed)] = wire.NodeTag(was)
+		} else if was != typed {
+			old.values[key] = was
 		}
 		if typed, err = wholeNumber(f, typed); err != nil {
 			return wire.InField(key, err)
@@ -76,7 +92,7 @@ func typedList(list *ast.SequenceNode, read any, old *former) []any {
 		if !isText || i >= len(all) {
 			continue
 		}
-		if was := fmt.Sprint(before[i]); was != typed {
+		if was := formerText(before[i]); was != typed {
 			old.tags[wire.NodeTag(typed)] = wire.NodeTag(was)
 		}
 		all[i] = typed
@@ -114,28 +130,42 @@ func wholeNumber(f field, typed string) (string, error) {
 		return strconv.FormatInt(int64(n), 10), nil
 	}
 	if _, err := strconv.ParseInt(typed, 0, 64); err != nil && !leadingZeros.MatchString(typed) {
-		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is no whole number: give one", typed)
+		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is not a whole number", typed)
 	}
 	return leadingZeros.ReplaceAllString(typed, "$1$2"), nil
 }
 
-// keepName has a data directory keep the name that an earlier version read.
-func (c *Config) keepName() {
-	name, kept, err := (&dataDir{path: c.DataDir}).chooseName("")
-	if err == nil && kept && name == c.former.nodeName && name != c.NodeName {
-		c.note("node_name", string(c.NodeName), string(name), "this data directory belongs to that name")
-		c.NodeName = name
+// keepFormer restores the former reading of text values if an earlier version
+// created the data directory: its node name, namespaces and gossip label are in use.
+func (c *Config) keepFormer() {
+	if c.Dev && c.DataDir == "" {
+		return // the directory is temporary
+	}
+	dir := &dataDir{path: cmp.Or(c.former.values["data_dir"], c.DataDir, defaultDataDir)}
+	name, exists, err := dir.chooseName("")
+	if err != nil || !exists {
+		return
+	}
+	if _, err := os.Stat(dir.join(asTypedFile)); err == nil {
+		return
+	}
+	for _, f := range fields() {
+		v := reflect.ValueOf(c).Elem().Field(f.index)
+		was, differs := c.former.values[f.key]
+		if differs && v.Kind() == reflect.String && (f.key != "node_name" || was == string(name)) {
+			c.note(f.key, v.String(), was, "one of them created this data directory")
+			v.SetString(was)
+		}
 	}
 }
 
-// note tells, when the agent starts, that a value is not used as it was typed, and
-// the line that says what is used.
+// note records a startup warning that a value is not used as typed.
 func (c *Config) note(key, typed, used, why string) {
-	c.notes = append(c.notes, fmt.Sprintf("%s: %s is taken for %s, as earlier versions did, because %s; to keep that, write %s: %q", key, typed, used, why, key, used))
+	c.notes = append(c.notes, fmt.Sprintf("%s: %s is read as %s, as in earlier versions, because %s; to keep that, write %s: %q", key, typed, used, why, key, used))
 }
 
-// expandHome has ~/ in paths be the home directory, as in a shell. Earlier versions
-// made a directory named ~ for it: what is there is used.
+// expandHome replaces ~ in paths by the home directory. Earlier versions created a
+// directory named ~ instead; a path that exists there stays in use.
 //
 // Errors: ErrInvalidArgument with the key, when there is no home directory.
 func (c *Config) expandHome() error {
@@ -147,7 +177,7 @@ func (c *Config) expandHome() error {
 		}
 		if before, err := filepath.Abs(path); err == nil {
 			if _, err := os.Stat(before); err == nil {
-				c.note(f.key, path, before, "it is there")
+				c.note(f.key, path, before, "that path exists")
 				v.Field(f.index).SetString(before)
 				continue
 			}

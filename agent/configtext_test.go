@@ -87,3 +87,25 @@ func TestATagThatClustersGoByStays(t *testing.T) {
 		t.Errorf("nodes %+v, %v", nodes, err)
 	}
 }
+
+func TestAnOldDataDirectoryKeepsFormerValues(t *testing.T) {
+	dir := &dataDir{path: t.TempDir()}
+	if _, err := dir.nodeName("n"); err != nil {
+		t.Fatal(err)
+	}
+	text := "namespace: 0123\ngossip_label: 1.10\nnode_tag: 010\ndata_dir: " + dir.path
+	c, err := load(t, nil, nil, text)
+	if err != nil || c.Namespace != "0123" || len(c.notes) != 0 {
+		t.Errorf("a new directory: %q, %q, %v", c.Namespace, c.notes, err)
+	}
+	if err := os.Remove(dir.join(asTypedFile)); err != nil {
+		t.Fatal(err)
+	}
+	c, err = load(t, nil, nil, text)
+	if err != nil || c.Namespace != "83" || c.GossipLabel != "1.1" || c.former.tags["010"] != "8" || !strings.Contains(fmt.Sprint(c.notes), `write namespace: "83"`) {
+		t.Errorf("an old directory: %+v, %v", c, err)
+	}
+	if c, err = load(t, nil, []string{"FRAMEDB_NAMESPACE=0123"}, text); err != nil || c.Namespace != "0123" {
+		t.Errorf("from the environment: %q, %v", c.Namespace, err)
+	}
+}

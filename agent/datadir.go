@@ -23,6 +23,7 @@ import (
 //
 //	agent.lock   locked while an agent runs
 //	node-name    the identity, written at the first start
+//	as-typed     marks a directory whose configuration was always read as typed
 //	password     the Redis password, unless password_file names another
 //	agent.sock   the unix socket, unless socket says otherwise
 //	sockets/     the Redis sockets, unless socket_dir says otherwise
@@ -39,6 +40,7 @@ type dataDir struct {
 const (
 	lockFile     = "agent.lock"
 	nameFile     = "node-name"
+	asTypedFile  = "as-typed"
 	passwordFile = "password"
 	raftDir      = "raft"
 	processDir   = "process"
@@ -116,6 +118,9 @@ func (d *dataDir) nodeName(asked wire.NodeName) (wire.NodeName, error) {
 	name, kept, err := d.chooseName(asked)
 	if err != nil || kept {
 		return name, err
+	}
+	if err := d.write(d.join(asTypedFile), ""); err != nil {
+		return "", err
 	}
 	return name, d.write(d.join(nameFile), string(name)+"\n")
 }
