@@ -3,6 +3,8 @@ package images
 import (
 	"bytes"
 	"encoding/binary"
+	"regexp"
+	"strconv"
 )
 
 // companion is where the pictures are that belong to a JPEG, such as the gain map
@@ -63,20 +65,37 @@ func mpList(tiff []byte, order binary.ByteOrder) (entries [][]byte) {
 	return nil
 }
 
-// takeCompanion reads on to the end of the pictures that belong to this one.
-// Where they are not, an editor dropped them and left the index: the picture ends
-// here.
-func (s *Scanner) takeCompanion(c *companion) {
+var (
+	containerItem = regexp.MustCompile(`<Container:Item\s[^<>]*>`)
+	itemLength    = regexp.MustCompile(`Item:Length="([0-9]{1,8})"`)
+)
+
+// containerBytes returns the total length of the JPEGs that an XMP segment lists as
+// appended to the photo. Android's portrait photos store their depth maps that way.
+func containerBytes(segment []byte) (total int) {
+	for _, item := range containerItem.FindAll(segment, 16) {
+		if m := itemLength.FindSubmatch(item); m != nil && bytes.Contains(item, []byte("image/jpeg")) {
+			n, _ := strconv.Atoi(string(m[1]))
+			total += n
+		}
+	}
+	return total
+}
+
+// takeCompanion reads to the end of the pictures that belong to this one, and
+// reports whether they are there. Editors often remove them and keep the index.
+func (s *Scanner) takeCompanion(c *companion) bool {
 	end := s.pos - s.begin
 	if c.first < end || c.end > s.max || s.over || c.first-end > piece {
-		return
+		return false
 	}
 	err := s.load(c.first - end + 2)
 	if err == nil && bytes.HasPrefix(s.data[s.begin+c.first:], []byte{0xff, soi}) {
 		err = s.skip(int64(c.end - end))
 		if err == nil && bytes.HasSuffix(bytes.TrimRight(s.parsed(), "\x00"), []byte{0xff, eoi}) {
-			return
+			return true
 		}
 	}
 	s.pos = s.begin + end
+	return false
 }

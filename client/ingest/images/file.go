@@ -6,6 +6,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// maxListed is how many broken pictures Pictures reports individually.
+const maxListed = 20
+
 // Pictures returns the pictures of a file, a body or an element of a queue that
 // is in memory; their data lie in it. A photo that is alone in it has all of it,
 // with what its phone wrote behind the end.
@@ -14,11 +17,15 @@ import (
 // each picture that is broken, cut, too large or of a format that is not taken.
 func Pictures(data []byte) (all []Image, bad []error) {
 	s := &Scanner{data: data, max: wire.MaxFrame, credit: 1<<20 + 8*int64(len(data))}
-	begin := 0
+	begin, unlisted := 0, 0
 	for {
 		img, err := s.Next()
 		if err == io.EOF {
 			break
+		}
+		if len(bad) >= maxListed && Skipped(err) {
+			unlisted++
+			continue
 		}
 		if err != nil {
 			if bad = append(bad, err); !Skipped(err) {
@@ -30,8 +37,9 @@ func Pictures(data []byte) (all []Image, bad []error) {
 			begin = s.pos - len(img.Data)
 		}
 		all = append(all, img)
-		s.pos += phoneTrailer(data[s.pos:])
-		s.begin = s.pos
+	}
+	if unlisted > 0 {
+		bad = append(bad, wire.Errorf(wire.CodeMalformed, "%d more pictures are broken", unlisted))
 	}
 	if len(all) == 0 && len(bad) == 0 {
 		bad = append(bad, wire.Errorf(wire.CodeMalformed, "it is empty: %s", accepted))
@@ -51,7 +59,7 @@ func Only(data []byte) (Image, error) {
 	case len(bad) > 0:
 		return Image{}, bad[0]
 	case len(all) > 1:
-		return Image{}, wire.Errorf(wire.CodeMalformed, "it has %d pictures: give one", len(all))
+		return Image{}, wire.Errorf(wire.CodeMalformed, "it has %d pictures: give one, or send them as a stream (framedb ingest, or Content-Type video/x-motion-jpeg)", len(all))
 	}
 	return all[0], nil
 }

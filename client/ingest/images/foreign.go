@@ -1,9 +1,6 @@
 package images
 
 import (
-	"bytes"
-	"strings"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -36,11 +33,17 @@ var foreignStarts = []struct {
 	{"\x00\x00\x00\x01\x27", foreign{"H.264", true}},
 	{"\x00\x00\x00\x01\x40\x01", foreign{"H.265", true}},
 	{"\x00\x00\x01\xba", foreign{"MPEG", true}},
+	{"\x47\x40\x11.\x00\x42", foreign{"MPEG-TS", true}},
+	{"\x47\x40\x00.\x00\x00", foreign{"MPEG-TS", true}},
 	{"II*\x00", foreign{"TIFF or camera raw", false}},
 	{"MM\x00*", foreign{"TIFF or camera raw", false}},
 	{"\x00\x00\x00\x0cJXL ", foreign{"JPEG XL", false}},
 	{"\xff\x0a", foreign{"JPEG XL", false}},
 	{"\x00\x00\x00\x0cjP  ", foreign{"JPEG 2000", false}},
+	{"FUJIFILMCCD-RAW", foreign{"camera raw", false}},
+	{"IIRO\x08\x00", foreign{"camera raw", false}},
+	{"IIU\x00.\x00\x00\x00", foreign{"camera raw", false}},
+	{"PK\x03\x04", foreign{"ZIP", false}},
 	{"%PDF-", foreign{"PDF", false}},
 	{"8BPS", foreign{"Photoshop", false}},
 	{"<svg", foreign{"SVG", false}},
@@ -92,32 +95,4 @@ func (s *Scanner) refused(b []byte) error {
 	s.n++
 	s.pass(b[:1])
 	return skipped{f.refusal()}
-}
-
-// phoneTrailer returns how many bytes in front of rest belong to the photo that
-// ended there: a video (its boxes), or Samsung's data, which may hold pictures.
-func phoneTrailer(rest []byte) int {
-	if f, known := foreignOf(rest); known && f.video && string(rest[4:8]) == "ftyp" {
-		return boxes(rest)
-	}
-	const end = "SEFT"
-	if len(rest) > 8 && rest[0] == 0 && rest[1] == 0 && rest[3] == 0x0a { // type and name of a block
-		if i := bytes.Index(rest, []byte(end)); i >= 0 {
-			return i + len(end)
-		}
-	}
-	return 0
-}
-
-// boxes returns how many bytes the boxes of a video have.
-func boxes(b []byte) int {
-	n := 0
-	for len(b)-n >= 8 && strings.Trim(string(b[n+4:n+8]), "abcdefghijklmnopqrstuvwxyz") == "" {
-		size := int(b[n])<<24 | int(b[n+1])<<16 | int(b[n+2])<<8 | int(b[n+3])
-		if size < 8 || size > len(b)-n {
-			return len(b) // the last one, or one that is cut
-		}
-		n += size
-	}
-	return n
 }

@@ -84,6 +84,7 @@ type Scanner struct {
 	doubt  int   // where another one may have begun in its header, from its begin; 0 is nowhere
 	credit int64 // how many bytes may be parsed again
 
+	gap    gap
 	passed int64  // bytes between this picture and the one before
 	before []byte // the last of them
 	part   int    // length of the picture by the header in front of it; 0 is unknown
@@ -157,6 +158,7 @@ func (s *Scanner) one() (Image, error) {
 	s.n++
 	img, err := s.parse(format)
 	if err == nil {
+		s.gap = gap{afterWhole: true, trailerDue: true}
 		return s.give(img)
 	}
 	if Skipped(err) {
@@ -165,6 +167,7 @@ func (s *Scanner) one() (Image, error) {
 			s.n--
 			return Image{}, errNoise
 		}
+		s.gap = gap{}
 	}
 	return Image{}, err
 }

@@ -14,6 +14,7 @@ const (
 	eoi  = 0xd9 // end of image
 	sos  = 0xda // start of scan: the data follow
 	dnl  = 0xdc // number of lines
+	app1 = 0xe1
 	app2 = 0xe2
 )
 
@@ -32,6 +33,7 @@ type jpegParser struct {
 	frames int       // SOF segments
 	scans  int       // SOS segments
 	others companion // pictures that belong to this one
+	items  int       // bytes of the appended pictures that its XMP lists
 }
 
 func (s *Scanner) jpeg(img *Image) error {
@@ -50,7 +52,9 @@ func (s *Scanner) jpeg(img *Image) error {
 		case marker == eoi && (p.frames == 0 || p.scans == 0):
 			return s.broken("it ends before its data")
 		case marker == eoi:
-			s.takeCompanion(&p.others)
+			if end := s.pos - s.begin; end+p.items <= max(end, p.others.end) || !s.takeCompanion(&companion{end, end + p.items}) {
+				s.takeCompanion(&p.others)
+			}
 			return nil
 		case marker == soi:
 			s.resume = s.pos - 2 - s.begin
@@ -64,9 +68,15 @@ func (s *Scanner) jpeg(img *Image) error {
 	}
 }
 
-// marker reads one, with the fill bytes 0xff that may stand before it.
+// maxPadding bounds the zeros that some cameras write between two segments.
+const maxPadding = 16
+
+// marker reads a marker, and the padding and fill bytes (0xff) before it.
 func (p *jpegParser) marker() (byte, error) {
 	b, err := p.next(1)
+	for n := 0; err == nil && b[0] == 0 && n < maxPadding && p.doubt == 0; n++ {
+		b, err = p.next(1)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +124,8 @@ func (p *jpegParser) segment(marker byte) error {
 		p.img.Height, p.img.Width = int(binary.BigEndian.Uint16(b[1:])), int(binary.BigEndian.Uint16(b[3:]))
 	case marker == dnl && n >= 2 && p.img.Height == 0:
 		p.img.Height = int(binary.BigEndian.Uint16(b))
+	case marker == app1:
+		p.items += containerBytes(b)
 	case marker == app2:
 		p.others.read(b, p.pos-p.begin-n)
 	case marker == sos:

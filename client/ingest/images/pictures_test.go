@@ -2,9 +2,11 @@ package images_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -19,6 +21,7 @@ func TestOnePhotoIsOnePicture(t *testing.T) {
 	jpeg := encode(t, images.JPEG, 40, 30)
 	add := func(b []byte, more string) []byte { return append(bytes.Clone(b), more...) }
 	video := "\x00\x00\x00\x14ftypisom\x00\x00\x00\x00isom\x00\x00\x00\x10mdat" + "\xff\xd8\xff\xe0abcd"
+	xmp := fmt.Appendf(nil, `<Container:Item Item:Mime="image/jpeg" Item:Length="%d"/>`, len(jpeg))
 	samsung := "\x00\x00\x01\x0a\x08\x00\x00\x00DualShot" + string(jpeg) + "SEFH....SEFT"
 	for name, c := range map[string]struct {
 		data  []byte
@@ -29,15 +32,17 @@ func TestOnePhotoIsOnePicture(t *testing.T) {
 		"text behind":   {add(jpeg, "SEFHg\x00\x00\x00\x01\x00\x00\x00SEFT"), len(jpeg)},
 		"zeros behind":  {add(jpeg, string(make([]byte, 100))), len(jpeg)},
 		"motion photo":  {add(jpeg, video), len(jpeg)},
+		"MJPEG video":   {add(jpeg, video[:20]+string(binary.BigEndian.AppendUint32(nil, uint32(8+len(jpeg))))+"mdat"+string(jpeg)), len(jpeg)},
+		"short trailer": {slices.Clip(add(jpeg, "FLV\x01")), len(jpeg)},
+		"second end":    {add(jpeg, strings.Repeat("\x00", 99)+"\xff\xd9"), len(jpeg)},
+		"padded header": {add(jpeg[:2], "\xff\xfe\x00\x03x\x00\x00"+string(jpeg[2:])), 0},
+		"depth map":     {slices.Concat(jpeg[:2], []byte{0xff, 0xe1, 0, byte(len(xmp) + 2)}, xmp, jpeg[2:], jpeg), 0},
 		"two lenses":    {add(jpeg, samsung), len(jpeg)},
 		"index is left": {picturetest.HDR(40, 30)[:len(picturetest.HDR(40, 30))-len(encode(t, images.JPEG, 20, 15))], 0},
 	} {
 		one, err := images.Only(c.data)
 		if err != nil || !bytes.Equal(one.Data, c.data) || one.Size() != "40x30" {
 			t.Errorf("%s: a %s of %d bytes instead of %d, %v", name, one.Size(), len(one.Data), len(c.data), err)
-		}
-		if name == "two lenses" {
-			continue // a stream cannot look ahead for the end
 		}
 		got, err := scan(bytes.NewReader(append(bytes.Clone(c.data), c.data...)), 0)
 		if c.alone == 0 {
@@ -46,6 +51,34 @@ func TestOnePhotoIsOnePicture(t *testing.T) {
 		if err != io.EOF || len(got) != 2 || !bytes.Equal(got[0].Data, c.data[:c.alone]) || !bytes.Equal(got[1].Data, c.data[:c.alone]) {
 			t.Errorf("%s in a stream: %d pictures, %v", name, len(got), err)
 		}
+	}
+}
+
+func TestNoPictureIsSkippedSilently(t *testing.T) {
+	t.Parallel()
+	jpeg := string(encode(t, images.JPEG, 40, 30))
+	const part = "\r\n--b\r\nContent-type : image/jpeg\r\n\r\n"
+	for name, c := range map[string]struct {
+		data       string
+		whole, bad int
+	}{
+		"start is lost":    {jpeg + jpeg[100:] + jpeg, 2, 1},
+		"damaged parts":    {part + jpeg + part + jpeg[2:] + part + "junk" + part + jpeg, 2, 2},
+		"damaged last one": {part + jpeg + part + "junk\r\n--b--\r\n", 1, 1},
+		"open header":      {part + jpeg + part, 1, 0},
+		"cut trailer":      {jpeg + "\x00\x00\x01\x0a\x08\x00\x00\x00DualShot" + jpeg + jpeg, 3, 0},
+		"cut video":        {jpeg + "\x00\x10\x00\x00ftypisom" + jpeg, 2, 0},
+	} {
+		all, bad, err := scanAll(images.NewScanner(iotest.OneByteReader(strings.NewReader(c.data)), 0))
+		if err != nil || len(all) != c.whole || bad != c.bad {
+			t.Errorf("%s in a stream: %d whole, %d reported, %v", name, len(all), bad, err)
+		}
+		if all, bad := images.Pictures([]byte(c.data)); len(all) != c.whole || len(bad) != c.bad {
+			t.Errorf("%s: %d whole, %v", name, len(all), bad)
+		}
+	}
+	if all, bad := images.Pictures([]byte(strings.Repeat("\xff\xd8\xff\xe0\x00\x02", 1000) + jpeg)); len(all) != 1 || len(bad) != 21 {
+		t.Errorf("1,000 broken pictures: %d whole, %d errors", len(all), len(bad))
 	}
 }
 
@@ -75,7 +108,7 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 	jpeg := string(encode(t, images.JPEG, 9, 9))
 	for start, want := range map[string]string{
 		"\x00\x00\x00\x18ftypheic": "HEIC is not taken in: convert", "\x00\x00\x00\x1cftypavif": "AVIF is not taken in: convert",
-		"\x00\x00\x00\x18ftypisom": "MP4 or MOV video is not taken in: split", "II*\x00": "TIFF", "RIFF....AVI LIST": "AVI video", "hello": "no picture in it: give JPEG",
+		"\x00\x00\x00\x18ftypisom": "MP4 or MOV video is not taken in: split", "II*\x00": "TIFF", "RIFF....AVI LIST": "AVI video", "PK\x03\x04" + jpeg: "ZIP", "hello": "no picture in it: give JPEG",
 	} {
 		file := start + strings.Repeat(" ", 100)
 		if _, err := images.Only([]byte(file)); wire.CodeOf(err) != wire.CodeMalformed || !strings.Contains(err.Error(), want) {

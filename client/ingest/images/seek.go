@@ -2,6 +2,7 @@ package images
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"regexp"
 	"strconv"
@@ -29,7 +30,12 @@ func (s *Scanner) seek() (Format, error) {
 	for {
 		b, last := s.ahead()
 		if len(b) == 0 {
-			return "", s.nothing()
+			return "", cmp.Or(s.missedPicture(true), s.nothing())
+		}
+		if s.gap.trailerDue {
+			if s.gap.trailerDue = false; s.skipTrailer(b) {
+				continue
+			}
 		}
 		if err := s.refused(b); err != nil {
 			return "", err
@@ -45,7 +51,7 @@ func (s *Scanner) seek() (Format, error) {
 		if format != "" {
 			s.begin = s.pos
 			s.part, s.due = partOf(s.before), s.isDue()
-			return format, nil
+			return format, s.missedPicture(false)
 		}
 		if s.n == 0 && s.passed > maxLead {
 			return "", wire.Errorf(wire.CodeMalformed, "there is no picture in the first %d bytes: %s", maxLead, accepted)
@@ -73,6 +79,7 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 // pass leaves bytes behind that ahead returned.
 func (s *Scanner) pass(b []byte) {
 	s.passed += int64(len(b))
+	s.gap.add(b)
 	s.before = append(s.before, b[max(0, len(b)-maxBefore):]...)
 	s.before = s.before[max(0, len(s.before)-maxBefore):]
 	if s.r == nil || s.pos < len(s.data) {
