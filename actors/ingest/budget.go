@@ -53,24 +53,27 @@ func (b *budget) takeLocked(n int64) bool {
 	return true
 }
 
-// wait takes the share of n bytes as soon as they are there, after those who came
-// before. Who waits here has nothing that others wait for.
+// wait takes the share of n bytes as soon as they are there, in order of arrival.
+// The caller must not hold any memory.
 func (b *budget) wait(ctx context.Context, n int64) error {
 	return b.await(ctx, &b.waiters, &waiter{n: n, done: make(chan struct{})})
 }
 
-// more takes n bytes for who has a part of a picture and needs more for the rest
-// of it. If all memory is held by such, one of them gets more than there is, so
-// that they do not wait for each other for ever; it may do so again and again
-// until it gives all back.
-func (b *budget) more(ctx context.Context, n int64, borrowed bool) (bool, error) {
+// force takes n bytes even if that exceeds the budget.
+func (b *budget) force(n int64) {
 	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used += n
+}
+
+// more takes n bytes for the rest of a partly read picture. To avoid a deadlock
+// among such readers, one of them may borrow beyond the budget until it releases
+// its memory. The result reports whether the caller is that borrower.
+func (b *budget) more(ctx context.Context, n int64, borrowed bool) (bool, error) {
 	if borrowed {
-		b.used += n
-		b.mu.Unlock()
+		b.force(n)
 		return true, nil
 	}
-	b.mu.Unlock()
 	w := &waiter{n: n, done: make(chan struct{})}
 	err := b.await(ctx, &b.growing, w)
 	return w.borrowed, err

@@ -4,8 +4,9 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
-
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // Grant is memory for frames that are still to be read. It is given to Ingest,
@@ -19,7 +20,7 @@ type Grant struct {
 	lender   *Grant       // that is needed for as long as this one
 }
 
-// lend returns an empty grant that has this one stay until both are released.
+// lend returns an empty grant that keeps this one allocated until both are released.
 func (g *Grant) lend() *Grant {
 	if g == nil {
 		return nil
@@ -41,7 +42,7 @@ func (s *Service) Admit(n int64) (*Grant, error) {
 	defer cancel()
 	if !s.memory.try(n) && s.memory.wait(soon, n) != nil {
 		s.metrics.refused.WithLabelValues("memory").Inc()
-		return nil, overloaded(retryMemory, "the agent has as many frames in memory as it may: try again")
+		return nil, overloaded(retryMemory, "ingestion memory (ingest_memory_bytes) is full; retry later")
 	}
 	return &Grant{from: s.memory, n: s.memory.share(n)}, nil
 }
@@ -70,7 +71,7 @@ func (s *Service) Grow(g *Grant, b []byte, n int) ([]byte, error) {
 	next, err := s.Extend(soon, g, b, n)
 	if err != nil && soon.Err() != nil {
 		s.metrics.refused.WithLabelValues("memory").Inc()
-		return nil, overloaded(retryMemory, "the agent has as many frames in memory as it may: try again")
+		return nil, overloaded(retryMemory, "ingestion memory (ingest_memory_bytes) is full; retry later")
 	}
 	return next, err
 }
@@ -83,7 +84,7 @@ func (s *Service) Extend(ctx context.Context, g *Grant, b []byte, n int) ([]byte
 	if err := s.live(); err != nil {
 		return nil, err
 	}
-	_, size := bufferClass(max(n, 2*len(b)))
+	_, size := bufferClass(max(n, min(2*len(b), wire.MaxFrame+1<<20)))
 	borrowed, err := s.memory.more(ctx, int64(size), g.borrowed)
 	if err != nil {
 		return nil, err

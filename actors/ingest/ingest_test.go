@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -48,9 +47,9 @@ func TestSettingsSayWhatIsKept(t *testing.T) {
 		sizes    []string
 	}{
 		{Settings{}, nil, "2", []string{"2x2"}},
-		{Settings{RefCount: &seven}, nil, "7", []string{"2x2"}},
+		{Settings{RefCount: 7}, nil, "7", []string{"2x2"}},
 		{Settings{Sizes: []string{"1x1", "2x2"}}, &seven, "7", []string{"1x1", "2x2"}},
-		{Settings{TTLMS: 3_600_000}, nil, "2", []string{"2x2"}},
+		{Settings{TTL: 3_600_000}, nil, "2", []string{"2x2"}},
 		{Settings{}, &none, "", nil},
 	} {
 		b.routes.set(source, c.settings, tagged)
@@ -268,7 +267,7 @@ func TestARefusedFrameDoesNotHoldUpOthers(t *testing.T) {
 	picky := pickyDestination{b.memory, frame(source, 3).Key.String()}
 	target := b.target("rack-1")
 	target.Destination = picky
-	b.routes.set(source, Settings{LingerMS: 50}, target)
+	b.routes.set(source, Settings{Linger: 50}, target)
 	var fs []ingest.Frame
 	for n := range 6 {
 		fs = append(fs, frame(source, n))
@@ -305,7 +304,7 @@ func TestBatchesAndLinger(t *testing.T) {
 	g := &gate{Destination: b.memory}
 	target := b.target("rack-1")
 	target.Destination = g
-	b.routes.set(source, Settings{LingerMS: MaxLinger.Milliseconds(), BatchFrames: 10}, target)
+	b.routes.set(source, Settings{Linger: wire.MaxLinger, BatchFrames: 10}, target)
 	start := time.Now()
 	for n := range 20 {
 		b.take(received, frame(source, n))
@@ -313,11 +312,11 @@ func TestBatchesAndLinger(t *testing.T) {
 	b.idle()
 	writes := 0
 	g.set(func() { writes = g.writes })
-	if took := time.Since(start); writes != 2 || took > MaxLinger {
+	if took := time.Since(start); writes != 2 || took > wire.MaxLinger*time.Millisecond {
 		t.Errorf("20 frames in %d writes of 10 took %v", writes, took)
 	}
 	// A frame that lingers longer than SpillAfter is not late.
-	b.routes.set(source, Settings{LingerMS: 3000}, target)
+	b.routes.set(source, Settings{Linger: 3000}, target)
 	start = time.Now()
 	r := b.take(master, frame(source, 20))[0]
 	if took := time.Since(start); took < 3*time.Second || r.Level != master {
@@ -325,31 +324,10 @@ func TestBatchesAndLinger(t *testing.T) {
 	}
 }
 
-func TestSettingsValidate(t *testing.T) {
+func TestStoredSettingsAreCapped(t *testing.T) {
 	t.Parallel()
-	less := int64(-1)
-	for field, s := range map[string]Settings{
-		"sizes":          {Sizes: []string{"a__b"}},
-		"level":          {Level: ingest.Level{Promise: "gold"}},
-		"framedb":        {FrameDB: "A B"},
-		"batch_frames":   {BatchFrames: 5000},
-		"batch_bytes":    {BatchBytes: -1},
-		"linger_ms":      {LingerMS: 1 << 40},
-		"ttl_ms":         {TTLMS: -1},
-		"ref_count":      {RefCount: &less},
-		"inputs.kind":    {Inputs: []Input{{Kind: "ftp"}}},
-		"inputs.cluster": {Inputs: []Input{{Kind: InputList, Key: "q"}}},
-		"inputs.key":     {Inputs: []Input{{Kind: InputStream, Cluster: "c1"}}},
-		"inputs.path":    {Inputs: []Input{{Kind: InputDirectory, Path: "here"}}},
-		"inputs.glob":    {Inputs: []Input{{Kind: InputDirectory, Path: "/x", Glob: "["}}},
-		"inputs.after":   {Inputs: []Input{{Kind: InputDirectory, Path: "/x", After: "burn"}}},
-	} {
-		if e := wire.AsError(s.Validate()); e == nil || e.Field != field || e.Code != wire.CodeInvalidArgument || !strings.Contains(e.Message, "") {
-			t.Errorf("%s: %v", field, e)
-		}
-	}
-	good := Settings{Sizes: []string{"1x1"}, Level: durable, Inputs: []Input{{Kind: InputList, Cluster: "c1", Key: "q"}, {Kind: InputDirectory, Path: "/x", After: AfterMove}}}
-	if err := good.Validate(); err != nil {
-		t.Error(err)
+	s := Settings{TTL: 1 << 50, Linger: 1 << 50, BatchFrames: 5000, Ack: "durable"}
+	if s.ttl() != ingest.MaxTTL || s.linger() != 10*time.Second || s.batchFrames() != wire.MaxBatchFrames || s.level(ingest.Level{}) != durable {
+		t.Error(s.ttl(), s.linger(), s.batchFrames(), s.level(ingest.Level{}))
 	}
 }

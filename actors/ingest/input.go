@@ -35,7 +35,7 @@ type Fetcher struct {
 	status FetchStatus // guarded by mu
 }
 
-// FetchStatus is how a Fetcher gets on.
+// FetchStatus reports the failures of a Fetcher.
 type FetchStatus struct {
 	Refused int64           // elements or files that were put aside
 	Refusal error           // why the last of them was
@@ -43,7 +43,7 @@ type FetchStatus struct {
 	Skipped []watch.Skipped // files that are left alone
 }
 
-// Status tells how it gets on.
+// Status returns the current status.
 func (f *Fetcher) Status() FetchStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -75,7 +75,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 		f.troubled(err)
 		switch {
 		case err != nil && ctx.Err() == nil:
-			log.Warn("an input cannot be read now", "err", err)
+			log.Warn("cannot read the input; retrying", "err", err)
 			sleep(ctx, backoff(failures))
 			failures++
 		case n == 0:

@@ -1,12 +1,12 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -44,13 +44,13 @@ type dirFetcher struct {
 	// left are files that stay though their frames, or some, were taken.
 	left    map[string]leftFile
 	gone    int       // files that were taken away by this fetch
-	counted time.Time // when those that are left alone were
+	counted time.Time // when the skipped files were last counted
 }
 
 // leftFile is a file that stays.
 type leftFile struct {
 	watch.File
-	taken bool  // its frames were, all of them
+	taken bool  // all its frames are stored
 	bad   error // why it is to be put aside
 	// part is what was taken of a file that grew meanwhile.
 	part part
@@ -77,6 +77,9 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 			return 0, fmt.Errorf("the agent keeps its own files in %s: give another directory", dir)
 		}
 	}
+	if d.Input.After == AfterMove && watch.SameDir(d.Input.Path, d.doneDir()) {
+		return 0, fmt.Errorf("%s is the watched directory itself: give another directory for stored files", d.doneDir())
+	}
 	files, err := d.dir.Next(maxFiles)
 	if err != nil {
 		return 0, err
@@ -99,13 +102,13 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 // takeSome takes the first files, and returns how many it is done with: as many as
 // are written at once, or one that is too large to be read whole.
 //
-// Errors: those that the next file would have, too.
+// It returns only errors that are not specific to one file.
 func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, error) {
 	var batch fileBatch
 	for n, f := range files {
 		switch left, known := d.left[f.Name]; {
 		case known && left.taken && left.Same(&f):
-			d.takeAway(left.File, left.bad)
+			d.finish(left.File, left.bad, left.part)
 		case f.Size > d.wholeFile():
 			if n > 0 {
 				return n, d.take(ctx, &batch)
@@ -134,41 +137,38 @@ func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
 	}
 	for _, f := range b.files {
 		for i := range f.frames {
-			f.bad = errors.Join(f.bad, refused[f.first+i])
+			f.bad = cmp.Or(f.bad, refused[f.first+i])
 		}
 		d.finish(f.File, f.bad, f.part)
 	}
 	return nil
 }
 
-// finish takes a file away whose frames were taken, unless somebody wrote it
-// meanwhile: what is new in it comes next.
-func (d *dirFetcher) finish(f watch.File, bad error, all part) {
-	info, err := os.Lstat(d.dir.Path(f.Name))
-	if err == nil && !f.Same(&watch.File{Size: info.Size(), At: info.ModTime()}) {
-		d.left[f.Name] = leftFile{part: all}
-		d.dir.Later(f.Name, 0, "")
-		return
-	}
-	d.takeAway(f, bad)
-}
-
-// takeAway takes a file away whose frames were taken, but for what is bad.
-func (d *dirFetcher) takeAway(f watch.File, bad error) {
+// finish moves or deletes a file whose frames are stored. If a writer has returned
+// to the file, it stays, and a later fetch reads what follows the stored part.
+func (d *dirFetcher) finish(f watch.File, bad error, stored part) {
 	var err error
 	switch {
+	case d.dir.Changed(f, d.dir.Path(f.Name)):
+		err = changedError{f.Name}
 	case bad != nil:
-		err = d.setAside(f.Name, bad)
+		err = d.setAside(f, bad)
 	case d.Input.After == AfterMove:
-		err = d.move(f.Name, d.doneDir())
+		err = d.move(f, d.doneDir())
 	default:
-		err = os.Remove(d.dir.Path(f.Name))
+		err = d.remove(f)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.leave(f, leftFile{taken: true, bad: bad}, err)
-		return
+	var changed changedError
+	switch {
+	case errors.As(err, &changed):
+		delete(d.left, f.Name)
+		d.left[changed.name] = leftFile{part: stored}
+		d.dir.Later(f.Name, 0, "")
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		d.leave(f, leftFile{taken: true, bad: bad, part: stored}, err)
+	default:
+		d.forget(f.Name)
 	}
-	d.forget(f.Name)
 }
 
 func (d *dirFetcher) forget(name string) {
@@ -177,23 +177,23 @@ func (d *dirFetcher) forget(name string) {
 	d.gone++
 }
 
-// leave leaves a file alone for a while. It is told of once.
+// leave schedules a retry for a file, and logs its first failure.
 func (d *dirFetcher) leave(f watch.File, left leftFile, why error) {
 	if old, known := d.left[f.Name]; !known || old.taken != left.taken {
-		d.log.Warn("a file cannot be read or not be taken away; it stays and is tried again", "file", f.Name, "err", why)
+		d.log.Warn("cannot read, move or delete a file; retrying", "file", f.Name, "err", why)
 	}
 	left.File = f
 	d.left[f.Name] = left
-	d.dir.Later(f.Name, leftPause, "it cannot be read or not be taken away")
+	d.dir.Later(f.Name, leftPause, "it cannot be read, moved or deleted")
 }
 
-// setAside moves a file that is no frame, or not only frames, out of the way.
-func (d *dirFetcher) setAside(name string, why error) error {
-	d.log.Error("a file, or a part of it, cannot be taken; it is moved to "+badDir, "file", name, "err", why)
-	if err := d.move(name, d.badDir()); err != nil {
+// setAside moves a file with unusable content to the directory "bad".
+func (d *dirFetcher) setAside(f watch.File, why error) error {
+	if err := d.move(f, d.badDir()); err != nil {
 		return err
 	}
-	d.refused(fmt.Errorf("%s: %w", name, why))
+	d.log.Error("cannot ingest all of a file; moved it to "+badDir, "file", f.Name, "err", why)
+	d.refused(fmt.Errorf("%s: %w", f.Name, why))
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (d *dirFetcher) doneDir() string {
 	return d.Input.Done
 }
 
-// count tells of the files that are left alone.
+// count updates the skipped files in the status.
 func (d *dirFetcher) count() {
 	if d.now().Sub(d.counted) < skippedPause {
 		return

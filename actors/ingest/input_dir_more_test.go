@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/frames"
 )
 
@@ -160,11 +161,12 @@ func TestOriginalsAreKept(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{After: AfterMove, Subfolders: true}, nil)
 	for n := range 3 {
-		w.write("shot.png", picture(), 0)
+		w.write("shot.png", append(picture(), make([]byte, n)...), 0)
 		if err := os.MkdirAll(filepath.Join(w.path, "monday"), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		w.write("monday/shot.png", picture(), 0)
+		w.write("monday/shot.png", append(picture(), make([]byte, n)...), 0)
+		w.until("both files are moved", func() bool { return len(w.names("")) == 2 && len(w.names("monday")) == 0 })
 		w.fetched(2 * (n + 1))
 	}
 	if top, day := w.names("done"), w.names("done/monday"); len(top) != 4 || len(day) != 3 || !slices.Contains(day, "shot.png") {
@@ -180,5 +182,60 @@ func TestFilesThatAreLeftAloneAreTold(t *testing.T) {
 	w.fetched(0)
 	if got := fmt.Sprint(w.Status().Skipped); strings.Count(got, "1 a.") != 2 {
 		t.Error(got)
+	}
+}
+
+// until fetches, with the clock running, until the condition holds.
+func (w *watched) until(what string, holds func() bool) {
+	w.t.Helper()
+	w.eventually(what, func() error {
+		w.add(time.Second)
+		if _, err := w.fetch(w.t.Context()); err != nil || !holds() {
+			return fmt.Errorf("files %q, %v", w.names(""), err)
+		}
+		return nil
+	})
+}
+
+// duringStore runs f while the first frames are stored.
+func (w *watched) duringStore(f func()) {
+	target := w.target("rack-1")
+	target.Destination = &meanwhile{w.memory, f}
+	w.routes.set(source, Settings{}, target)
+}
+
+// rsync --inplace and FTP clients set a file's time after they close it.
+func TestSettingTheTimeDoesNotMakeAFileBad(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, Input{}, nil)
+	w.duringStore(func() { os.Chtimes(filepath.Join(w.path, "a.png"), time.Time{}, time.Unix(1e9, 0)) })
+	w.write("a.png", picture(), 0)
+	w.until("the file is deleted", func() bool { return len(w.names("")) == 0 })
+	w.fetched(1)
+}
+
+func TestAReopenedFileIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, Input{}, nil)
+	var recorder *os.File
+	w.duringStore(func() { recorder, _ = os.OpenFile(filepath.Join(w.path, "a.png"), os.O_WRONLY|os.O_APPEND, 0) })
+	w.write("a.png", picture(), 0)
+	w.until("the first frame is stored", func() bool { return recorder != nil })
+	if _, err := recorder.Write(picture()); errors.Join(err, recorder.Close()) != nil {
+		t.Fatal(err)
+	}
+	w.until("the file is deleted", func() bool { return len(w.names("")) == 0 })
+	w.fetched(2)
+}
+
+func TestAFileReplacedAtTheLastMomentStays(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, Input{}, nil)
+	w.write("a.png", picture(), 0)
+	stored := watch.File{Name: "a.png", Size: 1}
+	for _, err := range []error{w.remove(stored), w.move(stored, w.doneDir())} {
+		if !errors.Is(err, changedError{"a.png"}) || !slices.Equal(w.names(""), []string{"a.png", "done"}) || len(w.names("done")) > 0 {
+			t.Errorf("files %q, %v", w.names(""), err)
+		}
 	}
 }

@@ -38,7 +38,7 @@ type readFile struct {
 
 func (b *fileBatch) full() bool { return len(b.frames) >= maxAhead || b.bytes >= maxWriteBytes }
 
-// part is the begin of a file, by its hash.
+// part identifies the first n bytes of a file by their hash.
 type part struct {
 	n    int64
 	hash uint64
@@ -52,7 +52,7 @@ func (p part) begins(data []byte) bool {
 // read reads a file whole, and adds its frames to the batch. One whose last picture
 // is cut is left alone for a while: its upload may go on.
 //
-// Errors: those that the next file would have, too.
+// It returns only errors that are not specific to one file.
 func (d *dirFetcher) read(ctx context.Context, f watch.File, b *fileBatch) error {
 	grant, err := d.admit(ctx, f.Size, b)
 	if err != nil {
@@ -67,7 +67,11 @@ func (d *dirFetcher) read(ctx context.Context, f watch.File, b *fileBatch) error
 	if before := d.left[f.Name].part; before.n > 0 && before.begins(data) {
 		data = data[before.n:]
 	}
-	frames, bad := parseFile(data, d.name(f))
+	var frames []ingest.Frame
+	var bad error
+	if len(data) > 0 || all.n == 0 { // otherwise only its time changed since it was stored
+		frames, bad = parseFile(data, d.name(f))
+	}
 	if bad != nil && d.now().Sub(f.Since) < cutPause {
 		grant.Release()
 		d.dir.Later(f.Name, cutPause-d.now().Sub(f.Since), "it is not complete: "+bad.Error())
@@ -80,8 +84,8 @@ func (d *dirFetcher) read(ctx context.Context, f watch.File, b *fileBatch) error
 	return nil
 }
 
-// admit takes memory for a file. Who has some must not wait for more, so what was
-// read before is taken in first.
+// admit takes memory for a file. Waiting while holding memory could deadlock, so
+// it ingests the batch first if memory is full.
 func (d *dirFetcher) admit(ctx context.Context, n int64, b *fileBatch) (*Grant, error) {
 	memory := d.Service.memory
 	if b.grant != nil {
@@ -116,7 +120,7 @@ func (d *dirFetcher) load(f watch.File, grant *Grant) []byte {
 	return nil
 }
 
-// name returns what names the n-th frame of a file that brings neither key nor ID.
+// name returns a function that assigns a key or ID to a frame that has neither.
 func (d *dirFetcher) name(f watch.File) func(n int, frame *ingest.Frame) {
 	key, keyed := wire.ParseFrame(strings.TrimSuffix(filepath.Base(f.Name), filepath.Ext(f.Name)))
 	return func(n int, frame *ingest.Frame) {
@@ -153,7 +157,7 @@ func parseStream(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Fr
 			return frames, errors.Join(bad, err)
 		}
 		if data = rest; err != nil {
-			bad = errors.Join(bad, err)
+			bad = cmp.Or(bad, err)
 			continue
 		}
 		name(n, &f)
@@ -165,10 +169,10 @@ func parseStream(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Fr
 // takeLarge takes a file that is too large to be read whole, a few frames at a
 // time. Since its end is not known before, it has to be unchanged for a while.
 //
-// Errors: those that the next file would have, too.
+// It returns only errors that are not specific to one file.
 func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
 	if age := d.now().Sub(f.Since); age < cutPause {
-		d.dir.Later(f.Name, cutPause-age, "it is large, and has to be unchanged for a while")
+		d.dir.Later(f.Name, cutPause-age, "it is large and must stay unchanged for 10 s")
 		return nil
 	}
 	file, err := os.Open(d.dir.Path(f.Name))

@@ -94,7 +94,7 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 		at := place{l.place.list, l.place.n + int64(i)}
 		f, err := parseElement(bytesOf(e), wire.RequestID("list:"+at.String()))
 		if err != nil {
-			l.log.Error("an element of the queue is no frame and is put aside", "err", err)
+			l.log.Error("a queue element is not a frame; moving it to the dead-letter list", "err", err)
 			l.refused(err)
 			bad = append(bad, e)
 			continue
@@ -107,7 +107,7 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	for i, why := range refused {
-		l.log.Error("a frame of the queue is refused and put aside", "frame", fs[i].Key, "err", why)
+		l.log.Error("a frame from the queue was refused; moving it to the dead-letter list", "frame", fs[i].Key, "err", why)
 		l.refused(why)
 		bad = append(bad, rejected(&fs[i]))
 	}
@@ -192,7 +192,7 @@ func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
 		}
 		found, err := rdb.RenameNX(ctx, list, l.taken()).Result()
 		if found {
-			l.log.Warn("what an agent took from the queue and left is taken over", "agent", agent)
+			l.log.Warn("reclaimed queue elements that another agent left unfinished", "agent", agent)
 		}
 		if found || err != nil {
 			return err

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -9,37 +10,80 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/framedb/framedb/actors/ingest/watch"
 )
 
-// move takes a file out of the watched directory, also to another file system. A
-// file that has its name there stays: this one gets another.
-func (d *dirFetcher) move(name, dir string) error {
-	from, to := d.dir.Path(name), filepath.Join(dir, name)
+// changedError reports that a writer returned to a file, which therefore stays in
+// the watched directory under this name.
+type changedError struct{ name string }
+
+func (e changedError) Error() string { return e.name + " is being written again" }
+
+// move moves a file into dir, which may be on another file system. It never
+// replaces a file there.
+func (d *dirFetcher) move(f watch.File, dir string) error {
+	to := filepath.Join(dir, f.Name)
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	info, err := os.Lstat(from)
+	to, err := freeName(to, f.At)
 	if err != nil {
 		return err
 	}
-	if to, err = freeName(to, info.ModTime()); err != nil {
+	if err := d.rename(f, to); !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
-	if err := os.Rename(from, to); !errors.Is(err, syscall.EXDEV) {
+	if err := copyFile(d.dir.Path(f.Name), to); err != nil {
 		return err
 	}
-	if err := copyFile(from, to); err != nil {
+	os.Chtimes(to, time.Time{}, f.At) // not every file system allows it
+	if err = d.remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		os.Remove(to) // the retry copies it again
+	}
+	return err
+}
+
+// remove deletes a file by way of a hidden name; see rename. If a crash leaves the
+// hidden file behind, the next removal replaces it.
+func (d *dirFetcher) remove(f watch.File) error {
+	path := d.dir.Path(f.Name)
+	hidden := filepath.Join(filepath.Dir(path), fmt.Sprintf(".framedb-%x", xxh3.HashString(string(d.Source))))
+	switch err := d.rename(f, hidden); {
+	case err == nil:
+		return os.Remove(hidden)
+	case errors.As(err, new(changedError)), errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	return os.Remove(from)
+	return os.Remove(path) // a full disk can refuse the rename
+}
+
+// rename renames a file and then checks that it is unchanged: only after the rename
+// can no writer open or replace it any more. A changed file is moved back.
+func (d *dirFetcher) rename(f watch.File, to string) error {
+	from := d.dir.Path(f.Name)
+	if err := os.Rename(from, to); err != nil || !d.dir.Changed(f, to) {
+		return err
+	}
+	if os.Link(to, from) == nil { // unlike a rename, this never replaces a newer file
+		return errors.Join(changedError{f.Name}, os.Remove(to))
+	}
+	name := stamped(f.Name, time.Now())
+	return errors.Join(changedError{name}, os.Rename(to, d.dir.Path(name)))
+}
+
+// stamped inserts a time before the extension of a file name.
+func stamped(path string, at time.Time) string {
+	ext := filepath.Ext(path)
+	return strings.TrimSuffix(path, ext) + "~" + at.UTC().Format("20060102T150405.000000000") + ext
 }
 
 // freeName returns path, or with the time of the file before its end when another
 // file has that name.
 func freeName(path string, at time.Time) (string, error) {
-	end := filepath.Ext(path)
-	stem := strings.TrimSuffix(path, end)
-	for {
+	for wanted := path; ; {
 		_, err := os.Lstat(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return path, nil
@@ -47,7 +91,7 @@ func freeName(path string, at time.Time) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		path = stem + "~" + at.UTC().Format("20060102T150405.000000000") + end
+		path = stamped(wanted, at)
 		at = at.Add(time.Nanosecond)
 	}
 }

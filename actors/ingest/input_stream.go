@@ -179,7 +179,7 @@ func (s *streamFetcher) take(ctx context.Context, rdb *redis.Client, next []elem
 			text = string(all)
 		}
 		if err != nil {
-			s.log.Error("an entry of the stream is no frame and is put aside", "entry", e.ID, "err", err)
+			s.log.Error("a stream entry is not a frame; moving it to the dead-letter list", "entry", e.ID, "err", err)
 			s.refused(err)
 			bad = append(bad, text)
 			continue
@@ -191,7 +191,7 @@ func (s *streamFetcher) take(ctx context.Context, rdb *redis.Client, next []elem
 		return err
 	}
 	for i, why := range refused {
-		s.log.Error("a frame of the stream is refused and put aside", "frame", fs[i].Key, "err", why)
+		s.log.Error("a frame from the stream was refused; moving it to the dead-letter list", "frame", fs[i].Key, "err", why)
 		s.refused(why)
 		bad = append(bad, rejected(&fs[i]))
 	}

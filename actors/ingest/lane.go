@@ -230,7 +230,7 @@ func (l *lane) damaged(d spool.Damage) {
 		l.log.Warn("the end of the spool was not written completely when the agent died; it was not acknowledged", "damage", d)
 		return
 	}
-	l.log.Error("the spool is damaged; what is damaged is not written", "damage", d)
+	l.log.Error("the spool is damaged; skipping the damaged records", "damage", d)
 	l.service.metrics.damaged.Add(float64(d.Lost))
 }
 

@@ -78,7 +78,7 @@ func (d *drainer) run(ctx context.Context) error {
 			return err
 		}
 		if err := d.log.Ack(now.batch); err != nil {
-			d.lane.log.Warn("it cannot be noted how far the spool is drained; after a crash frames are written again, which stores none twice", "err", err)
+			d.lane.log.Warn("cannot save the spool position; after a crash, frames are replayed and deduplicated", "err", err)
 		}
 		d.lane.poke()
 		now = next
@@ -141,7 +141,7 @@ func (d *drainer) write(ctx context.Context, entries []*entry) error {
 
 // reject gives a spooled frame up that can never be written.
 func (l *lane) reject(record uint64, key string, err error) {
-	l.log.Error("a spooled frame is of no use and is given up", "record", record, "frame", key, "err", err)
+	l.log.Error("dropping an unusable frame from the spool", "record", record, "frame", key, "err", err)
 	l.service.metrics.dropped.Inc()
 }
 

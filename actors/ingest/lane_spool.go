@@ -255,12 +255,12 @@ func (l *lane) close() {
 		if e.acked() {
 			lost++
 		}
-		gone := wire.Errorf(wire.CodeUnavailable, "the agent ends, and neither the FrameDB nor the disk took the frame")
+		gone := wire.Errorf(wire.CodeUnavailable, "the agent is stopping and could neither store nor spool the frame")
 		l.endLocked(e, maybe(gone, e.tried), false, frames.Stored{})
 	}
 	l.queue, l.spill = nil, nil
 	if lost > 0 {
-		l.log.Error("frames that were acknowledged as received are lost: the agent ends, and neither the FrameDB nor the disk took them", "frames", lost)
+		l.log.Error("frames that were acknowledged as received are lost: the agent is stopping and could neither store nor spool them", "frames", lost)
 		l.service.metrics.dropped.Add(float64(lost))
 	}
 	if l.spool != nil {

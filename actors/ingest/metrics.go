@@ -65,9 +65,9 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 	seconds := []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10}
 	m := &metrics{
 		frames:     counters("frames_total", "Frames that were acknowledged, by the level that was reached.", "level"),
-		bytes:      counter("bytes_total", "Bytes of these frames, in all sizes that came."),
-		repeated:   counter("duplicates_total", "Frames among them that were stored by an earlier try."),
-		failed:     counters("failed_frames_total", "Frames that their producer was told an error of, by its code.", "code"),
+		bytes:      counter("bytes_total", "Bytes of acknowledged frames, in all sizes."),
+		repeated:   counter("duplicates_total", "Acknowledged frames that an earlier attempt had already stored."),
+		failed:     counters("failed_frames_total", "Frames that failed or were broken, by error code.", "code"),
 		refused:    counters("refused_total", "Calls and frames that were refused because memory or the spool is full.", "full"),
 		latency:    histograms("latency_seconds", "From the call to the acknowledgement of a frame, by level.", "level", seconds),
 		writes:     histograms("write_seconds", "How long writes to FrameDBs took, by result.", "result", seconds),
@@ -81,8 +81,8 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 		spoolSeconds:  histogram("spool_seconds", "How long it took to have a batch on disk.", seconds),
 		drained:       counter("drained_frames_total", "Frames that were written from disk to their FrameDB."),
 		drainedBytes:  counter("drained_bytes_total", "Bytes that were written from disk to their FrameDB."),
-		damaged:       counter("damaged_frames_total", "Spooled frames that are lost because the disk gave back something else."),
-		expired:       counter("expired_frames_total", "Frames whose life ended in the spool."),
+		damaged:       counter("damaged_frames_total", "Spooled frames that were lost to disk corruption."),
+		expired:       counter("expired_frames_total", "Frames that expired in the spool."),
 		dropped:       counter("dropped_frames_total", "Frames that were acknowledged and given up. It must be zero."),
 		messages:      counters("backpressure_messages_total", "Back-pressure messages, by sent or heard.", "way"),
 	}

@@ -30,7 +30,7 @@ func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Rea
 	return s.pump(ctx, s.framesOf(ctx, buffered), s.ingestTo(ctx, source, level, each))
 }
 
-// framesOf returns what reads the next frame of a stream.
+// framesOf returns a function that reads the next frame of a stream.
 func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, error) {
 	d := ingest.NewDecoder(r)
 	return func() (piece, error) {
@@ -52,7 +52,7 @@ func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, 
 	}
 }
 
-// readers are of streams that have ended.
+// readers pools the read buffers of streams.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
 
 // FromImages takes in a raw stream of pictures (see client/ingest/images), as
@@ -64,8 +64,8 @@ func (s *Service) FromImages(ctx context.Context, source wire.SourceID, r io.Rea
 	return s.pump(ctx, next, s.ingestTo(ctx, source, level, each))
 }
 
-// picturesOf returns what reads the next picture of a stream, and what gives back
-// the memory of the rest.
+// picturesOf returns a function that reads the next picture of a stream, and one
+// that releases the scanner's memory.
 func (s *Service) picturesOf(ctx context.Context, r io.Reader) (next func() (piece, error), end func()) {
 	room := s.room(ctx)
 	scanner := images.NewScannerIn(r, wire.MaxFrame, room)
@@ -123,7 +123,7 @@ func (s *Service) pump(ctx context.Context, next func() (piece, error), take fun
 		}
 	}
 	cancel()
-	for p := range pieces { // closed by the reader, which is waited for so
+	for p := range pieces { // also waits for the reader, which closes the channel
 		p.grant.Release()
 	}
 	if err == nil {
@@ -142,7 +142,7 @@ func framesIn(batch []piece) (fs []ingest.Frame, grant *Grant) {
 	return fs, grant
 }
 
-// ingestTo returns what ingests a batch, and tells each frame's result.
+// ingestTo returns a function that ingests a batch and reports each frame's result.
 func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level ingest.Level, each func(ingest.Result) error) func([]piece) error {
 	return func(batch []piece) error {
 		fs, grant := framesIn(batch)
@@ -157,6 +157,9 @@ func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level inge
 			} else if p.frame.Key != (wire.FrameKey{}) {
 				r.Frame = p.frame.Key.String()
 			}
+			if p.bad != nil {
+				s.metrics.failed.WithLabelValues(string(r.Error.Code)).Inc()
+			}
 			if err := each(r); err != nil {
 				return err
 			}
@@ -165,7 +168,7 @@ func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level inge
 	}
 }
 
-// gather takes what has come already.
+// gather builds a batch from the pieces that are ready, without waiting.
 func gather(first piece, pieces <-chan piece) []piece {
 	batch := []piece{first}
 	bytes := first.frame.Bytes()

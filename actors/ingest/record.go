@@ -46,7 +46,7 @@ func (e *entry) payload() spool.Payload {
 // Errors: ErrMalformed, ErrInvalidArgument.
 func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
 	if len(b) < recordHead || b[0] != recordVersion {
-		return nil, wire.Errorf(wire.CodeMalformed, "a record of %d bytes is of no version that is known", len(b))
+		return nil, wire.Errorf(wire.CodeMalformed, "a record of %d bytes has an unknown version", len(b))
 	}
 	f, err := ingest.Unmarshal(b[recordHead:])
 	if err != nil {

@@ -25,7 +25,11 @@ func (s *Service) room(ctx context.Context) *room {
 // Errors: ctx's; ErrUnavailable when the service does not run.
 func (r *room) Grow(b []byte, n int) ([]byte, error) {
 	grant := r.take(b)
-	if grant == nil && len(r.held) == 0 { // who has nothing waits in turn
+	if grant == nil && r.borrows() { // waiting for the borrower would be waiting for itself
+		r.service.memory.force(int64(n))
+		grant = &Grant{from: r.service.memory, n: int64(n)}
+		b = grant.Buffer(n)[:0]
+	} else if grant == nil && len(r.held) == 0 { // a stream without memory waits in line
 		_, size := bufferClass(n)
 		var err error
 		if grant, err = r.service.await(r.ctx, int64(size)); err != nil {
@@ -45,6 +49,16 @@ func (r *room) Grow(b []byte, n int) ([]byte, error) {
 	}
 	r.held[first(b)] = grant
 	return b, nil
+}
+
+// borrows reports whether this stream is the one that may exceed the budget.
+func (r *room) borrows() bool {
+	for _, grant := range r.held {
+		if grant.borrowed {
+			return true
+		}
+	}
+	return false
 }
 
 // Release implements images.Memory.

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Router tells how and to where frames are taken in now. It is asked for each
-// call and each batch, concurrently: it should answer from memory.
+// Router resolves where the frames of a source go. It is called concurrently for
+// every batch, so it must be cheap. Callers must not modify the route.
 type Router interface {
 	// Route tells of one source.
 	//
@@ -99,10 +99,13 @@ func (s *Settings) sizesOf(f *ingest.Frame, t *Target) ([]ingest.Size, error) {
 
 // countOf is how many uses the frame has at a target.
 func (s *Settings) countOf(f *ingest.Frame, t *Target) int64 {
-	for _, n := range []*int64{f.Count, s.RefCount, t.RefCount} {
-		if n != nil {
-			return *n
-		}
+	switch {
+	case f.Count != nil:
+		return *f.Count
+	case s.RefCount > 0:
+		return int64(s.RefCount)
+	case t.RefCount != nil:
+		return *t.RefCount
 	}
 	return 1
 }

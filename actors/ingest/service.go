@@ -201,7 +201,7 @@ func (s *Service) start() error {
 	for _, key := range left {
 		l := s.lane(key)
 		if _, err := l.openSpool(); err != nil {
-			l.log.Error("the spool cannot be opened; it is tried again", "err", err)
+			l.log.Error("cannot open the spool; retrying", "err", err)
 		}
 		l.resume()
 	}

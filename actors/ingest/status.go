@@ -125,7 +125,7 @@ func (l *lane) problemLocked() error {
 	case l.full != nil:
 		return l.full
 	case l.trouble == nil && l.service.pressure.paused(l.key.source, l.target.NodeTag):
-		return fmt.Errorf("a bp_on or bp_source_on on %s asks the source's writers to wait: send the bp_off there, or look for who has to", wire.RoutingChannel(l.key.source))
+		return fmt.Errorf("a bp_on or bp_source_on on %s asks the source's writers to wait: publish bp_off on that channel to resume", wire.RoutingChannel(l.key.source))
 	}
 	return l.trouble
 }

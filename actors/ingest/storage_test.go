@@ -40,7 +40,7 @@ func TestFramesGoToStorage(t *testing.T) {
 	t.Cleanup(func() { store.Close() })
 	b := newBed(t, nil)
 	archive := Target{Name: OfFrameDB("archive"), Storage: true, Destination: NewStorage(store)}
-	b.routes.set(source, Settings{FrameDB: "archive"}, archive)
+	b.routes.set(source, Settings{Target: "archive"}, archive)
 	has := func(f ingest.Frame) error {
 		for _, s := range f.Sizes {
 			if got, err := object(store, f.Key.Data(s.Name)); err != nil || got != string(s.Data) {

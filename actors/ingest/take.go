@@ -71,7 +71,7 @@ type call struct {
 	settled chan struct{}
 }
 
-// item counts who still needs some frames' data.
+// item is a reference count for the data of a call.
 type item struct {
 	holds atomic.Int64
 	free  func()
@@ -198,7 +198,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 		}
 		e := &entry{call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, ttl: f.TTL}
 		if e.ttl == 0 {
-			e.ttl = time.Duration(settings.TTLMS) * time.Millisecond
+			e.ttl = settings.ttl()
 		}
 		e.complete(target.Storage)
 		if target.Storage {
@@ -258,7 +258,7 @@ func (c *call) settleLocked(i int) {
 	}
 }
 
-// soFar is the results of a call that is not waited for any more.
+// soFar returns the partial results of a canceled call.
 func (c *call) soFar() []ingest.Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -94,11 +94,11 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 		defer i.mu.Unlock()
 		delete(i.fetchers, f)
 	}()
-	log.Info("frames are fetched")
-	defer log.Info("frames are not fetched any more")
+	log.Info("input started")
+	defer log.Info("input stopped")
 	for ctx.Err() == nil {
 		if err := fetch(ctx, f); err != nil {
-			log.Error("fetching frames crashed, and begins again", "in", crashPause, "err", err)
+			log.Error("input crashed; restarting", "in", crashPause, "err", err)
 			sleep(ctx, crashPause)
 		}
 	}

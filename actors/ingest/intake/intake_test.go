@@ -9,7 +9,6 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/frames"
-	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
@@ -73,17 +72,24 @@ func TestRouteFollowsTheStore(t *testing.T) {
 		t.Errorf("metadata that are of no use ask for something: %+v", two)
 	}
 	again, _ := b.Route("cam")
+	if &again.Targets[0] != &r.Targets[0] {
+		t.Error("an unchanged route was resolved again")
+	}
 	if again.Targets[0].Destination != one.Destination || one.Destination == two.Destination {
 		t.Error("a cluster has not one destination")
 	}
 	b.do(state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{Ack: "replicated:2", RefCount: 3, TTL: 1 << 50, Linger: 7, BatchFrames: 9, Sizes: []string{"4x4"}}})
 	r, _ = b.Route("cam")
 	s := r.Settings
-	if s.Level.String() != "replicated:2" || *s.RefCount != 3 || s.TTLMS != client.MaxTTL.Milliseconds() || s.LingerMS != 7 || s.BatchFrames != 9 || s.Sizes[0] != "4x4" {
+	if s.Ack != "replicated:2" || s.RefCount != 3 || s.Linger != 7 || s.BatchFrames != 9 || s.Sizes[0] != "4x4" {
 		t.Errorf("settings %+v", s)
 	}
-	if err := s.Validate(); err != nil {
-		t.Error(err)
+	b.Route("new")
+	for n, tag := range []wire.NodeTag{"t1", "t2"} {
+		b.do(state.CreateMapping{Source: "new", NodeTag: tag})
+		if r, err := b.Route("new"); len(r.Targets) != n+1 {
+			t.Errorf("route %+v, %v", r, err)
+		}
 	}
 	b.do(state.CreateStorage{ID: "disk", Spec: wire.StorageSpec{NodeTag: "t1"}})
 	b.do(state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{Target: "disk"}})

@@ -20,6 +20,9 @@ type paths struct {
 	mu     sync.Mutex
 	known  map[wire.ClusterName]*path // guarded by mu
 	closed bool                       // guarded by mu
+
+	index   uint64                            // guarded by mu: the state that targets was resolved from
+	targets map[wire.SourceID][]ingest.Target // guarded by mu
 }
 
 // path is the way to one cluster. It is an ingest.Destination that has the
@@ -45,9 +48,13 @@ func newPaths(cfg Config) *paths { return &paths{cfg: cfg, known: map[wire.Clust
 //
 // Errors: ErrUnavailable when it was closed.
 func (ps *paths) to(v *state.View, name wire.ClusterName) (*path, error) {
-	rows := v.InstancesOf(name)
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+	return ps.toLocked(v, name)
+}
+
+func (ps *paths) toLocked(v *state.View, name wire.ClusterName) (*path, error) {
+	rows := v.InstancesOf(name)
 	if ps.closed {
 		return nil, wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
 	}
@@ -55,6 +62,7 @@ func (ps *paths) to(v *state.View, name wire.ClusterName) (*path, error) {
 	if p != nil && slices.EqualFunc(p.members, rows, func(a wire.Instance, b *wire.Instance) bool { return a == *b }) {
 		return p, nil
 	}
+	clear(ps.targets)
 	members := make([]wire.Instance, len(rows))
 	for i, row := range rows {
 		members[i] = *row
@@ -90,20 +98,44 @@ func (ps *paths) close() {
 		p.cluster.Close()
 	}
 	clear(ps.known)
+	clear(ps.targets)
 }
 
-// Store implements ingest.Destination. Sizes are learned before frames have
-// them: who counts such a frame down finds all of it.
+// Store implements ingest.Destination. It records the sizes before it stores the
+// frames, so that a decrement finds all data of a frame.
 func (p *path) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	for source, sizes := range p.unknown(lane, time.Now()) {
-		switch err := p.cluster.Learn(ctx, map[wire.SourceID][]string{source: sizes}); wire.CodeOf(err) {
-		case "", wire.CodeInvalidArgument, wire.CodeTooLarge: // the sweep learns what can be learned
-			p.note(source, sizes, time.Now())
-		default:
-			return make([]frames.Stored, len(lane.Frames)), err
-		}
+	if err := p.learn(ctx, lane); err != nil {
+		return make([]frames.Stored, len(lane.Frames)), err
 	}
 	return p.Memory.Store(ctx, lane, opts)
+}
+
+func (p *path) learn(ctx context.Context, lane frames.Lane) error {
+	for source, all := range p.unknown(lane, time.Now()) {
+		for sizes := range slices.Chunk(all, wire.MaxIngestSizes) {
+			switch err := p.cluster.Learn(ctx, map[wire.SourceID][]string{source: sizes}); wire.CodeOf(err) {
+			case "", wire.CodeInvalidArgument, wire.CodeTooLarge: // the sweep records the valid sizes
+				p.note(source, sizes, time.Now())
+			default:
+				return err
+			}
+		}
+	}
+	if p.hasManySizes(lane) {
+		return p.cluster.LearnFrames(ctx, lane)
+	}
+	return nil
+}
+
+// hasManySizes reports whether the lane's source has more sizes than a decrement tries.
+func (p *path) hasManySizes(lane frames.Lane) bool {
+	if len(lane.Frames) == 0 {
+		return false
+	}
+	frame, _ := wire.ParseFrame(lane.Frames[0].Frame)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.learned[frame.Source()]) > frames.FewSizes
 }
 
 // unknown are the sizes in a lane's frames that the cluster was not told of

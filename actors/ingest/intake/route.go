@@ -19,18 +19,15 @@ func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
 	v := i.cfg.View()
 	var r ingest.Route
 	if row, found := v.Ingestion(source); found {
-		r.Settings = settingsOf(&row.IngestionSpec)
+		r.Settings = ingest.Settings(row.IngestionSpec)
 	}
-	if id := r.Settings.FrameDB; id != "" {
+	if id := r.Settings.Target; id != "" {
 		r.Targets = []ingest.Target{{Name: ingest.OfFrameDB(id), Storage: true, Destination: ingest.NewStorage(i.cfg.Objects(id))}}
 		return r, nil
 	}
-	for _, m := range v.MappingsOf(source) {
-		t, err := i.target(v, m)
-		if err != nil {
-			return ingest.Route{}, err
-		}
-		r.Targets = append(r.Targets, t)
+	var err error
+	if r.Targets, err = i.paths.targetsOf(v, source); err != nil {
+		return ingest.Route{}, err
 	}
 	if len(r.Targets) == 0 {
 		return ingest.Route{}, wire.InField("source", wire.Errorf(wire.CodeNotFound,
@@ -39,8 +36,33 @@ func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
 	return r, nil
 }
 
-func (i *Intake) target(v *state.View, m *wire.Mapping) (ingest.Target, error) {
-	to, err := i.paths.to(v, m.Cluster)
+// targetsOf returns the targets of a source's mappings. It resolves them and decodes
+// their metadata once for each state of the store.
+func (ps *paths) targetsOf(v *state.View, source wire.SourceID) ([]ingest.Target, error) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.index != v.Index() || ps.targets == nil {
+		ps.index, ps.targets = v.Index(), map[wire.SourceID][]ingest.Target{}
+	}
+	targets := ps.targets[source]
+	if targets != nil {
+		return targets, nil
+	}
+	for _, m := range v.MappingsOf(source) {
+		t, err := ps.targetLocked(v, m)
+		if err != nil {
+			return nil, err
+		}
+		targets = append(targets, t)
+	}
+	if targets != nil {
+		ps.targets[source] = targets
+	}
+	return targets, nil
+}
+
+func (ps *paths) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, error) {
+	to, err := ps.toLocked(v, m.Cluster)
 	t := ingest.Target{Name: ingest.OfTag(m.NodeTag), NodeTag: m.NodeTag, Destination: to}
 	t.Sizes, t.RefCount = metadataOf(m.Metadata)
 	t.BackPressure = wantsPressure(m.Metadata)
@@ -75,24 +97,6 @@ func wantsPressure(text json.RawMessage) bool {
 		BackPressure bool `json:"back_pressure"`
 	}
 	return json.Unmarshal(text, &m) == nil && m.BackPressure
-}
-
-// settingsOf translates what the store holds; it was validated there. Limits
-// that the store allowed once and that are lower now are kept to.
-func settingsOf(spec *wire.IngestionSpec) ingest.Settings {
-	s := ingest.Settings{
-		Sizes: spec.Sizes, FrameDB: spec.Target,
-		BatchFrames: min(spec.BatchFrames, ingest.MaxBatchFrames),
-		BatchBytes:  min(spec.BatchBytes, ingest.MaxBatchBytes),
-		LingerMS:    min(spec.Linger, ingest.MaxLinger.Milliseconds()),
-		TTLMS:       min(spec.TTL, client.MaxTTL.Milliseconds()),
-	}
-	if spec.RefCount > 0 {
-		n := int64(spec.RefCount)
-		s.RefCount = &n
-	}
-	s.Level, _ = client.ParseLevel(string(spec.Ack)) // the store refused others
-	return s
 }
 
 // learnAgain is how often a cluster is told of a source's sizes, which it

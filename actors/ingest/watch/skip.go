@@ -35,7 +35,7 @@ type Skipped struct {
 }
 
 // beingWritten is the reason of files that are taken later.
-const beingWritten = "somebody is writing it, or has not left it alone for long enough"
+const beingWritten = "somebody is writing it, or it changed too recently"
 
 // Skipped returns the files that are left alone, by reason.
 func (d *Dir) Skipped() []Skipped {

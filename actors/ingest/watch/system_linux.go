@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,11 +53,11 @@ type inotify struct {
 
 	mu    sync.Mutex
 	dirs  map[int32]string // guarded by mu: names by watch
-	names map[string]bool  // guarded by mu: not taken yet
+	names map[string]event // guarded by mu: not taken yet
 	lost  bool             // guarded by mu
 }
 
-const watched = unix.IN_CREATE | unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE |
+const watched = unix.IN_CREATE | unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE |
 	unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR
 
 // openEvents returns nil when there are too many on this machine.
@@ -65,7 +66,7 @@ func openEvents() events {
 	if err != nil {
 		return nil
 	}
-	n := &inotify{file: os.NewFile(uintptr(fd), "inotify"), wake: make(chan struct{}, 1), done: make(chan struct{}), dirs: map[int32]string{}, names: map[string]bool{}}
+	n := &inotify{file: os.NewFile(uintptr(fd), "inotify"), wake: make(chan struct{}, 1), done: make(chan struct{}), dirs: map[int32]string{}, names: map[string]event{}}
 	go n.read()
 	return n
 }
@@ -87,11 +88,11 @@ func (n *inotify) add(path, name string) bool {
 
 func (n *inotify) changed() <-chan struct{} { return n.wake }
 
-func (n *inotify) take() (names map[string]bool, lost bool) {
+func (n *inotify) take() (names map[string]event, lost bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	names, lost = n.names, n.lost
-	n.names, n.lost = map[string]bool{}, false
+	n.names, n.lost = map[string]event{}, false
 	return names, lost
 }
 
@@ -108,7 +109,9 @@ func (n *inotify) read() {
 		if err != nil {
 			return
 		}
-		n.note(buf[:got])
+		if !n.note(buf[:got]) {
+			continue
+		}
 		select {
 		case n.wake <- struct{}{}:
 		default:
@@ -121,8 +124,8 @@ func (n *inotify) read() {
 const maxNames = 100_000
 
 // note keeps events: four integers in the machine's order (watch, mask, cookie,
-// length of the name) and the name.
-func (n *inotify) note(b []byte) {
+// length of the name) and the name. It reports whether any event is more than a write.
+func (n *inotify) note(b []byte) (wake bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for len(b) >= unix.SizeofInotifyEvent {
@@ -130,6 +133,7 @@ func (n *inotify) note(b []byte) {
 		end := unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(b[12:]))
 		name := strings.TrimRight(string(b[unix.SizeofInotifyEvent:end]), "\x00")
 		b = b[end:]
+		wake = wake || mask != unix.IN_MODIFY
 		dir, known := n.dirs[wd]
 		switch {
 		case mask&unix.IN_IGNORED != 0:
@@ -137,8 +141,25 @@ func (n *inotify) note(b []byte) {
 		case mask&unix.IN_Q_OVERFLOW != 0 || name == "" || len(n.names) > maxNames:
 			n.lost = true
 		case known:
-			path := filepath.Join(dir, name)
-			n.names[path] = n.names[path] || mask&(unix.IN_CLOSE_WRITE|unix.IN_MOVED_TO) != 0
+			n.names[filepath.Join(dir, name)] = eventOf(mask)
 		}
 	}
+	return wake
+}
+
+func eventOf(mask uint32) event {
+	switch {
+	case mask&(unix.IN_CLOSE_WRITE|unix.IN_MOVED_TO) != 0:
+		return closed
+	case mask&unix.IN_MODIFY != 0:
+		return written
+	}
+	return other
+}
+
+// endsWithWrite reports whether the last change of a file was a write. Setting the
+// modification time causes the same event as a write, but no close follows it.
+func endsWithWrite(info os.FileInfo) bool {
+	s, ok := info.Sys().(*syscall.Stat_t)
+	return ok && s.Mtim == s.Ctim
 }

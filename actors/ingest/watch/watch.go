@@ -27,6 +27,9 @@ const (
 	// Quiet is for how long a file did not change that may still be written, where
 	// the system does not tell.
 	Quiet = 10 * time.Second
+	// quietOpen replaces Quiet for a file that was written and not closed, according
+	// to the events. It is finite because the close event can be lost.
+	quietOpen = time.Hour
 	// relist is how often the directory is listed in spite of events.
 	relist = time.Minute
 )
@@ -37,14 +40,14 @@ type Config struct {
 	// Pattern chooses files by name, as a shell does but for upper and lower case;
 	// empty is all.
 	Pattern string
-	// Subfolders has files in directories below Path be told, too.
+	// Subfolders includes the directories below Path.
 	Subfolders bool
 	// Except are directories below Path that are left out.
 	Except []string
 	// Now tells the time; nil is time.Now.
 	Now func() time.Time
 
-	remote bool // a test has it be so
+	remote, noLeases bool // set by tests
 }
 
 // File is a file that is complete.
@@ -74,10 +77,10 @@ type Dir struct {
 
 type file struct {
 	File
-	due    time.Time // when to look again
-	closed bool      // its writer has closed it, by an event
-	why    string    // it is not ready; empty is beingWritten
-	seen   time.Time // when it was last listed
+	due  time.Time // when to look again
+	last event     // the last write or close
+	why  string    // it is not ready; empty is beingWritten
+	seen time.Time // when it was last listed
 }
 
 // Open begins to watch. Close ends it.
@@ -111,8 +114,8 @@ func (d *Dir) Wait(ctx context.Context) {
 	}
 }
 
-// Next returns up to n complete files, the oldest first. Each is to be told of by
-// Gone or Later.
+// Next returns up to n complete files, the oldest first. The caller must pass each
+// one to Gone or Later.
 //
 // Errors: the directory cannot be read.
 func (d *Dir) Next(n int) ([]File, error) {
@@ -138,8 +141,7 @@ func (d *Dir) Next(n int) ([]File, error) {
 	return next, nil
 }
 
-// Later has a file be looked at again after a while, for a reason that Skipped
-// tells.
+// Later schedules another check of a file. Until then, Skipped reports the reason.
 func (d *Dir) Later(name string, after time.Duration, why string) {
 	if f := d.files[name]; f != nil {
 		f.due, f.why = d.cfg.Now().Add(after), why
@@ -157,15 +159,34 @@ func (d *Dir) Gone(name string) {
 // Path is where a file is.
 func (d *Dir) Path(name string) string { return filepath.Join(d.cfg.Path, name) }
 
-// Free reports whether nobody writes a file for certain.
-func (d *Dir) Free(name string) bool { return !d.remote && writerOf(d.Path(name)) == nobody }
+// Changed reports whether the file, which is now at path, differs from f or is open
+// for writing.
+func (d *Dir) Changed(f File, path string) bool {
+	if d.writer(path) == somebody {
+		return true
+	}
+	info, err := os.Lstat(path)
+	return err == nil && !f.Same(&File{Size: info.Size(), At: info.ModTime()})
+}
+
+// SameDir reports whether two paths lead to the same existing directory.
+func SameDir(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(x, y)
+}
 
 // update learns what changed.
 func (d *Dir) update() error {
 	if d.events != nil {
 		names, lost := d.events.take()
-		for name, closed := range names {
-			d.see(name, closed)
+		for name, last := range names {
+			d.see(name, last)
+		}
+		if lost {
+			for _, f := range d.waiting {
+				f.last = other
+			}
 		}
 		if !lost && d.cfg.Now().Sub(d.listed) < max(relist, 100*d.took) {
 			return nil
@@ -211,22 +232,22 @@ func (d *Dir) walk(dir string, now time.Time) error {
 		return err
 	}
 	for _, e := range entries {
-		d.entry(filepath.Join(dir, e.Name()), e, now, false)
+		d.entry(filepath.Join(dir, e.Name()), e, now, other)
 	}
 	return nil
 }
 
 // see looks at one name of which there was an event.
-func (d *Dir) see(name string, closed bool) {
+func (d *Dir) see(name string, last event) {
 	info, err := os.Lstat(d.Path(name))
 	if err != nil {
 		d.Gone(name)
 		return
 	}
-	d.entry(name, fs.FileInfoToDirEntry(info), d.cfg.Now(), closed)
+	d.entry(name, fs.FileInfoToDirEntry(info), d.cfg.Now(), last)
 }
 
-func (d *Dir) entry(name string, e fs.DirEntry, now time.Time, closed bool) {
+func (d *Dir) entry(name string, e fs.DirEntry, now time.Time, last event) {
 	if e.IsDir() {
 		d.folder(name, now)
 		return
@@ -240,17 +261,19 @@ func (d *Dir) entry(name string, e fs.DirEntry, now time.Time, closed bool) {
 		f = &file{File: File{Name: name}}
 		d.files[name], d.waiting[name] = f, f
 	}
-	if f.seen = now; closed {
-		f.closed, f.due = true, time.Time{}
+	if f.seen = now; last != other {
+		f.last, f.due = last, time.Time{}
+		d.files[name] = new(*f) // invalidates its entry in ready
+		f = d.files[name]
 		d.waiting[name] = f
 	}
 }
 
-// folder goes into a directory, or skips it. What cannot be read is told of as
-// skipped: the others have nothing to do with it.
+// folder goes into a directory, or skips it. An unreadable directory is reported
+// as skipped and does not affect the others.
 func (d *Dir) folder(name string, now time.Time) {
 	for _, except := range d.cfg.Except {
-		if filepath.Clean(except) == d.Path(name) {
+		if SameDir(except, d.Path(name)) {
 			return
 		}
 	}
@@ -258,6 +281,8 @@ func (d *Dir) folder(name string, now time.Time) {
 	case strings.HasPrefix(filepath.Base(name), "."):
 	case !d.cfg.Subfolders:
 		d.skipped[name] = "it is a folder, and subfolders are not included"
+	case ingest.IsPartial(filepath.Base(name)):
+		d.skipped[name] = "it is a folder with the name of a partial upload"
 	default:
 		if err := d.walk(name, now); err != nil {
 			d.skipped[name] = "it is a folder that cannot be read"
@@ -278,11 +303,13 @@ func (d *Dir) look(name string, f *file, now time.Time) {
 	}
 	f.File = at
 	wait := time.Duration(0)
-	switch d.writer(name) {
+	switch d.writer(d.Path(name)) {
 	case somebody:
-		f.closed, wait = false, Pause
+		wait = Pause
 	case unknown:
-		if !f.closed {
+		if f.last == written && endsWithWrite(info) {
+			wait = quietOpen - now.Sub(at.Since)
+		} else if f.last != closed {
 			wait = Quiet - now.Sub(at.Since)
 		}
 	}
@@ -298,11 +325,11 @@ func (d *Dir) look(name string, f *file, now time.Time) {
 	heap.Push(&d.ready, &ready)
 }
 
-func (d *Dir) writer(name string) writer {
-	if d.remote {
+func (d *Dir) writer(path string) writer {
+	if d.remote || d.cfg.noLeases {
 		return unknown
 	}
-	return writerOf(d.Path(name))
+	return writerOf(path)
 }
 
 // writer says whether somebody has a file open for writing.
@@ -314,14 +341,22 @@ const (
 	somebody
 )
 
+// event is what last happened to a file.
+type event int
+
+const (
+	other   event = iota
+	written       // it was modified and not closed since
+	closed        // a writer closed it or moved it here
+)
+
 // events tell which files changed.
 type events interface {
-	// add has those of a directory be told, too, under its name; false when there
-	// are too many.
+	// add watches a directory under the given name. It returns false at the
+	// system's limit of watches.
 	add(path, name string) bool
-	// take returns the names that changed, and of which a writer closed the file or
-	// moved it here; lost when some were lost.
-	take() (names map[string]bool, lost bool)
+	// take returns the last event of each changed name, and whether events were lost.
+	take() (names map[string]event, lost bool)
 	changed() <-chan struct{}
 	close()
 }

@@ -227,3 +227,31 @@ func BenchmarkFiles(b *testing.B) {
 		})
 	}
 }
+
+// The agent gets no lease on another user's file, so only events show that it is open.
+func TestAnotherUsersRecorderMayPause(t *testing.T) {
+	t.Parallel()
+	f := open(t, Config{noLeases: true})
+	f.next()
+	recorder := f.create("recording")
+	if _, err := recorder.WriteString("x"); err != nil {
+		t.Fatal(err)
+	}
+	f.write("later", "x")
+	f.comes("later") // so the earlier events have arrived
+	f.time = f.time.Add(10 * Quiet)
+	f.next()
+	recorder.Close()
+	f.comes("recording")
+}
+
+func TestPartialAndLinkedFoldersAreLeftOut(t *testing.T) {
+	t.Parallel()
+	f := open(t, Config{Subfolders: true, Except: []string{"link"}})
+	f.write("photo.download/a", "x")
+	f.write("done/a", "x")
+	if err := os.Symlink("done", f.Path("link")); err != nil {
+		t.Fatal(err)
+	}
+	f.next()
+}
