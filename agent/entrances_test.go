@@ -46,6 +46,7 @@ func samples() []sample {
 		{"photo.jpg", "image/jpeg", picturetest.WithThumbnail(40, 30), one("40x30"), false},
 		{"hdr.jpg", "image/jpeg", picturetest.HDR(40, 30), one("40x30"), false},
 		{"trailer.jpg", "image/jpeg", join(jpeg(40, 30), "SEFHg\x00\x00\x00SEFT"), one("40x30"), false},
+		{"two-lenses.jpg", "image/jpeg", join(jpeg(40, 30), "\x00\x00\x01\x0a\x08\x00\x00\x00DualShot", jpeg(8, 8), "SEFT"), one("40x30"), false},
 		{"restarts.jpg", "image/jpeg", picturetest.WithRestarts(), one("30x20"), false},
 		{"still.webp", "image/webp", picturetest.WebP(40, 30), one("40x30"), false},
 		{"moving.gif", "image/gif", picturetest.GIF(9, 7), one("9x7"), false},
@@ -70,6 +71,7 @@ type entrance struct {
 // TestEveryEntranceGivesTheSame brings each sample through each entrance.
 func TestEveryEntranceGivesTheSame(t *testing.T) {
 	p := newProc(t)
+	p.env = []string{"FRAMEDB_INGEST_MEMORY_BYTES=16777216"}
 	p.up()
 	c, err := client.New(client.Config{Addrs: []string{"http://" + p.addr}})
 	if err != nil {
@@ -113,6 +115,27 @@ func TestEveryEntranceGivesTheSame(t *testing.T) {
 			}
 		}
 	}
+
+	// One batch exceeds the agent's memory, and each of its frames has another size.
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	for n := range 12 {
+		part, _ := form.CreateFormField(fmt.Sprintf("%d/%dx8", n, n+1))
+		part.Write(make([]byte, 2<<20))
+	}
+	form.Close()
+	res, err := http.Post("http://"+p.addr+"/v1/ingest/cam-0-0", form.FormDataContentType(), &body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.Body.Close()
+	eventually(t, func() error {
+		stored, recorded := rdb.Keys(t.Context(), `cam-0-0\?*x8`).Val(), rdb.Keys(t.Context(), "framedb:framesizes:*").Val()
+		if len(stored) != 12 || len(recorded) == 0 {
+			return fmt.Errorf("a large batch: %s, %d frames stored, %d with recorded sizes", res.Status, len(stored), len(recorded))
+		}
+		return nil
+	})
 }
 
 // storedSizes are those of the frames of a source, in their order. Their data have

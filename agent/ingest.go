@@ -94,8 +94,6 @@ type hold struct {
 
 func (h *hold) Grow(b []byte, n int) ([]byte, error) { return h.service.Grow(h.Grant, b, n) }
 
-func (h *hold) Add(o httpapi.Hold) { h.Grant.Add(o.(*hold).Grant) }
-
 // KeepSubfolders implements httpapi.Ingest.
 func (f frontDoor) KeepSubfolders() bool { return f.keep(fieldsSubfolders) }
 

@@ -186,7 +186,7 @@ func TestFramesComeInByEveryWay(t *testing.T) {
 	p.change(http.MethodDelete, "/v1/ingestions/cam-2", "")
 	p.change(http.MethodDelete, "/v1/ingestions/cam-1", "") // the inputs end with it
 	eventually(t, func() error {
-		if n := strings.Count(p.log.String(), "frames are not fetched any more"); n < 3 {
+		if n := strings.Count(p.log.String(), "input stopped"); n < 3 {
 			return fmt.Errorf("%d inputs ended", n)
 		}
 		return nil

@@ -144,12 +144,14 @@ type Server struct {
 	metrics *metrics
 	// wasReady is true once Ready returned nil.
 	wasReady atomic.Bool
-	paths    *dataPaths
-	budget   *budget // bytes of frames in hand
-	answers  *budget // bytes of large answers
-	listings *budget // lists of frames
-	sweeps   *budget // sweeps of clusters
-	streams  *budget // event streams
+	// refusalLogged is when refused frames were last logged.
+	refusalLogged atomic.Pointer[time.Time]
+	paths         *dataPaths
+	budget        *budget // bytes of frames in hand
+	answers       *budget // bytes of large answers
+	listings      *budget // lists of frames
+	sweeps        *budget // sweeps of clusters
+	streams       *budget // event streams
 
 	transfers      *budget // bytes of memory for objects on their way
 	objectListings *budget // lists of objects

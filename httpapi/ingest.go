@@ -42,13 +42,30 @@ type Hold interface {
 	// Grow returns a buffer with what b holds and room for at least n bytes in all.
 	// It takes b, which is nil or one of its own, back. Errors: those of Ingest.Hold.
 	Grow(b []byte, n int) ([]byte, error)
-	// Add takes over what another one holds.
-	Add(Hold)
 	// Release gives all of it back; again, it does nothing.
 	Release()
 }
 
+// v1Ingest also logs refusals, because cameras and video tools do not read the answer.
 func (s *Server) v1Ingest(c *gin.Context) (reply, error) {
+	r, err := s.ingestBody(c)
+	if err != nil {
+		s.logRefusal(c, err)
+	}
+	return r, err
+}
+
+// refusalLogPause is the shortest time between two log lines about refused frames.
+const refusalLogPause = 10 * time.Second
+
+func (s *Server) logRefusal(c *gin.Context, err error) {
+	last := s.refusalLogged.Load()
+	if (last == nil || time.Since(*last) >= refusalLogPause) && s.refusalLogged.CompareAndSwap(last, new(time.Now())) {
+		s.cfg.Logger.Warn("refused frames sent over HTTP", "source", clip(c.Param("source")), "sender", c.Request.RemoteAddr, "err", err)
+	}
+}
+
+func (s *Server) ingestBody(c *gin.Context) (reply, error) {
 	in, err := takeInOf(c)
 	if err != nil {
 		return reply{}, err
@@ -126,11 +143,11 @@ func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 		_, err := io.ReadFull(r, b)
 		return b, err
 	}
-	b := held.Buffer(partPiece)[:0]
+	var b []byte
 	for {
 		if len(b) == cap(b) {
 			var err error
-			if b, err = held.Grow(b, min(2*cap(b), wire.MaxFrame+1)); err != nil {
+			if b, err = held.Grow(b, min(max(partPiece, 2*cap(b)), wire.MaxFrame+1)); err != nil {
 				return nil, err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
+	"path"
 	"strconv"
 	"strings"
 
@@ -50,16 +51,16 @@ type batch struct {
 	server  *Server
 	frames  []batchFrame
 	known   map[string]int // by what stands before the size in the name of a part
+	memory  Hold           // of the frames that are not taken in; nil if there are none
 	held    int64          // bytes of frames that are not taken in
 	taken   int            // frames that are
 	results []ingest.Result
 }
 
-// batchFrame is one frame with the memory of its data.
+// batchFrame is one frame of a batch.
 type batchFrame struct {
 	ingest.Frame
-	bad  error // why it cannot be taken
-	held Hold
+	bad error // why it cannot be taken
 }
 
 // ingestBatch takes in the frames of a multipart body: each part is a frame in
@@ -120,16 +121,17 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 		return err
 	}
 	f := &b.frames[i]
-	if f.bad == nil && f.held == nil {
-		if f.held, err = b.server.cfg.Ingest.Hold(partPiece); err != nil {
+	if b.memory == nil {
+		if b.memory, err = b.server.cfg.Ingest.Hold(partPiece); err != nil {
 			return err
 		}
 	}
 	if f.bad == nil {
 		var data []byte
-		data, err = fill(part, f.held, -1)
+		data, err = fill(part, b.memory, -1)
 		if errors.Is(err, wire.ErrTooLarge) {
 			f.bad, err = wire.InField("sizes", err), nil
+			b.held += wire.MaxFrame
 		} else if err == nil {
 			b.held += int64(len(data))
 			f.add(data, size)
@@ -144,7 +146,7 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 // frameOf finds the frame that a part is of by its name, or begins one.
 func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, err error) {
 	label, size := "", name
-	if at := strings.LastIndexByte(name, '/'); at >= 0 {
+	if at := strings.LastIndexByte(name, '/'); at >= 0 && path.Ext(name) == "" { // not a file's path
 		label, size = name[:at], name[at+1:]
 	} else if !wire.IsSize(name) {
 		size = "" // forms name their files as they like
@@ -213,20 +215,15 @@ func (f *batchFrame) add(data []byte, size string) {
 // take takes the frames in that were not, up to the n-th.
 func (b *batch) take(ctx context.Context, n int) error {
 	var good []ingest.Frame
-	var held Hold
-	for i := b.taken; i < n; i++ {
-		switch f := &b.frames[i]; {
-		case f.bad != nil:
-			continue
-		case held == nil:
-			held = f.held
-		default:
-			held.Add(f.held)
+	for _, f := range b.frames[b.taken:n] {
+		if f.bad == nil {
+			good = append(good, f.Frame)
 		}
-		good = append(good, b.frames[i].Frame)
 	}
 	var results []ingest.Result
 	if len(good) > 0 {
+		held := b.memory
+		b.memory = nil // Take releases it
 		var err error
 		if results, err = b.server.cfg.Ingest.Take(ctx, b.in.source, good, b.in.level, held); err != nil {
 			return err
@@ -239,23 +236,17 @@ func (b *batch) take(ctx context.Context, n int) error {
 			r, results = results[0], results[1:]
 		}
 		b.results = append(b.results, r)
-		f.release()
+		*f = batchFrame{}
 	}
-	b.held = 0
+	b.release()
 	return nil
 }
 
-func (f *batchFrame) release() {
-	if f.held != nil {
-		f.held.Release()
-	}
-	*f = batchFrame{bad: f.bad}
-}
-
 func (b *batch) release() {
-	for i := range b.frames {
-		b.frames[i].release()
+	if b.memory != nil {
+		b.memory.Release()
 	}
+	b.memory, b.held = nil, 0
 }
 
 // isParts reports whether a body that begins so has parts, and with which boundary.

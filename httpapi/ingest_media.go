@@ -92,7 +92,7 @@ func (in *takeIn) kind() bodyKind {
 	switch in.media {
 	case wire.ContentFrames:
 		return streamOfFrames
-	case "multipart/x-mixed-replace", contentMJPEG:
+	case "multipart/x-mixed-replace":
 		return streamOfPictures
 	case "multipart/form-data", "multipart/mixed":
 		return batchOfFrames
@@ -101,6 +101,9 @@ func (in *takeIn) kind() bodyKind {
 	}
 	if strings.HasPrefix(in.media, "image/") {
 		return oneFrame
+	}
+	if strings.HasPrefix(in.media, "video/") { // MJPEG has many names; the scanner names other formats
+		return streamOfPictures
 	}
 	return notTaken
 }
@@ -149,8 +152,8 @@ func (in *takeIn) checkParameters() error {
 	return nil
 }
 
-// detect finds out what a body is of which nobody said it. One without a length is
-// a stream.
+// detect derives the media type from the start of the body. A body of unknown
+// length is a stream, unless the request has parameters of a single frame.
 func (in *takeIn) detect(length int64) error {
 	start := make([]byte, 512)
 	n, err := io.ReadFull(in.body, start)
@@ -159,13 +162,14 @@ func (in *takeIn) detect(length int64) error {
 	}
 	start = start[:n]
 	in.start, in.body = start, io.MultiReader(bytes.NewReader(start), in.body)
+	single := in.size != "" || in.key != (wire.FrameKey{}) || in.count != nil || in.ttl != 0 || in.id != ""
 	boundary, parts := isParts(start)
 	switch {
 	case parts && bytes.Contains(bytes.ToLower(start), []byte("content-disposition")):
 		in.media, in.options = "multipart/form-data", map[string]string{"boundary": boundary}
 	case ingest.IsStream(start):
 		in.media = wire.ContentFrames
-	case parts || length < 0:
+	case parts || bytes.HasPrefix(bytes.ToLower(start), []byte("content-")), !single && (length < 0 || length > wire.MaxFrame):
 		in.media = contentMJPEG
 	default:
 		in.media = contentRaw

@@ -89,7 +89,8 @@ func TestLinesOfAnAnswer(t *testing.T) {
 func TestWhatABodyIs(t *testing.T) {
 	frame := framesOf(t, ingest.Frame{ID: "1", Sizes: []ingest.Size{{Name: "6x4", Data: []byte("x")}}})
 	mixed := "--x\r\nContent-Type: image/png\r\n\r\n" + picture(6, 4) + "\r\n--x\r\n"
-	for name, body := range map[string]string{"picture": picture(6, 4), "form": form("file", picture(6, 4)), "frames": frame, "parts": mixed} {
+	for name, body := range map[string]string{"picture": picture(6, 4), "form": form("file", picture(6, 4)), "frames": frame, "parts": mixed,
+		"no first boundary": mixed[5:], "path as name": form("up/a.png", picture(6, 4))} {
 		for _, media := range []string{"", "application/x-www-form-urlencoded"} {
 			a, d := ingestAPI(t)
 			a.do("POST", "/v1/ingest/cam-1", body, "Content-Type", media).want(t, 200)
@@ -103,6 +104,21 @@ func TestWhatABodyIs(t *testing.T) {
 	r := a.do("POST", "/v1/ingest/cam-1", "\x00\x00\x00\x18ftypheic"+strings.Repeat(" ", 99), "Content-Type", "image/heic")
 	if r.refused(t, wire.CodeInvalidArgument, "size"); !strings.Contains(r.body, "HEIC is not taken in: convert it to JPEG") {
 		t.Errorf("answer %s", r.body)
+	}
+}
+
+func TestBodiesOfUnknownLength(t *testing.T) {
+	for _, c := range []struct{ query, media, body, want string }{
+		{"", "video/x-mjpeg", picture(6, 4) + picture(6, 4), "__2"},
+		{"", "video/mp4", "\x00\x00\x00\x18ftypisom", "ffmpeg"},
+		{"?size=8x8", "", "raw pixels", "__1"},
+	} {
+		a, _ := ingestAPI(t)
+		req, res := httptest.NewRequest("POST", "http://localhost/v1/ingest/cam-1"+c.query, io.MultiReader(strings.NewReader(c.body))), httptest.NewRecorder()
+		req.Header.Set("Content-Type", c.media)
+		if a.server.Handler().ServeHTTP(res, req); !strings.Contains(res.Body.String(), c.want) {
+			t.Errorf("%s%s: %s", c.media, c.query, res.Body)
+		}
 	}
 }
 

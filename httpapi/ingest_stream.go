@@ -67,7 +67,12 @@ func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply
 		out.most = maxEndless
 	}
 	// A caller that has gone is no reason to forget the frames that it sent.
-	err = from(context.WithoutCancel(c.Request.Context()), in.source, body, in.level, out.result)
+	err = from(context.WithoutCancel(c.Request.Context()), in.source, body, in.level, func(r ingest.Result) error {
+		if r.Error != nil {
+			s.logRefusal(c, r.Error)
+		}
+		return out.result(r)
+	})
 	if body.stopped() && err != nil {
 		err = later(wire.CodeUnavailable, "the agent is stopping: send what has no result to another one, or again")
 	}
@@ -76,6 +81,7 @@ func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply
 		return reply{}, err
 	}
 	if err != nil {
+		s.logRefusal(c, err)
 		out.end.Error = s.toWire(c, route{path: "/v1/ingest/:source"}, err)
 	}
 	out.finish()

@@ -61,11 +61,6 @@ func (h *held) Grow(b []byte, n int) ([]byte, error) {
 	return append(make([]byte, 0, n), b...), nil
 }
 
-func (h *held) Add(o httpapi.Hold) {
-	other := o.(*held)
-	h.n, other.n = h.n+other.n, 0
-}
-
 func (d *door) add(n int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -991,7 +991,7 @@ paths:
         - `application/x-framedb-frames`: a stream of frames, one behind the other, integers big endian: 4 bytes length of the head,
           4 bytes length of the data, the head in JSON (`{"frame", "id", "count", "ttl_ms", "sizes": [{"size", "bytes"}, ...]}`, only
           `sizes` is needed), the data of the sizes in their order.
-        - `multipart/x-mixed-replace` or `video/x-motion-jpeg`: pictures one behind the other, as cameras and video tools give them. What
+        - `multipart/x-mixed-replace` or `video/*` (MJPEG): pictures one behind the other, as cameras and video tools give them. What
           else is between them is passed over, and one that is broken or cut has a result with the error.
 
         Without a Content-Type, and with the `application/x-www-form-urlencoded` of curl, the body is looked at to find out what it is.
