@@ -63,7 +63,7 @@ func TestSettingsSayWhatIsKept(t *testing.T) {
 		if got := b.rdb().Get(t.Context(), f.Key.Count()).Val(); got != c.count {
 			t.Errorf("case %d: count %q", i, got)
 		}
-		if ttl := b.rdb().PTTL(t.Context(), f.Key.Count()).Val(); (ttl > 0) != (c.settings.TTLMS > 0) {
+		if ttl := b.rdb().PTTL(t.Context(), f.Key.Count()).Val(); (ttl > 0) != (c.settings.TTL > 0) {
 			t.Errorf("case %d: lives for %v", i, ttl)
 		}
 	}

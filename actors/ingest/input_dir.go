@@ -131,9 +131,17 @@ func (d *dirFetcher) wholeFile() int64 { return min(wire.MaxFrame, d.Service.mem
 
 // take ingests the frames of files that were read, and takes the files away.
 func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
-	refused, err := d.takeAll(ctx, b.frames, b.grant)
-	if err != nil {
-		return err
+	defer b.grant.Release()
+	refused := map[int]error{}
+	// Each frame of a call costs memory besides its data, and a file may hold very many.
+	for from := 0; from < len(b.frames); from += wire.MaxBatchFrames {
+		some, err := d.takeAll(ctx, b.frames[from:min(from+wire.MaxBatchFrames, len(b.frames))], b.grant.lend())
+		if err != nil {
+			return err
+		}
+		for i, why := range some {
+			refused[from+i] = why
+		}
 	}
 	for _, f := range b.files {
 		for i := range f.frames {

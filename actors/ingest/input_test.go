@@ -25,9 +25,6 @@ import (
 // fetching runs a fetcher until the returned function is called.
 func (b *bed) fetching(in Input) (stop func()) {
 	b.t.Helper()
-	if err := in.validate(); err != nil {
-		b.t.Fatal(err)
-	}
 	f := &Fetcher{Service: b.service, Source: source, Input: in, Queues: b.cluster}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Status is what the service has in hand.
+// Status describes the frames that wait in memory or in the spool.
 type Status struct {
 	MemoryBytes int64
 	SpoolFrames uint64
@@ -29,7 +29,7 @@ type Trouble struct {
 	Reason string
 }
 
-// Status tells what the service has in hand.
+// Status returns the current status.
 func (s *Service) Status() Status {
 	st := Status{MemoryBytes: s.memory.inUse() + s.drains.inUse()}
 	for _, l := range s.allLanes() {
@@ -82,7 +82,7 @@ func (s *Service) Backlog(source wire.SourceID) Backlog {
 	return b
 }
 
-// LaneStatus is what one source has in hand at one target.
+// LaneStatus describes the backlog of one source at one target.
 type LaneStatus struct {
 	Source wire.SourceID
 	Target TargetName

@@ -110,7 +110,7 @@ func (c *call) begin() error {
 			return refuse("ack", "replicated:%d: %s has %d replicas; ask for no more, or scale its cluster to %d members", n, t.Name, t.Replicas, n+1)
 		}
 	}
-	if c.opts.Grant == nil {
+	if c.opts.Grant == nil && len(c.frames) > 0 {
 		n := int64(0)
 		for i := range c.frames {
 			n += int64(c.frames[i].Bytes())

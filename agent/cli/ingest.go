@@ -48,7 +48,7 @@ func (a *app) ingestCommand() *cobra.Command {
 	o := ingestFlags{format: ingestAuto}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
-		Short: "Give frames to the agent, or show what it has in hand",
+		Short: "Send frames to the agent, or show its backlog",
 		Long: `Give frames of a source to the agent, which writes them where the source goes and
 keeps them on disk while that is down or slow. Pictures (JPEG, PNG, WebP, GIF, PNM,
 BMP) may stand one behind the other, as video tools pipe them; with --size a file is

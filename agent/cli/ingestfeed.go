@@ -144,7 +144,7 @@ func (f *feeder) images(r io.Reader) error {
 		img, err := scanner.Next()
 		switch {
 		case err == io.EOF && !sent:
-			return wire.Errorf(wire.CodeMalformed, "no frame came: see whether the program that was to send some has failed")
+			return wire.Errorf(wire.CodeMalformed, "no frame came: check whether the sending program failed")
 		case err == io.EOF:
 			return nil
 		case images.Skipped(err):

@@ -195,9 +195,9 @@ type failedFrames struct {
 
 func (e *failedFrames) Error() string {
 	if e.files > 1 {
-		return fmt.Sprintf("%d of %d files failed, or a part of them, as said above", e.bad, e.files)
+		return fmt.Sprintf("%d of %d files failed in whole or in part; the reasons are above", e.bad, e.files)
 	}
-	return fmt.Sprintf("%s failed, the first as said above", plural(e.frames, "frame"))
+	return fmt.Sprintf("%s failed; the first reason is above", plural(e.frames, "frame"))
 }
 
 func (e *failedFrames) Unwrap() error { return e.first }

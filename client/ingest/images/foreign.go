@@ -44,6 +44,7 @@ var foreignStarts = []struct {
 	{"IIRO\x08\x00", foreign{"camera raw", false}},
 	{"IIU\x00.\x00\x00\x00", foreign{"camera raw", false}},
 	{"PK\x03\x04", foreign{"ZIP", false}},
+	{"\x00\x00\x01\x00.\x00...\x00.\x00\x20\x00", foreign{"ICO", false}},
 	{"%PDF-", foreign{"PDF", false}},
 	{"8BPS", foreign{"Photoshop", false}},
 	{"<svg", foreign{"SVG", false}},
