@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -79,6 +80,18 @@ func TestNoPictureIsSkippedSilently(t *testing.T) {
 	}
 	if all, bad := images.Pictures([]byte(strings.Repeat("\xff\xd8\xff\xe0\x00\x02", 1000) + jpeg)); len(all) != 1 || len(bad) != 21 {
 		t.Errorf("1,000 broken pictures: %d whole, %d errors", len(all), len(bad))
+	}
+}
+
+// The test is not parallel because it counts the allocations of the process.
+func TestALongRecordingIsNotCopied(t *testing.T) {
+	data := bytes.Repeat(encode(t, images.JPEG, 8, 8), 200)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	all, _ := images.Pictures(data)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; len(all) != 200 || allocated > 100*uint64(len(data)) {
+		t.Errorf("%d pictures; %d bytes allocated for a file of %d", len(all), allocated, len(data))
 	}
 }
 

@@ -135,9 +135,12 @@ func formatOf(b []byte) Format {
 	return ""
 }
 
-// isCutStart reports whether b, which is the last of a stream, is the very begin
-// of a picture.
+// isCutStart reports whether b, the rest of a stream, is only the first few bytes of
+// a picture.
 func isCutStart(b []byte) bool {
+	if len(b) >= look {
+		return false
+	}
 	for _, start := range []string{"\xff\xd8\xff", string(pngStart), "GIF89a", "GIF87a", "RIFF", "P5", "P6"} {
 		if text := strings.TrimSpace(string(b)); text != "" && strings.HasPrefix(start, text) {
 			return true
