@@ -61,6 +61,9 @@ func (a *application) run(ctx context.Context) error {
 	if err := a.observe(); err != nil {
 		return err
 	}
+	if err := a.move(); err != nil {
+		return err
+	}
 	a.keepKnowledge(ctx)
 	if a.settled() {
 		return a.result()

@@ -1,0 +1,35 @@
+package process
+
+import (
+	"path/filepath"
+	"slices"
+)
+
+// move gives the members the node's present address. It does so only while none of the
+// cluster's servers runs, because stopping them would lose frames. A member's file is
+// written after its Sentinel's, so that an interrupted move is repeated.
+func (a *application) move() error {
+	if slices.ContainsFunc(a.c.members, func(m *member) bool { return a.runs[m.redis(a.Driver).conf()] || a.runs[m.sentinel().conf()] }) ||
+		!slices.ContainsFunc(a.c.members, func(m *member) bool { return m.file.Host != a.cfg.Host }) {
+		return nil
+	}
+	a.log.Info("the cluster moves to the node's new address", "cluster", a.c.name, "host", a.cfg.Host)
+	for _, m := range a.c.members {
+		m.file.Host = a.cfg.Host
+		s := m.sentinel()
+		k, knows, err := readKnowledge(s.conf())
+		if knows {
+			k.claim.Master.Host = a.cfg.Host
+			err = writeFile(s.conf(), sentinelConf(&a.cfg, s, &a.spec, k, beside{}))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, m := range a.c.members {
+		if err := writeJSON(filepath.Join(m.dir, memberName), m.file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
