@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -80,6 +81,9 @@ type transportError struct {
 
 func (e *transportError) Error() string {
 	text := fmt.Sprintf("no answer from %s: %v", e.addr, e.err)
+	if untrusted := new(tls.CertificateVerificationError); errors.As(e.err, &untrusted) {
+		text += " (" + EnvCACert + " must name the agents' tls_ca_file, and their certificate must not have expired)"
+	}
 	if len(e.others) > 0 {
 		text += "; nor from " + strings.Join(e.others, ", ")
 	}

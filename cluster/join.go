@@ -179,7 +179,7 @@ func (j *joiner) once(entry, key string, do func() error) {
 		defer j.mu.Unlock()
 		delete(j.busy, key)
 		if err != nil && entry != "" {
-			j.reasons[entry] = err.Error()
+			j.reasons[entry] = err.Error() + keyHint(err.Error())
 		}
 	})
 }

@@ -16,7 +16,7 @@ type lineWriter struct{ log *slog.Logger }
 // Write gets one line at a time.
 func (w lineWriter) Write(line []byte) (int, error) {
 	level, msg := splitLine(strings.TrimSpace(string(line)))
-	w.log.Log(context.Background(), level, msg)
+	w.log.Log(context.Background(), level, msg+keyHint(msg))
 	return len(line), nil
 }
 
@@ -35,4 +35,12 @@ func splitLine(line string) (slog.Level, string) {
 		level = slog.LevelError
 	}
 	return level, strings.TrimPrefix(msg, "memberlist: ")
+}
+
+// keyHint explains memberlist's messages about encryption, which have no error types.
+func keyHint(msg string) string {
+	if strings.Contains(msg, "keys could decrypt") || strings.Contains(msg, "remote state is not encrypted") || strings.Contains(msg, "encryption is not configured") {
+		return " (it has another gossip key: give all agents the same gossip_key_file)"
+	}
+	return ""
 }

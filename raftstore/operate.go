@@ -112,7 +112,7 @@ func (s *Store) transferHere(ctx context.Context, to wire.NodeName) error {
 	}
 	return s.membership.change(ctx, func() error {
 		if err := s.handOver(to); err != nil {
-			return wire.Errorf(wire.CodeConflict, "the lead could not be given away: %v", err)
+			return wire.Errorf(wire.CodeConflict, "leadership could not be transferred (%v): the target may be down, behind or out of disk space; framedb status shows which", err)
 		}
 		return nil
 	})

@@ -114,7 +114,7 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 			return err
 		}
 		return wire.Errorf(wire.CodeUnavailable,
-			"port %d at %s is taken by another program: end that one (ss -ltnp 'sport = :%d' names it); what has this port for life starts then by itself",
+			"port %d at %s is taken by another program, or by a server left from an agent with another user or data directory: stop it (ss -ltnp 'sport = :%d' names it), and this one starts by itself",
 			s.Port, s.Host, s.Port)
 	}
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {

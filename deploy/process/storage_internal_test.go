@@ -196,3 +196,10 @@ func TestLastErrorOfMariaDB(t *testing.T) {
 		}
 	}
 }
+
+func TestACrashOfTiDBShowsItsCause(t *testing.T) {
+	const cause = "panic: unsupported runtime"
+	if got := lastErrorOfTiDB(cause + "\n\ngoroutine 1 [running]:\n\thack.go:41 +0xf\n"); got != cause {
+		t.Errorf("got %q", got)
+	}
+}

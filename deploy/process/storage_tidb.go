@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -74,6 +75,9 @@ func (t tidb) check(ctx context.Context, s *storage, conf []byte) error {
 	if ctx.Err() != nil || !errors.As(err, &exit) || !exit.Exited() {
 		return ctx.Err()
 	}
+	if crash := tidbCrash.FindString(said.String()); crash != "" {
+		return wire.Errorf(wire.CodeInvalidArgument, "%s crashed at the start (%s): check that this build runs on the machine, or name another one in tidb_server", t.path, crash)
+	}
 	why := strings.ReplaceAll(lastErrorOfTiDB(said.String()), "config file "+file, "the configuration")
 	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "TiDB refuses the parameters: %s", why))
 }
@@ -82,8 +86,10 @@ func (t tidb) check(ctx context.Context, s *storage, conf []byte) error {
 // quoted where that is needed.
 var tidbFatal = regexp.MustCompile(`(?m)^\[[^]]*\] \[FATAL\].*? \[error=("(?:[^"\\]|\\.)*"|[^]]*)\]`)
 
-// lastErrorOfTiDB is what was wrong: the error of its last such line, or else the
-// last line.
+// tidbCrash is the line above a Go stack trace, which gives the cause.
+var tidbCrash = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+
+// lastErrorOfTiDB returns the last fatal error, else the cause of a crash, else the last line.
 func lastErrorOfTiDB(said string) string {
 	if found := tidbFatal.FindAllStringSubmatch(said, -1); len(found) > 0 {
 		text := found[len(found)-1][1]
@@ -93,7 +99,7 @@ func lastErrorOfTiDB(said string) string {
 		return text
 	}
 	lines := strings.Split(strings.TrimSpace(said), "\n")
-	return lines[len(lines)-1]
+	return cmp.Or(tidbCrash.FindString(said), lines[len(lines)-1])
 }
 
 // create has a server bootstrap itself there, which nobody can reach but over a
