@@ -151,3 +151,14 @@ func (r *records) AllOutboxes() []*routing.Outbox {
 	}
 	return boxes
 }
+
+// DataLosses returns the latest data loss of each cluster of this node that had one.
+func (a *Actors) DataLosses() map[wire.ClusterName]instance.DataLoss {
+	all := map[wire.ClusterName]instance.DataLoss{}
+	for name, record := range a.records.all() {
+		if loss, ok := record.DataLoss(); ok {
+			all[name] = loss
+		}
+	}
+	return all
+}

@@ -82,7 +82,8 @@ type agent struct {
 	// registered is true once the log is replayed and this node is in the
 	// store with its tags; what the store shows before that is out of date.
 	registered atomic.Bool
-	failed     chan error // a part ended by itself
+	waiting    atomic.Pointer[string] // why the agent has not joined yet; nil if unknown
+	failed     chan error             // a part ended by itself
 }
 
 // Run runs an agent until ctx ends or one of its parts fails, and returns when
@@ -127,7 +128,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts every part, each of which may use those before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -365,7 +366,7 @@ func (a *agent) serve(context.Context) error {
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Members: a.members, Findings: a.findings, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
+		Members: a.members, Findings: a.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
 		Logger: a.log, Gatherer: a.metrics, Registerer: a.metrics,
 	})
 	if err != nil {
@@ -426,7 +427,10 @@ func (a *agent) ready() error {
 		return err
 	}
 	if !a.registered.Load() {
-		e := wire.Errorf(wire.CodeUnavailable, "the agent is starting: its log is not replayed yet")
+		e := wire.Errorf(wire.CodeUnavailable, "the agent is starting")
+		if why := a.waiting.Load(); why != nil {
+			e.Message += ": " + *why
+		}
 		e.RetryAfter = time.Second
 		return e
 	}

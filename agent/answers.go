@@ -23,9 +23,15 @@ func (a *agent) apiAnswers(ctx context.Context, node *wire.Node) bool {
 			return false
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node.Address+"/readyz", nil)
+	status := a.askReady(ctx, node.Address)
+	return status == http.StatusOK || status == http.StatusServiceUnavailable
+}
+
+// askReady returns the HTTP status of another agent's /readyz, or 0 without an answer.
+func (a *agent) askReady(ctx context.Context, addr string) int {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
 	if err != nil {
-		return false
+		return 0
 	}
 	req.Header.Set(wire.HeaderDeployment, a.store.Deployment())
 	network := a.network()
@@ -34,8 +40,8 @@ func (a *agent) apiAnswers(ctx context.Context, node *wire.Node) bool {
 	}}
 	res, err := way.RoundTrip(req)
 	if err != nil {
-		return false
+		return 0
 	}
 	defer res.Body.Close()
-	return res.StatusCode == http.StatusOK || res.StatusCode == http.StatusServiceUnavailable
+	return res.StatusCode
 }

@@ -4,14 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
+	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/deploy/process"
 )
 
 // check prints the configuration in force, with what a start would choose.
 //
-// Errors: those that a start would end with and that can be told before: a node
-// name that is not the data directory's, Redis' programs.
+// Errors: those of a start that can be found beforehand: a node name that differs from
+// the data directory's, missing Redis programs, unusable TLS files.
 func check(out io.Writer, cfg Config) error {
 	var errName error
 	if cfg.DataDir == "" {
@@ -24,8 +26,15 @@ func check(out io.Writer, cfg Config) error {
 	if cfg.Driver == processDriver {
 		cfg.RedisServer, cfg.RedisSentinel, errPrograms = process.Programs(cfg.RedisServer, cfg.RedisSentinel)
 	}
-	if err := errors.Join(errName, errPrograms); err != nil {
+	var errTLS error
+	if cfg.TLSCertFile != "" {
+		_, errTLS = certs.Open(cfg.tlsFiles(), slog.New(slog.DiscardHandler))
+	}
+	if err := errors.Join(errName, errPrograms, errTLS); err != nil {
 		return err
+	}
+	for _, note := range cfg.notes {
+		fmt.Fprintln(out, "#", note)
 	}
 	_, err := fmt.Fprintln(out, cfg.YAML())
 	return err

@@ -106,6 +106,8 @@ type Config struct {
 	// PageHosts are further host names under which browsers may open the page,
 	// such as that of an ingress.
 	PageHosts []string `koanf:"page_host"`
+	// AuditFile gets one JSON line for each administrative request and each deletion.
+	AuditFile string `koanf:"audit_file"`
 
 	// RedisServer and RedisSentinel are the programs that the process driver
 	// runs; default: looked up in PATH.
@@ -257,6 +259,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := loadFile(file, configPath(flags, environ), &old); err != nil {
 		return Config{}, err
 	}
+	configured := k.String("password_file")
 	if err := loadEnv(k, environ); err != nil {
 		return Config{}, err
 	}
@@ -284,6 +287,9 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	}
 	if err := k.Unmarshal("", &c); err != nil {
 		return Config{}, wrongType(err)
+	}
+	if configured != "" && configured != c.PasswordFile {
+		c.notes = append(c.notes, fmt.Sprintf("FRAMEDB_PASSWORD_FILE overrides password_file: the agent uses %s and ignores %s", c.PasswordFile, configured))
 	}
 	if err := c.expandHome(); err != nil {
 		return Config{}, err

@@ -54,6 +54,9 @@ const (
 // Errors: ErrConflict (another agent has it), ErrDiskFull, ErrInvalidArgument
 // (it cannot be made or written to).
 func openDataDir(path string) (*dataDir, error) {
+	if err := checkOwner(path, os.Geteuid()); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, dirError(path, err)
 	}

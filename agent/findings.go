@@ -2,11 +2,13 @@ package agent
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/findings"
@@ -18,6 +20,9 @@ const (
 	diskFullBelow  = 1 << 20
 	diskLowBelow   = 1 << 30
 	diskLowPercent = 5
+	// A data loss counts as degraded for lossDegrades, and stays a notice until lossKept.
+	lossDegrades = 15 * time.Minute
+	lossKept     = 24 * time.Hour
 	// renewBefore is how long before its expiry a certificate is reported.
 	renewBefore = 7 * 24 * time.Hour
 )
@@ -26,6 +31,7 @@ const (
 // because a full one causes most others.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
+	list = append(list, lossFindings(a.actors.DataLosses(), time.Now())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
 	}
@@ -100,4 +106,24 @@ func certificateFindings(node wire.NodeName, expires, now time.Time) []wire.Find
 	return []wire.Finding{{Grade: grade, Check: findings.TLS, Node: node,
 		What:   fmt.Sprintf("the certificate of agent %s %s at %s", node, verb, expires.UTC().Format(time.RFC3339)),
 		Remedy: "Replace its tls_cert_file and tls_key_file. The agent reads them again within seconds."}}
+}
+
+func lossFindings(losses map[wire.ClusterName]instance.DataLoss, now time.Time) (list []wire.Finding) {
+	for _, name := range slices.Sorted(maps.Keys(losses)) {
+		loss := losses[name]
+		if now.Sub(loss.At) > lossKept {
+			continue
+		}
+		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Frames, Cluster: name,
+			What:   fmt.Sprintf("cluster %s restarted empty at %s: all members were down at once, and its frames are lost", name, loss.At.UTC().Format(time.RFC3339)),
+			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup.", Command: "framedb cluster info " + string(name)}
+		if loss.Keys >= 0 {
+			f.What += fmt.Sprintf(" (%s when it was last seen)", findings.Count(int(loss.Keys), "key"))
+		}
+		if now.Sub(loss.At) > lossDegrades {
+			f.Grade, f.Notice = wire.GradeWarning, true
+		}
+		list = append(list, f)
+	}
+	return list
 }

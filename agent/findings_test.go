@@ -124,3 +124,23 @@ func TestCertificateFindings(t *testing.T) {
 		}
 	}
 }
+
+func TestARemovedNodeDisappears(t *testing.T) {
+	t.Parallel()
+	s := newThree(t)
+	s.up(0, 1, 2)
+	s.procs[2].term()
+	eventually(t, func() error {
+		s.procs[0].call(http.MethodDelete, "/v1/nodes/n3", "")
+		out, _ := s.procs[0].runStatus()
+		return containsAll(out, "2 nodes (2 alive")
+	})
+}
+
+func TestTheAgentSaysWhichPasswordFileCounts(t *testing.T) {
+	configured, exported := secretFile(t, "one"), secretFile(t, "two")
+	cfg, err := Load(Command().Flags(), []string{"FRAMEDB_CONFIG=" + secretFile(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
+	if missing := containsAll(fmt.Sprint(cfg.notes), "uses "+exported, "ignores "+configured); err != nil || missing != nil {
+		t.Error(err, missing)
+	}
+}

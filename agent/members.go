@@ -75,7 +75,11 @@ func (p *peers) Changed() <-chan struct{} {
 func (a *agent) members() []wire.Member {
 	view := a.store.View()
 	all := map[wire.NodeName]*wire.Member{}
+	servers := a.store.RaftStatus().Servers
 	for _, m := range a.gossip.Members() {
+		if _, registered := view.Node(m.Name); !m.Alive && !registered && !slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name }) {
+			continue // it was removed, but gossip remembers the dead
+		}
 		all[m.Name] = &wire.Member{Name: m.Name, Address: m.Meta.API, Gossip: m.Addr, Alive: m.Alive, Version: m.Meta.Version}
 	}
 	for _, n := range view.Nodes() {
@@ -86,7 +90,7 @@ func (a *agent) members() []wire.Member {
 		}
 		m.Tags, m.Draining = n.AllTags(), n.Draining
 	}
-	for _, s := range a.store.RaftStatus().Servers {
+	for _, s := range servers {
 		if m := all[s.Name]; m != nil {
 			m.Voter, m.Leader, m.Alive = s.Voter, s.Leader, m.Alive || s.Alive
 		}

@@ -28,7 +28,8 @@ not tell the new ones. A dead minority, one changed address and a wiped node
 need none of it.
 
 End all agents, run it with the same list on each node that is on the list, and
-start them. It may be repeated. Copy the data directories first.
+start them. It may be repeated. Copy the data directories first. Run it as the
+agent's user.
 
 It is not safe in general: what only the lost ones had is lost. Should they come
 back with their old directories they take no changes, and framedb doctor names
@@ -46,6 +47,9 @@ them: start them with empty ones.`,
 			}
 			servers, err := parseServers(voters, readers)
 			if err != nil {
+				return err
+			}
+			if err := checkOwner(cfg.DataDir, os.Geteuid()); err != nil {
 				return err
 			}
 			done, err := raftstore.Recover(raftstore.RecoverConfig{

@@ -37,7 +37,7 @@ func (a *agent) register(ctx context.Context) error {
 	for _, note := range a.cfg.notes {
 		a.log.Warn(note)
 	}
-	if err := a.store.WaitReady(ctx); err != nil {
+	if err := a.awaitJoin(ctx); err != nil {
 		return err
 	}
 	memory := int64(0)

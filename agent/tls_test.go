@@ -48,7 +48,7 @@ func TestAgentsGetTLSOneAfterTheOther(t *testing.T) {
 	var tls [3][]string
 	for i := range s.procs {
 		files := authority.Agent(t.TempDir())
-		tls[i] = []string{"FRAMEDB_TLS_CERT_FILE=" + files.Cert, "FRAMEDB_TLS_KEY_FILE=" + files.Key, "FRAMEDB_TLS_CA_FILE=" + files.CA}
+		tls[i] = tlsEnv(files)
 	}
 	for i := range s.procs {
 		s.start(i)

@@ -116,6 +116,8 @@ type Config struct {
 	PageHosts []string
 	// Members tells the agents as gossip and Raft know them now.
 	Members func() []wire.Member
+	// AuditFile is the path of the audit log; empty for none.
+	AuditFile string
 	// Findings returns the problems that only this agent can see; it may be nil.
 	Findings func() []wire.Finding
 	// Ready returns nil when the agent can answer, else why not. Until it did so
@@ -171,8 +173,13 @@ type Server struct {
 }
 
 // New builds the routes; it starts nothing. It fails when the metrics are
-// registered already.
+// registered already, or when AuditFile cannot be written.
 func New(cfg Config) (*Server, error) {
+	if cfg.AuditFile != "" {
+		if err := appendAudit(cfg.AuditFile, nil); err != nil {
+			return nil, wire.InField("audit_file", wire.Errorf(wire.CodeInvalidArgument, "%v: give a file that the agent may write to", err))
+		}
+	}
 	m, err := newMetrics(cfg.Registerer)
 	if err != nil {
 		return nil, err
@@ -224,7 +231,7 @@ func (s *Server) engine() *gin.Engine {
 		panic(err) // nil is always allowed
 	}
 	for _, r := range s.routes() {
-		e.Handle(r.method, r.path, s.serve(r))
+		e.Handle(r.method, r.path, s.audited(r, s.serve(r)))
 	}
 	e.NoRoute(s.serve(route{role: anyone, path: "unknown", early: true, handle: s.noRoute}))
 	e.NoMethod(s.serve(route{role: anyone, path: "unknown", early: true, handle: noMethod}))

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -30,6 +31,10 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 		Clients:      number("connected_clients"),
 		Keys:         keys(fields["db0"]),
 		OpsPerSecond: number("instantaneous_ops_per_sec"),
+	}
+	info.Origin = Origin{
+		RunID: fields["run_id"], Uptime: time.Duration(number("uptime_in_seconds")) * time.Second,
+		ReplID: fields["master_replid"], FormerReplID: fields["master_replid2"],
 	}
 	for _, name := range []string{"aof_last_write_status", "rdb_last_bgsave_status"} {
 		if info.Settings.AppendOnly && fields[name] == "err" && info.Unsaved == "" {

@@ -34,6 +34,8 @@ type Member struct {
 
 // Info is what one Redis says of itself.
 type Info struct {
+	Origin Origin
+
 	Role wire.Role
 	// Follows is a replica's master.
 	Follows wire.Endpoint

@@ -20,8 +20,9 @@ type Record struct {
 	past  Past // belongs to the holder of the turn
 
 	mu   sync.Mutex
-	seen Observation // guarded by mu: the last one
-	asks *asked      // guarded by mu: nil when nobody asks for another master
+	seen Observation  // guarded by mu: the last one
+	loss lossDetector // guarded by mu
+	asks *asked       // guarded by mu: nil when nobody asks for another master
 }
 
 // NewRecord makes the record of one cluster.

@@ -59,6 +59,7 @@ func (w *worker) round(ctx context.Context) result {
 	if in.Cluster.Status.Phase != wire.PhaseRemoving {
 		in.Seen = w.observe(limited, &in.Cluster.ClusterSpec)
 		w.cfg.Record.saw(in.Seen)
+		w.detectDataLoss(&in)
 	}
 	in.Now = w.now()
 	asks := w.cfg.Record.asking()

@@ -88,7 +88,11 @@ func (r *report) noAgent(f *facts) {
 		r.unseen(CheckAgent, "give one, or run this as root on a node with an agent", "%s", f.unreached)
 		return
 	}
-	remedy := "start one, or say where one is by --addr"
+	if f.running || wire.AsError(f.unreached).RetryAfter > 0 {
+		r.wrong(CheckAgent, "the agent runs and keeps trying; restart it if you change its configuration", "%s", f.unreached)
+		return
+	}
+	remedy := "check that the agent is started, and that --addr names it"
 	if f.kube != nil {
 		remedy = "look at its pod and its log (kubectl -n framedb logs -l app=framedb-agent), or say where one is by --addr"
 	}

@@ -37,6 +37,7 @@ const kubernetesDriver = "kubernetes"
 // facts are what was seen. An error beside one says why it was not.
 type facts struct {
 	unreached   error // no agent answers, and nothing else was asked of it
+	running     bool  // an agent answers, but may not be ready
 	programs    error // what an agent here would not find
 	status      wire.Status
 	raft        wire.RaftStatus
@@ -95,6 +96,7 @@ func look(ctx context.Context, cfg *Config, c *client.Client) *facts {
 	driver := cfg.Driver
 	f.lookAtTLS(cfg)
 	if f.unreached = c.Ping(ctx); f.unreached == nil {
+		f.running = true
 		f.status, f.unreached = c.Status(ctx)
 	}
 	if f.unreached == nil {

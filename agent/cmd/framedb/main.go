@@ -19,7 +19,7 @@ func main() {
 	// go-redis would print every failed dial; whoever dials tells of it.
 	logging.Disable()
 	root := cli.NewRoot(agent.Version())
-	root.AddCommand(agent.Command(), agent.ForwardCommand(), agent.DoctorCommand(), agent.DeployCommand())
+	root.AddCommand(agent.Command(), agent.ForwardCommand(), agent.DoctorCommand(), agent.CertsCommand(), agent.DeployCommand())
 	if raft, _, err := root.Find([]string{"raft"}); err == nil {
 		raft.AddCommand(agent.RecoverCommand())
 	}

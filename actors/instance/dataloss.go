@@ -1,0 +1,85 @@
+package instance
+
+import (
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Origin identifies a Redis process and the history of its data.
+type Origin struct {
+	RunID  string
+	Uptime time.Duration // in whole seconds
+	// ReplID names the history. FormerReplID is the history that a promoted replica continues.
+	ReplID, FormerReplID string
+}
+
+// DataLoss says that a cluster without backup started again with no data.
+type DataLoss struct {
+	At time.Time
+	// Keys is how many the master had when it was last seen; -1 if that is unknown.
+	Keys int64
+}
+
+// lossDetector compares successive observations of a cluster. It only reports; no
+// action depends on it.
+type lossDetector struct {
+	master    Info      // as last seen
+	holders   []string  // run IDs of that master and its replicas
+	downSince time.Time // when no member ran, before any master was seen
+	last      DataLoss
+}
+
+// observe reports whether the observation shows a new loss.
+func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
+	if o.Err != nil {
+		return false
+	}
+	keepsData := c.Backup || c.Status.Phase == wire.PhaseCreating
+	if d.downSince.IsZero() && !keepsData && !slices.ContainsFunc(o.Members, func(m Member) bool { return m.Redis.Running }) {
+		d.downSince = o.At
+	}
+	name, agreed := o.agreed(c.Quorum)
+	m := o.at(name)
+	if !agreed || m == nil || !m.Answers() || m.Info.Role != wire.RoleMaster {
+		return false
+	}
+	keys, lost := d.lostBy(m.Info.Origin, o.At)
+	if lost = lost && !keepsData; lost {
+		d.last = DataLoss{At: o.At, Keys: keys}
+	}
+	d.master, d.holders = m.Info, nil
+	for i := range o.Members {
+		if other := &o.Members[i]; other.Answers() {
+			d.holders = append(d.holders, other.Info.Origin.RunID)
+		}
+	}
+	return lost
+}
+
+// lostBy reports whether the present master cannot have the data of the former one.
+func (d *lossDetector) lostBy(master Origin, now time.Time) (keys int64, lost bool) {
+	if d.holders == nil { // the agent restarted too, or is a new owner
+		const slack = 5 * time.Second // Uptime is rounded, and was read after now
+		return -1, !d.downSince.IsZero() && master.Uptime <= now.Sub(d.downSince)+slack
+	}
+	history := d.master.Origin.ReplID
+	return d.master.Keys, !slices.Contains(d.holders, master.RunID) && history != master.ReplID && history != master.FormerReplID
+}
+
+// DataLoss returns the cluster's latest loss that this agent has seen.
+func (r *Record) DataLoss() (DataLoss, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.loss.last, !r.loss.last.At.IsZero()
+}
+
+func (w *worker) detectDataLoss(in *Input) {
+	r := w.cfg.Record
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.loss.observe(&in.Cluster, &in.Seen) {
+		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and it has no backup", "cluster", w.cfg.Cluster)
+	}
+}

@@ -1,0 +1,30 @@
+package instance
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWhichMasterHasLostTheData(t *testing.T) {
+	now := time.Now()
+	seen := lossDetector{master: Info{Origin: Origin{RunID: "a", ReplID: "1"}}, holders: []string{"a", "b"}}
+	rebooted := lossDetector{downSince: now.Add(-time.Second)}
+	for _, c := range []struct {
+		name   string
+		before lossDetector
+		master Origin
+		lost   bool
+	}{
+		{"the same process with a new backlog", seen, Origin{RunID: "a", ReplID: "2"}, false},
+		{"a known replica after two failovers", seen, Origin{RunID: "b", ReplID: "3", FormerReplID: "2"}, false},
+		{"a new replica that was promoted", seen, Origin{RunID: "c", ReplID: "2", FormerReplID: "1"}, false},
+		{"a new process", seen, Origin{RunID: "c", ReplID: "2"}, true},
+		{"only the agent restarted", lossDetector{}, Origin{RunID: "a"}, false},
+		{"the node restarted", rebooted, Origin{RunID: "c"}, true},
+		{"the members only seemed to be down", rebooted, Origin{RunID: "a", Uptime: time.Hour}, false},
+	} {
+		if _, lost := c.before.lostBy(c.master, now); lost != c.lost {
+			t.Errorf("%s: lost is %v", c.name, lost)
+		}
+	}
+}

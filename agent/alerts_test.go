@@ -1,0 +1,67 @@
+package agent
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+)
+
+func TestLostFramesAreReportedAndAlerted(t *testing.T) {
+	t.Parallel()
+	p := newProc(t)
+	reconcile := func() { p.call(http.MethodPost, "/v1/clusters/c/sync", "") }
+	p.up()
+	p.change(http.MethodPost, "/v1/clusters", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
+	p.awaitStatus(0, " ready ")
+	for _, pid := range p.redisPIDs() {
+		syscall.Kill(pid, syscall.SIGKILL)
+	}
+	reconcile()
+	p.awaitStatus(6, " ready ", "cluster c restarted empty", "when it was last seen")
+
+	p.term() // a restart of the agent alone loses nothing
+	p.up()
+	reconcile()
+	p.awaitStatus(0, " ready ")
+
+	p.kill() // a reboot
+	p.stopRedis()
+	p.up()
+	p.awaitStatus(6, "cluster c restarted empty")
+	checkAlerts(t, p.metrics())
+}
+
+// checkAlerts checks that each alert has a runbook entry and uses metrics that exist.
+func checkAlerts(t *testing.T, metrics string) {
+	text, errRules := os.ReadFile("../deploy/grafana/alerts.yaml")
+	runbook, errBook := os.ReadFile("../docs/runbook.md")
+	var file struct {
+		Groups []struct {
+			Rules []struct{ Alert, Expr string }
+		}
+	}
+	if err := errors.Join(errRules, errBook, yaml.Unmarshal(text, &file)); err != nil {
+		t.Fatal(err)
+	}
+	metrics += "# TYPE framedb_tls_certificate_expires_seconds gauge" // only with TLS
+	rules := file.Groups[0].Rules
+	if n := strings.Count(string(runbook), "\n## FrameDB"); n != len(rules) {
+		t.Errorf("%d runbook entries for %d alerts", n, len(rules))
+	}
+	for _, rule := range rules {
+		if !strings.Contains(string(runbook), "\n## "+rule.Alert+"\n") {
+			t.Errorf("%s has no runbook entry", rule.Alert)
+		}
+		for _, name := range regexp.MustCompile(`framedb_\w+`).FindAllString(rule.Expr, -1) {
+			if !strings.Contains(metrics, "# TYPE "+name+" ") {
+				t.Errorf("%s uses %s, which the agent does not export", rule.Alert, name)
+			}
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTheAuditLogSaysWhoChangedWhat(t *testing.T) {
+	t.Parallel()
+	const admin, reader = "secret-of-the-admin", "secret-of-the-reader"
+	p := newProc(t)
+	p.env = []string{"FRAMEDB_AUDIT_FILE=" + p.dir}
+	if err := containsAll(p.fails(), "audit_file", "is a directory"); err != nil {
+		t.Error(err)
+	}
+	file := filepath.Join(p.dir, "audit.log")
+	p.env = []string{"FRAMEDB_AUDIT_FILE=" + file, "FRAMEDB_API_TOKENS_FILE=" + secretFile(t, "ann admin "+admin+"\nbob reader "+reader)}
+	p.up()
+	node := string(hostName())
+	for _, r := range [][4]string{
+		{admin, "POST", "/nodes/labelFramedbNode", `{"nodeName": "` + node + `", "framedbName": "gpu", "password": "secret"}`},
+		{reader, "DELETE", "/v1/clusters/c"},
+		{reader, "GET", "/v1/clusters"},
+		{"unknown", "DELETE", "/v1/clusters/c"},
+	} {
+		req, _ := http.NewRequest(r[1], "http://"+p.addr+r[2], strings.NewReader(r[3]))
+		req.Header.Set("Authorization", "Bearer "+r[0])
+		res, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+	}
+	p.term()
+	b, _ := os.ReadFile(file)
+	log := string(b)
+	err := containsAll(log, `"token":"ann"`, `{"framedbName":"gpu","nodeName":"`+node+`","password":"(omitted)"},"status":200`,
+		`"token":"bob"`, `"method":"DELETE","path":"/v1/clusters/c","status":403`)
+	if err != nil || strings.Count(log, "\n") != 2 || strings.Contains(log, "secret") {
+		t.Errorf("%v\n%s", err, log)
+	}
+}

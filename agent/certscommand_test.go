@@ -1,0 +1,61 @@
+package agent
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func runCerts(dir string, args ...string) error {
+	cmd := CertsCommand()
+	cmd.SetOut(io.Discard)
+	cmd.SetErr(io.Discard)
+	cmd.SetArgs(append([]string{"--dir", dir}, args...))
+	return cmd.Execute()
+}
+
+func issued(dir, host string) certs.Files {
+	return certs.Files{Cert: filepath.Join(dir, host+".crt"), Key: filepath.Join(dir, host+".key"), CA: filepath.Join(dir, "ca.crt")}
+}
+
+func TestAnAgentRunsWithIssuedCertificates(t *testing.T) {
+	t.Parallel()
+	p, dir := newProc(t), t.TempDir()
+	// The second run has to keep the authority.
+	if err := errors.Join(runCerts(dir, p.host, "--days", "1"), runCerts(dir, "b.example")); err != nil {
+		t.Fatal(err)
+	}
+	own := issued(dir, p.host)
+	p.env = tlsEnv(own)
+	p.up()
+	p.awaitStatus(6, "the certificate of agent", " expires at ")
+	p.says("https://"+p.addr, "FRAMEDB_CACERT")
+
+	err := check(io.Discard, Config{TLSCertFile: own.Cert, TLSKeyFile: issued(dir, "b.example").Key, TLSCAFile: own.CA})
+	if err == nil || wire.AsError(err).Field != certs.KeyField {
+		t.Errorf("--check with the key of another certificate: %v", err)
+	}
+}
+
+func TestCertsRefusesBadInput(t *testing.T) {
+	dir := t.TempDir()
+	refused := func(files int, args ...string) {
+		t.Helper()
+		err := runCerts(dir, args...)
+		if left, _ := os.ReadDir(dir); !errors.Is(err, wire.ErrInvalidArgument) || len(left) != files {
+			t.Errorf("%q: %v, and %d files", args, err, len(left))
+		}
+	}
+	for _, bad := range []string{"ca", "", "a/b", "a:5000", "--days=0"} {
+		refused(0, "good", bad)
+	}
+	if err := errors.Join(runCerts(dir, "a"), os.Remove(filepath.Join(dir, "ca.key"))); err != nil {
+		t.Fatal(err)
+	}
+	refused(3, "b")
+}

@@ -1,0 +1,95 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// healthMetrics are the gauges behind deploy/grafana/alerts.yaml. Collecting them
+// sends no requests.
+type healthMetrics struct{ *agent }
+
+func (a *agent) registerHealthMetrics(context.Context) error {
+	return a.metrics.Register(healthMetrics{a})
+}
+
+// Describe sends nothing, because the set of gauges varies.
+func (healthMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (h healthMetrics) Collect(ch chan<- prometheus.Metric) {
+	out := gauges(ch)
+	out.set("framedb_ready", "1 once the agent has joined the deployment and serves requests.", oneIf(h.ready() == nil))
+	if free, size, known := h.diskSpace(); known {
+		out.set("framedb_disk_free_bytes", "Available space on the data directory's file system.", float64(free))
+		out.set("framedb_disk_size_bytes", "Size of the data directory's file system.", float64(size))
+	}
+	h.collectAgents(out)
+	h.collectFrameDBs(out)
+	h.collectInputs(out)
+}
+
+func (h healthMetrics) collectAgents(out gauges) {
+	var missing, voters, leaders, writable float64
+	for _, m := range h.members() {
+		missing += oneIf(!m.Alive)
+		voters += oneIf(m.Voter && m.Alive)
+		leaders += oneIf(m.Leader)
+		writable += oneIf(m.Name == h.node && m.Voter && !h.diskFull())
+	}
+	out.set("framedb_agents_missing", "Agents of the deployment that are dead.", missing)
+	out.set("framedb_raft_voters_alive", "Voters that are alive.", voters)
+	out.set("framedb_raft_has_leader", "1 while this agent knows a leader.", leaders)
+	out.set("framedb_raft_voter_writable", "1 if this agent votes and its disk has space.", writable)
+}
+
+func (h healthMetrics) collectFrameDBs(out gauges) {
+	var clusters, members, storage float64
+	view := h.store.View()
+	for _, c := range view.Clusters() {
+		clusters += oneIf(c.Status.Phase == wire.PhaseDegraded)
+		if c.Status.Phase != wire.PhaseRemoving {
+			members += float64(max(0, c.Replicas-c.Status.ReadyMembers))
+		}
+	}
+	for _, p := range view.PersistentInstances() {
+		storage += oneIf(p.Status.Phase == wire.PhaseDegraded)
+	}
+	out.set("framedb_clusters_degraded", "Degraded clusters in the deployment.", clusters)
+	out.set("framedb_cluster_members_missing", "Redis members in the deployment that are not ready.", members)
+	out.set("framedb_storage_degraded", "Degraded persistent FrameDBs in the deployment.", storage)
+	lost := prometheus.NewDesc("framedb_cluster_data_lost_timestamp_seconds", "When a cluster of this agent last restarted empty.", []string{"cluster"}, nil)
+	for name, loss := range h.actors.DataLosses() {
+		out <- prometheus.MustNewConstMetric(lost, prometheus.GaugeValue, float64(loss.At.Unix()), string(name))
+	}
+}
+
+func (h healthMetrics) collectInputs(out gauges) {
+	var failing, skipped, refused float64
+	for _, in := range h.ingest.intake.Inputs() {
+		failing += oneIf(in.Trouble != "")
+		refused += float64(in.Refused)
+		for _, s := range in.SkippedFiles() {
+			skipped += float64(s.Files)
+		}
+	}
+	out.set("framedb_ingest_inputs_failing", "Directories and queues from which nothing can be fetched.", failing)
+	out.set("framedb_ingest_skipped_files", "Files in watched directories that are skipped.", skipped)
+	out.set("framedb_ingest_dead_letters", "Files and queue elements that the running inputs have dead-lettered.", refused)
+}
+
+type gauges chan<- prometheus.Metric
+
+func (g gauges) set(name, help string, value float64) {
+	g <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, nil), prometheus.GaugeValue, value)
+}
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,122 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+const (
+	// explainEvery is how often a starting agent works out why it still waits.
+	explainEvery = 2 * time.Second
+	// explainAgain is after how long an unchanged reason is logged again.
+	explainAgain = time.Minute
+	// maxProbed bounds the other agents that are probed each time.
+	maxProbed = 3
+)
+
+// awaitJoin waits until the store is ready. Meanwhile the log and /readyz say why it
+// is not.
+func (a *agent) awaitJoin(ctx context.Context) error {
+	explaining, stop := context.WithCancel(ctx)
+	done := a.background("join diagnosis", func() error {
+		a.explainWaiting(explaining)
+		return nil
+	})
+	err := a.store.WaitReady(ctx)
+	stop()
+	<-done
+	a.waiting.Store(nil)
+	return err
+}
+
+func (a *agent) explainWaiting(ctx context.Context) {
+	var logged time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(explainEvery):
+		}
+		why := a.whyWaiting(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if before := a.waiting.Swap(&why); before == nil || *before != why || time.Since(logged) > explainAgain {
+			a.log.Warn("the agent is not ready yet", "reason", why)
+			logged = time.Now()
+		}
+	}
+}
+
+// whyWaiting follows the steps of joining: gossip, connections, then enough agents.
+func (a *agent) whyWaiting(ctx context.Context) string {
+	if err := a.store.Problem(); err != nil {
+		return wire.AsError(err).Message
+	}
+	raft := a.store.RaftStatus()
+	others := slices.DeleteFunc(slices.Clone(a.gossip.Members()), func(m cluster.Member) bool { return !m.Alive || m.Name == a.node })
+	switch {
+	case raft.Leader != "" || len(raft.Servers) == 1:
+		return "it is reading the Raft log"
+	case len(others) == 0 && len(a.cfg.Join) == 0:
+		return "it needs other agents, but join is not set. Set join to their gossip addresses."
+	case len(others) == 0:
+		why := "it has found no other agent at " + strings.Join(a.cfg.Join, ", ")
+		if err := a.gossip.JoinError(); err != nil {
+			why = wire.AsError(err).Message
+		}
+		return why + ". If they are running, check that all have the same gossip_key_file and gossip_label, and that the port is open for TCP and UDP."
+	}
+	for _, m := range others[:min(len(others), maxProbed)] {
+		if err := a.probe(ctx, &m); err != nil {
+			return fmt.Sprintf("it cannot connect to agent %s at %s: %v. %s", m.Name, m.Meta.Raft, err, findings.ConnectionRemedy(err))
+		}
+	}
+	return missingAgents(a.cfg.Expect, others, raft.Servers)
+}
+
+// probe connects to another agent's Raft port. Without TLS that proves little, so it
+// also asks the API, which says when it requires TLS.
+func (a *agent) probe(ctx context.Context, m *cluster.Member) error {
+	ctx, cancel := context.WithTimeout(ctx, explainEvery)
+	defer cancel()
+	network := a.network()
+	conn, err := network.Dial(ctx, m.Meta.Raft)
+	if err != nil {
+		return err
+	}
+	conn.Close()
+	if a.certs == nil && a.askReady(ctx, m.Meta.API) == http.StatusBadRequest {
+		return findings.ErrNeedsTLS
+	}
+	return nil
+}
+
+func missingAgents(expect int, others []cluster.Member, servers []wire.RaftServer) string {
+	var seen, dead []string
+	for _, m := range others {
+		seen = append(seen, string(m.Name))
+	}
+	for _, s := range servers {
+		if s.Voter && !s.Alive {
+			dead = append(dead, string(s.Name))
+		}
+	}
+	switch {
+	case len(dead) > 0:
+		return fmt.Sprintf("there is no leader, and these voters are down: %s. Start them; if they are lost for good, see framedb raft recover --help.", strings.Join(dead, ", "))
+	case len(servers) == 0 && len(others)+1 < expect:
+		return fmt.Sprintf("expect is %d, but it sees only itself and %s. Start the other agents, or run framedb doctor on them.", expect, strings.Join(seen, ", "))
+	case len(servers) == 0 && expect == 0:
+		return "it sees other agents, but no leader has admitted it yet. If this is a new deployment, set expect to the number of agents."
+	}
+	return "it waits for the election of a leader. If this persists, run framedb doctor on the other nodes."
+}

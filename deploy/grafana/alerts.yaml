@@ -1,0 +1,108 @@
+# Prometheus alert rules for FrameDB. Each deployment needs a scrape job of its own, with
+# "framedb" in its name. docs/runbook.md has an entry for each alert.
+groups:
+- name: framedb
+  rules:
+  - alert: FrameDBAgentDown
+    expr: up{job=~".*framedb.*"} == 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The agent at {{ $labels.instance }} does not answer.'
+      runbook: docs/runbook.md#framedbagentdown
+  - alert: FrameDBAgentNotReady
+    expr: framedb_ready == 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The agent at {{ $labels.instance }} has not joined the deployment.'
+      runbook: docs/runbook.md#framedbagentnotready
+  - alert: FrameDBAgentsMissing
+    expr: max by (job) (framedb_agents_missing) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} agents are considered dead.'
+      runbook: docs/runbook.md#framedbagentsmissing
+  - alert: FrameDBNoLeader
+    expr: framedb_raft_has_leader == 0 and framedb_ready == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The agent at {{ $labels.instance }} knows no leader.'
+      runbook: docs/runbook.md#framedbnoleader
+  - alert: FrameDBVoterUnavailable
+    expr: sum by (job) (framedb_raft_voter_writable) < max by (job) (framedb_raft_voters)
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Only {{ $value }} voters are alive and able to write.'
+      runbook: docs/runbook.md#framedbvoterunavailable
+  - alert: FrameDBClusterDegraded
+    expr: max by (job) (framedb_clusters_degraded) > 0
+    for: 3m
+    labels: {severity: critical}
+    annotations:
+      summary: '{{ $value }} clusters are degraded.'
+      runbook: docs/runbook.md#framedbclusterdegraded
+  - alert: FrameDBMembersMissing
+    expr: max by (job) (framedb_cluster_members_missing) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} Redis members are not ready.'
+      runbook: docs/runbook.md#framedbmembersmissing
+  - alert: FrameDBStorageDegraded
+    expr: max by (job) (framedb_storage_degraded) > 0
+    for: 3m
+    labels: {severity: critical}
+    annotations:
+      summary: '{{ $value }} persistent FrameDBs are degraded.'
+      runbook: docs/runbook.md#framedbstoragedegraded
+  - alert: FrameDBFramesLost
+    expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900
+    labels: {severity: critical}
+    annotations:
+      summary: 'Cluster {{ $labels.cluster }} restarted empty.'
+      runbook: docs/runbook.md#framedbframeslost
+  - alert: FrameDBDiskLow
+    expr: framedb_disk_free_bytes / framedb_disk_size_bytes < 0.1
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Less than 10 % of the disk is free at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbdisklow
+  - alert: FrameDBDiskFull
+    expr: framedb_disk_free_bytes < 1048576 or framedb_raft_disk_full == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: 'The disk at {{ $labels.instance }} is full.'
+      runbook: docs/runbook.md#framedbdiskfull
+  - alert: FrameDBCertificateExpiring
+    expr: framedb_tls_certificate_expires_seconds - time() < 7 * 86400
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The certificate at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
+      runbook: docs/runbook.md#framedbcertificateexpiring
+  - alert: FrameDBIngestStalled
+    expr: framedb_ingest_inputs_failing > 0 or framedb_ingest_spool_oldest_seconds > 300
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Frames cannot be fetched or stored at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbingeststalled
+  - alert: FrameDBFilesSkipped
+    expr: framedb_ingest_skipped_files > 0
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} files are skipped at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbfilesskipped
+  - alert: FrameDBDeadLetters
+    expr: delta(framedb_ingest_dead_letters[15m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: 'Files or queue elements were dead-lettered at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbdeadletters
