@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"github.com/gin-gonic/gin"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
@@ -38,11 +39,15 @@ func (s *Server) v1RemoveNode(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	row, found := s.cfg.Store.View().Node(name)
-	if !found {
+	// An interrupted removal leaves the node in Raft only; repeating it finishes the job.
+	if !found && !slices.ContainsFunc(s.cfg.Raft.RaftStatus().Servers, func(r wire.RaftServer) bool { return r.Name == name }) {
 		return reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
 	if s.alive(name) {
 		return reply{}, wire.Errorf(wire.CodeConflict, "node %q is alive: end its agent first", name)
+	}
+	if !found {
+		return reply{body: wire.Node{Name: name, Tags: []wire.NodeTag{}}}, s.cfg.Raft.Forget(c.Request.Context(), name)
 	}
 	node := *row
 	if _, _, err := propose[struct{}](s, c, state.RemoveNode{Name: name}); err != nil {
