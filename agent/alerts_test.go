@@ -24,6 +24,12 @@ func TestLostFramesAreReportedAndAlerted(t *testing.T) {
 	}
 	reconcile()
 	p.awaitStatus(6, " ready ", "cluster c restarted empty", "when it was last seen")
+	eventually(t, func() error {
+		if out, _ := p.runStatus(); strings.Contains(out, "does not answer") {
+			return errors.New(out)
+		}
+		return nil
+	})
 
 	p.term() // a restart of the agent alone loses nothing
 	p.up()

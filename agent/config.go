@@ -259,7 +259,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := loadFile(file, configPath(flags, environ), &old); err != nil {
 		return Config{}, err
 	}
-	configured := k.String("password_file")
+	configured := file.String("password_file")
 	if err := loadEnv(k, environ); err != nil {
 		return Config{}, err
 	}

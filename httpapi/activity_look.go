@@ -27,19 +27,20 @@ func (s *Server) look(ctx context.Context, v *state.View, name wire.ClusterName,
 	if err != nil {
 		return activity{}, err
 	}
+	next := activity{sources: map[wire.SourceID]newestFrame{}, scanned: last.scanned}
+	// This call comes first because it reconnects after a restart; the plain client does not.
+	if next.ends, next.groups, err = groupsOf(ctx, to); err != nil {
+		return activity{}, err
+	}
 	rdb, err := to.Redis(ctx)
 	if err != nil {
 		return activity{}, err
 	}
-	next := activity{sources: map[wire.SourceID]newestFrame{}, scanned: last.scanned}
 	info, err := rdb.Info(ctx, "memory").Result()
 	if err != nil {
 		return activity{}, err
 	}
 	next.used, next.limit = infoNumber(info, "used_memory"), infoNumber(info, "maxmemory")
-	if next.ends, next.groups, err = groupsOf(ctx, to); err != nil {
-		return activity{}, err
-	}
 	var quiet []wire.SourceID
 	for part := range slices.Chunk(v.MappingsTo(name), pipelined) {
 		silent, err := announced(ctx, rdb, part, next.sources)

@@ -176,6 +176,7 @@ func TestDrainAndForgetANode(t *testing.T) {
 	if _, known := a.store.View().Node("n2"); known || !slices.Equal(a.raft.forgot, []wire.NodeName{"n2"}) {
 		t.Errorf("n2 is known: %v; Raft forgot %v", known, a.raft.forgot)
 	}
+	a.do("DELETE", "/v1/nodes/n2", "").want(t, 200) // this Raft still lists it, as after an interrupted removal
 }
 
 // TestAChangeNeedNotWaitForThisAgent: a caller that carries the indexes of its

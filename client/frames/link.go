@@ -26,7 +26,7 @@ const (
 
 // errNotMaster is returned when a new connection leads to another server than
 // the one that was resolved, or to one that is no master any more.
-var errNotMaster = errors.New("Redis has restarted or failed over; retry to reach the current master")
+var errNotMaster = errors.New("the Redis master has restarted or changed; retry to reach the current one")
 
 // errClosed is returned by a link that was given up.
 var errClosed = errors.New("the connection to the master was given up")
