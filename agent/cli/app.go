@@ -112,7 +112,7 @@ func (a *app) unreached(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%w\nStart an agent (%s agent --dev is one for trying things out), or say where one is by --addr or %s", err, a.program, client.EnvAddr)
+	return fmt.Errorf("%w\nStart an agent (%s agent --dev starts one for development), or give its address with --addr or %s", err, a.program, client.EnvAddr)
 }
 
 // commandLine begins a command that the user may run next.

@@ -13,7 +13,7 @@ import (
 
 // errNotYet is returned when something is not what was asked for in time; it
 // goes on becoming that.
-var errNotYet = wire.Errorf(wire.CodeTimeout, "it is not ready yet and goes on")
+var errNotYet = wire.Errorf(wire.CodeTimeout, "not ready yet; the work continues")
 
 // rowState is what await has to know of a row.
 type rowState struct {

@@ -13,14 +13,14 @@ import (
 )
 
 func (a *app) backupCommand() *cobra.Command {
-	cmd := group("backup", "Back up FrameDBs to S3-compatible storage, and restore them",
+	cmd := group("backup", "Back up instances to S3-compatible storage, and restore them",
 		a.backupCreate(), a.backupList(), a.backupTargets(), a.backupRestore(), a.backupVerify(), a.backupDelete())
-	cmd.Long = `Back up FrameDBs, in memory or persistent, to S3-compatible storage, and restore
-them into any FrameDB.
+	cmd.Long = `Back up instances, in memory or persistent, to S3-compatible storage, and restore
+them into any instance.
 
-An agent does the work; its configuration names the targets. What was interrupted
-goes on when the same is asked for again. framedb storage update --backup has a
-persistent FrameDB backed up by a schedule.`
+An agent does the work; its configuration names the targets. Repeat an interrupted
+command to resume it. To back up a persistent instance on a schedule, use framedb
+storage update --backup.`
 	return cmd
 }
 
@@ -66,14 +66,14 @@ func (a *app) completeTargets(_ *cobra.Command, _ []string, toComplete string) (
 
 // selectionFlags say which objects.
 func selectionFlags(cmd *cobra.Command, prefixes, keys *[]string) {
-	cmd.Flags().StringArrayVar(prefixes, "prefix", nil, "objects whose keys begin so; repeatable (default: all objects)")
+	cmd.Flags().StringArrayVar(prefixes, "prefix", nil, "objects with this key prefix; repeatable (default: all objects)")
 	cmd.Flags().StringArrayVar(keys, "key", nil, "the object with this key; repeatable")
 }
 
 func (a *app) backupTargets() *cobra.Command {
 	return &cobra.Command{
 		Use:   "targets",
-		Short: "List the places for backups that the agent knows",
+		Short: "List the agent's backup targets",
 		Args:  cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			all, err := s.client.BackupTargets(ctx)
@@ -96,7 +96,7 @@ func (a *app) backupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "list ID",
 		Aliases:           []string{"ls"},
-		Short:             "List the backups of a FrameDB, which need not be there any more",
+		Short:             "List the backups of an instance, even a removed one",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeInstances,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -154,7 +154,7 @@ func (a *app) backupDelete() *cobra.Command {
 		Use:               "delete ID NAME",
 		Aliases:           []string{"rm", "remove"},
 		Short:             "Delete a backup",
-		Long:              "Delete a backup. What other backups use of it stays; the rest is freed an hour later,\nwhen backups of the FrameDB are made or deleted again.",
+		Long:              "Delete a backup. Data that other backups share is kept; the rest is freed an hour later,\nwhen another backup of the instance is created or deleted.",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeInstances,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

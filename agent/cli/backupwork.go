@@ -26,9 +26,9 @@ func (a *app) backupCreate() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use:   "create ID",
-		Short: "Back up a FrameDB, or some of its objects",
-		Long: `Back up a FrameDB, or some of its objects. Each object is in the backup whole, as it
-was at some moment while the command ran. What S3 has from earlier backups is not
+		Short: "Back up an instance, or some of its objects",
+		Long: `Back up an instance, or some of its objects. Each object is in the backup whole, as
+it was at some moment while the command ran. What S3 has from earlier backups is not
 sent again; a backup that was interrupted is completed by the same command.`,
 		Example:           "  framedb backup create archive\n  framedb backup create corpus --name before-upgrade --prefix crops/",
 		Args:              cobra.ExactArgs(1),
@@ -52,9 +52,9 @@ sent again; a backup that was interrupted is completed by the same command.`,
 		}),
 	}
 	o.add(cmd, a)
-	cmd.Flags().StringVar(&name, "name", "", "name of the backup (default: one made of the time)")
+	cmd.Flags().StringVar(&name, "name", "", "name of the backup (default: derived from the time)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
-	cmd.Flags().BoolVar(&in.SkipDamaged, "skip-damaged", false, "leave out objects whose bytes are damaged, which fail the backup otherwise")
+	cmd.Flags().BoolVar(&in.SkipDamaged, "skip-damaged", false, "skip damaged objects instead of failing")
 	return cmd
 }
 
@@ -64,11 +64,11 @@ func (a *app) backupRestore() *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "restore ID NAME",
-		Short: "Restore a backup, into any FrameDB",
-		Long: `Restore the objects of a backup into the FrameDB that they are of, or with --to into
-another one, whatever holds it. Objects that are there and differ stay unless
---overwrite is given; objects that are not in the backup stay as they are. A restore
-that was interrupted goes on when it is repeated.`,
+		Short: "Restore a backup into any instance",
+		Long: `Restore the objects of a backup into their original instance, or with --to into any
+other. Existing objects that differ are kept unless --overwrite is given; objects
+that are not in the backup stay as they are. Repeat an interrupted restore to resume
+it.`,
 		Example:           "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeInstances,
@@ -88,10 +88,10 @@ that was interrupted goes on when it is repeated.`,
 		}),
 	}
 	o.add(cmd, a)
-	cmd.Flags().StringVar(&to, "to", "", "the FrameDB that gets the objects (default: ID)")
+	cmd.Flags().StringVar(&to, "to", "", "the instance to restore into (default: ID)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
-	cmd.Flags().BoolVar(&in.Overwrite, "overwrite", false, "replace objects that are there and differ")
-	cmd.Flags().BoolVar(&in.IgnoreExpiry, "ignore-expiry", false, "restore objects whose time is over, too, and all of them to stay")
+	cmd.Flags().BoolVar(&in.Overwrite, "overwrite", false, "replace existing objects that differ")
+	cmd.Flags().BoolVar(&in.IgnoreExpiry, "ignore-expiry", false, "also restore expired objects, and restore all without expiry")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func (s *session) restored(r wire.RestoreReport) {
 		fmt.Fprintf(s.out, "; %d there already", r.Same)
 	}
 	if r.Expired > 0 {
-		fmt.Fprintf(s.out, "; %d left out, as their time is over", r.Expired)
+		fmt.Fprintf(s.out, "; %d skipped because they have expired", r.Expired)
 	}
 	fmt.Fprintln(s.out)
 	if r.Kept > 0 {

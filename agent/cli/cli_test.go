@@ -153,7 +153,7 @@ func TestAnAgentThatIsNotThereIsToldOfAtOnce(t *testing.T) {
 	f.Close()
 	start := time.Now()
 	o := stage{api: f}.run(t, "cluster", "list")
-	if o.code != exitUnavailable || !strings.Contains(o.stderr, "or say where one is by --addr or FRAMEDB_ADDR") || time.Since(start) > 3*time.Second {
+	if o.code != exitUnavailable || !strings.Contains(o.stderr, "or give its address with --addr or FRAMEDB_ADDR") || time.Since(start) > 3*time.Second {
 		t.Errorf("exit %d after %v: %s", o.code, time.Since(start), o.stderr)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	return group("cluster", "Create, look at, change, scale and remove in-memory clusters",
+	return group("cluster", "Create, inspect, change, scale and remove in-memory clusters",
 		a.clusterCreate(), a.clusterList(), a.clusterInfo(), a.clusterUpdate(), a.clusterScale(), a.clusterRemove(), a.clusterFailover(), a.clusterSync(), a.clusterSweep())
 }
 
@@ -48,11 +48,11 @@ func (a *app) clusterRemove() *cobra.Command {
 		Use:     "remove NAME...",
 		Aliases: []string{"rm", "delete"},
 		Short:   "Remove clusters with their data",
-		Long: `Remove clusters with their data. Sources that wrote there move to the least
-loaded other cluster on the node tag. On a terminal you are asked first. One
-that cannot be removed does not stop the rest.
+		Long: `Remove clusters with their data. Sources that wrote there move to the least loaded
+other cluster on the node tag. On a terminal you are asked first. If one removal
+fails, the others continue.
 
-Removing goes on when --wait is over; the exit code is 5 then.`,
+If --wait expires, the removal continues and the exit code is 5.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.completeClusters(-1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -66,7 +66,7 @@ Removing goes on when --wait is over; the exit code is 5 then.`,
 		}),
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until nothing of one runs")
+	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait for each removal")
 	return cmd
 }
 
@@ -117,9 +117,9 @@ func (s *session) removeCluster(ctx context.Context, name wire.ClusterName, wait
 		r.State = stateRemoved
 		return r, nil
 	case err != nil:
-		return r, fmt.Errorf("whether it is gone by now: %w", err)
+		return r, fmt.Errorf("checking the removal: %w", err)
 	}
-	return r, wire.Errorf(wire.CodeTimeout, "cluster %s is being removed and goes on; see framedb cluster info %s", name, name)
+	return r, wire.Errorf(wire.CodeTimeout, "cluster %s is still being removed; see framedb cluster info %s", name, name)
 }
 
 func (s *session) printRemoved(gone []removed) {

@@ -132,7 +132,7 @@ func TestAClusterThatIsStillBeingRemovedIsNotRemoved(t *testing.T) {
 		if err := json.Unmarshal([]byte(o.stdout), &printed); err != nil || len(printed) != 1 || printed[0].State != tc.state || len(printed[0].Moved) != 1 {
 			t.Errorf("%s: printed %s: %v", name, o.stdout, err)
 		}
-		if o.code != tc.code || (tc.code == exitUnavailable) != strings.Contains(o.stderr, "is being removed and goes on") {
+		if o.code != tc.code || (tc.code == exitUnavailable) != strings.Contains(o.stderr, "is still being removed") {
 			t.Errorf("%s: exit %d: %s", name, o.code, o.stderr)
 		}
 	}

@@ -27,8 +27,8 @@ func (a *app) clusterCreate() *cobra.Command {
 		Short: "Create a cluster and wait until it is ready",
 		Long: `Create a cluster: one Redis master, its replicas, and a Sentinel beside each.
 
-Without --node-tag it goes to the first tag of the node that is asked. Creating
-goes on when --wait is over; the exit code is 5 then.`,
+Without --node-tag it goes to the first tag of the agent's node. If --wait expires,
+the creation continues and the exit code is 5.`,
 		Example: "  framedb cluster create cameras --node-tag node-1 --replicas 3 --max-memory 4GiB",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -36,14 +36,14 @@ goes on when --wait is over; the exit code is 5 then.`,
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar((*string)(&o.spec.NodeTag), "node-tag", "", "where it runs: on the node that carries this tag")
-	f.IntVar(&o.spec.Replicas, "replicas", 1, "Redis members in all, the master among them")
+	f.StringVar((*string)(&o.spec.NodeTag), "node-tag", "", "run it on the node with this tag")
+	f.IntVar(&o.spec.Replicas, "replicas", 1, "number of Redis members, including the master")
 	f.IntVar(&o.spec.Quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
 	f.BoolVar(&o.spec.EnableMetrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
 	f.BoolVar(&o.spec.Backup, "backup", false, "keep an append-only file on disk")
-	f.Var(&o.maxMemory, "max-memory", "bound of one member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
-	f.StringVar(&o.spec.MaxMemoryPolicy, "max-memory-policy", "", "what a full member drops: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
-	f.DurationVar(&o.downAfter, "down-after", 0, "silence after which a member is held for down (default 1m0s)")
+	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
+	f.StringVar(&o.spec.MaxMemoryPolicy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
+	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m0s)")
 	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout (default 18s)")
 	f.IntVar(&o.spec.ParallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once (default 1)")
 	o.settings.addSet(cmd)
@@ -152,8 +152,8 @@ func (a *app) clusterScale() *cobra.Command {
 			return s.printReached(ctx, "scaling", cluster, wait)
 		}),
 	}
-	cmd.Flags().IntVar(&replicas, "replicas", 0, "Redis members in all, the master among them")
-	cmd.Flags().IntVar(&quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: as it is)")
+	cmd.Flags().IntVar(&replicas, "replicas", 0, "number of Redis members, including the master")
+	cmd.Flags().IntVar(&quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: unchanged)")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is done")
 	return cmd
 }

@@ -72,11 +72,10 @@ func (a *app) clusterUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update NAME",
 		Short: "Change the settings of a cluster while it runs",
-		Long: `Change the settings of a cluster while it runs; what is not given stays as it is.
+		Long: `Change the settings of a cluster while it runs; omitted settings are unchanged.
 
---set takes parameters of redis.conf, for all members. --unset takes one back:
-FrameDB does not say any more what it is, and members keep what they have until
-they are started anew.`,
+--set takes parameters of redis.conf, for all members. --unset stops managing a
+parameter: members keep its current value until they restart.`,
 		Example:           "  framedb cluster update cameras --set maxmemory-policy=allkeys-lru --set hz=20\n  framedb cluster update cameras --max-memory 8GiB",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
@@ -97,15 +96,15 @@ they are started anew.`,
 	}
 	f := cmd.Flags()
 	o.addSet(cmd)
-	f.StringSliceVar(&o.unset, "unset", nil, "parameters of redis.conf to say nothing of any more")
+	f.StringSliceVar(&o.unset, "unset", nil, "parameters of redis.conf to stop managing")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
-	f.Var(&o.maxMemory, "max-memory", "bound of one member, such as 4GiB; 0 for none")
-	f.StringVar(&o.policy, "max-memory-policy", "", "what a full member drops: "+strings.Join(wire.MemoryPolicies, ", "))
-	f.DurationVar(&o.downAfter, "down-after", 0, "silence after which a member is held for down")
+	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB; 0 for none")
+	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", "))
+	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down")
 	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout")
 	f.IntVar(&o.parallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once")
-	f.StringVar(&o.metadata, "metadata", "", "a JSON object that is kept beside the cluster")
+	f.StringVar(&o.metadata, "metadata", "", "a JSON object to store with the cluster")
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is done")
 	must(cmd.RegisterFlagCompletionFunc("max-memory-policy", cobra.FixedCompletions(wire.MemoryPolicies, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
@@ -129,7 +128,7 @@ func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 		}
 	}
 	if len(u.Metadata) > 0 && !json.Valid(u.Metadata) {
-		return u, usagef(cmd, "--metadata is no JSON object")
+		return u, usagef(cmd, "--metadata is not a JSON object")
 	}
 	return u, nil
 }

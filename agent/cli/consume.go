@@ -36,8 +36,8 @@ func (a *app) consumeCommand() *cobra.Command {
 		Use:   "consume SOURCE...",
 		Short: "Take each new frame of sources",
 		Long: `Take each new frame of sources that were mapped with --groups, and write it to
-stdout, one behind the other, as video tools read them. SOURCE may be a pattern with
-* ? and [a-z]; sources that are mapped later join by themselves.
+stdout, one after another, as video tools read them. SOURCE may be a pattern with *
+? and [a-z]; sources that are mapped later join by themselves.
 
 Each group gets every frame, and its consumers share them; without --group this command
 is a group of its own. A frame is acknowledged when the next one is taken: what a
@@ -60,14 +60,14 @@ described, one a line.`,
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.group, "group", "", "the consumer group (default: one of its own)")
+	f.StringVar(&o.group, "group", "", "the consumer group (default: a private group)")
 	f.IntVar(&o.options.KeepLast, "keep-last", 1, "how many frames of a source may wait for the group; the oldest are dropped")
 	f.StringVar(&o.options.Size, "size", "", "the size that is read, WxH (default: the largest)")
-	f.IntVar(&o.options.Last, "last", 0, "begin with so many frames that were written before")
-	f.IntVar(&o.count, "count", 0, "end after so many frames")
+	f.IntVar(&o.options.Last, "last", 0, "start with this many earlier frames")
+	f.IntVar(&o.count, "count", 0, "exit after this many frames")
 	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group have frames of one source at the same time")
 	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "after this time on one frame, others of the group take over (default: never)")
-	f.StringVar(&o.tag, "node-tag", "", "which of the sources' copies (default: that of the agent's node)")
+	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: that of the agent's node)")
 	f.StringVar(&o.dir, "dir", "", "write each frame to a file in this directory, named by its ID")
 	f.StringVar(&o.command, "exec", "", "run this shell command for each frame")
 	return cmd

@@ -17,12 +17,12 @@ func (a *app) demoCommand() *cobra.Command {
 	var part demo.Part
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Do FrameDB's main job once: write real frames, consume and check them",
-		Long: `Do FrameDB's main job once. A writer stores JPEG frames, and two consumer groups of
-two consumers each take them and check every byte; each is a process of its own. One
-consumer is killed (SIGKILL) in the middle while it holds a frame. At the end no frame may
-be lost, changed or left over, or the exit code is 1. The same frames go through plain
-Redis in the same run, to compare how long they take.
+		Short: "Run a demonstration: write real frames, consume and check them",
+		Long: `Run a demonstration. A writer stores JPEG frames, and two consumer groups of two
+consumers each take them and check every byte; each is a process of its own. One
+consumer is killed (SIGKILL) in the middle while it holds a frame. At the end no
+frame may be lost, changed or left over, or the exit code is 1. The same frames go
+through plain Redis in the same run, to compare how long they take.
 
 A cluster and a mapping are made unless they exist. They stay with the last frame, so
 that there is something to look at; --keep=false takes away what was made.`,
@@ -37,13 +37,13 @@ that there is something to look at; --keep=false takes away what was made.`,
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Input, "input", "", "a directory of your own .jpg files; what is written has 20 bytes more, a comment with its number (default: a moving picture is made)")
+	f.StringVar(&o.Input, "input", "", "a directory of your own .jpg files; each frame gets a 20-byte comment with its number (default: generated pictures)")
 	f.IntVar(&o.Frames, "frames", o.Frames, "how many frames are written")
 	f.IntVar(&o.FPS, "fps", o.FPS, "how many a second")
 	f.IntVar(&o.Replicas, "replicas", o.Replicas, "members of the cluster, if it is made")
 	f.StringVar((*string)(&o.Cluster), "cluster", string(o.Cluster), "the cluster")
 	f.StringVar((*string)(&o.Source), "source", string(o.Source), "the source")
-	f.StringVar((*string)(&o.NodeTag), "node-tag", "", "where the cluster is made (default: first tag of the node that is asked)")
+	f.StringVar((*string)(&o.NodeTag), "node-tag", "", "where the cluster is made (default: first tag of the agent's node)")
 	f.BoolVar(&o.Keep, "keep", o.Keep, "leave the cluster and the mapping")
 	// For the processes that the demo starts; see demo.Part.
 	f.StringVar((*string)(&part.Role), "role", "", "which program of the demo this is")

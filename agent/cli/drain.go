@@ -22,12 +22,12 @@ func (a *app) nodeDrain() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Have a node take no further work and give away what it can",
-		Long: `Have a node take no further work, and wait until it has no vote in Raft and no
-FrameDB that another agent could have. Frames do not move: those that stay on the
+		Short: "Stop assigning work to a node and move its work elsewhere",
+		Long: `Stop assigning work to a node, and wait until it has no vote in Raft and owns
+nothing that another agent could manage. Frames do not move: those that stay on the
 node are listed. To move a source, framedb source reassign it first.
 
-Draining goes on when --wait is over; the exit code is 5 then.`,
+If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeNodes,
@@ -46,7 +46,7 @@ Draining goes on when --wait is over; the exit code is 5 then.`,
 			return s.printDrained(ctx, node, voter)
 		}),
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "end it: the node takes work again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain, so that the node takes work again")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is drained")
 	return cmd
 }
@@ -69,7 +69,7 @@ func (s *session) awaitDrained(ctx context.Context, name wire.NodeName, wait tim
 		select {
 		case <-tick.C:
 		case <-over:
-			return false, wire.Errorf(wire.CodeTimeout, "%s is draining and goes on: it still has %s; see framedb node list", name, has)
+			return false, wire.Errorf(wire.CodeTimeout, "%s is still draining: it has %s; see framedb node list", name, has)
 		case <-ctx.Done():
 			return false, ctx.Err()
 		}

@@ -19,9 +19,9 @@ func (a *app) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Follow the changes of the store until interrupted",
-		Long: `Follow the changes of the store until interrupted. It begins with all rows there
-are, unless --since names an index and the changes after it are remembered. With
--o json each line is an event.`,
+		Long: `Follow the changes of the store until interrupted. The output starts with all
+existing rows, unless --since names an index whose later changes are still
+available. With -o json each line is an event.`,
 		Args: cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			var chosen []wire.Table
@@ -38,7 +38,7 @@ are, unless --since names an index and the changes after it are remembered. With
 		}),
 	}
 	cmd.Flags().StringSliceVar(&tables, "table", nil, "only these: "+join(wire.Tables)+" (default: all)")
-	cmd.Flags().Uint64Var(&since, "since", 0, "go on after this index")
+	cmd.Flags().Uint64Var(&since, "since", 0, "resume after this index")
 	must(cmd.RegisterFlagCompletionFunc("table", cobra.FixedCompletions(strings.Split(join(wire.Tables), ","), cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }

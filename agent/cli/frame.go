@@ -20,9 +20,9 @@ func (a *app) frameCommand() *cobra.Command {
 SOURCE?<update counter>?<restart counter> and frame number n:
 
   P__n__<WxH>   the data of one size
-  ref__P__n     the count of uses that are left
+  ref__P__n     the reference count
 
-On a node this goes to Redis directly; from elsewhere the agent stands between.`
+On a node this goes to Redis directly; from elsewhere it goes through the agent.`
 	return cmd
 }
 
@@ -108,7 +108,7 @@ func (a *app) frameList() *cobra.Command {
 			return s.print(notNil(frames), func() { s.frameTable(frames) })
 		}),
 	}
-	cmd.Flags().IntVar(&limit, "limit", 1000, "at most about this many")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "approximate maximum number of frames")
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }

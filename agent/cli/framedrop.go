@@ -17,13 +17,13 @@ func (a *app) frameDecr() *cobra.Command {
 	var by int64
 	cmd := &cobra.Command{
 		Use:   "decr SOURCE COUNTKEY...",
-		Short: "Drop uses of frames; a frame without uses is gone",
-		Long: `Drop uses of frames in one atomic step. At zero the count key and the data of
-the named sizes are gone. Without --sizes they are those of the mapping, and if it
+		Short: "Decrement reference counts; a frame is deleted at zero",
+		Long: `Decrement reference counts atomically. At zero the count key and the data of the
+named sizes are deleted. Without --sizes they are those of the mapping, and if it
 names none, all that the cluster knows of the source; data of a size that it does
 not know yet is swept within minutes.
 
-When a frame is not there the others are counted down and the exit code is 3.`,
+If a frame does not exist, the others are counted down and the exit code is 3.`,
 		Example:           "  framedb frame decr camera-001 'ref__camera-001?0?0__7' --by 1",
 		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: a.completeSources(nil),
@@ -46,8 +46,8 @@ When a frame is not there the others are counted down and the exit code is 3.`,
 			return s.decrement(ctx, store, args[1:], by, sizes)
 		}),
 	}
-	cmd.Flags().Int64Var(&by, "by", 1, "how many uses to drop")
-	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes that go at zero (default: the mapping's, else all)")
+	cmd.Flags().Int64Var(&by, "by", 1, "how much to subtract")
+	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes to delete at zero (default: the mapping's, else all)")
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }
@@ -104,9 +104,9 @@ func (a *app) frameRemove() *cobra.Command {
 	var tag string
 	cmd := &cobra.Command{
 		Use:   "rm SOURCE KEY...",
-		Short: "Drop keys of frames, whatever uses are left",
-		Long: `Drop data keys and count keys, whatever uses are left: for frames that nobody
-counts down any more. What there is shows framedb frame ls.
+		Short: "Delete keys of frames, regardless of their reference counts",
+		Long: `Delete data keys and count keys, regardless of the reference count. Use this for
+abandoned frames; framedb frame ls lists them.
 
 This goes to Redis directly, so run it on the node.`,
 		Example:           "  framedb frame rm camera-001 'camera-001?0?0__7__608x608' 'ref__camera-001?0?0__7'",
@@ -146,7 +146,7 @@ func checkKeyOf(cmd *cobra.Command, key string, source wire.SourceID) error {
 	if !isCount {
 		var isData bool
 		if frame, _, isData = wire.ParseDataKey(key); !isData {
-			return usagef(cmd, "%q is no key of a frame: give P__n__<WxH> or ref__P__n, as framedb frame --help says", key)
+			return usagef(cmd, "%q is not a frame key: give P__n__<WxH> or ref__P__n, as framedb frame --help says", key)
 		}
 	}
 	if frame.Source() != source {

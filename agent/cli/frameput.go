@@ -48,11 +48,11 @@ does not overwrite another. Without --count it is the mapping's ref_count.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.sizes, "size", nil, "WxH, one for all files or one for each")
-	f.Int64Var(&o.count, "count", 0, "how many uses the frame has (default: the mapping's ref_count, else 1)")
+	f.Int64Var(&o.count, "count", 0, "reference count of the frame (default: the mapping's ref_count, else 1)")
 	f.Uint64Var(&o.frame, "frame", 0, "number of the first frame (default: the time in milliseconds)")
 	f.BoolVar(&o.together, "together", false, "the files are the sizes of one frame")
 	f.StringVar(&o.time, "time", "", "when the frame was taken, as in 2026-01-31T23:59:59Z (default: now)")
-	f.StringVar(&o.tell.Format, "format", "", "what consumers are told of raw data: one of ffmpeg's names, such as bgr24")
+	f.StringVar(&o.tell.Format, "format", "", "pixel format of raw data, as ffmpeg names it, such as bgr24")
 	f.StringVar(&o.meta, "meta", "", "file with JSON of your own that consumers get with the frame, at most 4 KiB; - is stdin")
 	a.addTagFlag(cmd, &o.tag)
 	return cmd
@@ -111,7 +111,7 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 func (s *session) readTold(o *putOptions) (err error) {
 	if o.time != "" {
 		if o.tell.Time, err = time.Parse(time.RFC3339, o.time); err != nil {
-			return usagef(s.cmd, "--time: %q is no time: give one as in 2026-01-31T23:59:59Z", o.time)
+			return usagef(s.cmd, "--time: %q is not a time: give one such as 2026-01-31T23:59:59Z", o.time)
 		}
 	}
 	if o.meta == "" {

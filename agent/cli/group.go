@@ -30,7 +30,7 @@ func (a *app) groupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List consumer groups: who gets what, and what waits",
+		Short:   "List consumer groups with their consumers and lag",
 		Long: `List consumer groups with each of their sources: the consumer that gets its frames,
 how many it acknowledges a second (FPS), the age of the source's newest frame (LAST FRAME),
 how many frames wait (LAG) or are being worked on (PENDING) and for how long, and how many
@@ -132,7 +132,7 @@ func groupRemarks(g wire.Group, source wire.GroupSource) string {
 
 func (s *session) unreachableGroups(list wire.GroupList) {
 	for _, cluster := range slices.Sorted(maps.Keys(list.Unreachable)) {
-		fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: cluster %s cannot be asked: %s\n", cluster, list.Unreachable[cluster])
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: cluster %s is unreachable: %s\n", cluster, list.Unreachable[cluster])
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 func (a *app) resolveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "resolve ID",
-		Short:             "A FrameDB ID in, its URL out",
-		Long:              "A FrameDB ID in, its URL out. The name of a cluster stands for its master.",
+		Short:             "Print the URL of an instance",
+		Long:              "Print the URL of an instance. The name of a cluster stands for its master.",
 		Example:           "  framedb resolve cameras-redis-node-0\n  framedb resolve cameras-redis-node-0 -o json",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeInstances,

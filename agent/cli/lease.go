@@ -12,13 +12,12 @@ import (
 )
 
 func (a *app) leaseCommand() *cobra.Command {
-	cmd := group("lease", "Hold uses of frames that come back when their consumer dies",
+	cmd := group("lease", "Hold frame references that are released if their consumer dies",
 		a.leaseTake(), a.leaseRenew(), a.leasePutBack(), a.leaseRelease(), a.leaseList())
-	cmd.Long = `Hold uses of frames that come back when their consumer dies. LEASE is a name that
-the consumer chooses, for as long as it lives. It counts its frames down by put-back, in
-place of frame decr, renews the lease now and then, and releases it at the end; when it
-does neither, the lease lapses, and what it still holds is counted down. Nothing has a
-lease unless somebody takes one.`
+	cmd.Long = `Hold frame references that are released if their consumer dies. The consumer
+chooses the name LEASE. It finishes frames with put-back instead of frame decr,
+renews the lease regularly, and releases it before it exits. If the lease expires,
+its remaining references are released. Leases are optional.`
 	return cmd
 }
 
@@ -47,12 +46,12 @@ func (a *app) leaseTake() *cobra.Command {
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "take LEASE SOURCE COUNTKEY...",
-		Short: "Have a lease hold uses of frames",
-		Long: `Have a lease hold uses of frames, in one atomic step; it lasts --ttl from now on.
-Without --add they are uses that the writer counted for this consumer; claim no
-others: they would be given back, too.
+		Short: "Put frame references under a lease",
+		Long: `Put frame references under a lease atomically. The lease expires after --ttl.
+Without --add, claim only references that the writer counted for this consumer: all
+claimed references are released when the lease ends.
 
-When a frame is not there the others are held and the exit code is 3.`,
+If a frame does not exist, the others are held and the exit code is 3.`,
 		Example: "  framedb lease take viewer-7 camera-001 'ref__camera-001?0?0__7' --ttl 30s",
 		Args:    cobra.MinimumNArgs(3),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -64,9 +63,9 @@ When a frame is not there the others are held and the exit code is 3.`,
 			return s.printUsed(used)
 		}),
 	}
-	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "how long it lasts from now on, 1s to 24h")
-	cmd.Flags().Int64Var(&by, "by", 1, "how many uses of each")
-	cmd.Flags().BoolVar(&in.Add, "add", false, "add the uses to the counts")
+	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "time until the lease expires, 1s to 24h")
+	cmd.Flags().Int64Var(&by, "by", 1, "references per frame")
+	cmd.Flags().BoolVar(&in.Add, "add", false, "also increment the reference counts")
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }
@@ -108,7 +107,7 @@ func (a *app) leaseRenew() *cobra.Command {
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "renew LEASE",
-		Short: "Have a lease last on",
+		Short: "Extend a lease",
 		Args:  cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := o.check(s.cmd); err != nil {
@@ -121,7 +120,7 @@ func (a *app) leaseRenew() *cobra.Command {
 			return s.print(in, func() { fmt.Fprintf(s.out, "%s lasts %s from now on\n", args[0], ttl) })
 		}),
 	}
-	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "how long it lasts from now on, 1s to 24h")
+	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "time until the lease expires, 1s to 24h")
 	o.add(a, cmd)
 	return cmd
 }
@@ -132,9 +131,9 @@ func (a *app) leasePutBack() *cobra.Command {
 	var sizes []string
 	cmd := &cobra.Command{
 		Use:   "put-back LEASE SOURCE COUNTKEY...",
-		Short: "Count frames down that a lease holds",
-		Long: `Count frames down that a lease holds, by no more than it holds of each. Without
---sizes all sizes that the cluster knows of the source go with a count at zero.
+		Short: "Release some of a lease's references",
+		Long: `Decrement the reference counts of frames, by at most what the lease holds of each.
+Without --sizes, all known sizes of a frame are deleted at zero.
 
 When the lease holds nothing of a frame the others are counted down and the exit
 code is 3.`,
@@ -152,8 +151,8 @@ code is 3.`,
 			return s.printDecremented(done)
 		}),
 	}
-	cmd.Flags().Int64Var(&by, "by", 1, "how many uses of each")
-	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes that go at zero (default: all that are known)")
+	cmd.Flags().Int64Var(&by, "by", 1, "references per frame")
+	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes to delete at zero (default: all that are known)")
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }
@@ -162,7 +161,7 @@ func (a *app) leaseRelease() *cobra.Command {
 	var o leaseFlags
 	cmd := &cobra.Command{
 		Use:   "release LEASE",
-		Short: "Give back all that a lease holds",
+		Short: "Release all references of a lease",
 		Args:  cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := o.check(s.cmd); err != nil {
@@ -173,7 +172,7 @@ func (a *app) leaseRelease() *cobra.Command {
 				return err
 			}
 			return s.print(back, func() {
-				fmt.Fprintf(s.out, "%s gave back uses of %s; %s of data went\n", args[0], plural(int(back.Frames), "frame"), plural(int(back.Deleted), "key"))
+				fmt.Fprintf(s.out, "%s released references to %s; %s deleted\n", args[0], plural(int(back.Frames), "frame"), plural(int(back.Deleted), "key"))
 			})
 		}),
 	}
@@ -186,7 +185,7 @@ func (a *app) leaseList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "list CLUSTER",
 		Aliases:           []string{"ls"},
-		Short:             "List the leases of a cluster that hold something, the first to lapse first",
+		Short:             "List the leases of a cluster that hold references, in order of expiry",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -212,11 +211,11 @@ func (a *app) frameRetain() *cobra.Command {
 	var by int64
 	cmd := &cobra.Command{
 		Use:   "retain SOURCE COUNTKEY...",
-		Short: "Add uses to frames, for a consumer that came late",
-		Long: `Add uses to frames in one atomic step, for a consumer that came late: only to
-counts above zero.
+		Short: "Increment reference counts, for an additional consumer",
+		Long: `Increment reference counts atomically, for an additional consumer. Only counts
+above zero change.
 
-When a frame is not there the others are retained and the exit code is 3.`,
+If a frame does not exist, the others are retained and the exit code is 3.`,
 		Example:           "  framedb frame retain camera-001 'ref__camera-001?0?0__7'",
 		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: a.completeSources(nil),
@@ -228,7 +227,7 @@ When a frame is not there the others are retained and the exit code is 3.`,
 			return s.printUsed(used)
 		}),
 	}
-	cmd.Flags().Int64Var(&by, "by", 1, "how many uses to add")
+	cmd.Flags().Int64Var(&by, "by", 1, "how much to add")
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }
@@ -237,11 +236,10 @@ func (a *app) clusterSweep() *cobra.Command {
 	var in wire.SweepCluster
 	cmd := &cobra.Command{
 		Use:   "sweep NAME",
-		Short: "Look for what is left over of frames, and drop it",
-		Long: `Look for what is left over of frames: data without a count, counts without data,
-and frames at zero or below. The cluster's owner does so by itself all the time.
-It is dropped when it is still left over two minutes later; --dry-run looks once
-and drops nothing.`,
+		Short: "Find and delete orphaned frame keys",
+		Long: `Find orphaned frame keys: data without a count, counts without data, and frames at
+zero or below. The cluster's owner also does this continuously. Keys that are still
+orphaned two minutes later are deleted; --dry-run scans once and deletes nothing.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -259,6 +257,6 @@ and drops nothing.`,
 			})
 		}),
 	}
-	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "look once and drop nothing")
+	cmd.Flags().BoolVar(&in.DryRun, "dry-run", false, "scan once and delete nothing")
 	return cmd
 }

@@ -41,7 +41,7 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 	}
 	if len(old) > 0 {
 		if err := json.Unmarshal(old, &object); err != nil {
-			return nil, usagef(cmd, "--metadata is no JSON object: %v", err)
+			return nil, usagef(cmd, "--metadata is not a JSON object: %v", err)
 		}
 	}
 	if err := checkSizes(cmd, "sizes", m.sizes); err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) nodeCommand() *cobra.Command {
-	return group("node", "Look at nodes, label, drain and remove them",
+	return group("node", "List, label, drain and remove nodes",
 		a.nodeList(), a.nodeLabel(), a.nodeDrain(), a.nodeRemove())
 }
 

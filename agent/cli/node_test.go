@@ -50,7 +50,7 @@ func TestDrainingSaysWhatIsLeft(t *testing.T) {
 	st.Members[2].Draining, st.Clusters = false, nil
 	f.answer("GET /v1/status", st)
 	o = stage{api: f}.run(t, "node", "drain", "node1", "--wait", "0s")
-	if o.code != exitUnavailable || !strings.Contains(o.stderr, "node1 is draining and goes on: it still has a vote; see") || o.stdout != "" {
+	if o.code != exitUnavailable || !strings.Contains(o.stderr, "node1 is still draining: it has a vote; see") || o.stdout != "" {
 		t.Errorf("exit %d: %s%s", o.code, o.stdout, o.stderr)
 	}
 }

@@ -14,17 +14,17 @@ import (
 )
 
 func (a *app) objectCommand() *cobra.Command {
-	cmd := group("object", "Put, get, list, copy and delete objects in any FrameDB",
+	cmd := group("object", "Put, get, list, copy and delete objects in any instance",
 		a.objectPut(), a.objectGet(), a.objectStat(), a.objectList(), a.objectRemove(), a.objectCopy())
-	cmd.Long = `Put, get, list, copy and delete objects in any FrameDB, in memory or persistent.
+	cmd.Long = `Put, get, list, copy and delete objects in any instance, in memory or persistent.
 
-An object is named <framedb-id>/<key>. The ID is that of a persistent FrameDB, of
-any member of a cluster, or the name of a cluster. The key is taken as it is;
-slashes in it are free. A key that ends with a slash, or is empty, stands for all
-objects whose keys begin so, as a directory.
+An object is named <framedb-id>/<key>. The ID is that of a persistent instance, of
+any member of a cluster, or the name of a cluster. The key is used literally and may
+contain slashes. A key that ends with a slash, or is empty, stands for all objects
+with that prefix, like a directory.
 
-On a node this goes to Redis or the database directly; from elsewhere the agent
-stands between.`
+On a node this goes to Redis or the database directly; from elsewhere it goes
+through the agent.`
 	return cmd
 }
 
@@ -63,7 +63,7 @@ func (s *session) oneObject(arg string) (objectName, error) {
 func (a *app) objectStat() *cobra.Command {
 	return &cobra.Command{
 		Use:               "stat ID/KEY",
-		Short:             "Show what is known of an object",
+		Short:             "Show an object's metadata",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeObjects(1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

@@ -101,11 +101,11 @@ func (a *app) objectCopy() *cobra.Command {
 	var parallel int
 	cmd := &cobra.Command{
 		Use:   "cp FROM-ID/KEY TO-ID/KEY",
-		Short: "Copy objects within a FrameDB or to another one",
+		Short: "Copy objects within an instance or to another one",
 		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
-a FrameDB or to another one, whatever holds them. Metadata and what is left of
-the time to live are copied, too. Of a directory, what is there already with the
-same bytes is skipped, so an interrupted copy can be repeated.`,
+an instance or to any other. Metadata and what is left of the time to live are
+copied, too. In a directory, an object that already exists with the same bytes is
+skipped, so an interrupted copy can be repeated.`,
 		Example:           "  framedb object cp cameras-redis-node-0/crop corpus/crops/7.png\n  framedb object cp corpus/ archive/2026/",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeObjects(2, nil),
@@ -116,7 +116,7 @@ same bytes is skipped, so an interrupted copy can be repeated.`,
 			return s.copyObjects(ctx, args[0], args[1], objects.Condition{IfAbsent: ifAbsent}, parallel)
 		}),
 	}
-	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail when there is such an object")
+	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail if the object exists")
 	addParallelFlag(cmd, &parallel)
 	return cmd
 }

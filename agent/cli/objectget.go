@@ -22,9 +22,9 @@ func (a *app) objectGet() *cobra.Command {
 		Long: `Read an object into a file, or to stdout (-, or no FILE). With a KEY that ends
 with a slash all objects below it go into the directory FILE (default: this one).
 
-What is there already with the same bytes is skipped. A file that is not whole
-yet is <FILE>.<checksum>.part: when get is interrupted and repeated it goes on
-there. Its checksum is verified before it gets its name.`,
+Files that already have the same bytes are skipped. An incomplete file is named
+<FILE>.<checksum>.part, and repeating the command resumes it. It is renamed after
+its checksum is verified.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
 		Args:              cobra.RangeArgs(1, 2),
@@ -95,7 +95,7 @@ func (s *session) getDirectory(ctx context.Context, from objectName, dir string,
 		return usagef(s.cmd, "%s stands for many objects, which do not go to stdout: give a directory", from)
 	}
 	if st, err := os.Stat(dir); err == nil && !st.IsDir() {
-		return usagef(s.cmd, "%s stands for many objects, and %s is no directory: did you mean %s%s?", from, dir, from, filepath.Base(dir))
+		return usagef(s.cmd, "%s stands for many objects, and %s is not a directory: did you mean %s%s?", from, dir, from, filepath.Base(dir))
 	}
 	at, err := s.openObjects(ctx, from.id)
 	if err != nil {

@@ -33,13 +33,13 @@ func (a *app) objectPut() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "put ID/KEY [FILE]",
 		Short: "Store a file, a directory or stdin",
-		Long: `Store a file, stdin (-, or no FILE) or all files below a directory, whose paths
-stand behind KEY then. A file goes to a KEY that ends with a slash under its own
-name. An object becomes visible when all of it is there, and not before.
+		Long: `Store a file, stdin (-, or no FILE) or all files below a directory, whose paths are
+appended to KEY. A file goes to a KEY that ends with a slash under its own name. An
+object becomes visible only when it is complete.
 
-Of a directory, what is there already with the same bytes and metadata is
-skipped, so an interrupted put can be repeated. The content type is guessed from
-the name unless it is given.`,
+In a directory, an object that already exists with the same bytes and metadata is
+skipped, so an interrupted put can be repeated. The content type is guessed from the
+name unless it is given.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
 		Args:              cobra.RangeArgs(1, 2),
@@ -49,10 +49,10 @@ the name unless it is given.`,
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.contentType, "content-type", "", "such as image/png (default: by the name's ending)")
+	f.StringVar(&o.contentType, "content-type", "", "such as image/png (default: from the file extension)")
 	f.StringToStringVar(&o.meta, "meta", nil, "metadata, name=value, once or more")
-	f.DurationVar(&o.ttl, "ttl", 0, "after how long it goes, such as 24h (default: it stays)")
-	f.BoolVar(&o.ifAbsent, "if-absent", false, "fail when there is such an object")
+	f.DurationVar(&o.ttl, "ttl", 0, "time until the object expires, such as 24h (default: never)")
+	f.BoolVar(&o.ifAbsent, "if-absent", false, "fail if the object exists")
 	addParallelFlag(cmd, &o.parallel)
 	return cmd
 }

@@ -20,7 +20,7 @@ const (
 )
 
 func addParallelFlag(cmd *cobra.Command, n *int) {
-	cmd.Flags().IntVar(n, "parallel", defaultParallel, fmt.Sprintf("objects of a directory at a time, 1 to %d", maxParallel))
+	cmd.Flags().IntVar(n, "parallel", defaultParallel, fmt.Sprintf("number of concurrent transfers, 1 to %d", maxParallel))
 }
 
 func (s *session) checkParallel(n int) error {

@@ -10,13 +10,13 @@ import (
 )
 
 func (a *app) raftCommand() *cobra.Command {
-	return group("raft", "Look at Raft, move its lead, recover it", a.raftStatus(), a.raftTransfer())
+	return group("raft", "Inspect Raft, transfer leadership, recover a lost majority", a.raftStatus(), a.raftTransfer())
 }
 
 func (a *app) raftStatus() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show who leads, who votes, and how far the agent that is asked is",
+		Short: "Show the leader, the voters and this agent's log index",
 		Args:  cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			status, err := s.client.Raft(ctx)
@@ -47,7 +47,7 @@ func (s *session) printRaft(st *wire.RaftStatus) {
 func (a *app) raftTransfer() *cobra.Command {
 	return &cobra.Command{
 		Use:               "transfer [NODE]",
-		Short:             "Have another voter lead: the one given, or the one that is most up to date",
+		Short:             "Transfer leadership to the given voter, or to the most up-to-date one",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: a.completeNodes,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

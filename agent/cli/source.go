@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) sourceCommand() *cobra.Command {
-	return group("source", "Say where sources write to",
+	return group("source", "Map sources to clusters",
 		a.sourceMap(), a.sourceUnmap(), a.sourceShow(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceMetadata())
 }
 
@@ -22,9 +22,9 @@ func (a *app) sourceMap() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "map SOURCE",
 		Short: "Make a source write to a cluster",
-		Long: `Make a source write to a cluster: the least loaded one on the node tag, or the
-one given. Without --node-tag it is the cluster's tag, else the first tag of the
-node that is asked.`,
+		Long: `Make a source write to a cluster: the least loaded one on the node tag, or the one
+given. Without --node-tag it is the cluster's tag, else the first tag of the agent's
+node.`,
 		Example:           "  framedb source map camera-001 --node-tag node-1 --sizes 1920x1080,608x608 --ref-count 2",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -67,7 +67,7 @@ func (a *app) sourceUnmap() *cobra.Command {
 	var tag string
 	cmd := &cobra.Command{
 		Use:               "unmap SOURCE",
-		Short:             "End a source's writing on a node tag",
+		Short:             "Remove a source's mapping on a node tag",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -166,7 +166,7 @@ func (a *app) sourceList() *cobra.Command {
 			})
 		}),
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only those that begin with this")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only sources with this prefix")
 	return cmd
 }
 
@@ -205,8 +205,8 @@ func (a *app) sourceWatch() *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch SOURCE",
 		Short: "Follow the changes of a source's mappings until interrupted",
-		Long: `Follow the changes of a source's mappings until interrupted: what there is
-first, then one line for each change. With -o json each line is an event.`,
+		Long: `Follow the changes of a source's mappings until interrupted: first the current
+mappings, then one line for each change. With -o json each line is an event.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) storageCommand() *cobra.Command {
-	return group("storage", "Create, look at, change and remove persistent FrameDBs",
+	return group("storage", "Create, inspect, change and remove persistent instances",
 		a.storageCreate(), a.storageList(), a.storageInfo(), a.storageUpdate(), a.storageScale(), a.storagePassword(), a.storageRemove())
 }
 
@@ -22,7 +22,7 @@ func (a *app) storageList() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List all persistent FrameDBs",
+		Short:   "List all persistent instances",
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			all, err := s.client.PersistentInstances(ctx)
@@ -72,7 +72,7 @@ func storageUrgency(p *wire.PersistentInstance) int {
 func (a *app) storageInfo() *cobra.Command {
 	return &cobra.Command{
 		Use:               "info ID",
-		Short:             "Show a persistent FrameDB",
+		Short:             "Show a persistent instance",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -121,7 +121,7 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 func engineLine(st *wire.StorageStatus) string {
 	line := strings.TrimSpace(string(st.Engine) + " " + st.Version)
 	if notTiDB(st.Engine) {
-		line += ", which speaks TiDB's protocol and is no TiDB"
+		line += ", which speaks TiDB's protocol but is not TiDB"
 	}
 	return line
 }
@@ -151,12 +151,11 @@ func (a *app) storageRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove ID...",
 		Aliases: []string{"rm", "delete"},
-		Short:   "Remove persistent FrameDBs with their data",
-		Long: `Remove persistent FrameDBs with their data; that on an external server stays
-there. On a terminal you are asked first. One that cannot be removed does not
-stop the rest.
+		Short:   "Remove persistent instances with their data",
+		Long: `Remove persistent instances with their data; data on an external server is kept. On
+a terminal you are asked first. If one removal fails, the others continue.
 
-Removing goes on when --wait is over; the exit code is 5 then.`,
+If --wait expires, the removal continues and the exit code is 5.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.completeStorage(-1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -169,7 +168,7 @@ Removing goes on when --wait is over; the exit code is 5 then.`,
 		}),
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until nothing of one is left")
+	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait for each removal")
 	return cmd
 }
 
@@ -214,7 +213,7 @@ func (s *session) removeStorage(ctx context.Context, id wire.FrameDBID, wait tim
 	case errors.Is(err, wire.ErrNotFound), err == nil && left.Status.Phase != wire.PhaseRemoving: // or made anew
 		return stateRemoved, nil
 	case err != nil:
-		return stateRemoving, fmt.Errorf("whether it is gone by now: %w", err)
+		return stateRemoving, fmt.Errorf("checking the removal: %w", err)
 	}
-	return stateRemoving, wire.Errorf(wire.CodeTimeout, "storage %s is being removed and goes on; see framedb storage info %s", id, id)
+	return stateRemoving, wire.Errorf(wire.CodeTimeout, "storage %s is still being removed; see framedb storage info %s", id, id)
 }

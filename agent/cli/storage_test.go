@@ -84,7 +84,7 @@ func TestStorageIsFollowedUntilItIsReady(t *testing.T) {
 	}
 	f.events(event(11, waiting))
 	o = stage{api: f}.run(t, "storage", "create", "archive", "--node-tag", "node-1", "--wait", "200ms")
-	if o.code != exitUnavailable || !strings.Contains(o.stdout, "creating") || !strings.Contains(o.stderr, "storage archive is creating: it is not ready yet and goes on; see framedb storage info") {
+	if o.code != exitUnavailable || !strings.Contains(o.stdout, "creating") || !strings.Contains(o.stderr, "storage archive is creating: not ready yet; the work continues; see framedb storage info") {
 		t.Errorf("exit %d: %s%s", o.code, o.stdout, o.stderr)
 	}
 	f.events(event(11, stored("archive", wire.PhaseRemoving)))
@@ -107,7 +107,7 @@ func TestRemovingStorage(t *testing.T) {
 	if err := json.Unmarshal([]byte(o.stdout), &gone); err != nil || len(gone) != 2 || gone[0].State != stateRemoved || gone[1].State != stateRemoving {
 		t.Errorf("%s: %v", o.stdout, err)
 	}
-	if o.code == 0 || !strings.Contains(o.stderr, "archive is being removed and goes on") || !strings.Contains(o.stderr, "nope: ") {
+	if o.code == 0 || !strings.Contains(o.stderr, "archive is still being removed") || !strings.Contains(o.stderr, "nope: ") {
 		t.Errorf("exit %d: %s", o.code, o.stderr)
 	}
 }

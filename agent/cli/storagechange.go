@@ -33,10 +33,10 @@ func (o *storageFlags) add(cmd *cobra.Command) {
 	f.StringVar(&o.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
 	f.StringVar(&o.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
 	f.BoolVar(&o.external.TLS, "external-tls", false, "connect to that server by TLS")
-	f.BoolVar(&o.exclusive, "exclusive", false, "no other program writes into data_table: what differs is damage then")
+	f.BoolVar(&o.exclusive, "exclusive", false, "no other program writes into data_table: treat any mismatch as corruption")
 	f.StringVar(&o.backup.Schedule, "backup", "", `when to back it up: a cron line in UTC, or "@every 6h", "@daily" and the like`)
-	f.StringVar(&o.backup.Target, "backup-target", "", "where to: a backup target of the agents' configuration")
-	f.IntVar(&o.backup.Keep, "backup-keep", 0, "how many backups stay (default: all)")
+	f.StringVar(&o.backup.Target, "backup-target", "", "a backup target from the agents' configuration")
+	f.IntVar(&o.backup.Keep, "backup-keep", 0, "how many backups to keep (default: all)")
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is ready")
 }
 
@@ -82,7 +82,7 @@ func readParameters(cmd *cobra.Command, text string) (*wire.StorageParameters, e
 	d.DisallowUnknownFields()
 	err := d.Decode(p)
 	if err == nil && d.More() {
-		err = errors.New("there is something behind it")
+		err = errors.New("unexpected data after the value")
 	}
 	if err != nil {
 		return nil, usagef(cmd, `--parameters: give {"pd": {...}, "tikv": {...}, "tidb": {...}}: %v`, err)
@@ -103,13 +103,13 @@ func (a *app) storageCreate() *cobra.Command {
 	var tag, passwordFile string
 	cmd := &cobra.Command{
 		Use:   "create ID",
-		Short: "Create a persistent FrameDB and wait until it is ready",
-		Long: `Create a persistent FrameDB. TiDB holds it or, where there is none, a server that
+		Short: "Create a persistent instance and wait until it is ready",
+		Long: `Create a persistent instance. TiDB holds it or, where there is none, a server that
 speaks the same protocol: ENGINE says which.
 
-Without --node-tag it goes to the first tag of the node that is asked. Without
---password-file it has the deployment's password. Creating goes on when --wait is
-over; the exit code is 5 then.`,
+Without --node-tag it goes to the first tag of the agent's node. Without
+--password-file it has the deployment's password. If --wait expires, the creation
+continues and the exit code is 5.`,
 		Example: "  framedb storage create archive --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create corpus --external db.example:4000 --password-file secret",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -124,7 +124,7 @@ over; the exit code is 5 then.`,
 			return s.createStorage(ctx, create, &o)
 		}),
 	}
-	cmd.Flags().StringVar(&tag, "node-tag", "", "where it runs: on the node that carries this tag")
+	cmd.Flags().StringVar(&tag, "node-tag", "", "run it on the node with this tag")
 	cmd.Flags().StringVar(&passwordFile, "password-file", "", "a file with its password, - for stdin (default: the deployment's)")
 	o.add(cmd)
 	replicaFlags(cmd, &replicas, "1")
@@ -170,7 +170,7 @@ func (s *session) printStored(ctx context.Context, what string, p wire.Persisten
 	}
 	printed := s.print(p, func() { s.storageTable([]wire.PersistentInstance{p}) })
 	if notTiDB(p.Status.Engine) && p.External == nil {
-		s.note("%s is on %s, which speaks TiDB's protocol and is no TiDB: it is for development", p.ID, p.Status.Engine)
+		s.note("%s is on %s, which speaks TiDB's protocol but is not TiDB: it is for development", p.ID, p.Status.Engine)
 	}
 	return errors.Join(err, printed)
 }
@@ -179,8 +179,8 @@ func (a *app) storageUpdate() *cobra.Command {
 	var o storageFlags
 	cmd := &cobra.Command{
 		Use:   "update ID",
-		Short: "Change the settings of a persistent FrameDB",
-		Long: `Change the settings of a persistent FrameDB; what is not given stays as it is.
+		Short: "Change the settings of a persistent instance",
+		Long: `Change the settings of a persistent instance; omitted settings are unchanged.
 Parameters of a kind of server replace those that it had; {} takes them away.`,
 		Example:           "  framedb storage update archive --size 200Gi\n  framedb storage update archive --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
 		Args:              cobra.ExactArgs(1),
@@ -197,7 +197,7 @@ Parameters of a kind of server replace those that it had; {} takes them away.`,
 		}),
 	}
 	o.add(cmd)
-	cmd.Flags().BoolVar(&o.noBackup, "no-backup", false, "end backups; those there are stay")
+	cmd.Flags().BoolVar(&o.noBackup, "no-backup", false, "stop scheduled backups; existing ones are kept")
 	return cmd
 }
 
@@ -214,7 +214,7 @@ func (a *app) storageScale() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:               "scale ID --pd N --tikv N --tidb N",
-		Short:             "Change how many servers of each kind a persistent FrameDB has",
+		Short:             "Change how many servers of each kind a persistent instance has",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -227,7 +227,7 @@ func (a *app) storageScale() *cobra.Command {
 				}
 			}
 			if replicas == (wire.StorageReplicas{}) {
-				return usagef(s.cmd, "give some of --pd, --tikv and --tidb")
+				return usagef(s.cmd, "give at least one of --pd, --tikv and --tidb")
 			}
 			return s.updateStorage(ctx, "scaling", args[0], wire.UpdateStorage{Replicas: &replicas}, wait)
 		}),
@@ -243,9 +243,9 @@ func (a *app) storagePassword() *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "password ID --file FILE | --deployment",
-		Short: "Change the password of a persistent FrameDB",
-		Long: `Change the password of a persistent FrameDB to what stands in a file, - for stdin,
-or to the deployment's. Programs that connect with the former one cannot any more.`,
+		Short: "Change the password of a persistent instance",
+		Long: `Change the password of a persistent instance to the content of a file, - for stdin,
+or to the deployment's. The previous password stops working.`,
 		Example:           "  openssl rand -hex 16 | framedb storage password archive --file -",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
