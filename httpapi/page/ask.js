@@ -46,4 +46,5 @@ export function ask({ title, text, fields = [], line, confirm, danger, retype, d
 	check();
 	dialog.showModal();
 	(form.querySelector('input, select') ?? (danger ? go.previousSibling : go)).focus();
+	form.querySelector('input')?.select(); // typing replaces the suggested value
 }
