@@ -15,6 +15,11 @@ N           ?= 5
 SOAK        ?= 1h
 SOAK_GROUPS ?= 5m
 
+# Packages whose tests start no Redis, database or browser.
+QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/round actors/routing actors/storage \
+	agent/doctor client/certs client/ingest/... client/internal/... client/token \
+	deploy deploy/external deploy/kustomize deploy/redisconf deploy/tidbconf internal/findings internal/textfile raftstore/peer raftstore/state
+
 # Of gin: nobody sends msgpack, and its codec is a tenth of the binary.
 export GOFLAGS := -buildvcs=false -tags=nomsgpack
 
@@ -60,6 +65,10 @@ test: setup ## Set up and run all tests with the race detector
 	@go run ./internal/testkit/s3test/prepare
 	go test -race -timeout 20m ./...
 	@$(MAKE) --no-print-directory python
+
+.PHONY: test-short
+test-short: ## Run the quick packages' tests, without servers and without the race detector
+	go test -short $(addprefix ./,$(QUICK))
 
 .PHONY: python
 python: setup ## Test the Python package alone, with the oldest and the newest Python that there are

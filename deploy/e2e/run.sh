@@ -8,7 +8,7 @@ skip() { echo "e2e: SKIPPED: $1" >&2; exit 0; }
 [ "$(id -u)" = 0 ] || skip "it needs root: the lab makes namespaces, mounts and cgroups"
 [ -e /sys/fs/cgroup/cpuset/tasks ] || skip "it needs cgroup v1 below /sys/fs/cgroup"
 # Where nothing is cached, this takes up to half an hour on two cores. 0 is no bound.
-timeout "${E2E_BUILD_SECONDS:-0}" lab/build.sh || skip "Kubernetes cannot be built here, or not in time: see above"
+timeout "${E2E_BUILD_SECONDS:-0}" lab/build.sh || { echo "e2e: FAILED: this machine can run the lab, but its build failed or timed out: see above" >&2; exit 1; }
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
