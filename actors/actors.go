@@ -62,6 +62,9 @@ type Config struct {
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress. Nil means that they do.
 	AllKeepAddress func() bool
+	// RestrictFailover reports whether all agents start failovers as a Sentinel user
+	// of their own, so that the command can be denied to everybody else. Nil: no.
+	RestrictFailover func() bool
 	// Ownership says when clusters change hands; zero is DefaultOwnership.
 	Ownership Ownership
 

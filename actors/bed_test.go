@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -60,6 +61,8 @@ type bed struct {
 	restarts actors.Restarts
 	owning   actors.Ownership // zero for an agent's
 	stop     func()
+	// oldAgents says that some agent needs SENTINEL FAILOVER with the shared password.
+	oldAgents atomic.Bool
 }
 
 // quick looks more often than an agent does.
@@ -96,6 +99,7 @@ func (b *bed) start() *bed {
 		Leader: func() (bool, uint64) { return b.ring.leads(b.node) }, Alive: b.ring.living, Answers: b.ring.ask,
 		Logger:     slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Registerer: b.registry, Timing: b.timing, Restarts: b.restarts, Ownership: b.owning,
+		RestrictFailover: func() bool { return !b.oldAgents.Load() },
 	})
 	if err != nil {
 		b.t.Fatal(err)
@@ -278,6 +282,12 @@ func (b *bed) at(i wire.Instance) *redis.Client {
 // kill is kill -9.
 func (b *bed) kill(rdb *redis.Client) {
 	b.t.Helper()
+	b.signal(rdb, syscall.SIGKILL)
+}
+
+// signal sends a signal to a server and returns its process ID.
+func (b *bed) signal(rdb *redis.Client, sig syscall.Signal) int {
+	b.t.Helper()
 	info, err := rdb.Info(context.Background(), "server").Result()
 	if err != nil {
 		b.t.Fatal(err)
@@ -288,7 +298,8 @@ func (b *bed) kill(rdb *redis.Client) {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(pid, sig); err != nil {
 		b.t.Fatal(err)
 	}
+	return pid
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -15,12 +16,64 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Somebody else's SENTINEL FAILOVER takes a moment in which the old master
-// still takes writes.
-func TestSentinelFailoverLosesNoWrite(t *testing.T) {
+func TestSentinelFailoverIsRefused(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, newMachine(t)).start()
+	b.create("alpha", spec(1))
+	b.ready("alpha")
+	one := b.sentinel(b.sentinels("alpha")[0])
+	answers := func(code string) {
+		t.Helper()
+		eventually(t, func() error {
+			if err := one.Do(t.Context(), "SENTINEL", "FAILOVER", wire.MasterName).Err(); !redis.HasErrorPrefix(err, code) {
+				return fmt.Errorf("Sentinel answers %v, want %s", err, code)
+			}
+			return nil
+		})
+	}
+	answers("NOPERM")
+	b.oldAgents.Store(true)
+	answers("NOGOODSLAVE")
+	b.oldAgents.Store(false)
+	answers("NOPERM")
+	b.kill(one)
+	answers("NOPERM")
+	b.stop()
+	answers("NOPERM")
+}
+
+// While a Sentinel is silent the agent does not demote the old master, so the
+// pause of its writes expires. The same happens when the agent dies.
+func TestAReplacedMasterTakesNoWriteAfterItsPause(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(3))
+	old := b.at(b.member(b.ready("alpha").Status.Master))
+	b.replicated("alpha")
+	pid := b.signal(b.sentinel(b.sentinels("alpha")[2]), syscall.SIGSTOP)
+	defer syscall.Kill(pid, syscall.SIGCONT)
+	eventually(t, func() error { return b.Failover(t.Context(), "alpha", "alpha-redis-node-1") })
+	eventually(t, func() error {
+		if info := old.Info(t.Context(), "replication").Val(); !strings.Contains(info, "connected_slaves:0") {
+			return fmt.Errorf("the old master still has replicas: %s", info)
+		}
+		return nil
+	})
+	pipe := old.Pipeline()
+	pipe.ClientUnpause(t.Context())
+	pipe.Set(t.Context(), "late", "pixels", 0)
+	if _, err := pipe.Exec(t.Context()); err == nil {
+		t.Error("the old master acknowledged a write that its successor will never have")
+	}
+}
+
+// While an older agent is registered, SENTINEL FAILOVER is allowed. The owner
+// then pauses the old master as soon as it hears of the failover.
+func TestSentinelFailoverLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, newMachine(t))
+	b.oldAgents.Store(true)
+	b.start().create("alpha", spec(3))
 	before := b.ready("alpha").Status.Master
 	sentinels := b.sentinels("alpha")
 	w := b.write(sentinels)
@@ -61,6 +114,9 @@ func TestAHandOverLosesNoWrite(t *testing.T) {
 			if p := b.at(*row).ConfigGet(t.Context(), "replica-priority").Val()["replica-priority"]; p != "100" {
 				return fmt.Errorf("%s has priority %q", row.ID, p)
 			}
+			if n := b.at(*row).ConfigGet(t.Context(), "min-replicas-to-write").Val()["min-replicas-to-write"]; n != "0" {
+				return fmt.Errorf("%s is still fenced: it needs %q replicas", row.ID, n)
+			}
 		}
 		return nil
 	})
@@ -82,6 +138,10 @@ func TestAHandOverIsRefused(t *testing.T) {
 	if err := b.Failover(t.Context(), "beta", "gamma"); !errors.Is(err, wire.ErrInvalidArgument) || wire.AsError(err).Field != "to" {
 		t.Errorf("an unknown member: %v", err)
 	}
+}
+
+func (b *bed) sentinel(at wire.Endpoint) *redis.Client {
+	return b.redis("tcp", fmt.Sprintf("%s:%d", at.Host, at.Port))
 }
 
 func (b *bed) sentinels(name wire.ClusterName) []wire.Endpoint {

@@ -123,7 +123,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayBegin(kid.epoch), Lease: n.a.lease,
 		Store: n.a.cfg.Store, Driver: n.a.cfg.Driver, Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
 		AllKeepAddress: n.a.cfg.AllKeepAddress, SettleSocket: n.a.settleSocket,
-		Tags: n.a.tags, Record: record, Observer: observer,
+		Tags: n.a.tags, Record: record, Observer: observer, RestrictFailover: n.a.cfg.RestrictFailover,
 		Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}
 	return func() actor.Actor { return instance.New(cfg) }

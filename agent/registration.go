@@ -25,10 +25,11 @@ const (
 // to them is proposed only once every registered agent keeps it, which each tells
 // by gossip as cluster.Meta.Fields. These are the additions, in their order.
 const (
-	fieldsMemory     = 1 // wire.Node.Memory and wire.ClusterSpec.MaxMemoryDefault
-	fieldsSubfolders = 2 // wire.IngestDirectory.Subfolders
-	fieldsAddress    = 3 // wire.ClusterStatus.StableAddress
-	fieldsKept       = fieldsAddress
+	fieldsMemory       = 1 // wire.Node.Memory and wire.ClusterSpec.MaxMemoryDefault
+	fieldsSubfolders   = 2 // wire.IngestDirectory.Subfolders
+	fieldsAddress      = 3 // wire.ClusterStatus.StableAddress
+	fieldsFailoverUser = 4 // no field: the agent starts failovers as a Sentinel user of its own
+	fieldsKept         = fieldsFailoverUser
 )
 
 // register tells the others what this node is, once there is a leader. Until
@@ -133,6 +134,10 @@ func (a *agent) allKnowMemory() bool {
 
 func (a *agent) allKeepAddress() bool {
 	return allKeep(fieldsAddress, a.node, a.gossip.Members(), a.store.View().Nodes())
+}
+
+func (a *agent) allHaveFailoverUser() bool {
+	return allKeep(fieldsFailoverUser, a.node, a.gossip.Members(), a.store.View().Nodes())
 }
 
 // allKeep reports whether this agent and all that are registered keep so many

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -32,6 +33,20 @@ type Failover struct {
 	// Heirs are the replicas that may be chosen then. The failover starts when
 	// they have all that the master took.
 	Heirs []wire.Endpoint
+	// Fence says that the paused master is fenced as well; see fence.go.
+	Fence bool
+}
+
+// KeepPaused extends the pause of a master whose successor is being promoted.
+type KeepPaused struct {
+	Member wire.FrameDBID
+	Redis  wire.Endpoint
+}
+
+// Unfence removes the fence that a hand-over left on a member.
+type Unfence struct {
+	Member wire.FrameDBID
+	Redis  wire.Endpoint
 }
 
 // Follow has a former master follow the one that Sentinel named in its place.
@@ -50,6 +65,8 @@ type SentinelSet struct {
 	Options  map[string]string
 	// InfoPeriod is set too, unless it is 0.
 	InfoPeriod time.Duration
+	// Failover is the permission to set for SENTINEL FAILOVER, unless it is empty.
+	Failover sentinel.Permission
 }
 
 // SentinelReset makes one Sentinel forget members that are gone.
@@ -77,6 +94,8 @@ type Purge struct{}
 func (a Apply) String() string         { return fmt.Sprintf("deploy %d members", a.Spec.Replicas) }
 func (a Failover) String() string      { return "start a failover" }
 func (a Follow) String() string        { return fmt.Sprintf("have %s follow the new master", a.Member) }
+func (a KeepPaused) String() string    { return fmt.Sprintf("pause writes on %s", a.Member) }
+func (a Unfence) String() string       { return fmt.Sprintf("unfence %s", a.Member) }
 func (a Restart) String() string       { return fmt.Sprintf("restart %s", a.Member) }
 func (a SentinelSet) String() string   { return fmt.Sprintf("set up the Sentinel of %s", a.Member) }
 func (a SentinelReset) String() string { return fmt.Sprintf("reset the Sentinel of %s", a.Member) }

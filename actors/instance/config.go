@@ -69,6 +69,9 @@ type Config struct {
 	Epoch uint64
 	Begin time.Time
 	Lease Lease
+	// RestrictFailover reports whether all agents start failovers as a Sentinel user
+	// of their own, so that the command can be denied to everybody else. Nil: no.
+	RestrictFailover func() bool
 
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress.

@@ -2,12 +2,14 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -29,18 +31,22 @@ const (
 // writes from before, so that its successor has them all.
 func (w *worker) failover(ctx context.Context, a Failover) error {
 	if a.Pause.Port == 0 {
-		return w.cfg.Sentinels.Failover(ctx, a.Sentinels)
+		return w.cfg.Sentinels.FailoverAsAgent(ctx, a.Sentinels)
 	}
 	master := w.cfg.Record.conns.At(a.Pause)
 	if err := pauseWrites(ctx, master, handover); err != nil {
 		return fmt.Errorf("hold writes on %s: %w", address(a.Pause), plain(err))
 	}
 	err := w.caughtUp(ctx, a)
-	if err == nil {
-		err = w.cfg.Sentinels.Failover(ctx, a.Sentinels)
+	if err == nil && a.Fence {
+		err = fence(ctx, master)
 	}
-	if err != nil {
-		master.ClientUnpause(ctx) // if that fails, the time passes
+	if err == nil {
+		err = w.cfg.Sentinels.FailoverAsAgent(ctx, a.Sentinels)
+	}
+	mayHaveBegun := err == nil || errors.Is(err, wire.ErrOutcomeUnknown) || errors.Is(err, sentinel.ErrInProgress)
+	if !mayHaveBegun {
+		master.ClientUnpause(ctx) // if this fails, the pause expires
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func (p *planner) failover() bool {
 
 // handOver has a living master hand over to a member that is in sync.
 func (p *planner) handOver() bool {
-	return p.start(Failover{Sentinels: p.forLivingMaster(), Pause: p.master, Heirs: p.heirs()})
+	return p.start(Failover{Sentinels: p.forLivingMaster(), Pause: p.master, Heirs: p.heirs(), Fence: p.needsFence(p.masterMember())})
 }
 
 // start starts a failover if a Sentinel would choose well and none is under

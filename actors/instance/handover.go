@@ -1,7 +1,6 @@
 package instance
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
@@ -132,8 +131,7 @@ type Reign struct {
 // silent: it could know of a newer epoch.
 func (p *planner) replaced() (old, successor *Member) {
 	newest := p.Seen.newest()
-	silent := func(m Member) bool { return m.Sentinel.Running && m.Says.Err != nil }
-	if newest == nil || newest.Epoch <= p.Past.Reign.Epoch || newest.Master == p.Past.Reign.Master || slices.ContainsFunc(p.Seen.Members, silent) {
+	if newest == nil || newest.Epoch <= p.Past.Reign.Epoch || newest.Master == p.Past.Reign.Master || p.Seen.sentinelSilent() {
 		return nil, nil
 	}
 	old, successor = p.Seen.at(p.Past.Reign.Master), p.Seen.at(newest.Master)

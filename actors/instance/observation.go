@@ -77,7 +77,7 @@ type Settings struct {
 	// RefusesStale says that a replica refuses readers while it is not linked to its
 	// master, as each member does after its start.
 	RefusesStale bool
-	// Others are those that the spec's Settings name, as Redis knows them.
+	// Others are all parameters that were read, as Redis reports them.
 	Others wire.RedisSettings
 }
 
@@ -180,6 +180,11 @@ func (o *Observation) agreed(quorum int) (wire.Endpoint, bool) {
 		}
 	}
 	return master, len(reports) >= quorum || len(reports) == running
+}
+
+// sentinelSilent reports whether a Sentinel runs but did not answer.
+func (o *Observation) sentinelSilent() bool {
+	return slices.ContainsFunc(o.Members, func(m Member) bool { return m.Sentinel.Running && m.Says.Err != nil })
 }
 
 // failingOver reports whether a Sentinel is in the middle of a failover.

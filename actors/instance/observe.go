@@ -29,7 +29,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 	for _, m := range d.Members {
 		o.Members = append(o.Members, Member{Member: m, Says: sentinel.Report{Err: errNotRunning}, InfoErr: errNotRunning})
 	}
-	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName)
+	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName)
 	var asking sync.WaitGroup
 	asking.Go(func() { w.askSentinels(ctx, &o) })
 	for i := range o.Members {

@@ -25,6 +25,9 @@ type Input struct {
 	Stored []wire.Instance
 	// Serves is true when the node has chosen this cluster for its tag's socket.
 	Serves bool
+	// RestrictFailover is true when no agent needs the deployment's password for
+	// SENTINEL FAILOVER.
+	RestrictFailover bool
 	// Handover is what somebody asked for, or nil.
 	Handover *Handover
 	Past     Past
@@ -70,9 +73,11 @@ func MakePlan(in Input) Plan {
 	}
 	decision := p.decide()
 	if in.Seen.Err == nil {
+		p.keepPaused()
 		p.demote()
+		p.unfence()
 		p.configure()
-		if !p.failover() && !p.apply() {
+		if !p.failover() && !p.chosenDied() && !p.apply() {
 			p.restart()
 		}
 		p.setSentinels()

@@ -127,6 +127,8 @@ func brief(actions []Action) string {
 		switch a := a.(type) {
 		case Apply:
 			words = append(words, fmt.Sprintf("apply(%d,g%d)", a.Spec.Replicas, a.Generation))
+		case KeepPaused, Unfence:
+			words = append(words, a.String())
 		case Failover:
 			pause := ""
 			if a.Pause.Port != 0 {

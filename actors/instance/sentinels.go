@@ -23,10 +23,22 @@ func (p *planner) setSentinels() {
 		if m.Says.InfoPeriod > infoPeriod.Milliseconds() {
 			set.InfoPeriod = infoPeriod
 		}
-		if len(set.Options) > 0 || set.InfoPeriod != 0 {
+		if want := p.failoverPermission(); m.Says.Failover != "" && m.Says.Failover != want {
+			set.Failover = want
+		}
+		if len(set.Options) > 0 || set.InfoPeriod != 0 || set.Failover != "" {
 			p.do(set)
 		}
 	}
+}
+
+// failoverPermission denies SENTINEL FAILOVER, which loses writes, unless an
+// agent needs it.
+func (p *planner) failoverPermission() sentinel.Permission {
+	if p.RestrictFailover {
+		return sentinel.Denied
+	}
+	return sentinel.Allowed
 }
 
 func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {

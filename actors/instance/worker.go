@@ -114,7 +114,8 @@ func (w *worker) input() (Input, bool) {
 	}
 	in := Input{
 		Cluster: *row, Past: w.cfg.Record.past,
-		Serves: w.cfg.Tags.Serves(row.NodeTag, row.Name),
+		Serves:           w.cfg.Tags.Serves(row.NodeTag, row.Name),
+		RestrictFailover: w.cfg.RestrictFailover != nil && w.cfg.RestrictFailover(),
 	}
 	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
 		withEvents(&in.Cluster.ClusterSpec)
@@ -197,6 +198,10 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	case Failover:
 		past.FailoverAt = in.Now
 		return w.failover(ctx, a)
+	case KeepPaused:
+		return plain(holdWrites(ctx, w.cfg.Record.conns.At(a.Redis), handover))
+	case Unfence:
+		return unfence(ctx, w.cfg.Record.conns.At(a.Redis))
 	case Follow:
 		w.redirect(ctx, in, a.Master)
 		return w.follow(ctx, a)
@@ -223,6 +228,11 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 }
 
 func (w *worker) sentinelSet(ctx context.Context, a SentinelSet) error {
+	if a.Failover != "" {
+		if err := w.cfg.Sentinels.SetFailoverPermission(ctx, a.Sentinel, a.Failover); err != nil {
+			return err
+		}
+	}
 	if a.InfoPeriod != 0 {
 		if err := w.cfg.Sentinels.SetInfoPeriod(ctx, a.Sentinel, a.InfoPeriod); err != nil {
 			return err

@@ -24,8 +24,8 @@ applications that find the master through Sentinel follow.
 Without --to Sentinel chooses among the replicas that are in sync. If there is
 no new master when --wait is over, the request ends; the exit code is 5 then.
 
-Use this command instead of SENTINEL FAILOVER, which does not wait for the
-replicas.`,
+Use this command instead of SENTINEL FAILOVER, which can lose writes and is
+refused with NOPERM.`,
 		Example:           "  framedb cluster failover cameras\n  framedb cluster failover cameras --to cameras-redis-node-1",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),

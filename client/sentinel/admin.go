@@ -23,7 +23,9 @@ var (
 
 // Failover makes the first Sentinel that answers start a failover, without
 // asking the others for agreement. It returns when the failover has started,
-// not when it is done.
+// not when it is done. Sentinels that agents manage refuse it with
+// ErrInvalidArgument, because it can lose writes: use FailoverCluster of package
+// client there.
 //
 // Errors: ErrNoGoodReplica, ErrInProgress, ErrUnavailable (none answers),
 // ctx's. After ErrUnavailable a failover may still have begun.
@@ -90,15 +92,24 @@ func (c *Client) Reset(ctx context.Context, one wire.Endpoint) error {
 }
 
 func (c *Client) command(ctx context.Context, s wire.Endpoint, args ...string) error {
+	return c.do(ctx, s, append([]string{"SENTINEL"}, args...)...)
+}
+
+func (c *Client) do(ctx context.Context, s wire.Endpoint, args ...string) error {
 	cn, done, err := c.conns.hold(s)
 	if err != nil {
 		return err
 	}
 	defer done()
 	err = cn.use(ctx, func(r *resp.Conn) error {
-		_, err := r.Do(append([]string{"SENTINEL"}, args...)...)
+		_, err := r.Do(args...)
 		return err
 	})
+	return commandError(ctx, s, err)
+}
+
+// commandError gives the error of a command its code.
+func commandError(ctx context.Context, s wire.Endpoint, err error) error {
 	switch code := resp.CodeOf(err); {
 	case err == nil:
 		return nil

@@ -30,6 +30,8 @@ type Report struct {
 	// InfoPeriod is how often it reads INFO of master and replicas, in
 	// milliseconds; 0 when it is too old to say. Only Ask asks for it.
 	InfoPeriod int64
+	// Failover is the permission for SENTINEL FAILOVER.
+	Failover Permission
 }
 
 // Replica is a replica as a Sentinel knows it.
@@ -137,7 +139,7 @@ func (p *poll) rest() []Report {
 
 func askOne(ctx context.Context, cn *conn, replicas bool) Report {
 	r := Report{Sentinel: cn.server}
-	var address, master, list, timers any
+	var address, master, list, timers, permission any
 	err := cn.use(ctx, func(c *resp.Conn) error {
 		// The address is asked for by itself: in the middle of a failover
 		// SENTINEL MASTER shows the old one with the new epoch.
@@ -147,7 +149,8 @@ func askOne(ctx context.Context, cn *conn, replicas bool) Report {
 		if replicas {
 			c.Command("SENTINEL", "REPLICAS", wire.MasterName)
 			c.Command("SENTINEL", "DEBUG")
-			questions = append(questions, &list, &timers)
+			c.Command("ACL", "DRYRUN", sharedUser, "SENTINEL", "FAILOVER", wire.MasterName)
+			questions = append(questions, &list, &timers, &permission)
 		}
 		if err := c.Flush(); err != nil {
 			return err
@@ -157,7 +160,7 @@ func askOne(ctx context.Context, cn *conn, replicas bool) Report {
 			var err error
 			if *q, err = c.Reply(maxText); broken(err) {
 				return err
-			} else if err != nil && q != &timers { // since Redis 7.0
+			} else if err != nil && q != &timers && q != &permission { // both need Redis 7.0
 				refused = err
 			}
 		}
@@ -171,6 +174,7 @@ func askOne(ctx context.Context, cn *conn, replicas bool) Report {
 	default:
 		r.fill(address, resp.Map(master), list)
 		r.InfoPeriod, _ = strconv.ParseInt(resp.Map(timers)["INFO-PERIOD"], 10, 64)
+		r.Failover = permissionOf(permission)
 	}
 	return r
 }

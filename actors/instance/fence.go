@@ -1,0 +1,93 @@
+package instance
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// The pause of a master that hands over ends after a fixed time. If the agent
+// cannot demote the master by then, it would acknowledge writes that its
+// successor never gets. So it is also fenced: it takes writes only while a
+// replica follows it. That is right without an agent in both outcomes. After a
+// failover the replicas have left, and after an aborted one they are still there.
+const (
+	minReplicasName = "min-replicas-to-write"
+	maxLagName      = "min-replicas-max-lag"
+	// fenceLag, in seconds, is shorter than the pause, so that a stalled replica no
+	// longer counts when the pause ends. It also distinguishes a fence from the
+	// permanent setting on Kubernetes.
+	fenceLag = "7"
+	// defaultLag is Redis' default.
+	defaultLag = "10"
+)
+
+func fence(ctx context.Context, rdb *redis.Client) error {
+	return plain(rdb.Do(ctx, "CONFIG", "SET", minReplicasName, 1, maxLagName, fenceLag).Err())
+}
+
+func unfence(ctx context.Context, rdb *redis.Client) error {
+	return plain(rdb.Do(ctx, "CONFIG", "SET", minReplicasName, 0, maxLagName, defaultLag).Err())
+}
+
+// mayFence reports whether the cluster's settings leave both parameters to us.
+func (p *planner) mayFence() bool {
+	return p.Cluster.Settings[minReplicasName] == "" && p.Cluster.Settings[maxLagName] == ""
+}
+
+// needsFence reports whether a master would take writes without any replica. An
+// earlier fence does not count, since the same round removes it.
+func (p *planner) needsFence(m *Member) bool {
+	return p.mayFence() && m.Info.Settings.Others[minReplicasName] == "0" || p.fenced(m)
+}
+
+func (p *planner) fenced(m *Member) bool {
+	have := m.Info.Settings.Others
+	return m.Answers() && p.mayFence() && have[minReplicasName] == "1" && have[maxLagName] == fenceLag
+}
+
+// unfence removes the fence from members that have become replicas, and from a
+// master that all Sentinels have kept.
+func (p *planner) unfence() {
+	for i := range p.Seen.Members {
+		m := &p.Seen.Members[i]
+		if !p.fenced(m) {
+			continue
+		}
+		if !m.saysMaster() || m == p.masterMember() && !p.Seen.failingOver() && !p.Seen.sentinelSilent() {
+			p.do(Unfence{Member: m.ID, Redis: m.redis()})
+		}
+	}
+}
+
+// promotion returns the replica that a Sentinel has chosen but not yet seen as
+// master, and the master that it is to replace. Either may be nil.
+func (o *Observation) promotion() (chosen, old *Member) {
+	for _, r := range o.reports() {
+		for _, replica := range r.Replicas {
+			if replica.Endpoint != r.Master && slices.Contains(strings.Split(replica.Flags, ","), "promoted") {
+				return o.at(replica.Endpoint), o.at(r.Master)
+			}
+		}
+	}
+	return nil, nil
+}
+
+// keepPaused keeps a master paused for as long as Sentinel waits for its
+// successor. A stalled replica is promoted when it resumes, without the writes
+// that the master took in between.
+func (p *planner) keepPaused() {
+	if _, old := p.Seen.promotion(); old.saysMaster() {
+		p.do(KeepPaused{Member: old.ID, Redis: old.redis()})
+	}
+}
+
+// chosenDied reports whether Sentinel waits to promote a member that has died.
+// That member must not start now: it would be promoted while it is empty, and all
+// others would copy from it.
+func (p *planner) chosenDied() bool {
+	chosen, _ := p.Seen.promotion()
+	return chosen != nil && !chosen.Redis.Running
+}
