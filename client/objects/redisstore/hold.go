@@ -35,7 +35,8 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
 		visible, err = holdScript.Run(ctx, rdb, keys, m.version, b.cfg.ReadGrace.Milliseconds()).Bool()
 		var refusal redis.Error
-		if errors.As(err, &refusal) {
+		// A former master refuses, too, but its successor takes writes: retry there.
+		if errors.As(err, &refusal) && !redis.IsReadOnlyError(err) {
 			// Redis takes no writes, such as when its disk is full: nobody can
 			// replace the object either.
 			b.cfg.Logger.Debug("an object is read without being held", "key", m.info.Key, "error", err)

@@ -13,7 +13,9 @@ import (
 )
 
 // A listing scans all keys of the database twice: strings, which are objects
-// up to PartSize or foreign, and then metadata of larger objects.
+// up to PartSize or foreign, and then metadata of larger objects. An object that
+// was large once stays in the second pass. Otherwise both passes would miss one
+// that is replaced by a small version between them.
 const (
 	passStrings = "s"
 	passLarge   = "m"
@@ -156,9 +158,7 @@ func describe(ctx context.Context, rdb *redis.Client, pass string, names []strin
 			names[i] = strings.TrimPrefix(name, metaPrefix)
 			hashes[i] = p.HMGet(ctx, metaPrefix+names[i], metaFields...)
 			alive[i] = p.Exists(ctx, names[i])
-			if pass == passStrings {
-				sizes[i] = p.StrLen(ctx, names[i])
-			}
+			sizes[i] = p.StrLen(ctx, names[i])
 		}
 		return nil
 	})
@@ -173,13 +173,14 @@ func describe(ctx context.Context, rdb *redis.Client, pass string, names []strin
 			m = nil // reading it will say so
 		}
 		there := alive[i].Val() > 0
+		isString := there && sizes[i].Err() == nil
+		oneKey := isString && m != nil && m.parts == 0 && m.info.Size == sizes[i].Val()
+		large := m != nil && m.parts > 0 && !there || oneKey && m.wasLarge
 		switch {
-		case pass == passLarge && m != nil && m.parts > 0 && !there:
+		case large != (pass == passLarge): // the other pass lists it
+		case large, oneKey:
 			infos = append(infos, m.info)
-		case pass == passLarge, !there, sizes[i].Err() != nil:
-		case m != nil && m.parts == 0 && m.info.Size == sizes[i].Val():
-			infos = append(infos, m.info)
-		default:
+		case isString:
 			infos = append(infos, objects.Info{Key: key, Size: sizes[i].Val(), Foreign: true})
 		}
 	}

@@ -21,9 +21,11 @@ type meta struct {
 	parts   int
 	part    int64  // bytes of each
 	sums    string // 16 bytes for each block
+	// wasLarge says that an earlier version of the object was stored in parts.
+	wasLarge bool
 }
 
-var metaFields = []string{"version", "size", "sum", "sums", "parts", "part", "type", "user", "created", "modified", "expires"}
+var metaFields = []string{"version", "size", "sum", "sums", "parts", "part", "type", "user", "created", "modified", "expires", "was_large"}
 
 // parseMeta gives nil for a hash that is not there.
 func parseMeta(key objects.Key, values []any) (*meta, error) {
@@ -34,7 +36,7 @@ func parseMeta(key objects.Key, values []any) (*meta, error) {
 	if f["version"] == "" {
 		return nil, nil
 	}
-	m := &meta{version: f["version"], sums: f["sums"], info: objects.Info{
+	m := &meta{version: f["version"], sums: f["sums"], wasLarge: f["was_large"] != "", info: objects.Info{
 		Key: key, ContentType: f["type"],
 		Created: timeOf(f["created"]), Modified: timeOf(f["modified"]), Expires: timeOf(f["expires"]),
 	}}

@@ -2,6 +2,7 @@ package redisstore_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -151,3 +152,68 @@ func TestDeletedWhileReadFromAFullRedis(t *testing.T) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }
+
+// A listing looks for small objects first and for large ones afterwards.
+func TestListWhileALargeObjectShrinks(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	writer := storeAt(t, server.Client(), redisstore.Config{PartSize: partSize})
+	put := func(n int64) {
+		if _, err := writer.Put(t.Context(), "o", bytes.NewReader(random(n)), objects.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put(partSize + 1)
+	rdb, scans := server.Client(), 0
+	lister := redisstore.New(redisstore.Config{PartSize: partSize, Master: masterFunc(func() *redis.Client {
+		if scans++; scans == 2 {
+			put(2)
+			put(1)
+		}
+		return rdb
+	})})
+	for _, when := range []string{"while it shrinks", "afterwards"} {
+		page, err := lister.List(t.Context(), objects.ListOptions{Limit: 10})
+		if err != nil || len(page.Objects) != 1 || page.Objects[0].Size != 1 {
+			t.Errorf("%s: %+v, %v", when, page.Objects, err)
+		}
+	}
+}
+
+// A download that begins at a master that was just demoted holds its version at
+// the new master.
+func TestReplacedWhileReadAfterAHandOver(t *testing.T) {
+	t.Parallel()
+	rdb, demoted := redistest.Start(t).Client(), redistest.Start(t).Client()
+	if err := demoted.Do(t.Context(), "REPLICAOF", "127.0.0.1", 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	writer := storeAt(t, rdb, redisstore.Config{})
+	if _, err := writer.Put(t.Context(), "o", bytes.NewReader(random(redisstore.BlockSize+1)), objects.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	calls := 0
+	reader := redisstore.New(redisstore.Config{Master: masterFunc(func() *redis.Client {
+		if calls++; calls == 2 { // the call that holds the version
+			return demoted
+		}
+		return rdb
+	})})
+	o, err := reader.Open(t.Context(), "o")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer o.Close()
+	if err := writer.Delete(t.Context(), "o", objects.Condition{}); err != nil {
+		t.Fatal(err)
+	}
+	for block := range 2 {
+		if _, err := o.Next(t.Context()); err != nil {
+			t.Errorf("block %d: %v", block, err)
+		}
+	}
+}
+
+type masterFunc func() *redis.Client
+
+func (f masterFunc) Redis(context.Context) (*redis.Client, error) { return f(), nil }

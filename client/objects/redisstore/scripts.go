@@ -21,7 +21,7 @@ end
 local function look(k, m)
   local t = redis.call('TYPE', k).ok
   if t ~= 'none' and t ~= 'string' then return 'other', {}, -1, '' end
-  local h = redis.call('HMGET', m, 'version', 'size', 'parts', 'probe', 'sum', 'created')
+  local h = redis.call('HMGET', m, 'version', 'size', 'parts', 'probe', 'sum', 'created', 'was_large')
   if t == 'string' then
     local n = redis.call('STRLEN', k)
     local p = probe(k, n)
@@ -102,6 +102,7 @@ if parts <= 1 then chunks, prb = '0', probe(KEYS[1], size) end
 redis.call('DEL', KEYS[2])
 redis.call('HSET', KEYS[2], 'version', ARGV[1], 'size', ARGV[2], 'sum', ARGV[3], 'sums', ARGV[4], 'parts', chunks, 'part', ARGV[11],
   'probe', prb, 'type', ARGV[5], 'user', ARGV[6], 'created', created, 'modified', answer[3], 'expires', expires)
+if state == 'parts' or state == 'whole' and h[7] then redis.call('HSET', KEYS[2], 'was_large', '1') end
 if ttl > 0 then
   redis.call('PEXPIREAT', KEYS[2], expires)
   if parts <= 1 then redis.call('PEXPIREAT', KEYS[1], expires) end
