@@ -120,7 +120,7 @@ type Value struct {
 // is: a frame's count, whose expiry is the frame's mark. "" is for none.
 type Read struct{ Key, Mark string }
 
-// Get reads keys in one round trip. For each of them, in order, it calls place,
+// Get reads keys, up to bytesAtOnce in one round trip. For each, in order, it calls place,
 // which returns the memory that the value is read into, or nil to have it passed
 // over; memory with a capacity of two bytes more than the value saves a system
 // call. Then it calls done, with the mark that the value had for certain, else 0.
@@ -132,15 +132,22 @@ func (t *Tracker) Get(ctx context.Context, reads []Read, place func(i int, v Val
 	if err != nil {
 		return err
 	}
-	sent := time.Now()
-	for _, one := range reads {
-		r.ask(one)
-	}
-	r.Deadline(sent.Add(stall))
-	err = r.Flush()
-	for i := 0; i < len(reads) && err == nil; i++ {
-		if i > 0 {
-			r.Deadline(time.Now().Add(stall))
+	portions, err := r.portions(reads)
+	var sent time.Time
+	for i, asked := 0, 0; i < len(reads) && err == nil; i++ {
+		now := time.Now()
+		r.Deadline(now.Add(stall))
+		if i == asked {
+			sent, asked = now, len(reads)
+			if len(portions) > 0 {
+				asked, portions = portions[0], portions[1:]
+			}
+			for _, one := range reads[i:asked] {
+				r.ask(one)
+			}
+			if err = r.Flush(); err != nil {
+				break
+			}
 		}
 		var mark int64
 		if mark, err = r.readMarked(reads[i], sent, func(v Value) []byte { return place(i, v) }); err == nil {
@@ -154,6 +161,36 @@ func (t *Tracker) Get(ctx context.Context, reads []Read, place func(i int, v Val
 	}
 	t.put(r)
 	return nil
+}
+
+// bytesAtOnce bounds the values of one round trip, unless there is only one. Redis
+// counts replies as used memory, so large ones make it refuse writes or evict frames.
+const bytesAtOnce = 1 << 20
+
+// portions returns the indexes of the reads that have to begin another round trip.
+func (r *reader) portions(reads []Read) (starts []int, err error) {
+	if len(reads) < 2 {
+		return nil, nil
+	}
+	for _, one := range reads {
+		r.Command("STRLEN", one.Key)
+	}
+	r.Deadline(time.Now().Add(stall))
+	if err := r.Flush(); err != nil {
+		return nil, err
+	}
+	sum := int64(0)
+	for i := range reads {
+		reply, err := r.Reply(maxText)
+		if err != nil && resp.CodeOf(err) != "WRONGTYPE" {
+			return nil, err
+		}
+		n, _ := reply.(int64)
+		if sum += n; sum > bytesAtOnce && i > 0 {
+			starts, sum = append(starts, i), n
+		}
+	}
+	return starts, nil
 }
 
 // ask sends what readMarked reads. Between two equal marks the value was not replaced.

@@ -296,7 +296,7 @@ class Data:
         route = self.route(source)
 
         def read(connection: Connection) -> list[bytes | memoryview | None]:
-            replies = connection.pipeline([["GET", key] for key in missing])
+            replies = connection.get(missing)
             _raise_refusal(replies)
             return replies
 

@@ -75,6 +75,23 @@ class Connection:
         self._socket.sendall(small)
         return [self._reply() for _ in commands]
 
+    def get(self, keys: Sequence[str], bytes_at_once: int = 1 << 20) -> list[Any]:
+        """Return the reply to GET for each key, asking for `bytes_at_once` or one value at a time.
+
+        Redis counts unsent replies as used memory: large ones make it refuse writes or evict frames.
+        """
+        lengths = self.pipeline([["STRLEN", key] for key in keys]) if len(keys) > 1 else [0] * len(keys)
+        portions: list[list[str]] = []
+        total = 0
+        for key, length in zip(keys, lengths, strict=True):
+            size = length if isinstance(length, int) else 0  # GET reports the same error
+            if not portions or total + size > bytes_at_once:
+                portions.append([])
+                total = 0
+            portions[-1].append(key)
+            total += size
+        return [reply for portion in portions for reply in self.pipeline([["GET", key] for key in portion])]
+
     def _line(self) -> bytes:
         line = self._in.readline()
         if not line.endswith(b"\r\n"):
