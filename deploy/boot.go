@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -28,6 +29,16 @@ type Peer struct {
 	Ordinal int
 	wire.Endpoint
 	Running bool
+	// Empty says that it runs and has nothing to lose; see NeverSynced.
+	Empty bool
+}
+
+// NeverSynced reports whether INFO, with the sections persistence, replication and
+// keyspace, shows a replica that has no keys, has never completed a copy, and is
+// not receiving one.
+func NeverSynced(info string) bool {
+	has := func(line string) bool { return strings.Contains(info, "\n"+line+"\r\n") }
+	return has("slave_repl_offset:1") && has("master_sync_in_progress:0") && has("loading:0") && !strings.Contains(info, ":keys=")
 }
 
 // NewestMaster returns the master that the claims of the newest epoch name.
@@ -50,6 +61,7 @@ func NewestMaster(claims []Claim) (newest Claim, ok bool) {
 //
 // A member starts as master only when it cannot wipe anybody: in a fresh
 // cluster, as the only member, or when Sentinel names it and nobody else runs.
+// Empty members do not count: promoting one would wipe the master's backup.
 // A master that died while others live comes back empty, so it waits until
 // Sentinel has promoted one that has the data, and then follows that one.
 // What could not be seen never starts a master.
@@ -89,7 +101,7 @@ func bootByClaim(self Peer, master wire.Endpoint, peers []Peer) Boot {
 		if p.Running && p.Endpoint == master {
 			return Boot{ReplicaOf: &master}
 		}
-		othersRun = othersRun || p.Running
+		othersRun = othersRun || p.Running && !p.Empty
 	}
 	switch {
 	case othersRun:

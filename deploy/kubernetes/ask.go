@@ -80,7 +80,7 @@ func ask(ctx context.Context, host string, port int, user, password string, f fu
 
 func (realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
 	return ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
-		info, err := rdb.Info(ctx, "replication", "keyspace").Result()
+		info, err := rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,9 @@ func (m *seen) readInfo(info string) {
 	if m.follows == nobody {
 		_, m.data = fields["db0"]
 		m.redis, m.follows = held, wire.Endpoint{}
+		return
 	}
+	m.empty = deploy.NeverSynced(info)
 }
 
 func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error {

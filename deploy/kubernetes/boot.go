@@ -36,6 +36,8 @@ type seen struct {
 	// redisStrange and sentinelStrange say that it runs, and does not know the
 	// cluster's own users.
 	redisStrange, sentinelStrange bool
+	// empty says that an active Redis has never received any data.
+	empty bool
 }
 
 // order is what a held server is told.
@@ -164,7 +166,7 @@ func (b *boot) watch() {
 // peer is a member as DecideBoot sees it. One that is silent runs: what cannot
 // be asked may have the data.
 func (b *boot) peer(m *seen) deploy.Peer {
-	return deploy.Peer{Ordinal: m.ordinal, Endpoint: b.at(m.ordinal), Running: m.redis == active || m.redis == silent}
+	return deploy.Peer{Ordinal: m.ordinal, Endpoint: b.at(m.ordinal), Running: m.redis == active || m.redis == silent, Empty: m.empty}
 }
 
 func (b *boot) peersOf(self *seen) []deploy.Peer {

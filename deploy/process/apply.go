@@ -240,7 +240,7 @@ func (a *application) beside() beside {
 // those that follow it.
 func (a *application) startMembers(ctx context.Context) {
 	for ctx.Err() == nil {
-		starts := a.startable()
+		starts := a.startable(ctx)
 		if len(starts) == 0 {
 			return
 		}
@@ -248,14 +248,14 @@ func (a *application) startMembers(ctx context.Context) {
 	}
 }
 
-func (a *application) startable() []start {
+func (a *application) startable(ctx context.Context) []start {
 	var starts []start
 	for _, m := range a.c.members {
 		s := m.redis(a.Driver)
 		if !a.stays(m) || a.runs[s.conf()] || a.failed[s.conf()] != nil {
 			continue
 		}
-		boot := deploy.DecideBoot(a.peer(m), a.fresh, a.claims, a.peersOf(m))
+		boot := deploy.DecideBoot(a.peer(m), a.fresh, a.claims, a.peersOf(ctx, m))
 		if boot.ReplicaOf != nil && !a.endpointRuns(*boot.ReplicaOf) {
 			boot = deploy.Boot{Hold: true, Reason: "waits for the master " + address(*boot.ReplicaOf) + " to start first"}
 		}
@@ -273,11 +273,17 @@ func (a *application) peer(m *member) deploy.Peer {
 	return deploy.Peer{Ordinal: m.ordinal, Endpoint: s.Endpoint, Running: a.runs[s.conf()]}
 }
 
-func (a *application) peersOf(self *member) []deploy.Peer {
+// peersOf returns the other members. Whether they are empty matters only to the
+// master, so they are asked only then.
+func (a *application) peersOf(ctx context.Context, self *member) []deploy.Peer {
+	newest, _ := deploy.NewestMaster(a.claims)
+	isMaster := newest.Master == a.peer(self).Endpoint
 	var peers []deploy.Peer
 	for _, m := range a.c.members {
 		if m != self {
-			peers = append(peers, a.peer(m))
+			p := a.peer(m)
+			p.Empty = isMaster && p.Running && a.neverSynced(ctx, p.Endpoint)
+			peers = append(peers, p)
 		}
 	}
 	return peers

@@ -38,3 +38,27 @@ func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
 		return nil
 	})
 }
+
+// The master must start again from its backup. If it waited, Sentinel would
+// promote the empty replica, and the master would copy from that.
+func TestAMasterThatDiesBeforeTheFirstCopyKeepsItsBackup(t *testing.T) {
+	b := newBed(t)
+	s := spec(1)
+	s.Backup, s.DownAfter = true, 3_600_000
+	master := b.create("alpha", s)[0].Redis
+	b.do(master, "CONFIG", "SET", "appendfsync", "always")
+	b.do(master, "SET", "frame", "kept")
+	b.do(master, "CONFIG", "SET", "repl-diskless-sync-delay", 3600) // the copy never begins
+	s.Replicas = 2
+	b.apply("alpha", s)
+	b.kill("alpha", master)
+	b.eventually(func() error {
+		b.apply("alpha", s)
+		for _, m := range b.observe("alpha") {
+			if got, err := b.ask(m.Redis, "GET", "frame"); got != "kept" {
+				return fmt.Errorf("%s has %q (%v): %s", m.ID, got, err, m.Redis.Reason)
+			}
+		}
+		return nil
+	})
+}
