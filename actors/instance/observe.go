@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisconf"
 )
 
 // observe looks at a cluster: at what is deployed, then at every Redis and
@@ -29,7 +30,8 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 	for _, m := range d.Members {
 		o.Members = append(o.Members, Member{Member: m, Says: sentinel.Report{Err: errNotRunning}, InfoErr: errNotRunning})
 	}
-	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName)
+	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName,
+		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName)
 	var asking sync.WaitGroup
 	asking.Go(func() { w.askSentinels(ctx, &o) })
 	for i := range o.Members {
@@ -59,6 +61,7 @@ func (w *worker) askSentinels(ctx context.Context, o *Observation) {
 // These are parameters that INFO does not tell, or not of a master.
 const (
 	priorityName   = "replica-priority"
+	backlogName    = "repl-backlog-size"
 	serveStaleName = "replica-serve-stale-data"
 )
 

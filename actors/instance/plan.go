@@ -2,9 +2,11 @@ package instance
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisconf"
 )
 
 const (
@@ -137,8 +139,8 @@ func (p *planner) configure() {
 }
 
 func (p *planner) options(m *Member) map[string]string {
-	options := map[string]string{}
 	spec, have := &p.Cluster.ClusterSpec, m.Info.Settings
+	options := bufferOptions(spec.MaxMemory, have.Others)
 	if have.MaxMemory != spec.MaxMemory {
 		options["maxmemory"] = strconv.FormatInt(spec.MaxMemory, 10)
 	}
@@ -163,6 +165,28 @@ func (p *planner) options(m *Member) map[string]string {
 		options[priorityName] = "0"
 	case !p.barred(m) && have.Priority == 0 && !empty:
 		options[priorityName] = strconv.Itoa(defaultPriority)
+	}
+	return options
+}
+
+// bufferOptions returns the buffer limits that do not fit maxMemory. A member that
+// started with another maxmemory, or under an earlier version, has such limits.
+func bufferOptions(maxMemory int64, have wire.RedisSettings) map[string]string {
+	options := map[string]string{}
+	clientMemory, outputBuffer := redisconf.ClientLimits(maxMemory)
+	if was, known := have[redisconf.ClientMemory]; known && was != clientMemory {
+		options[redisconf.ClientMemory] = clientMemory
+	}
+	// Redis reports the limits of the other client classes after that of "normal".
+	if was, known := have[redisconf.OutputBuffer]; known && !strings.HasPrefix(was, outputBuffer+" ") {
+		options[redisconf.OutputBuffer] = outputBuffer
+	}
+	// The backlog counts as used memory and never empties: one that is too large
+	// leaves no room for frames.
+	if was, err := strconv.ParseInt(have[backlogName], 10, 64); err == nil {
+		if fits := redisconf.Backlog(was, maxMemory); fits < was {
+			options[backlogName] = strconv.FormatInt(fits, 10)
+		}
 	}
 	return options
 }

@@ -198,12 +198,11 @@ func (d *Design) metricsContainer() corev1.Container {
 	return c
 }
 
-// redisResources: with max_memory a limit that Redis keeps clear of by itself:
-// frames, half as much again for fragmentation and a backup's fork, and what it
-// may hold for one slow replica. Without max_memory nobody knows one, and Redis
-// killed for memory loses its frames. Never a limit on CPU, which would stall it.
-// A max_memory that nobody asked for reserves nothing: pods that fit before it fit
-// with it.
+// redisResources sets a memory limit if there is a max_memory: the frames, half as
+// much again for fragmentation and a backup's fork, and 1 GiB for the buffers of a
+// slow replica or of clients (redisconf.ClientLimits). Changing the formula would
+// restart all members. There is no CPU limit, which would stall Redis. A default
+// max_memory adds nothing to the request, so that pods fit where they did before.
 func (d *Design) redisResources() corev1.ResourceRequirements {
 	const base = 64 << 20
 	frames := d.Spec.MaxMemory

@@ -65,6 +65,11 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("rdb-del-sync-files", yesNo(!spec.Backup))
 	f.Set("maxmemory", spec.MaxMemory)
 	f.Set("maxmemory-policy", spec.MaxMemoryPolicy)
+	if spec.MaxMemory > 0 {
+		clientMemory, outputBuffer := ClientLimits(spec.MaxMemory)
+		f.Set(ClientMemory, clientMemory)
+		f.Set(OutputBuffer, outputBuffer)
+	}
 
 	f.Set("repl-diskless-sync", "yes")
 	f.Set("repl-diskless-sync-delay", 0)
@@ -74,7 +79,7 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	// actors/instance has it answer always from then on.
 	f.Set("replica-serve-stale-data", "no")
 	f.Set("repl-backlog-size", Backlog(b.Backlog, spec.MaxMemory))
-	f.Set("client-output-buffer-limit", "replica", b.Replica, b.Replica/2, 60)
+	f.Set(OutputBuffer, "replica", b.Replica, b.Replica/2, 60)
 	for _, name := range slices.Sorted(maps.Keys(spec.Settings)) {
 		f.Set(name, Quoted(spec.Settings[name])) // of two the last one counts
 	}
