@@ -144,7 +144,7 @@ func Open(cfg Config) (*Cluster, error) {
 	if err := c.register(); err != nil {
 		return nil, errors.Join(err, c.list.Shutdown())
 	}
-	c.joiner = newJoiner(c.log, cfg, c.members, c.exchange)
+	c.joiner = newJoiner(c.log, cfg, c.members, c.namesakes, c.exchange)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.working.Go(func() { keys.follow(ctx) })

@@ -55,12 +55,13 @@ type Resolver interface {
 // well. Those that are known to be alive are not asked, but for one in the first
 // rounds.
 type joiner struct {
-	log      *slog.Logger
-	self     wire.NodeName
-	join     []string
-	resolver Resolver
-	members  *members
-	exchange func(addr string) error
+	log       *slog.Logger
+	self      wire.NodeName
+	join      []string
+	resolver  Resolver
+	members   *members
+	namesakes *namesakes
+	exchange  func(addr string) error
 
 	slots chan struct{}  // holds one for each that is being asked
 	work  sync.WaitGroup // lookups and asks
@@ -70,9 +71,9 @@ type joiner struct {
 	reasons map[string]string // guarded by mu: by entry of join, why it led to nobody last
 }
 
-func newJoiner(log *slog.Logger, cfg Config, members *members, exchange func(addr string) error) *joiner {
+func newJoiner(log *slog.Logger, cfg Config, members *members, namesakes *namesakes, exchange func(addr string) error) *joiner {
 	j := &joiner{
-		log: log, self: cfg.Node, join: cfg.Join, resolver: cfg.Resolver, members: members, exchange: exchange,
+		log: log, self: cfg.Node, join: cfg.Join, resolver: cfg.Resolver, members: members, namesakes: namesakes, exchange: exchange,
 		slots: make(chan struct{}, maxAsked), busy: map[string]bool{}, reasons: map[string]string{},
 	}
 	if j.resolver == nil {
@@ -127,6 +128,13 @@ func (j *joiner) round(ctx context.Context, round int) {
 	}
 	for _, addr := range j.members.some(goneAsked, j.self, false) {
 		j.ask(ctx, "", addr)
+	}
+	// Gossip does not pass conflicts on, so an agent with our name hears of us only
+	// if we contact it.
+	for _, m := range j.namesakes.list() {
+		if m.Name == j.self {
+			j.ask(ctx, "", m.Addr)
+		}
 	}
 	if round < settling {
 		for _, addr := range j.members.some(1, j.self, true) {

@@ -14,7 +14,7 @@ func TestTwoAgentsOfOneNameAreSeen(t *testing.T) {
 		first := open(t, memConfig(network, "a"))
 		third := open(t, memConfig(network, "b", first.Addr()))
 		converge(t, []*Cluster{first, third}, 10*time.Second)
-		cfg := memConfig(network, "a", first.Addr(), third.Addr())
+		cfg := memConfig(network, "a", third.Addr()) // it does not know the address of the first
 		cfg.Transport = network.Transport("a-too")
 		second := open(t, cfg)
 		for _, c := range []struct {
