@@ -47,6 +47,7 @@ const (
 	CheckTLS      Check = "tls"      // the agent's certificate is good, if it has one
 	CheckRights   Check = "rbac"     // the API server lets the agent do its work
 	CheckOperator Check = "crd"      // TiDB Operator is there, if it is needed
+	CheckFailover Check = "failover" // names the safe command, which Sentinel's refusal cannot
 	CheckFrameDBs Check = "framedbs" // nothing is degraded
 )
 

@@ -86,6 +86,7 @@ func TestJudge(t *testing.T) {
 		{"an agent is gone", func(f *facts) { f.die("n3") }, CheckMembers, Wrong, "agent n3 does not answer"},
 		{"this agent starts", func(f *facts) { f.set("n1", func(m *member) { m.ready = "its log" }) }, CheckAgent, Wrong, "n1 answers, but is not ready"},
 		{"no leader", func(f *facts) { f.status.Leader = "" }, CheckRaft, Wrong, "no leader"},
+		{"how to change a master", func(*facts) {}, CheckFailover, OK, "framedb cluster failover"},
 		{"no findings", func(f *facts) { f.findingsErr = refused }, CheckAgent, Wrong, "refused"},
 		{"no authority here", func(f *facts) { f.set("n2", func(m *member) { m.api = findings.ErrNeedsTLS }) }, CheckPorts, Unseen, "requires TLS"},
 		{"API closed", func(f *facts) { f.set("n2", func(m *member) { m.api = refused }) }, CheckPorts, Wrong, "REST API of n2"},
