@@ -14,7 +14,7 @@ import (
 
 // This file keeps clients that do not use Sentinel connected to the master.
 
-// redirectWithin bounds how long a demotion waits for the addresses to move.
+// redirectWithin bounds how long a repair waits for the addresses to move.
 const redirectWithin = time.Second
 
 // ServeMaster points the cluster's stable address and its socket at a member.
@@ -67,8 +67,8 @@ func (w *worker) serveMaster(ctx context.Context, a ServeMaster) error {
 	return err
 }
 
-// redirect moves the addresses to a new master before the former one disconnects
-// its clients, because they reconnect at once. Errors are ignored: ServeTag and
+// redirect moves the addresses to a new master before the former one becomes a
+// replica, because its clients reconnect at once. Errors are ignored: ServeTag and
 // ServeMaster repeat these steps and report them.
 func (w *worker) redirect(ctx context.Context, in *Input, master wire.Endpoint) {
 	ctx, cancel := context.WithTimeout(ctx, redirectWithin)
@@ -77,6 +77,11 @@ func (w *worker) redirect(ctx context.Context, in *Input, master wire.Endpoint) 
 		_ = w.cfg.Tags.Point(ctx, in.Cluster.NodeTag, w.cfg.Cluster, m.ID)
 		_ = w.serveMaster(ctx, ServeMaster{Member: m.ID})
 	}
+}
+
+// anyStopped reports whether the Redis of some member does not run.
+func (o *Observation) anyStopped() bool {
+	return slices.ContainsFunc(o.Members, func(m Member) bool { return !m.Redis.Running })
 }
 
 // reportAddress adds the stable address to a status, unless an agent of an older

@@ -190,6 +190,10 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	past := &w.cfg.Record.past
 	switch a := a.(type) {
 	case Apply:
+		// Apply may start a dead master as a replica, at the socket that its clients keep trying.
+		if master, _ := in.Seen.named(); in.Seen.at(master).saysMaster() && in.Seen.anyStopped() {
+			w.redirect(ctx, in, master)
+		}
 		err := w.cfg.Driver.Apply(ctx, w.cfg.Cluster, a.Spec)
 		if err == nil && a.Generation != 0 {
 			past.Applied = a.Generation
