@@ -214,3 +214,21 @@ func TestRemoveLeavesNothingOnTheNodes(t *testing.T) {
 		return nil
 	})
 }
+
+func TestAPodThatFitsNoNodeIsReplaced(t *testing.T) {
+	f := fleet{"cluster-large"}
+	t.Cleanup(func() {
+		f.remove(t)
+		eventually(t, time.Minute, "nothing is left", f.left)
+	})
+	mustAPI(t, "POST", "/v1/clusters?wait=0s", fmt.Sprintf(`{"name": %q, "node_tag": %q, "replicas": 1, "quorum": 1, "max_memory": %d}`, f[0], tag, 1<<45))
+	eventually(t, time.Minute, "the cluster says why it waits", func() error {
+		c, err := api("GET", "/v1/clusters/"+f[0], "")
+		if err == nil && !strings.Contains(string(c), "its pod has no node") {
+			err = errors.New(string(c))
+		}
+		return err
+	})
+	mustAPI(t, "PATCH", "/v1/clusters/"+f[0]+"?wait=0s", `{"max_memory": 67108864}`)
+	f.ready(t, 1, 2*time.Minute)
+}
