@@ -72,7 +72,7 @@ test-short: ## Run the quick packages' tests, without servers and without the ra
 
 .PHONY: python
 python: setup ## Test the Python package alone, with the oldest and the newest Python that there are
-	@go build -trimpath -o .cache/python/framedb ./agent/cmd/framedb
+	@go build -o .cache/python/framedb ./agent/cmd/framedb
 	@python3 client/python/check.py test
 
 .PHONY: e2e

@@ -12,7 +12,6 @@ import framedb
 
 os.environ["PYTHONPATH"] = str(ROOT / "client" / "python" / "src")  # for the programs that tests start
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for jobs in the background
-framedb._memory._WITHIN = 60.0  # on a busy machine a late answer would break a consumer's connection
 _numbers = itertools.count(1)
 
 

@@ -64,7 +64,7 @@ class Line:
         if not self.agent.address.socket or not hasattr(socket, "SOCK_SEQPACKET"):
             return
         try:
-            self._memory = Memory(self.agent.address.socket, self.agent.token)
+            self._memory = Memory(self.agent.address.socket, self.agent.token, _SPARE)
         except OSError as e:
             _log.debug("the agent sends frames, and does not share them: %s", e)
 

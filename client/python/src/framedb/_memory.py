@@ -28,7 +28,7 @@ _MAX_PACKET = 64 << 10
 MAX_KEYS = 128
 _MAX_RELEASED = 1024
 _DESCRIPTORS = 253
-_WITHIN = 1.0  # seconds for an answer
+_WITHIN = 1.0  # seconds for an answer, where the caller can read from Redis instead
 _IN_MEMORY, _MISSING = 1, 2  # statuses of a key
 _FRESH = 1  # flag of a request: not as the agent read it up to 0.6 s ago
 _COPY_BELOW = 256 << 10  # bytes
@@ -73,14 +73,14 @@ def dial(agent_socket: str, token: str, number: int, within: float) -> socket.so
 class Memory:
     """A connection for shared memory. It lasts as long as a view that came by it."""
 
-    def __init__(self, agent_socket: str, token: str) -> None:
+    def __init__(self, agent_socket: str, token: str, within: float = _WITHIN) -> None:
         """Connect. Raises OSError when the agent gives no shared memory."""
         self.number = secrets.randbits(63) + 1
         self._lock = threading.Lock()
         self._segments: dict[int, mmap.mmap] = {}
         self._released: deque[int] = deque()
         self._failed = False
-        self._socket = dial(agent_socket, token, self.number, _WITHIN)
+        self._socket = dial(agent_socket, token, self.number, within)
 
     def frames(
         self, told: Iterable[dict[str, Any]], master_of: Callable[[str], Master | None]
