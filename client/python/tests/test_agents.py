@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import json
+import signal
 import socket
 import subprocess
 import sys
@@ -167,3 +168,19 @@ def test_the_package_is_imported_quickly() -> None:
     heavy = "import sys, framedb; print([m for m in ('numpy', 'cv2', 'PIL', 'asyncio', 'torch') if m in sys.modules])"
     done = subprocess.run([sys.executable, "-c", heavy], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
+
+
+@pytest.mark.parametrize("how", [signal.SIGSTOP, signal.SIGKILL])
+def test_frames_flow_without_an_agent(how: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("framedb._data._ROUTE_AGE", 0.0)  # each call finds its routes out of date
+    agent = Agent()
+    try:
+        with framedb.connect(agent.start().addr) as db:
+            db.create_cluster("alpha")
+            db.put(db.map("camera").source, {"1x1": b"first"})
+            agent.process.send_signal(how)
+            for share in (False, True):
+                assert db.get(db.put("camera", {"1x1": b"next"}, share=share)).data == b"next"
+    finally:
+        agent.end(signal.SIGKILL)
+        agent.remove()

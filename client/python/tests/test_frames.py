@@ -146,3 +146,7 @@ def test_a_wrong_password_is_told_at_once(agent: Agent, source: str) -> None:
     with framedb.connect(agent.addr, password="wrong") as db, pytest.raises(framedb.PermissionDeniedError) as e:
         db.put(source, PICTURE)
     assert "password" in str(e.value)
+
+
+def test_buffers_with_gaps(db: framedb.FrameDB, source: str) -> None:
+    assert db.get(db.put(source, {"1x1": memoryview(b"abcdef")[::2]})).data == b"ace"

@@ -16,9 +16,10 @@ from typing import Any
 
 from ._client import Client, path
 from ._cluster import Cluster
-from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, error_of, invalid
+from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, error_of, invalid
 from ._fork import register
 from ._frame import meta_text
+from ._http import Agent
 from ._images import dimensions, encode
 from ._memory import Master, Memory
 from ._redis import Argument, Connection, RedisError
@@ -27,7 +28,7 @@ from ._share import Sharer
 _log = logging.getLogger("framedb")
 
 _ROUTE_AGE = 1.0  # seconds for which it is known where a source writes to
-_MASTER_AGE = 5.0
+_ROUTE_WAIT = 0.5  # seconds after which the last known routes are used, if no agent answers
 _NO_MEMORY_FOR = 5.0  # the agent is not asked again after a failure
 _SIZES_AGE = 3600.0
 _GROUP_LIBRARY = "framedb_groups_"
@@ -53,6 +54,9 @@ class Data:
         self._lock = threading.Lock()
         self._password: str | None = None  # "" when the agent does not give it
         self._routes: dict[str, tuple[float, list[Route]]] = {}
+        self._overdue: threading.Thread | None = None  # a refresh of routes that did not end in time
+        self._agent: Agent | None = None  # the one that gave the last routes
+        self._tags: list[str] = []  # of this machine, at that time
         self._clusters: dict[str, Cluster] = {}
         self._masters: dict[tuple[str, str | None], tuple[float, Master | None]] = {}
         self._memory: Memory | None = None
@@ -82,8 +86,31 @@ class Data:
         """Return where the source writes to. Raises NotFoundError if it is not mapped."""
         with self._lock:
             since, routes = self._routes.get(source, (0.0, []))
-        if time.monotonic() - since < _ROUTE_AGE:
+        if not since:
+            return self._look_up(source)
+        if time.monotonic() - since < _ROUTE_AGE or (self._overdue and self._overdue.is_alive()):
             return routes
+        refresh = threading.Thread(target=self._refresh, args=(source,), daemon=True, name="framedb routes")
+        try:
+            refresh.start()
+        except RuntimeError:  # the interpreter is shutting down
+            return routes
+        refresh.join(_ROUTE_WAIT)
+        if refresh.is_alive():
+            self._overdue = refresh
+        known = self._routes.get(source)
+        return known[1] if known else self._look_up(source)
+
+    def _refresh(self, source: str) -> None:
+        """Update the routes. They stay while no agent answers, because Redis works without one."""
+        try:
+            self._look_up(source)
+        except UnavailableError as e:
+            _log.debug("source %s keeps its last known routes: %s", source, e)
+        except Error:
+            self._routes.pop(source, None)  # the caller asks again and gets the error
+
+    def _look_up(self, source: str) -> list[Route]:
         password = self._find_password()
         try:
             told = self._client.ask("GET", path("sources", source)).json()
@@ -91,6 +118,7 @@ class Data:
             e.remedy = f"db.map({source!r}), or framedb source map {source} --groups"
             raise
         routes = [Route(r, self._cluster(r, password)) for r in told["routes"]]
+        self._agent, self._tags = self._client.current(), self.tags()
         with self._lock:
             self._routes[source] = time.monotonic(), routes
         return routes
@@ -98,13 +126,13 @@ class Data:
     def route(self, source: str) -> Route:
         """Return the mapping on a tag of this node, else the first one."""
         routes = self.routes(source)
-        tags = self.tags()
+        tags = self._tags
         return min(routes, key=lambda r: tags.index(r.tag) if r.tag in tags else len(tags))
 
     def master(self, source: str, tag: str | None) -> Master | None:
         """Return the server that has the frames that consumers of the source get, as far as is known."""
         since, master = self._masters.get((source, tag), (0.0, None))
-        if time.monotonic() - since < _MASTER_AGE:
+        if time.monotonic() - since < _ROUTE_AGE:
             return master
         with contextlib.suppress(Error):
             route = next((r for r in self.routes(source) if r.tag == tag), None) or self.route(source)
@@ -176,8 +204,8 @@ class Data:
         return frame
 
     def _share(self, source: str, values: dict[str, bytes | memoryview], write: Callable[[], int]) -> None:
-        agent, master = self._client.current(), self.master(source, None)
-        if agent.address.socket and master:
+        master, agent = self.master(source, None), self._agent
+        if agent and agent.address.socket and master:
             self._sharer.share(agent.address.socket, agent.token, master, values, write)
         else:
             write()
@@ -305,11 +333,8 @@ class Data:
 
     def _shared(self, source: str, keys: list[str], fresh: bool) -> dict[str, memoryview | None]:
         """Return what the agent of this machine has in shared memory."""
-        agent, now = self._client.current(), time.monotonic()
-        if not agent.address.socket or now < self._no_memory_until:
-            return {}
-        master = self.master(source, None)
-        if master is None:
+        master, agent, now = self.master(source, None), self._agent, time.monotonic()
+        if not (master and agent and agent.address.socket) or now < self._no_memory_until:
             return {}
         try:
             with self._lock:

@@ -104,9 +104,10 @@ def _with_pillow(pillow: Any, data: memoryview) -> Any:
 def encode(field: str, picture: Any, format: str) -> tuple[bytes | memoryview, int, int]:
     """Return a picture's bytes, width and height. Bytes stay as they are, arrays get the format."""
     if isinstance(picture, (bytes, bytearray, memoryview)):
-        data = picture if isinstance(picture, bytes) else memoryview(picture).cast("B")
-        if not len(data):
+        view = memoryview(picture)
+        if not view.nbytes:
             raise invalid(field, "it has 0 bytes")
+        data = view.cast("B") if view.c_contiguous and not isinstance(picture, bytes) else bytes(picture)
         return data, *describe(data)[1:]
     np = optional("numpy")
     if hasattr(picture, "convert"):  # of Pillow
