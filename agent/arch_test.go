@@ -14,6 +14,9 @@ import (
 
 const module = "github.com/framedb/framedb/"
 
+// anywhere may be imported by every package, because it imports none of ours.
+const anywhere = "internal/retry"
+
 // layers says what of FrameDB a folder (and those below it) may import; the
 // first folder that matches counts. A folder may always import itself and
 // what is below it.
@@ -34,6 +37,7 @@ var layers = []struct {
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
+	{"internal/retry", nil, "every package may import it"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"client", "agent/demo", "internal/findings"}, "it is a client like any other and works from any machine"},
@@ -71,7 +75,7 @@ func TestImportsPointDownwards(t *testing.T) {
 
 func checkLayer(t *testing.T, file, folder, path string) {
 	to, ours := strings.CutPrefix(path, module)
-	if !ours || strings.HasSuffix(file, "_test.go") {
+	if !ours || to == anywhere || strings.HasSuffix(file, "_test.go") {
 		return
 	}
 	for _, l := range layers {

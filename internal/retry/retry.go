@@ -1,0 +1,35 @@
+// Package retry holds the pauses between attempts: a sleep that a context ends,
+// and exponential backoff with jitter.
+package retry
+
+import (
+	"context"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+)
+
+// Sleep waits for d, or until ctx ends. It reports whether ctx is still live.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+	return ctx.Err() == nil
+}
+
+// Backoff is a series of growing pauses. It is not safe for concurrent use.
+type Backoff struct{ *backoff.ExponentialBackOff }
+
+// NewBackoff returns pauses that grow by half each time, from first up to
+// longest. Each pause varies by up to half of its length.
+func NewBackoff(first, longest time.Duration) Backoff {
+	b := backoff.NewExponentialBackOff()
+	b.InitialInterval, b.MaxInterval = min(first, longest), longest
+	return Backoff{b}
+}
+
+// Sleep waits for the next pause. It reports whether ctx is still live.
+func (b Backoff) Sleep(ctx context.Context) bool { return Sleep(ctx, b.NextBackOff()) }
