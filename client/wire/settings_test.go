@@ -57,13 +57,13 @@ func TestSettingsAreThoseOfRedis(t *testing.T) {
 // The page that lists them lists all.
 func TestSettingsAreDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/clusters.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range wire.SettableParameters() {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/configuration.md does not name %s", name)
+			t.Errorf("docs/clusters.md does not name %s", name)
 		}
 	}
 }
