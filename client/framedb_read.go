@@ -64,7 +64,7 @@ func withSizes(keys, sizes []string) []string {
 	}
 	var all []string
 	for _, key := range keys {
-		frame, whole := wire.ParseCountKey("ref__" + key)
+		frame, whole := wire.ParseFrame(key)
 		if !whole {
 			all = append(all, key)
 			continue

@@ -199,7 +199,7 @@ func (s *Server) putFrame(c *gin.Context, to destination, key wire.FrameKey, siz
 
 // parseFrame reads {frame}, which is P__n, and {size}.
 func parseFrame(source wire.SourceID, frame, size string) (wire.FrameKey, string, error) {
-	key, isFrame := wire.ParseCountKey("ref__" + frame)
+	key, isFrame := wire.ParseFrame(frame)
 	if !isFrame {
 		return key, "", wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is no frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(frame)))
 	}

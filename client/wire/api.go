@@ -6,29 +6,29 @@ import (
 
 // Headers of the v1 API, in Go's canonical spelling.
 const (
-	// HeaderIndex is the store's index that an answer is of; give it back as
-	// ?index= to wait for something newer.
+	// HeaderIndex is the Raft index that a response reflects. Pass it as ?index= to wait for a
+	// newer state.
 	HeaderIndex = "X-Framedb-Index"
-	// HeaderStaleness says how old an answer may be, in milliseconds: how long
-	// ago the agent heard of the leader; 0 on the leader.
+	// HeaderStaleness is the time since the agent last heard from the leader, in milliseconds.
+	// It is 0 on the leader.
 	HeaderStaleness = "X-Framedb-Staleness"
-	// HeaderMinIndex asks for an answer that is not older than this index: that
-	// of the caller's own last change, for instance at another agent. At a
-	// change of a mapping it says that the caller does so: the answer then need
-	// not wait until the agent that was asked has the change, too.
+	// HeaderMinIndex requests a response that reflects at least this index, typically that of
+	// the caller's last change. On a request that changes a mapping, it tells the agent that
+	// the caller tracks indexes, so the agent can respond before it has applied the change
+	// locally.
 	HeaderMinIndex = "X-Framedb-Min-Index"
-	// HeaderDeployment carries Status.Deployment: an agent of another one refuses
-	// the request, which nobody else's agent should get by an address that was
-	// an agent's of this one before.
+	// HeaderDeployment carries Status.Deployment. An agent of another deployment refuses the
+	// request. This protects against addresses that have been reused.
 	HeaderDeployment = "X-Framedb-Deployment"
-	// HeaderCode and HeaderField are Error's, for answers without a body (HEAD).
+	// HeaderCode and HeaderField carry Error.Code and Error.Field in responses without a body
+	// (HEAD).
 	HeaderCode  = "X-Framedb-Code"
 	HeaderField = "X-Framedb-Field"
 	// HeaderRequestID carries the RequestID of a mutation.
 	HeaderRequestID = "Idempotency-Key"
 )
 
-// Bounds of the HTTP API.
+// Limits of the HTTP API.
 const (
 	// MaxBody bounds a JSON body, in bytes.
 	MaxBody = 1 << 20
@@ -38,21 +38,21 @@ const (
 	MaxDecrements = 10_000
 )
 
-// Failure is the body of every answer that is no success, on every route.
+// Failure is the body of every error response.
 type Failure struct {
 	Success bool `json:"success"` // always false
 	Error
-	// RetryAfterMS is Error.RetryAfter in milliseconds; the Retry-After header
-	// knows whole seconds only.
+	// RetryAfterMS is Error.RetryAfter in milliseconds. The Retry-After header has only whole
+	// seconds.
 	RetryAfterMS int64 `json:"retry_after_ms,omitempty"`
 }
 
-// FailureOf is the body that tells of err.
+// FailureOf returns the response body for err.
 func FailureOf(err *Error) Failure {
 	return Failure{Error: *err, RetryAfterMS: err.RetryAfter.Milliseconds()}
 }
 
-// Status is the HTTP status that goes with the failure.
+// Status returns the HTTP status of the failure.
 func (f *Failure) Status() int { return f.Code.HTTPStatus() }
 
 // CreateCluster is the body of POST /v1/clusters.
@@ -82,31 +82,31 @@ type UpdateCluster struct {
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
-// RemovedCluster is the answer of DELETE /v1/clusters/{name}: where the
-// cluster's sources went.
+// RemovedCluster is the response to DELETE /v1/clusters/{name}. It reports what happened
+// to the cluster's mappings.
 type RemovedCluster struct {
-	Moved    []Mapping `json:"moved"`    // as they are now
-	Unmapped []Mapping `json:"unmapped"` // gone: no other cluster was on the tag
+	Moved    []Mapping `json:"moved"`    // with their new clusters
+	Unmapped []Mapping `json:"unmapped"` // removed, because the node tag has no other cluster
 }
 
-// Resolved is one FrameDB instance and the URL by which its data is reached. It
-// has a Socket only where the agent that answers is on its Node.
+// Resolved is an instance and its URL. Socket is set only if the responding agent runs on
+// the instance's node.
 type Resolved struct {
 	Instance
 	// URL is redis://host:port/0 or mysql://host:port, without credentials.
 	URL string `json:"url"`
-	// Engine is what really holds the data of a persistent FrameDB; empty for
-	// one in memory, and until it was asked.
+	// Engine is the database engine of a persistent instance. It is empty for a Redis member,
+	// and until the server has been queried.
 	Engine Engine `json:"engine,omitempty"`
 }
 
-// Source is a source and where it writes to.
+// Source is a source and its mappings.
 type Source struct {
 	Source   SourceID  `json:"source_id"`
 	Mappings []Mapping `json:"mappings"`
 }
 
-// SourceRoutes is a source and how to reach what it writes to.
+// SourceRoutes is a source and the routes to its clusters.
 type SourceRoutes struct {
 	Source SourceID `json:"source_id"`
 	Routes []Route  `json:"routes"`
@@ -115,14 +115,14 @@ type SourceRoutes struct {
 // Route is one mapping with the members of its cluster.
 type Route struct {
 	Mapping
-	// Members are the same whichever agent is asked. A Socket is to be used on
-	// its Node alone, and there not without a look at who answers: on another
-	// machine the same path may be the socket of a server of another FrameDB.
+	// Members does not depend on which agent responds. Use a member's Socket only on its Node,
+	// and verify the server's identity: on another machine, the same path may lead to a
+	// different server.
 	Members []Instance `json:"members"`
 }
 
-// CreateMapping is the body of POST /v1/sources/{source}/mappings. Without
-// Cluster the least loaded one on the tag is taken.
+// CreateMapping is the body of POST /v1/sources/{source}/mappings. Cluster defaults to the
+// least loaded cluster on the node tag.
 type CreateMapping struct {
 	NodeTag  NodeTag         `json:"node_tag"`
 	Cluster  ClusterName     `json:"cluster,omitempty"`
@@ -143,35 +143,35 @@ type NodeLabel struct {
 
 // DrainNode is the body of PUT /v1/nodes/{name}/drain.
 type DrainNode struct {
-	// Draining false ends it.
+	// Draining starts the drain if true and ends it if false.
 	Draining bool `json:"draining"`
 }
 
-// FailoverCluster is the body of POST /v1/clusters/{name}/failover. Without To
+// FailoverCluster is the body of POST /v1/clusters/{name}/failover. If To is empty,
 // Sentinel chooses among the replicas that are in sync.
 type FailoverCluster struct {
 	To FrameDBID `json:"to,omitempty"`
 }
 
-// TransferLeadership is the body of POST /v1/raft/transfer. Without To Raft
-// chooses the voter that is most up to date.
+// TransferLeadership is the body of POST /v1/raft/transfer. If To is empty, Raft chooses
+// the most up-to-date voter.
 type TransferLeadership struct {
 	To NodeName `json:"to,omitempty"`
 }
 
-// Credentials is the answer of GET /v1/credentials, which is the deployment's,
-// and of GET /v1/credentials?framedb_id=ID, which is that FrameDB's.
+// Credentials is the response to GET /v1/credentials. It holds the credentials of the
+// deployment or, with ?framedb_id=ID, those of one instance.
 type Credentials struct {
 	Password string `json:"password"`
-	// Former is the one before, while it is changed: the database may not have
-	// the new one yet.
+	// Former is the previous password. It is set during a password change, when the database
+	// may not have the new one yet.
 	Former string `json:"former,omitempty"`
-	// User and Database are a persistent FrameDB's.
+	// User and Database are set for persistent instances.
 	User     string `json:"user,omitempty"`
 	Database string `json:"database,omitempty"`
 }
 
-// HealthReport is the answer of GET /healthz and GET /readyz.
+// HealthReport is the response to GET /healthz and GET /readyz.
 type HealthReport struct {
 	Status string `json:"status"` // "ok" or "ready"
 }

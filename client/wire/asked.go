@@ -4,21 +4,20 @@ import (
 	"strings"
 )
 
-// This file holds what a new cluster may not have, though Validate takes it:
-// clusters that earlier versions created may have it, and agents of all versions
-// must apply one log alike. It is checked before something is proposed.
+// The checks in this file run before a change is proposed. They are not part of Validate,
+// because existing clusters may violate them and agents of all versions must apply the
+// Raft log identically.
 
-// LeastQueryBuffer is the lowest client-query-buffer-limit that a cluster may
-// get, in bytes. Redis closes a connection that exceeds it, and Redis 7.4 counts
-// all that is queued by MULTI: a frame of up to 512 MiB in all its sizes, with
-// its keys and tokens.
+// LeastQueryBuffer is the lowest allowed client-query-buffer-limit, in bytes. Redis closes
+// a connection that exceeds the limit, and Redis 7.4 counts everything queued by MULTI.
+// One transaction holds up to 512 MiB of frame data plus keys and tokens.
 const LeastQueryBuffer = 8*MaxFrame + 16<<20
 
 const queryBuffer = "client-query-buffer-limit"
 
-// CheckNew refuses a spec that loses frames or counts.
+// CheckNew rejects a spec that could lose frames or corrupt reference counts.
 //
-// Errors: ErrInvalidArgument with the field named, as Validate names it.
+// It returns an ErrInvalidArgument that names the field, as Validate does.
 func (s *ClusterSpec) CheckNew() error {
 	if err := checkPolicy(s.MaxMemoryPolicy); err != nil {
 		return err
@@ -26,8 +25,8 @@ func (s *ClusterSpec) CheckNew() error {
 	return checkQueryBuffer(s.Settings[queryBuffer])
 }
 
-// CheckFor is CheckNew for a change of a cluster that has the spec s. What it
-// has already, it may keep.
+// CheckFor applies the rules of CheckNew to an update of a cluster with spec s. Unchanged
+// values are always accepted.
 func (u *UpdateCluster) CheckFor(s *ClusterSpec) error {
 	if u.MaxMemoryPolicy != nil && *u.MaxMemoryPolicy != s.MaxMemoryPolicy {
 		if err := checkPolicy(*u.MaxMemoryPolicy); err != nil {
@@ -40,8 +39,8 @@ func (u *UpdateCluster) CheckFor(s *ClusterSpec) error {
 	return nil
 }
 
-// Doubt says of a cluster what Status.Degraded says when CheckNew would refuse
-// it; empty when not.
+// Doubt returns the line of Status.Degraded for a cluster that CheckNew would reject, and
+// "" for any other cluster.
 func (c *Cluster) Doubt() string {
 	if err := c.CheckNew(); err != nil {
 		return "cluster " + string(c.Name) + ": " + err.Error()
@@ -57,7 +56,7 @@ func checkPolicy(policy string) error {
 		"%s evicts only keys that expire, which are the tokens of decrements: a repeated decrement then counts twice; use noeviction", policy))
 }
 
-// checkQueryBuffer leaves a value that is no size to Validate.
+// checkQueryBuffer ignores malformed values, which Validate reports.
 func checkQueryBuffer(value string) error {
 	n, err := redisSize(value)
 	if value == "" || err != nil || n >= LeastQueryBuffer {

@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestWhatClustersMayNotGet: what loses frames or counts is refused for a new
-// cluster and as a change, and kept where it is.
+// Unsafe settings are rejected in new clusters and in updates, but existing clusters may
+// keep them.
 func TestWhatClustersMayNotGet(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -30,7 +30,7 @@ func TestWhatClustersMayNotGet(t *testing.T) {
 			change.Settings = map[string]*string{"client-query-buffer-limit": &c.buffer}
 		}
 		spec.ApplyDefaults()
-		if err := spec.Validate(); err != nil { // by which all versions apply the log
+		if err := spec.Validate(); err != nil { // Apply must accept the spec in all versions
 			t.Errorf("%+v: %v", c, err)
 		}
 		row := wire.Cluster{Name: "alpha", ClusterSpec: spec}

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// BackupName names one backup of a FrameDB: 1 to 100 lower-case letters,
-// digits, '-', '_' and '.', starting and ending with a letter or digit.
+// BackupName names one backup of an instance: 1 to 100 lower-case letters, digits, '-',
+// '_' and '.', starting and ending with a letter or digit.
 type BackupName string
 
 var backupName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9_.]{0,98}[a-z0-9])?$`)
 
-// Validate returns an ErrInvalidArgument with Field "name".
+// Validate returns an ErrInvalidArgument with Field "name" if the name is invalid.
 func (n BackupName) Validate() error {
 	if !backupName.MatchString(string(n)) {
 		return InField("name", Errorf(CodeInvalidArgument, "%.200q is not 1 to 100 lower-case letters, digits, '-', '_' and '.', starting and ending with a letter or digit", string(n)))
@@ -19,18 +19,17 @@ func (n BackupName) Validate() error {
 	return nil
 }
 
-// ManualBackup is the name of a backup that was asked for at a time without
-// one.
+// ManualBackup returns the default name of a backup requested at the given time.
 func ManualBackup(at time.Time) BackupName {
 	return BackupName("manual." + at.UTC().Format("20060102t150405.000") + "z")
 }
 
-// BackupTargetName names a place for backups in the agents' configuration: 1
-// to 63 lower-case letters, digits and '-'.
+// BackupTargetName names a backup destination in the agents' configuration: 1 to 63
+// lower-case letters, digits and '-'.
 type BackupTargetName string
 
-// BackupTarget is a place for backups that an agent knows. It tells no secret,
-// and not where secrets are.
+// BackupTarget describes a configured backup destination. It contains neither secrets nor
+// their locations.
 type BackupTarget struct {
 	Name     BackupTargetName `json:"name"`
 	Endpoint string           `json:"endpoint"` // host or host:port
@@ -43,32 +42,31 @@ type BackupTarget struct {
 // CreateBackup is the body of POST /v1/framedbs/{framedb_id}/backups.
 type CreateBackup struct {
 	Target BackupTargetName `json:"target"`
-	// Name of the backup; default ManualBackup of now. A backup that was
-	// interrupted goes on whatever its name is.
+	// Name defaults to ManualBackup(time.Now()). An interrupted backup resumes regardless of
+	// its name.
 	Name BackupName `json:"name,omitempty"`
-	// Prefixes and Keys say which objects: all, when there is none of both.
-	// Each of Keys has to be there.
+	// Prefixes and Keys select the objects. If both are empty, all objects are selected. Every
+	// key in Keys must exist.
 	Prefixes []string `json:"prefixes,omitempty"`
 	Keys     []string `json:"keys,omitempty"`
-	// SkipDamaged leaves out objects whose bytes are damaged. Without it such
-	// an object fails the backup.
+	// SkipDamaged skips corrupt objects. By default they fail the backup.
 	SkipDamaged bool `json:"skip_damaged,omitempty"`
 }
 
 // RestoreBackup is the body of POST …/backups/{backup}/restore.
 type RestoreBackup struct {
 	Target BackupTargetName `json:"target"`
-	// To is the FrameDB that gets the objects; default the one that they are of.
+	// To is the instance to restore to. It defaults to the one that was backed up.
 	To FrameDBID `json:"to,omitempty"`
-	// Prefixes and Keys say which objects of the backup: all, when there is
-	// none of both. Each of Keys has to be in it.
+	// Prefixes and Keys select the objects. If both are empty, all objects are selected. Every
+	// key in Keys must be in the backup.
 	Prefixes []string `json:"prefixes,omitempty"`
 	Keys     []string `json:"keys,omitempty"`
-	// Overwrite replaces objects that are there and differ; they stay without
-	// it.
+	// Overwrite replaces existing objects that differ from the backup. By default they are
+	// kept.
 	Overwrite bool `json:"overwrite,omitempty"`
-	// IgnoreExpiry restores objects whose time is over, too, and all of them to
-	// stay.
+	// IgnoreExpiry also restores expired objects, and restores all objects without an expiry
+	// time.
 	IgnoreExpiry bool `json:"ignore_expiry,omitempty"`
 }
 
@@ -77,93 +75,93 @@ type VerifyBackup struct {
 	Target BackupTargetName `json:"target"`
 }
 
-// Backup is what is known of one backup of a FrameDB.
+// Backup describes one backup of an instance.
 type Backup struct {
 	Name    BackupName `json:"name"`
 	FrameDB FrameDBID  `json:"framedb_id"`
-	// Instant is the one of the schedule that it was made for; zero for a
-	// backup that somebody asked for.
+	// Instant is the scheduled time of the backup. It is zero for a manual backup.
 	Instant time.Time `json:"instant,omitzero"`
-	// Prefixes and Keys are what was asked for; none when it was all.
+	// Prefixes and Keys are the requested selection. Both are empty for a full backup.
 	Prefixes []string `json:"prefixes,omitempty"`
 	Keys     []string `json:"keys,omitempty"`
-	// Created and Finished are when it was begun and ended. Each object is as
-	// it was at some moment in between.
+	// Created and Finished are the start and end times. Each object was captured at some
+	// moment between them.
 	Created  time.Time `json:"created,omitzero"`
 	Finished time.Time `json:"finished,omitzero"`
-	// Objects and Bytes are how many are in it, and how large they are together.
+	// Objects and Bytes are the number and total size of the objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Skipped is how many objects are not in it because they could not be read,
-	// and the first of them.
+	// Skipped counts the objects that could not be read. FirstSkipped lists the first few.
 	Skipped      int64           `json:"skipped,omitempty"`
 	FirstSkipped []SkippedObject `json:"first_skipped,omitempty"`
-	// Damaged says why it cannot be read; only Name and FrameDB stand then.
+	// Damaged says why the backup cannot be read. If it is set, only Name and FrameDB are
+	// valid.
 	Damaged string `json:"damaged,omitempty"`
 }
 
-// SkippedObject is an object that was left out, and why.
+// SkippedObject names a skipped object and the reason.
 type SkippedObject struct {
 	Key string `json:"key"`
 	Why string `json:"why"`
 }
 
-// BackupProgress is how far a backup, restore or verification has come.
+// BackupProgress reports the progress of a backup, restore or verification.
 type BackupProgress struct {
-	// Name is that of the backup.
+	// Name is the name of the backup.
 	Name BackupName `json:"name"`
-	// Objects and Bytes are done, of TotalObjects and TotalBytes, which are a
-	// guess where objects come and go.
+	// Objects and Bytes count the completed work. The totals are estimates if objects are
+	// being added or deleted.
 	Objects      int64 `json:"objects"`
 	Bytes        int64 `json:"bytes"`
 	TotalObjects int64 `json:"total_objects"`
 	TotalBytes   int64 `json:"total_bytes"`
-	// Moved is how many bytes of objects went to or came from S3.
+	// Moved counts the object bytes transferred to or from S3.
 	Moved int64 `json:"moved"`
 }
 
-// BackupReport says what making a backup did.
+// BackupReport is the result of a backup.
 type BackupReport struct {
 	Backup
-	// Sent is how many bytes of objects went to S3; the others were there.
+	// Sent counts the object bytes uploaded to S3. The rest was already there.
 	Sent int64 `json:"sent"`
-	// Gone is how many objects were deleted between listing and reading.
+	// Gone counts the objects that were deleted between listing and reading.
 	Gone int64 `json:"gone,omitempty"`
 }
 
-// RestoreReport says what a restore did.
+// RestoreReport is the result of a restore.
 type RestoreReport struct {
-	// Objects and Bytes were written.
+	// Objects and Bytes count the restored objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Same is how many were there already as they are in the backup.
+	// Same counts existing objects that already matched the backup.
 	Same int64 `json:"same"`
-	// Kept is how many were there, differ, and stayed, and the first of them.
+	// Kept counts existing objects that differ and were not overwritten. FirstKept lists the
+	// first few.
 	Kept      int64    `json:"kept"`
 	FirstKept []string `json:"first_kept,omitempty"`
-	// Expired is how many were left out because their time is over.
+	// Expired counts the objects that were skipped because they have expired.
 	Expired int64 `json:"expired"`
 }
 
-// VerifyReport says what a verification found.
+// VerifyReport is the result of a verification.
 type VerifyReport struct {
-	// Objects and Bytes are right.
+	// Objects and Bytes count the intact objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Damaged is how many cannot be restored, and the first of them.
+	// Damaged counts the objects that cannot be restored. FirstDamaged lists the first few.
 	Damaged      int64           `json:"damaged"`
 	FirstDamaged []SkippedObject `json:"first_damaged,omitempty"`
 }
 
-// BackupLine is one line of the answer to what takes long, on the media type
-// MediaLines. Lines with Progress come until the last one, which has Result (a
-// BackupReport, RestoreReport or VerifyReport), Failure, or both: what was done
-// in spite of a failure. An answer without such a line was cut off: ask again.
+// BackupLine is one line of the streamed response ([MediaLines]) to a backup, restore or
+// verification. Every line but the last has Progress. The last line has Result, Failure,
+// or both after a partial success. A response without such a line was truncated; retry the
+// request.
 type BackupLine[Report any] struct {
 	Progress *BackupProgress `json:"progress,omitempty"`
 	Result   *Report         `json:"result,omitempty"`
 	Failure  *Failure        `json:"failure,omitempty"`
 }
 
-// MediaLines is the media type of an answer of many lines of JSON.
+// MediaLines is the media type of newline-delimited JSON.
 const MediaLines = "application/x-ndjson"

@@ -5,20 +5,18 @@ import (
 	"fmt"
 )
 
-// This file holds the words of the first FrameDB that both its REST answers
-// and its pub/sub messages are made of. The spelling, odd as it is, is fixed:
-// existing clients read it.
+// This file defines the types that the original FrameDB uses in both REST responses and
+// pub/sub messages. Existing clients depend on the exact field names.
 
-// NodeEntry says how to reach what a source writes to on one node tag. It
-// stands in getMapping's "framedbNodes" and in the payload of CommandAdd and
-// CommandUpdate.
+// NodeEntry holds the addresses of a source's cluster on one node tag. It appears in
+// getMapping's "framedbNodes" and in the payloads of CommandAdd and CommandUpdate.
 type NodeEntry struct {
-	// ServiceIP and SentinelPort are where a Sentinel of the cluster answers.
+	// ServiceIP and SentinelPort are the address of one of the cluster's Sentinels.
 	ServiceIP    string `json:"serviceIp"`
 	SentinelPort int    `json:"sentinelPort"`
-	// ServiceName, MasterIP and RedisPort are the cluster's stable address. While it
-	// has none they are the last known master, except that on Kubernetes ServiceName
-	// is then "C-redis.<namespace>.svc.cluster.local".
+	// ServiceName, MasterIP and RedisPort are the cluster's stable address. Until it has one,
+	// they point to the last known master, except that on Kubernetes ServiceName is
+	// "C-redis.<namespace>.svc.cluster.local".
 	ServiceName string          `json:"serviceName"`
 	RedisPort   int             `json:"redisPort"`
 	MasterIP    string          `json:"masterIP"`
@@ -27,9 +25,9 @@ type NodeEntry struct {
 	Metadata    json.RawMessage `json:"metadata"`
 }
 
-// NodeEntryOf builds the entry of a mapping from the members of its cluster.
-// With no members the addresses stay empty and the ports 0. The namespace is empty where
-// there is no Kubernetes.
+// NodeEntryOf builds the entry for a mapping from the members of its cluster. Without
+// members, the addresses are empty and the ports are 0. Outside Kubernetes, pass an empty
+// namespace.
 func NodeEntryOf(m Mapping, members []Instance, namespace string) NodeEntry {
 	e := NodeEntry{ServiceName: m.Cluster.ServiceName(namespace), NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}
 	if len(e.Metadata) == 0 {
@@ -57,8 +55,8 @@ func (e NodeEntry) Via(c *Cluster) NodeEntry {
 	return e
 }
 
-// NeverSet are the metadata of a mapping that was never given any, as the first FrameDB's
-// programs know them.
+// NeverSet is the metadata that clients of the original FrameDB expect for a mapping
+// without metadata.
 var NeverSet = json.RawMessage(`{"empty":true}`)
 
 // bestMember prefers a healthy master, then a master, then a healthy member.
@@ -86,10 +84,10 @@ func (n ClusterName) ServiceName(namespace string) string {
 	return fmt.Sprintf("%s-redis.%s.svc.cluster.local", n, namespace)
 }
 
-// RoutingCommand says what a message on a routing channel is about.
+// RoutingCommand is the type of a message on a routing channel.
 type RoutingCommand string
 
-// The commands that follow from a change of a mapping, with their payloads.
+// Commands that announce a mapping change, with their payload types.
 const (
 	CommandAdd        RoutingCommand = "add"         // []NodeEntry
 	CommandUpdate     RoutingCommand = "update"      // []NodeEntry
@@ -97,16 +95,16 @@ const (
 	CommandMetaUpdate RoutingCommand = "meta_update" // MetaUpdate
 )
 
-// The commands of back-pressure: writers wait, or go on. Writers of the first FrameDB in
-// their default mode stop listening at these.
+// Back-pressure commands, which pause and resume writers. In their default mode, writers
+// of the original FrameDB stop listening when they receive one.
 const (
 	CommandWaitOnTag RoutingCommand = "bp_on"        // on the node tag of the payload
 	CommandGoOnOnTag RoutingCommand = "bp_off"       //
-	CommandWait      RoutingCommand = "bp_source_on" // everywhere
+	CommandWait      RoutingCommand = "bp_source_on" // on all node tags
 	CommandGoOn      RoutingCommand = "bp_source_off"
 )
 
-// RoutingMessage is what writers hear on RoutingChannel.
+// RoutingMessage is a message published on [RoutingChannel].
 type RoutingMessage struct {
 	Command RoutingCommand `json:"command"`
 	Payload any            `json:"payload"`

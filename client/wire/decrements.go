@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// A batch of 1,000 decrements costs encoding/json ten times what it costs
-// Redis to count them down. So the body of POST …/decr and its answer have
-// an encoder and a reader of their own here, for the same JSON.
+// For a batch of 1,000 decrements, encoding/json takes ten times as long as Redis takes to
+// apply them. This file therefore has a specialized encoder and decoder for the request
+// and response of POST …/decr.
 
-// DecrementResults is the answer of POST /v1/frames/{source}/decr, in the order
+// DecrementResults is the response to POST /v1/frames/{source}/decr, in the order
 // of the request.
 type DecrementResults struct {
 	Results []Decremented `json:"results"`
 }
 
-// AppendJSON appends what json.Marshal makes of d, with null as [].
+// AppendJSON appends the same JSON as json.Marshal, except that nil slices become [].
 func (d *DecrementFrames) AppendJSON(b []byte) []byte {
 	b = append(b, '{')
 	if d.NodeTag != "" {
@@ -42,7 +42,7 @@ func (d *DecrementFrames) AppendJSON(b []byte) []byte {
 	return append(b, "]}"...)
 }
 
-// AppendJSON appends what json.Marshal makes of r, with null as [].
+// AppendJSON appends the same JSON as json.Marshal, except that nil slices become [].
 func (r *DecrementResults) AppendJSON(b []byte) []byte {
 	b = append(b, `{"results":[`...)
 	for i := range r.Results {
@@ -61,7 +61,7 @@ func (r *DecrementResults) AppendJSON(b []byte) []byte {
 	return append(b, "]}"...)
 }
 
-// appendString leaves what has to be escaped to encoding/json.
+// appendString appends s as a JSON string. It uses encoding/json if s needs escaping.
 func appendString(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; !plain(c) || c == '<' || c == '>' || c == '&' {
@@ -72,13 +72,13 @@ func appendString(b []byte, s string) []byte {
 	return append(append(append(b, '"'), s...), '"')
 }
 
-// plain reports whether a byte stands for itself in a JSON string.
+// plain reports whether c is printable ASCII that needs no escaping in a JSON string.
 func plain(c byte) bool { return c >= ' ' && c < 0x7f && c != '"' && c != '\\' }
 
-// ReadDecrementFrames reads the body of POST …/decr where it is as programs
-// write it; plain is false for anything else, be it right or wrong: strings with
-// escapes, null, fields that are unknown, missing or there twice. Then nothing
-// is said about it, and a decoder that knows all of JSON has to look.
+// ReadDecrementFrames is a fast path for decoding the body of POST …/decr. It returns
+// plain == false for unusual input: escaped strings, null, and unknown, missing or
+// duplicate fields. Such input may still be valid, so the caller must fall back to a full
+// JSON decoder.
 func ReadDecrementFrames(body []byte) (d DecrementFrames, plain bool) {
 	r := plainReader{s: string(body)}
 	var tagged, listed bool
@@ -107,8 +107,8 @@ func (r *plainReader) decrements() []Decrement {
 	return list
 }
 
-// decrement reads one; its sizes are those of the last one where they are the
-// same, as they mostly are.
+// decrement reads one decrement. It reuses last, the sizes of the previous decrement, if
+// they are equal.
 func (r *plainReader) decrement(last []string) (d Decrement) {
 	var keyed, counted, sized bool
 	for i := r.open('{'); r.member(i, '}'); i++ {
@@ -130,8 +130,8 @@ func (r *plainReader) decrement(last []string) (d Decrement) {
 	return d
 }
 
-// ReadDecrementResults reads the answer of POST …/decr; plain is false where
-// it is not as agents write it, as in [ReadDecrementFrames].
+// ReadDecrementResults is a fast path for decoding the response to POST …/decr. See
+// [ReadDecrementFrames] for the meaning of plain.
 func ReadDecrementResults(body []byte) (d DecrementResults, plain bool) {
 	r := plainReader{s: string(body)}
 	listed := false
@@ -167,8 +167,8 @@ func (r *plainReader) decremented() (d Decremented) {
 	return d
 }
 
-// plainReader reads JSON of which it knows the shape. Once it met something
-// else, bad is true and all it gives is of no use.
+// plainReader reads JSON of a known shape. Unexpected input sets bad, after which all
+// results are meaningless.
 type plainReader struct {
 	s   string
 	pos int
@@ -186,7 +186,7 @@ func (r *plainReader) space() {
 	}
 }
 
-// next takes c, if that is what follows.
+// next consumes c if it is the next byte after white space.
 func (r *plainReader) next(c byte) bool {
 	r.space()
 	if r.pos < len(r.s) && r.s[r.pos] == c {
@@ -205,19 +205,20 @@ func (r *plainReader) word(w string) bool {
 	return true
 }
 
-// end reports whether all was read, and nothing else follows.
+// end reports whether the whole input was read without error.
 func (r *plainReader) end() bool {
 	r.space()
 	return !r.bad && r.pos == len(r.s)
 }
 
-// open begins an object or a list; it gives 0, the number of its first member.
+// open consumes an opening bracket and returns 0, the index of the first member.
 func (r *plainReader) open(bracket byte) int {
 	r.bad = r.bad || !r.next(bracket)
 	return 0
 }
 
-// member reports whether there is an i-th one, and goes to it, or behind the end.
+// member advances to member i and reports whether it exists. If not, it consumes the
+// closing bracket.
 func (r *plainReader) member(i int, end byte) bool {
 	if r.bad || r.next(end) {
 		return false
@@ -226,7 +227,7 @@ func (r *plainReader) member(i int, end byte) bool {
 	return !r.bad
 }
 
-// name reads that of a field.
+// name reads a field name and its colon.
 func (r *plainReader) name() string {
 	s := r.str()
 	r.bad = r.bad || !r.next(':')
@@ -253,10 +254,10 @@ func (r *plainReader) str() string {
 	return str
 }
 
-// strings reads a list of strings; it is last where it is the same.
+// strings reads an array of strings. It returns last if the contents are equal.
 func (r *plainReader) strings(last []string) []string {
 	var list []string
-	same := 0 // so many are as in last
+	same := 0 // length of the common prefix with last
 	for i := r.open('['); r.member(i, ']'); i++ {
 		s := r.str()
 		switch {
@@ -278,8 +279,7 @@ func (r *plainReader) strings(last []string) []string {
 	return list
 }
 
-// number reads a whole number; what has a fraction or an exponent, or does not
-// fit, is not plain.
+// number reads an int64. Fractions, exponents and overflows are not plain.
 func (r *plainReader) number() int64 {
 	r.space()
 	start := r.pos
@@ -297,5 +297,5 @@ func (r *plainReader) number() int64 {
 	return n
 }
 
-// count is how often w stands in what is left, at most most times.
+// count counts the occurrences of w in the remaining input, up to most.
 func (r *plainReader) count(w string, most int) int { return min(strings.Count(r.s[r.pos:], w), most) }

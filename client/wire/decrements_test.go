@@ -41,8 +41,7 @@ func TestDecrementsAreWrittenAsJSONHasThem(t *testing.T) {
 	}
 }
 
-// TestWhatIsNotPlainIsLeftToTheDecoder: each of these has to be looked at by one
-// who knows all of JSON, or is refused by it.
+// Each of these inputs needs a full JSON decoder to accept or reject it.
 func TestWhatIsNotPlainIsLeftToTheDecoder(t *testing.T) {
 	t.Parallel()
 	const one = `{"key":"k","by":1,"sizes":[]}`
@@ -65,7 +64,7 @@ func TestWhatIsNotPlainIsLeftToTheDecoder(t *testing.T) {
 	}
 }
 
-// FuzzReadDecrements has encoding/json agree with whatever is read.
+// FuzzReadDecrements checks the fast path against encoding/json.
 func FuzzReadDecrements(f *testing.F) {
 	batch := aBatch(2)
 	f.Add(batch.AppendJSON(nil))

@@ -1,7 +1,6 @@
-// Package wire holds the words that every part of FrameDB shares: the named
-// types for names and IDs with their rules, the resources as they stand in the
-// store and cross the v1 API, and the errors with the codes by which they
-// travel. It imports nothing of FrameDB, so anything may import it.
+// Package wire defines the types that all parts of FrameDB share: names and IDs with their
+// rules, the resources of the store and the v1 API, and errors with their codes. It
+// imports no other FrameDB package.
 //
 // JSON is the only encoding. Field names are snake_case and append-only: a
 // field may be added, never renamed or given another meaning, because stored

@@ -8,30 +8,29 @@ import (
 	"time"
 )
 
-// Code is the stable word by which an error crosses the wire. The list is
-// append-only.
+// Code identifies a kind of error in the API. Codes are never renamed or removed.
 type Code string
 
-// The codes, each with the HTTP status that HTTPStatus gives it.
+// The error codes and their HTTP statuses.
 const (
 	CodeInvalidArgument Code = "invalid_argument"   // 400: a value breaks a rule; Field names it
 	CodeMissingField    Code = "missing_field"      // 400: a required field is absent; Field names it
 	CodeUnknownField    Code = "unknown_field"      // 400: the v1 API does not know the field; Field names it
-	CodeMalformed       Code = "malformed"          // 400: the body is empty, not JSON, or has something behind it
-	CodeUnauthorized    Code = "unauthorized"       // 401: no API token, or none that the agent knows
-	CodeForbidden       Code = "forbidden"          // 403: this caller may not
+	CodeMalformed       Code = "malformed"          // 400: the body is empty, is not JSON, or has trailing data
+	CodeUnauthorized    Code = "unauthorized"       // 401: the API token is missing or unknown
+	CodeForbidden       Code = "forbidden"          // 403: the caller lacks permission
 	CodeNotFound        Code = "not_found"          // 404: no such cluster, instance, mapping, node, frame or route
 	CodeMethod          Code = "method_not_allowed" // 405
 	CodeAlreadyExists   Code = "already_exists"     // 409: the name or pair is taken
-	CodeConflict        Code = "conflict"           // 409: it exists in a state that forbids this
+	CodeConflict        Code = "conflict"           // 409: the resource's state forbids the operation
 	CodeNoLiveNode      Code = "no_live_node"       // 409: no live node carries the node tag
 	CodeNoCluster       Code = "no_cluster"         // 409: no cluster on the node tag can take the source
 	CodeTooLarge        Code = "too_large"          // 413
 	CodeOverloaded      Code = "overloaded"         // 429: try again after RetryAfter
-	CodeInternal        Code = "internal"           // 500: a fault of ours; the log has more
-	CodeNoLeader        Code = "no_leader"          // 503: no Raft leader just now; nothing was changed
-	CodeOutcomeUnknown  Code = "outcome_unknown"    // 503: leadership was lost in the middle; retry with the same request ID
-	CodeUnavailable     Code = "unavailable"        // 503: a backend (Redis, Sentinel, TiDB) does not answer
+	CodeInternal        Code = "internal"           // 500: a fault in FrameDB; see the agent's log
+	CodeNoLeader        Code = "no_leader"          // 503: there is no Raft leader; nothing was changed
+	CodeOutcomeUnknown  Code = "outcome_unknown"    // 503: the change may or may not have been applied; retry with the same request ID
+	CodeUnavailable     Code = "unavailable"        // 503: a backend (Redis, Sentinel, TiDB) is unreachable
 	CodeDiskFull        Code = "disk_full"          // 507: no space left at the data directory
 	CodeTimeout         Code = "timeout"            // 504: the caller's deadline passed first
 
@@ -39,13 +38,13 @@ const (
 
 	CodePrecondition Code = "precondition_failed"   // 412: if-match or if-absent does not hold; nothing was changed
 	CodeRange        Code = "range_not_satisfiable" // 416: no byte of the object lies in the range
-	CodeChecksum     Code = "checksum_mismatch"     // 400: the bytes sent are not those the caller's checksum is of; nothing was changed
-	CodeCorrupt      Code = "corrupt"               // 500: the stored bytes are not those that were stored; none of them was delivered as good
+	CodeChecksum     Code = "checksum_mismatch"     // 400: the data does not match the caller's checksum; nothing was changed
+	CodeCorrupt      Code = "corrupt"               // 500: the stored data is damaged; none of it was delivered as valid
 
-	CodeWrongDeployment Code = "wrong_deployment" // 421: the request is for another FrameDB than this agent's; nothing was changed
+	CodeWrongDeployment Code = "wrong_deployment" // 421: the agent belongs to another deployment; nothing was changed
 )
 
-// HTTPStatus is the one place that maps a code to a status.
+// HTTPStatus returns the HTTP status for the code.
 func (c Code) HTTPStatus() int {
 	switch c {
 	case CodeInvalidArgument, CodeMissingField, CodeUnknownField, CodeMalformed, CodeChecksum:
@@ -81,8 +80,8 @@ func (c Code) HTTPStatus() int {
 	}
 }
 
-// Error is the one error type that crosses package and process borders with
-// its meaning. errors.Is compares codes only:
+// Error is an error with a code, which is preserved across packages and processes.
+// errors.Is compares only the codes:
 //
 //	errors.Is(err, wire.ErrNotFound)
 type Error struct {
@@ -91,13 +90,12 @@ type Error struct {
 	// Field is the request field at fault, as the caller spelled it; empty
 	// when no single field is.
 	Field string `json:"field,omitempty"`
-	// RetryAfter asks the caller to wait this long before the next try; zero
-	// when there is no advice. It travels as the Retry-After header, in whole
-	// seconds, rounded up, and in Failure.
+	// RetryAfter is how long the caller should wait before retrying, or zero. It is sent in
+	// [Failure] and, rounded up to seconds, in the Retry-After header.
 	RetryAfter time.Duration `json:"-"`
 }
 
-// Sentinels for errors.Is; each is documented at its code.
+// Sentinel errors for errors.Is. See [Code] for their meanings.
 var (
 	ErrInvalidArgument = &Error{Code: CodeInvalidArgument}
 	ErrNotFound        = &Error{Code: CodeNotFound}
@@ -121,7 +119,7 @@ var (
 	ErrCorrupt         = &Error{Code: CodeCorrupt}
 )
 
-// Error gives the message, or the code where there is none.
+// Error returns the message, or the code if the message is empty.
 func (e *Error) Error() string {
 	if e.Message == "" {
 		return string(e.Code)
@@ -135,28 +133,28 @@ func (e *Error) Is(target error) bool {
 	return ok && t.Code == e.Code
 }
 
-// Errorf makes an Error with a code and a message for people.
+// Errorf returns an Error with the code and a formatted message.
 func Errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// InField returns err with the field named, as an invalid argument unless err
-// carries a code already. The message begins with the field, unless it names it
-// by itself: "node tag ..." says no more behind "node_tag:".
+// InField returns a copy of err with Field set. An error without a code becomes an invalid
+// argument. The message is prefixed with the field unless it already starts with it, as
+// "node tag ..." does for node_tag.
 func InField(field string, err error) *Error {
 	e := *AsError(err)
 	if e.Code == CodeInternal {
 		e.Code = CodeInvalidArgument
 	}
 	e.Field = field
-	if !begins(e.Message, strings.ReplaceAll(field, "_", " ")+" ") {
+	if !hasPrefixFold(e.Message, strings.ReplaceAll(field, "_", " ")+" ") {
 		e.Message = field + ": " + e.Message
 	}
 	return &e
 }
 
-// begins is strings.HasPrefix in any case.
-func begins(s, prefix string) bool {
+// hasPrefixFold is a case-insensitive strings.HasPrefix.
+func hasPrefixFold(s, prefix string) bool {
 	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
 }
 
@@ -178,7 +176,7 @@ func AsError(err error) *Error {
 	return &Error{Code: CodeInternal, Message: err.Error()}
 }
 
-// CodeOf returns the code of err: "" for nil, CodeInternal for a foreign error.
+// CodeOf returns the code of err: "" for nil, and CodeInternal if err has no code.
 func CodeOf(err error) Code {
 	if err == nil {
 		return ""

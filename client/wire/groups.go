@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 )
 
-// HasGroups reports whether the metadata of a mapping says that consumer groups get
-// the source's frames: "groups": true.
+// HasGroups reports whether a mapping's metadata enables consumer groups with "groups":
+// true.
 func HasGroups(metadata json.RawMessage) bool {
 	if !bytes.Contains(metadata, []byte(`"groups"`)) {
-		return false // most have none, and this is asked for each source
+		return false // fast path: this runs for every source
 	}
 	var m struct {
 		Groups bool `json:"groups"`
@@ -17,8 +17,9 @@ func HasGroups(metadata json.RawMessage) bool {
 	return json.Unmarshal(metadata, &m) == nil && m.Groups
 }
 
-// HistoryOf returns "history" of a mapping's metadata: how many frames are kept for groups
-// that start later. The default, 1, also comes with the ErrInvalidArgument of a bad value.
+// HistoryOf returns "history" from a mapping's metadata: the number of frames kept for
+// groups that start later. For an invalid value it returns the default, 1, and an
+// ErrInvalidArgument.
 func HistoryOf(metadata json.RawMessage) (int, error) {
 	m := struct {
 		History int `json:"history"`
@@ -29,8 +30,8 @@ func HistoryOf(metadata json.RawMessage) (int, error) {
 	return m.History, nil
 }
 
-// CheckGroups returns an ErrConflict when consumer groups cannot use the cluster: what
-// evicts frames would take them away from consumers that wait, and never count them down.
+// CheckGroups returns an ErrConflict if the cluster evicts keys. Eviction would delete
+// frames that are queued for consumer groups, without releasing their references.
 func (c *Cluster) CheckGroups() error {
 	if c.MaxMemoryPolicy == "" || c.MaxMemoryPolicy == "noeviction" {
 		return nil
@@ -39,16 +40,15 @@ func (c *Cluster) CheckGroups() error {
 		c.Name, c.MaxMemoryPolicy, c.Name)
 }
 
-// GroupName names a consumer group: letters, digits and - _ . @, at most 100
-// characters. The group of a consumer that names none is its own; its name begins
-// with '~'.
+// GroupName names a consumer group: letters, digits and - _ . @, at most 100 characters. A
+// consumer that names no group gets a private one, whose name starts with '~'.
 type GroupName string
 
 // MaxGroupName is the length of the longest group name.
 const MaxGroupName = 100
 
-// Validate returns an ErrInvalidArgument that states the rule when the name
-// breaks it. A group of one consumer has no valid name: nobody else may use it.
+// Validate returns an ErrInvalidArgument if the name is invalid. Names of private groups
+// are invalid, so that no other consumer can join them.
 func (n GroupName) Validate() error {
 	return checkName("group name", string(n), MaxGroupName,
 		func(s string) bool { return isAlphanumeric(s[0]) && consists(s, isAlphanumeric, "-_.@") },
@@ -58,14 +58,14 @@ func (n GroupName) Validate() error {
 // Anonymous reports whether the group ends with its only consumer.
 func (n GroupName) Anonymous() bool { return n != "" && n[0] == '~' }
 
-// GroupList is the answer of GET /v1/groups.
+// GroupList is the response to GET /v1/groups.
 type GroupList struct {
 	Groups []Group `json:"groups"`
 	// Unread are sources that are mapped for groups and have written frames, but have no group.
 	Unread []UnreadSource `json:"unread,omitempty"`
-	// Events are the newest 100 of each cluster, the oldest first.
+	// Events holds the latest 100 events of each cluster, oldest first.
 	Events []GroupEvent `json:"events,omitempty"`
-	// Unreachable are clusters that could not be asked, with the reason.
+	// Unreachable maps each cluster that could not be queried to the reason.
 	Unreachable map[ClusterName]string `json:"unreachable,omitempty"`
 }
 
@@ -82,29 +82,30 @@ type Group struct {
 	Sources   []GroupSource   `json:"sources"`
 }
 
-// GroupConsumer is a consumer as it tells of itself.
+// GroupConsumer describes one consumer of a group.
 type GroupConsumer struct {
 	ID     string   `json:"id"`
-	Node   NodeName `json:"node"` // of its agent
+	Node   NodeName `json:"node"` // node of the consumer's agent
 	Client string   `json:"client,omitempty"`
-	// PinnedBytes is the shared memory that the consumer's views occupy, when that is at
-	// least half of what one program may occupy; else 0.
+	// PinnedBytes is the shared memory that the consumer's views occupy. It is 0 below half of
+	// the limit for one program.
 	PinnedBytes int64 `json:"pinned_bytes,omitempty"`
 }
 
-// GroupSource is what a group has of one source. The counters begin with the group.
+// GroupSource is a group's state for one source. The counters start when the group is
+// created.
 type GroupSource struct {
 	Source SourceID `json:"source"`
-	// Consumer is the ID of the one that gets its frames; empty when there is none, or
-	// when the group spreads them.
+	// Consumer is the ID of the consumer assigned to the source. It is empty if there is none,
+	// or if the group spreads its frames.
 	Consumer string `json:"consumer,omitempty"`
-	// Waiting frames are the group's lag; LagMS is the age of the oldest.
+	// Waiting counts the undelivered frames. LagMS is the age of the oldest.
 	Waiting int64 `json:"waiting"`
 	LagMS   int64 `json:"lag_ms"`
-	// Pending frames were given to a consumer and are not acknowledged.
+	// Pending counts the frames that were delivered but not yet acknowledged.
 	Pending int64 `json:"pending"`
-	// PendingMS is the time since the oldest pending frame was delivered: long for a
-	// consumer that hangs.
+	// PendingMS is the time since the oldest pending frame was delivered. A high value
+	// indicates a stuck consumer.
 	PendingMS int64 `json:"pending_ms,omitempty"`
 	// NewestMS is the age of the source's newest frame; 0 when it is not known.
 	NewestMS     int64 `json:"newest_ms,omitempty"`
@@ -124,7 +125,7 @@ type UnreadSource struct {
 	NewestMS int64       `json:"newest_ms"` // the age of its newest frame
 }
 
-// GroupEventKind says what a GroupEvent reports.
+// GroupEventKind is the type of a [GroupEvent].
 type GroupEventKind string
 
 // The kinds of events, with the fields that they set.
@@ -137,7 +138,7 @@ const (
 
 // GroupEvent is something that happened to the consumer groups of a cluster.
 type GroupEvent struct {
-	AtMS    int64          `json:"at_ms"` // since 1970
+	AtMS    int64          `json:"at_ms"` // Unix time
 	Kind    GroupEventKind `json:"kind"`
 	Cluster ClusterName    `json:"cluster"`
 	Group   GroupName      `json:"group,omitempty"`

@@ -4,7 +4,7 @@ package wire
 // client/ingest for the format.
 const ContentFrames = "application/x-framedb-frames"
 
-// IngestStatus is what one agent has in hand of frames on their way in.
+// IngestStatus reports the state of ingestion on one agent.
 type IngestStatus struct {
 	Node        NodeName `json:"node"`
 	MemoryBytes int64    `json:"memory_bytes"`
@@ -13,31 +13,29 @@ type IngestStatus struct {
 	// LagMS is the age of the oldest frame on disk, in milliseconds; 0 when
 	// there is none.
 	LagMS int64 `json:"lag_ms"`
-	// Lanes are the sources at their targets, by source: those that had
-	// something to do lately.
+	// Lanes lists the recently active partitions, sorted by source.
 	Lanes []IngestLane `json:"lanes"`
-	// Inputs are what the agent fetches frames from by itself, by source.
+	// Inputs lists the queues and directories that the agent reads, sorted by source.
 	Inputs []IngestInput `json:"inputs"`
 }
 
-// IngestInput is a queue or a directory that an agent fetches the frames of a
-// source from.
+// IngestInput is a queue or directory from which an agent reads a source's frames.
 type IngestInput struct {
 	Source    SourceID         `json:"source_id"`
 	Queue     *IngestQueue     `json:"queue,omitempty"`
 	Directory *IngestDirectory `json:"directory,omitempty"`
-	// Refused elements or files were put aside since the agent began to fetch;
-	// Refusal is why the last of them was.
+	// Refused counts the entries or files rejected since the agent started reading the input.
+	// Refusal is the reason for the latest one.
 	Refused int64  `json:"refused"`
 	Refusal string `json:"refusal,omitempty"`
-	// Trouble is why nothing can be fetched now; empty when it can.
+	// Trouble says why the input cannot be read. It is empty if the input works.
 	Trouble string `json:"trouble,omitempty"`
-	// Skipped are files of a directory that are left alone, by reason; nil for none. It is
-	// a pointer because programs compare inputs with ==.
+	// Skipped lists a directory's ignored files by reason, or is nil. It is a pointer so that
+	// IngestInput stays comparable.
 	Skipped *[]IngestSkipped `json:"skipped,omitempty"`
 }
 
-// SkippedFiles is what Skipped points at.
+// SkippedFiles returns *Skipped, or nil if Skipped is nil.
 func (i *IngestInput) SkippedFiles() []IngestSkipped {
 	if i.Skipped == nil {
 		return nil
@@ -45,26 +43,26 @@ func (i *IngestInput) SkippedFiles() []IngestSkipped {
 	return *i.Skipped
 }
 
-// IngestSkipped are files that are left alone for one reason.
+// IngestSkipped counts the files that are ignored for one reason.
 type IngestSkipped struct {
 	Reason string `json:"reason"`
 	Files  int    `json:"files"`
-	First  string `json:"first"` // of their names
+	First  string `json:"first"` // name of the first file
 }
 
-// IngestLane is one source at one target.
+// IngestLane reports on one partition: the frames of one source for one target.
 type IngestLane struct {
 	Source SourceID `json:"source_id"`
 	// Target is "tag:<node tag>" or "framedb:<ID>".
 	Target string `json:"target"`
-	// Frames and Bytes were written since the lane was made. One that has had
-	// nothing to do for a while is forgotten, and begins at zero again.
+	// Frames and Bytes count what the partition has written. An idle partition is removed
+	// after a while, which resets them.
 	Frames       int64  `json:"frames"`
 	Bytes        int64  `json:"bytes"`
 	MemoryFrames int    `json:"memory_frames"`
 	SpoolFrames  uint64 `json:"spool_frames"`
 	SpoolBytes   int64  `json:"spool_bytes"`
 	LagMS        int64  `json:"lag_ms"`
-	// Trouble is why its frames do not get on; empty when they do.
+	// Trouble says why frames cannot be written. It is empty if writes succeed.
 	Trouble string `json:"trouble,omitempty"`
 }

@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Ack is what an acknowledgement of a frame means: AckReceived, AckMaster,
+// Ack selects when an ingested frame is acknowledged: AckReceived, AckMaster,
 // "replicated:n" with n from 1 to MaxReplicas-1, or AckDurable.
 type Ack string
 
 const (
-	AckReceived Ack = "received" // it is in the agent's memory
-	AckMaster   Ack = "master"   // the master has it; the default
-	AckDurable  Ack = "durable"  // it is on disk: in the agent's spool or committed by the database
+	AckReceived Ack = "received" // the frame is in the agent's memory
+	AckMaster   Ack = "master"   // the master has the frame; the default
+	AckDurable  Ack = "durable"  // the frame is in the agent's spool on disk, or committed by the database
 )
 
-// Replicas is n of "replicated:n", and 0 of any other.
+// Replicas returns n for "replicated:n", and 0 for other levels.
 func (a Ack) Replicas() int {
 	n, found := strings.CutPrefix(string(a), "replicated:")
 	count, err := strconv.Atoi(n)
@@ -28,8 +28,8 @@ func (a Ack) Replicas() int {
 	return count
 }
 
-// Validate returns an ErrInvalidArgument when it is none of those. The empty
-// one is valid and means AckMaster.
+// Validate returns an ErrInvalidArgument for an unknown level. The empty level is valid
+// and means AckMaster.
 func (a Ack) Validate() error {
 	if slices.Contains([]Ack{"", AckReceived, AckMaster, AckDurable}, a) {
 		return nil
@@ -40,46 +40,43 @@ func (a Ack) Validate() error {
 	return Errorf(CodeInvalidArgument, "%q is unknown: give %q, %q, %q or \"replicated:n\" with n from 1 to %d", string(a), AckReceived, AckMaster, AckDurable, MaxReplicas-1)
 }
 
-// IngestionSpec is how frames of one source are taken in. Zero values are
-// right for most sources.
+// IngestionSpec configures the ingestion of one source. The zero value suits most sources.
 type IngestionSpec struct {
-	// Target is the persistent FrameDB that takes the frames; empty has them
-	// go where the source is mapped to.
+	// Target is the persistent instance that stores the frames. If it is empty, frames follow
+	// the source's mappings.
 	Target FrameDBID `json:"target,omitempty"`
-	// Sizes are those that are kept ("608x608"); empty has each node keep
-	// those of its mapping's metadata, and all where it has none.
+	// Sizes lists the sizes to keep, such as "608x608". The default is the sizes in each
+	// mapping's metadata, or all sizes if it lists none.
 	Sizes []string `json:"sizes,omitempty"`
-	// RefCount is what a frame's count begins with, 0 for that of the
-	// mapping's metadata (1 where it has none).
+	// RefCount is a frame's initial reference count. The default is the count in the mapping's
+	// metadata, or else 1.
 	RefCount int `json:"ref_count,omitempty"`
-	// Ack is what an acknowledgement means where the producer does not say.
+	// Ack is the acknowledgement level for producers that request none.
 	Ack Ack `json:"ack,omitempty"`
-	// BatchFrames, BatchBytes and Linger (milliseconds) bound a batch: it is
-	// written when it has so many frames or bytes, or has waited for so long.
-	// Zero is the agent's default.
+	// BatchFrames, BatchBytes and Linger (milliseconds) limit a batch. It is written when it
+	// reaches any of them. Zero selects the agent's default.
 	BatchFrames int   `json:"batch_frames,omitempty"`
 	BatchBytes  int64 `json:"batch_bytes,omitempty"`
 	Linger      int64 `json:"linger_ms,omitempty"`
-	// TTL is how long a frame lives that nobody counts down, in milliseconds;
-	// 0 for ever.
+	// TTL is the maximum lifetime of a frame, in milliseconds. 0 means no limit.
 	TTL int64 `json:"ttl_ms,omitempty"`
-	// Retention bounds what there is of the source in memory at one time.
+	// Retention limits the source's frames in memory.
 	Retention Retention `json:"retention,omitzero"`
-	// Queue has agents take frames from a Redis queue.
+	// Queue makes an agent read frames from a Redis queue.
 	Queue *IngestQueue `json:"queue,omitempty"`
-	// Directory has an agent take frames from a directory on its node.
+	// Directory makes an agent read frames from a directory on its node.
 	Directory *IngestDirectory `json:"directory,omitempty"`
 }
 
-// Retention bounds the frames of a source in memory; zero bounds nothing. The oldest
-// frames go first, whatever their counts.
+// Retention limits the frames of a source in memory. A zero field means no limit. The
+// oldest frames are deleted first, regardless of their reference counts.
 type Retention struct {
 	Age    int64 `json:"age_ms,omitempty"`
 	Bytes  int64 `json:"bytes,omitempty"`
 	Frames int64 `json:"frames,omitempty"`
 }
 
-// QueueKind tells a list from a stream.
+// QueueKind is the Redis type of a queue: list or stream.
 type QueueKind string
 
 const (
@@ -87,8 +84,7 @@ const (
 	QueueStream QueueKind = "stream"
 )
 
-// IngestQueue is a queue in an in-memory FrameDB, which its owner's agent
-// empties.
+// IngestQueue is a queue in a cluster. The cluster's owner reads it.
 type IngestQueue struct {
 	Kind    QueueKind   `json:"kind"`
 	Cluster ClusterName `json:"cluster"`
@@ -97,23 +93,23 @@ type IngestQueue struct {
 	Group string `json:"group,omitempty"`
 }
 
-// IngestDirectory is a directory on one node. The pictures in each of its files
-// become frames; then the file is deleted, unless Done says where it goes.
+// IngestDirectory is a watched directory on one node. The pictures in each file are stored
+// as frames. The file is then deleted, unless Done is set.
 type IngestDirectory struct {
 	Node NodeName `json:"node"`
 	Path string   `json:"path"` // absolute
-	// Pattern chooses files by name as a shell does, but "*.jpg" is "*.JPG", too;
-	// default "*".
+	// Pattern is a shell pattern for file names; "*.jpg" also matches ".JPG". The default is
+	// "*".
 	Pattern string `json:"pattern,omitempty"`
-	// Done is where files are moved to when their frames are stored. Empty deletes
-	// them: nothing is left of the originals then but the frames.
+	// Done is the directory that files are moved to once their frames are stored. If it is
+	// empty, the original files are deleted.
 	Done string `json:"done,omitempty"`
-	// Subfolders has files in directories below Path be taken, too, such as one for
-	// each day. All registered agents have to know it.
+	// Subfolders includes the directories below Path, such as one for each day. All registered
+	// agents must support it.
 	Subfolders bool `json:"subfolders,omitempty"`
 }
 
-// Ingestion is how one source is taken in.
+// Ingestion is the stored ingestion configuration of one source.
 type Ingestion struct {
 	Source SourceID `json:"source_id"`
 	IngestionSpec
@@ -121,7 +117,7 @@ type Ingestion struct {
 	ModifyIndex uint64 `json:"modify_index"`
 }
 
-// Bounds of an ingestion.
+// Limits of an ingestion.
 const (
 	MaxRefCount    = 1 << 31
 	MaxBatchFrames = 1000
@@ -132,12 +128,11 @@ const (
 
 var sizeName = regexp.MustCompile(`^[1-9][0-9]{0,5}x[1-9][0-9]{0,5}$`)
 
-// IsSize reports whether it is <width>x<height>, as people name the size of a
-// picture. Keys of frames take more (see package frames).
+// IsSize reports whether s has the form <width>x<height>. Frame keys also allow other size
+// names (see package frames).
 func IsSize(s string) bool { return sizeName.MatchString(s) }
 
-// Validate checks each field and returns an Error whose Field is the JSON name
-// of the first one at fault.
+// Validate returns an Error whose Field is the JSON name of the first invalid field.
 func (s *IngestionSpec) Validate() error {
 	if s.Target != "" {
 		if err := s.Target.Validate(); err != nil {

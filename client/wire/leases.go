@@ -1,54 +1,53 @@
 package wire
 
-// Use is uses of one frame: those that retain adds, or that a lease takes.
+// Use is a number of references to one frame, to be retained or leased.
 type Use struct {
 	// Key is the count key, ref__P__n.
 	Key string `json:"key"`
-	// By is how many (1..MaxDecrementBy).
+	// By is the number of references (1..MaxDecrementBy).
 	By int64 `json:"by"`
 }
 
-// Used is what became of one Use.
+// Used is the result of one [Use].
 type Used struct {
 	Key string `json:"key"`
-	// Missing is true when nothing was added or taken: there is no count, it is
-	// at zero or below, or a lease claims more than it has.
+	// Missing reports that no reference was added or leased: the count does not exist, is not
+	// positive, or is lower than the lease claims.
 	Missing bool `json:"missing,omitempty"`
-	// Count is the frame's count now.
+	// Count is the frame's current reference count.
 	Count int64 `json:"count"`
 }
 
-// RetainFrames is the body of POST /v1/frames/{source}/retain; its token is the
-// Idempotency-Key.
+// RetainFrames is the body of POST /v1/frames/{source}/retain. The Idempotency-Key header
+// makes it safe to retry.
 type RetainFrames struct {
 	NodeTag NodeTag `json:"node_tag,omitempty"`
 	Uses    []Use   `json:"uses"`
 }
 
-// UseResults is the answer to it and to POST /v1/leases/{lease}, in the order of
-// the request.
+// UseResults is the response to [RetainFrames] and [TakeLease], in request order.
 type UseResults struct {
 	Results []Used `json:"results"`
 }
 
-// LeasePlace says on which cluster a lease is: on the one, or on that which a
-// source is mapped to on a node tag, or on the nearest one without a tag. With a
-// source all frames have to be its.
+// LeasePlace selects the cluster of a lease, either by name or through the mapping of
+// Source on NodeTag. Without a tag, the nearest mapping is used. If Source is set, all
+// frames must belong to it.
 type LeasePlace struct {
 	Cluster ClusterName `json:"cluster,omitempty"`
 	Source  SourceID    `json:"source,omitempty"`
 	NodeTag NodeTag     `json:"node_tag,omitempty"`
 }
 
-// TakeLease is the body of POST /v1/leases/{lease}; its token is the
-// Idempotency-Key.
+// TakeLease is the body of POST /v1/leases/{lease}. The Idempotency-Key header makes it
+// safe to retry.
 type TakeLease struct {
 	LeasePlace
-	// TTL is for how many milliseconds the lease lasts from now on.
+	// TTL is the time until the lease expires, in milliseconds.
 	TTL  int64 `json:"ttl_ms"`
 	Uses []Use `json:"uses"`
-	// Add adds the uses to the counts. Without it they are those that the writer
-	// counted for this consumer.
+	// Add increases the reference counts. By default, the lease takes over references that the
+	// writer already counted for this consumer.
 	Add bool `json:"add,omitempty"`
 }
 
@@ -58,47 +57,47 @@ type RenewLease struct {
 	TTL int64 `json:"ttl_ms"`
 }
 
-// PutBack is the body of POST /v1/leases/{lease}/put-back; its token is the
-// Idempotency-Key, its answer [DecrementResults].
+// PutBack is the body of POST /v1/leases/{lease}/put-back. The Idempotency-Key header
+// makes it safe to retry. The response is [DecrementResults].
 type PutBack struct {
 	LeasePlace
 	Decrements []Decrement `json:"decrements"`
 }
 
-// LeaseReleased is the answer of POST /v1/leases/{lease}/release.
+// LeaseReleased is the response to POST /v1/leases/{lease}/release.
 type LeaseReleased struct {
-	Frames  int64 `json:"frames"`  // of which uses were given back, or that were gone
-	Deleted int64 `json:"deleted"` // data keys of those whose count came to zero
+	Frames  int64 `json:"frames"`  // frames that were released or were already gone
+	Deleted int64 `json:"deleted"` // data keys deleted because their count reached zero
 }
 
-// Lease is one that holds something.
+// Lease describes a lease that holds references.
 type Lease struct {
 	ID string `json:"id"`
-	// Left is how many milliseconds it lasts; 0 has lapsed.
+	// Left is the time until expiry, in milliseconds. It is 0 for an expired lease.
 	Left   int64 `json:"left_ms"`
-	Frames int64 `json:"frames"` // of which it holds uses
+	Frames int64 `json:"frames"` // number of frames held
 }
 
-// Leases is the answer of GET /v1/leases, the first to lapse first.
+// Leases is the response to GET /v1/leases, sorted by expiry.
 type Leases struct {
 	Leases []Lease `json:"leases"`
 }
 
 // SweepCluster is the body of POST /v1/clusters/{name}/sweep.
 type SweepCluster struct {
-	// DryRun looks once, and unlinks nothing.
+	// DryRun scans once and deletes nothing.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Swept is its answer.
+// Swept is the response to [SweepCluster].
 type Swept struct {
-	Keys int64 `json:"keys"` // that were looked at
-	// Suspects seem to be left over, and Found were so for the grace time: those
-	// went, in Unlinked keys. By kind: "data" without a count, "count" without
-	// data, and "spent" frames at zero or below.
+	Keys int64 `json:"keys"` // number of keys scanned
+	// Suspects counts frames that look orphaned. Found counts those that stayed so for the
+	// grace period and were deleted, and Unlinked counts their keys. The map keys are "data"
+	// (no count), "count" (no data) and "spent" (count at or below zero).
 	Suspects map[string]int64 `json:"suspects"`
 	Found    map[string]int64 `json:"found"`
 	Unlinked int64            `json:"unlinked"`
-	// More is true when there is more than one sweep can remember.
+	// More reports that there were more suspects than one sweep can track.
 	More bool `json:"more,omitempty"`
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// A mapping is written and read several times on its way through three agents,
-// and encoding/json goes through its metadata three times each time. So mappings
-// have an encoder and a reader of their own here, for the same JSON.
+// A mapping is encoded and decoded several times on its way through three agents, and
+// encoding/json scans its metadata three times in each step. This file therefore has a
+// specialized encoder and decoder for mappings.
 
-// AppendJSON appends what json.Marshal makes of m. Metadata has to be JSON.
+// AppendJSON appends the same JSON as json.Marshal. Metadata must be valid JSON.
 func (m *Mapping) AppendJSON(b []byte) []byte {
 	b = appendString(append(b, `{"source_id":`...), string(m.Source))
 	b = appendString(append(b, `,"node_tag":`...), string(m.NodeTag))
@@ -35,20 +35,20 @@ func appendMetadata(b []byte, metadata json.RawMessage) []byte {
 	return append(append(b, `,"metadata":`...), text...)
 }
 
-// ReadMapping reads a mapping, or some of its fields, where it is as programs
-// write it, as in [ReadDecrementFrames]; an empty value is not plain either, so
-// what is empty was not there. Nothing of it
-// is a part of body, and no part of it keeps another one in memory.
+// ReadMapping is a fast path for decoding a complete or partial mapping. See
+// [ReadDecrementFrames] for the meaning of plain. Empty values are not plain, so an empty
+// field in m was absent from body. The fields share no memory with body or with each
+// other.
 func ReadMapping(body []byte) (m Mapping, plain bool) {
 	r := plainReader{s: string(body)}
 	for i := r.open('{'); r.member(i, '}'); i++ {
 		switch name := r.name(); {
 		case name == "source_id" && m.Source == "":
-			m.Source = SourceID(r.given())
+			m.Source = SourceID(r.nonEmpty())
 		case name == "node_tag" && m.NodeTag == "":
-			m.NodeTag = NodeTag(r.given())
+			m.NodeTag = NodeTag(r.nonEmpty())
 		case name == "cluster" && m.Cluster == "":
-			m.Cluster = ClusterName(r.given())
+			m.Cluster = ClusterName(r.nonEmpty())
 		case name == "metadata" && m.Metadata == nil:
 			m.Metadata = json.RawMessage(r.object())
 		case name == "create_index" && m.CreateIndex == 0:
@@ -62,8 +62,8 @@ func ReadMapping(body []byte) (m Mapping, plain bool) {
 	return m, r.end()
 }
 
-// given is str, cloned, of at least one byte.
-func (r *plainReader) given() string {
+// nonEmpty reads a non-empty string and returns a copy.
+func (r *plainReader) nonEmpty() string {
 	s := strings.Clone(r.str())
 	r.bad = r.bad || s == ""
 	return s
@@ -76,7 +76,7 @@ func (r *plainReader) index() uint64 {
 	return uint64(n)
 }
 
-// object reads one as IsPlainObject has it.
+// object reads an object that satisfies IsPlainObject.
 func (r *plainReader) object() string {
 	r.space()
 	start := r.pos
@@ -89,19 +89,19 @@ func (r *plainReader) object() string {
 	return r.s[start:end]
 }
 
-// IsPlainObject reports whether b is a JSON object that encoding/json would
-// write in the same way: without white space, escapes and what it escapes. It
-// may be false for others that it would write so, too.
+// IsPlainObject reports whether b is a JSON object that encoding/json would write
+// unchanged: it has no white space, no escapes and no characters that need escaping. False
+// negatives are possible.
 func IsPlainObject(b []byte) bool {
 	end, ok := plainEnd(b, 0, plainDepth)
 	return ok && end == len(b) && b[0] == '{'
 }
 
-// plainDepth is how deep plain values nest at most.
+// plainDepth is the maximum nesting depth of a plain value.
 const plainDepth = 8
 
-// plainEnd is where a value that begins at i ends, if it is as IsPlainObject
-// has it.
+// plainEnd returns the end of the value that starts at i, and whether that value is plain
+// (see IsPlainObject).
 func plainEnd[T string | []byte](s T, i, depth int) (end int, ok bool) {
 	if i >= len(s) || depth == 0 {
 		return 0, false
@@ -119,7 +119,7 @@ func plainEnd[T string | []byte](s T, i, depth int) (end int, ok bool) {
 	return numberEnd(s, i)
 }
 
-// plainListEnd is plainEnd of an object or a list.
+// plainListEnd is plainEnd for an object or array.
 func plainListEnd[T string | []byte](s T, i, depth int) (end int, ok bool) {
 	named := s[i] == '{'
 	last := byte(']')
@@ -203,7 +203,7 @@ func numberEnd[T string | []byte](s T, i int) (end int, ok bool) {
 	return i, true
 }
 
-// digitsEnd is behind the digits that begin at i, if there are any.
+// digitsEnd returns the index of the first non-digit at or after i.
 func digitsEnd[T string | []byte](s T, i int) int {
 	for i < len(s) && '0' <= s[i] && s[i] <= '9' {
 		i++

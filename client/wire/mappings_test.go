@@ -38,8 +38,7 @@ func TestPlainMappingsAreRead(t *testing.T) {
 	}
 }
 
-// TestOddMappingsAreLeftToTheDecoder: each of these has to be looked at by one
-// who knows all of JSON, or is refused by it.
+// Each of these inputs needs a full JSON decoder to accept or reject it.
 func TestOddMappingsAreLeftToTheDecoder(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{
@@ -56,8 +55,7 @@ func TestOddMappingsAreLeftToTheDecoder(t *testing.T) {
 	}
 }
 
-// FuzzReadMapping has encoding/json agree with whatever is read, and write it in
-// the same way.
+// FuzzReadMapping checks decoding and encoding against encoding/json.
 func FuzzReadMapping(f *testing.F) {
 	f.Add([]byte(`{"node_tag":"rack-1","cluster":"c","metadata":` + someMetadata + `}`))
 	f.Add([]byte(`{"source_id":"s","create_index":9223372036854775807,"modify_index":1}`))

@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// ClusterName names an in-memory FrameDB cluster: one Redis master, its
-// replicas and their Sentinels. It becomes part of Kubernetes object names
-// (C-redis-node-0, label values with a hash behind them), hence a lower-case
-// DNS label of at most 40 characters.
+// ClusterName names a cluster: one Redis master, its replicas and their Sentinels. It is a
+// lower-case DNS label of at most 40 characters, because Kubernetes names and labels add
+// suffixes to it (C-redis-node-0).
 type ClusterName string
 
 // FrameDBID names one FrameDB instance: a member of an in-memory cluster
@@ -24,9 +23,9 @@ type NodeTag string
 // identity as well. A lower-case DNS subdomain of at most 128 characters.
 type NodeName string
 
-// SourceID names a producer of frames. It is the first part of every frame key
-// ("<source>?<updates>?<restarts>__<n>__<WxH>"), hence neither '?' nor "__"
-// may stand in it. At most 200 characters.
+// SourceID names a producer of frames, in at most 200 characters. It is the first part of
+// every frame key ("<source>?<updates>?<restarts>__<n>__<WxH>"), so it must not contain
+// '?' or "__".
 type SourceID string
 
 // RequestID makes a mutation safe to retry: two commands with one ID are
@@ -37,7 +36,7 @@ type RequestID string
 // MasterName is the name under which every cluster's Sentinels know its master.
 const MasterName = "mymaster"
 
-// Longest names, in characters.
+// Maximum lengths of names, in characters.
 const (
 	MaxClusterName = 40
 	MaxFrameDBID   = 63
@@ -47,8 +46,8 @@ const (
 	MaxRequestID   = 128
 )
 
-// The shapes of names. They are looked at several times in each change, by each
-// agent, which is why these are no regular expressions.
+// These checks avoid regular expressions because every agent runs them several times for
+// each change.
 
 func isLabel(s string) bool { return isBetween(s, isLower, "-") }
 
@@ -67,13 +66,13 @@ func isSource(s string) bool {
 	return s != "" && isAlphanumeric(s[0]) && consists(s, isAlphanumeric, "-_.:@")
 }
 
-// isPrintable takes the empty string, too.
+// isPrintable also accepts the empty string.
 func isPrintable(s string) bool {
 	return consists(s, func(c byte) bool { return c >= '!' && c <= '~' }, "")
 }
 
-// isBetween reports whether s begins and ends with an of, and consists of those
-// and of others.
+// isBetween reports whether every byte of s satisfies of, except that inner bytes may also
+// be in others.
 func isBetween(s string, of func(byte) bool, others string) bool {
 	return s != "" && of(s[0]) && of(s[len(s)-1]) && consists(s, of, others)
 }
@@ -162,7 +161,7 @@ func (n ClusterName) Member(ordinal int) FrameDBID {
 	return FrameDBID(fmt.Sprintf("%s-redis-node-%d", n, ordinal))
 }
 
-// SplitMember takes C-redis-node-i apart; ok is false for any other ID.
+// SplitMember parses C-redis-node-i and reports whether the ID has that form.
 func (id FrameDBID) SplitMember() (cluster ClusterName, ordinal int, ok bool) {
 	name, number, found := cutLast(string(id), "-redis-node-")
 	if !found || name == "" {

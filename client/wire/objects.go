@@ -2,15 +2,15 @@ package wire
 
 // Headers of /v1/framedbs/{framedb_id}/objects, in Go's canonical spelling.
 const (
-	// HeaderChecksum is the checksum of an object's bytes: xxh3-128 (seed 0), 32
-	// hexadecimal digits, most significant first. Of an upload it may come as a
-	// header or as a trailer. The ETag is the same in quotes.
+	// HeaderChecksum is the checksum of an object's data: xxh3-128 (seed 0) as 32 hexadecimal
+	// digits, most significant first. An upload may send it as a header or a trailer. The ETag
+	// is the same value in quotes.
 	HeaderChecksum = "X-Framedb-Checksum"
-	// HeaderTTL is after how long an uploaded object goes, such as 90s or 24h,
-	// or plain seconds.
+	// HeaderTTL is the lifetime of an uploaded object: a duration such as 90s or 24h, or a
+	// number of seconds.
 	HeaderTTL = "X-Framedb-Ttl"
-	// HeaderMetaPrefix begins the headers of the writer's own metadata. What
-	// follows is the name, in any case; it is kept in lower case.
+	// HeaderMetaPrefix is the prefix of headers with user metadata. The rest of the header
+	// name is stored in lower case.
 	HeaderMetaPrefix = "X-Framedb-Meta-"
 	// HeaderCopySource makes a PUT without a body a copy: <framedb_id>/<key>,
 	// the key percent-encoded as in a path.
@@ -25,10 +25,9 @@ const (
 	HeaderForeign = "X-Framedb-Foreign"
 )
 
-// MetaContentEncoding is the name, within an object's own metadata, of the
-// Content-Encoding that it was uploaded with, such as gzip. It is kept there so
-// that agents and clients of all versions carry it along.
+// MetaContentEncoding is the user metadata key that records an upload's Content-Encoding,
+// such as gzip. Agents and clients of all versions preserve user metadata.
 const MetaContentEncoding = "framedb-content-encoding"
 
-// TimeFormat is how times of objects are written in headers.
+// TimeFormat is the layout of object times in headers.
 const TimeFormat = "2006-01-02T15:04:05.000Z07:00"

@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// Phase says where a cluster is in its life.
+// Phase is the lifecycle state of a cluster or persistent instance.
 type Phase string
 
-// A cluster is creating until every member was ready once; degraded while
-// something is wrong that Reason names; removing until nothing of it runs.
+// A cluster is creating until every member has been ready once. It is degraded while it
+// has a problem, which Reason describes. It is removing until all its servers have
+// stopped.
 const (
 	PhaseCreating Phase = "creating"
 	PhaseReady    Phase = "ready"
@@ -18,31 +19,31 @@ const (
 	PhaseRemoving Phase = "removing"
 )
 
-// Role is what a member last said about itself.
+// Role is the replication role that a member last reported.
 type Role string
 
 const (
 	RoleMaster  Role = "master"
 	RoleReplica Role = "replica"
-	RoleUnknown Role = "unknown" // it could not be asked
+	RoleUnknown Role = "unknown" // the member could not be queried
 )
 
-// Health is what the owner last saw of a member.
+// Health is the state of a member as its owner last observed it.
 type Health string
 
 const (
 	HealthHealthy     Health = "healthy"     // answers and, if a replica, is in sync with the master
 	HealthSyncing     Health = "syncing"     // a replica that is still copying
-	HealthUnreachable Health = "unreachable" // could not be seen
-	HealthStopped     Health = "stopped"     // seen not to run
+	HealthUnreachable Health = "unreachable" // did not respond
+	HealthStopped     Health = "stopped"     // known not to be running
 )
 
-// Kind tells where a FrameDB keeps its frames.
+// Kind is the type of an instance.
 type Kind string
 
 const (
 	KindMemory  Kind = "memory"  // Redis
-	KindStorage Kind = "storage" // TiDB, or what speaks its protocol
+	KindStorage Kind = "storage" // TiDB or another server with the MySQL protocol
 )
 
 // ClusterSpec is what a user asks of a cluster. ApplyDefaults fills what is
@@ -78,7 +79,7 @@ type ClusterSpec struct {
 	Settings RedisSettings `json:"settings,omitempty"`
 }
 
-// Cluster is one in-memory FrameDB cluster.
+// Cluster is a Redis master with its replicas and Sentinels.
 type Cluster struct {
 	Name ClusterName `json:"name"`
 	ClusterSpec
@@ -92,27 +93,27 @@ type Cluster struct {
 	ModifyIndex uint64        `json:"modify_index"`
 }
 
-// ClusterStatus is what the owner last reported of a cluster.
+// ClusterStatus is the state of a cluster as its owner last reported it.
 type ClusterStatus struct {
 	Phase Phase `json:"phase"`
 	// Reason says in one sentence why the cluster is not ready; empty when it is.
 	Reason string `json:"reason,omitempty"`
-	// ObservedGeneration is the newest generation that was brought about.
+	// ObservedGeneration is the latest generation that was fully applied.
 	ObservedGeneration uint64 `json:"observed_generation"`
 	ReadyMembers       int    `json:"ready_members"`
-	// Master is the last known master; Sentinel has the truth.
+	// Master is the last known master. Sentinel is authoritative.
 	Master FrameDBID `json:"master,omitempty"`
 	// StableAddress always leads to the current master, for clients that do not use
 	// Sentinel. It is zero until the cluster has had a master, and while an agent
 	// of an older version is registered.
 	StableAddress Endpoint `json:"stable_address,omitzero"`
-	// Owner is the node whose agent works on this cluster.
+	// Owner is the node whose agent manages the cluster.
 	Owner NodeName `json:"owner,omitempty"`
-	// OwnerEpoch grows with each change of owner and fences the former one.
+	// OwnerEpoch increases with each change of owner. It fences off the previous owner.
 	OwnerEpoch uint64 `json:"owner_epoch"`
 }
 
-// Instance is one FrameDB ID and where it was last seen.
+// Instance is a Redis member or a persistent database, with its last known address.
 type Instance struct {
 	ID      FrameDBID   `json:"framedb_id"`
 	Kind    Kind        `json:"kind"`
@@ -158,13 +159,13 @@ type Node struct {
 	Tags []NodeTag `json:"tags"`
 	// Label is set by labelFramedbNode; it is a tag like the others.
 	Label NodeTag `json:"label,omitempty"`
-	// DataID names the agent's data directory: another one under the same name
-	// is a node that lost its data.
+	// DataID identifies the agent's data directory. A new ID under the same node name means
+	// that the node lost its data.
 	DataID string `json:"data_id,omitempty"`
 	// Draining is set by users: the node takes no further work.
 	Draining bool `json:"draining,omitempty"`
-	// Memory is what the node's FrameDBs can use, in bytes; 0 while some agent is
-	// of a version that does not register it.
+	// Memory is the memory available to the node's instances, in bytes. It is 0 while any
+	// agent runs a version that does not register it.
 	Memory      int64  `json:"memory,omitempty"`
 	Version     string `json:"version"`
 	Driver      string `json:"driver"`
@@ -185,7 +186,7 @@ func (n *Node) Carries(tag NodeTag) bool {
 	return false
 }
 
-// AllTags are the node's tags, configured ones first, each once.
+// AllTags returns the node's tags without duplicates, configured tags first.
 func (n *Node) AllTags() []NodeTag {
 	all := []NodeTag{}
 	for _, tag := range append(slices.Clip(n.Tags), n.Label) {
@@ -211,20 +212,19 @@ const (
 // Tables lists every table that can be watched.
 var Tables = []Table{TableNodes, TableClusters, TableInstances, TablePersistent, TableMappings, TableIngestions}
 
-// Op is what happened to a row.
+// Op is the kind of change to a row.
 type Op string
 
 const (
 	OpPut    Op = "put"
 	OpDelete Op = "delete"
-	// OpReset comes first on a stream that cannot go on from where the reader
-	// was: forget what you know, the rows of now follow as puts, and Key is
-	// empty.
+	// OpReset starts a stream that cannot resume from the requested index. The reader must
+	// discard its state; the current rows follow as puts. Key is empty.
 	OpReset Op = "reset"
 )
 
-// Event is one change of one row. Events of one index belong to one command
-// and come in the order of the tables, then keys.
+// Event is a change to one row. Events with the same index belong to one command and are
+// sorted by table, then by key.
 type Event struct {
 	Index uint64 `json:"index"`
 	Table Table  `json:"table"`
@@ -237,25 +237,25 @@ type Event struct {
 	After  json.RawMessage `json:"after,omitempty"`
 }
 
-// Endpoint is where data can be reached.
+// Endpoint is the TCP address of a server.
 type Endpoint struct {
 	Host string `json:"host"`
 	Port int    `json:"port"`
 }
 
-// Topology is what Sentinel says now.
+// Topology lists a cluster's master and replicas as Sentinel currently reports them.
 type Topology struct {
 	ID       FrameDBID  `json:"framedb_id,omitempty"` // the master's ID, where it is known
 	Master   Endpoint   `json:"master"`
 	Replicas []Endpoint `json:"replicas"`
 }
 
-// Member is one agent as gossip knows it, with its Raft part.
+// Member describes an agent's gossip and Raft membership.
 type Member struct {
 	Name    NodeName `json:"name"`
 	Address string   `json:"address"`
-	// Gossip is the host:port of the agent's gossip, empty when only the store
-	// knows it.
+	// Gossip is the agent's gossip address (host:port). It is empty if the agent is registered
+	// but unknown to gossip.
 	Gossip  string    `json:"gossip,omitempty"`
 	Tags    []NodeTag `json:"tags"`
 	Alive   bool      `json:"alive"`
@@ -264,22 +264,22 @@ type Member struct {
 	Version string    `json:"version"`
 	// Draining says that the node takes no further work.
 	Draining bool `json:"draining"`
-	// Owned counts the FrameDBs that the node's agent works on.
+	// Owned counts the clusters and persistent instances that the agent manages.
 	Owned int `json:"owned"`
 }
 
-// Gone says of an agent that is not alive what Status.Degraded says of it.
+// Gone returns the line of Status.Degraded for an agent that is not alive.
 func (m *Member) Gone() string { return "agent " + string(m.Name) + " does not answer" }
 
-// RaftStatus is what one agent knows of Raft.
+// RaftStatus is one agent's view of Raft.
 type RaftStatus struct {
-	Node   NodeName `json:"node"` // whose answer this is
+	Node   NodeName `json:"node"` // the responding agent
 	Leader NodeName `json:"leader"`
 	Term   uint64   `json:"term"`
 	// Index is the last index that the agent has applied.
 	Index uint64 `json:"index"`
-	// LastContact is how long ago the agent heard of the leader, in
-	// milliseconds; 0 on the leader.
+	// LastContact is the time since the agent last heard from the leader, in milliseconds. It
+	// is 0 on the leader.
 	LastContact int64        `json:"last_contact_ms"`
 	Servers     []RaftServer `json:"servers"`
 }
@@ -293,8 +293,8 @@ type RaftServer struct {
 	Alive   bool     `json:"alive"`
 }
 
-// Status is the whole of FrameDB on one page. With ?brief=true Clusters,
-// Storage and Degraded are left out.
+// Status summarizes a deployment. With ?brief=true, it omits Clusters, Storage and
+// Degraded.
 type Status struct {
 	Node      NodeName  `json:"node"`
 	Version   string    `json:"version"`
@@ -307,14 +307,14 @@ type Status struct {
 	// SharedTags are the node tags on which several clusters are in use. They have
 	// no <tag>.sock; each cluster has its _<cluster>.sock.
 	SharedTags []NodeTag `json:"shared_tags,omitempty"`
-	// Deployment names FrameDB as a whole, from when its agents first came
-	// together; empty before. `framedb raft recover` gives it another name.
+	// Deployment identifies the deployment. It is empty until the agents have bootstrapped
+	// Raft. `framedb raft recover` assigns a new ID.
 	Deployment string               `json:"deployment"`
 	Members    []Member             `json:"members"`
 	Clusters   []Cluster            `json:"clusters"`
 	Storage    []PersistentInstance `json:"storage"`
 	Sources    int                  `json:"sources"`
 	Mappings   int                  `json:"mappings"`
-	// Degraded lists what is wrong, one sentence each.
+	// Degraded lists the current problems, one sentence each.
 	Degraded []string `json:"degraded"`
 }

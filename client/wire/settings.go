@@ -9,31 +9,30 @@ import (
 	"strings"
 )
 
-// RedisSettings are parameters of redis.conf, each with its value as Redis
-// takes it ("64mb", "yes").
+// RedisSettings maps redis.conf parameters to values in Redis syntax ("64mb", "yes").
 type RedisSettings map[string]string
 
-// parameter is what Redis takes for one parameter.
+// parameter describes the valid values of a Redis parameter.
 type parameter struct {
 	kind     parameterKind
-	min, max int64    // of a number or a size
-	words    []string // of a word
+	min, max int64    // for kindNumber and kindSize
+	words    []string // for kindWord
 }
 
 type parameterKind int
 
 const (
 	kindNumber parameterKind = iota
-	kindSize                 // bytes, with Redis' units behind them
+	kindSize                 // bytes, with an optional Redis unit
 	kindBool
 	kindWord
 	kindEvents // letters of notify-keyspace-events
 )
 
-// parameters are all that may be set: those that Redis changes while it runs,
-// that are nobody's secret, and that FrameDB does not need for itself. The
-// ranges are those of config.c of Redis 7, narrower where an end of one stands
-// for unlimited memory or would keep frames out; a test asks a real Redis.
+// parameters lists the parameters that users may set. They can change at run time, hold no
+// secrets and are not managed by FrameDB. The ranges come from config.c of Redis 7,
+// narrowed where an extreme would allow unlimited memory or reject frames. A test checks
+// them against a real Redis.
 var parameters = map[string]parameter{
 	"active-expire-effort":        number(1, 10),
 	"activerehashing":             {kind: kindBool},
@@ -80,15 +79,14 @@ func number(least, most int64) parameter {
 func size(least, most int64) parameter { return parameter{kind: kindSize, min: least, max: most} }
 func word(words ...string) parameter   { return parameter{kind: kindWord, words: words} }
 
-// ownFields are the parameters that have a field of ClusterSpec each.
+// ownFields maps parameters to the ClusterSpec fields that set them.
 var ownFields = map[string]string{"maxmemory": "max_memory", "maxmemory-policy": "max_memory_policy", "appendonly": "backup"}
 
-// SettableParameters are the names that RedisSettings may have, in order.
+// SettableParameters returns the sorted names that RedisSettings may contain.
 func SettableParameters() []string { return slices.Sorted(maps.Keys(parameters)) }
 
-// Validate returns an ErrInvalidArgument that names the first parameter, in
-// alphabetical order, that may not be set, or not to this value: Field is
-// settings.<parameter>.
+// Validate returns an ErrInvalidArgument for the alphabetically first parameter that is
+// not settable or has an invalid value. Field is settings.<parameter>.
 func (s RedisSettings) Validate() error {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		if _, err := canonical(name, s[name]); err != nil {
@@ -98,20 +96,19 @@ func (s RedisSettings) Validate() error {
 	return nil
 }
 
-// SameSetting reports whether two values of a parameter mean the same to Redis,
-// as 64mb and 67108864 do. Values that it would refuse are the same only if
-// they are equal.
+// SameSetting reports whether two values of a parameter are equivalent, such as 64mb and
+// 67108864. Invalid values are compared as text.
 func SameSetting(name, a, b string) bool {
 	x, errA := canonical(name, a)
 	y, errB := canonical(name, b)
 	return a == b || errA == nil && errB == nil && x == y
 }
 
-// RedisUpdate is the change of a cluster that parameters of redis.conf ask for:
-// maxmemory, maxmemory-policy and appendonly have fields of their own.
+// RedisUpdate converts redis.conf parameters to a cluster update. It moves maxmemory,
+// maxmemory-policy and appendonly to their dedicated fields.
 //
-// Errors: ErrInvalidArgument with the parameter as its Field. The policy, and
-// the bounds of maxmemory, are for ClusterSpec.Validate to check.
+// It returns an ErrInvalidArgument whose Field is the invalid parameter.
+// ClusterSpec.Validate checks the policy and the range of maxmemory.
 func RedisUpdate(s RedisSettings) (UpdateCluster, error) {
 	var u UpdateCluster
 	for _, name := range slices.Sorted(maps.Keys(s)) {
@@ -148,7 +145,7 @@ func RedisUpdate(s RedisSettings) (UpdateCluster, error) {
 // maxSetting bounds a value, in bytes.
 const maxSetting = 64
 
-// canonical writes a value in one of the ways that mean the same.
+// canonical validates a value and returns its canonical form.
 func canonical(name, value string) (string, error) {
 	p, known := parameters[name]
 	switch own, has := ownFields[name]; {
@@ -182,7 +179,7 @@ func canonical(name, value string) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
-// parseNumber is as strict as Redis, which takes neither +1 nor 01.
+// parseNumber rejects +1 and 01, as Redis does.
 func parseNumber(s string) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err == nil && strconv.FormatInt(n, 10) != s {
@@ -201,7 +198,7 @@ func redisBool(s string) (bool, error) {
 	return false, Errorf(CodeInvalidArgument, "%q is no answer: give yes or no", s)
 }
 
-// redisUnits are those of Redis' memtoull: k is 1000, kb is 1024.
+// redisUnits follows memtoull in Redis: k is 1000, kb is 1024.
 var redisUnits = map[string]int64{"": 1, "b": 1, "k": 1000, "kb": 1 << 10, "m": 1_000_000, "mb": 1 << 20, "g": 1_000_000_000, "gb": 1 << 30}
 
 func redisSize(s string) (int64, error) {
@@ -214,8 +211,7 @@ func redisSize(s string) (int64, error) {
 	return int64(n) * unit, nil
 }
 
-// redisEvents orders the letters of notify-keyspace-events; A stands for g, $
-// and the types of data.
+// redisEvents sorts the flags of notify-keyspace-events and expands the alias A.
 func redisEvents(s string) (string, error) {
 	const all, letters = "g$lshzxetd", "g$lshzxetdnmKE"
 	s = strings.ReplaceAll(s, "A", all)

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// examples are values of each parameter that are taken, beside those of the
-// table below; the first of them is no default of Redis.
+// examples are valid values of each parameter, in addition to the table below. The first
+// value differs from the Redis default.
 var examples = map[string][]string{
 	"active-expire-effort": {"2", "10", "1"}, "activerehashing": {"no", "YES"}, "appendfsync": {"always", "no", "Everysec"},
 	"auto-aof-rewrite-min-size": {"32mb", "0", "1gb", "512kb", "100k", "7b", "3M", "2g"}, "auto-aof-rewrite-percentage": {"50", "0"}, "busy-reply-threshold": {"100", "0"},
@@ -26,8 +26,7 @@ var examples = map[string][]string{
 	"slowlog-max-len": {"64", "0", "1000000"}, "tcp-keepalive": {"60", "0"}, "timeout": {"600", "0"}, "tracking-table-max-keys": {"10", "0"},
 }
 
-// TestSettingsAreThoseOfRedis: a real Redis changes each parameter while it
-// runs, and what it then says means the same to us.
+// A real Redis accepts each parameter at run time and reports an equivalent value.
 func TestSettingsAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
 	redis := redistest.Start(t).Client()
@@ -54,7 +53,7 @@ func TestSettingsAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// The page that lists them lists all.
+// The manual lists every settable parameter.
 func TestSettingsAreDocumented(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/clusters.md")
@@ -119,7 +118,7 @@ func TestRedisNamesBecomeFields(t *testing.T) {
 	}
 	many := wire.RedisSettings{}
 	for i, name := range wire.SettableParameters() {
-		many[name] = strconv.Itoa(i) // most are wrong: the first in order is named
+		many[name] = strconv.Itoa(i) // most are invalid; the error names the alphabetically first
 	}
 	if e := wire.AsError(many.Validate()); e == nil || e.Field != "settings.active-expire-effort" {
 		t.Errorf("%+v", e)

@@ -2,10 +2,10 @@ package wire
 
 import "slices"
 
-// Bounds of a cluster.
+// Limits of a cluster.
 const (
-	// MaxReplicas bounds one cluster; Sentinel clusters beyond a handful of
-	// replicas gain nothing and each costs the master its full write stream.
+	// MaxReplicas bounds the members of a cluster. More than a few bring no benefit, and the
+	// master sends every write to each replica.
 	MaxReplicas = 100
 	// MaxClustersPerCall bounds createClusters and removeClusters.
 	MaxClustersPerCall = 1000
@@ -13,8 +13,8 @@ const (
 	MaxMembersPerCall = 10_000
 	// MaxMetadata bounds a mapping's metadata, in bytes: Raft entries stay small.
 	MaxMetadata = 64 << 10
-	// MaxClusterMetadata bounds a cluster's metadata, in bytes: each status page
-	// has those of all clusters.
+	// MaxClusterMetadata bounds a cluster's metadata, in bytes. It is small because Status
+	// includes the metadata of all clusters.
 	MaxClusterMetadata = 4 << 10
 	// MaxFrame bounds one frame, in bytes.
 	MaxFrame = 64 << 20

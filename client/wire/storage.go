@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Bounds of a persistent FrameDB.
+// Limits of a persistent instance.
 const (
-	// MaxStorageReplicas bounds each kind of server of one persistent FrameDB.
+	// MaxStorageReplicas bounds the number of servers of each kind.
 	MaxStorageReplicas = 100
 	// MaxParameters bounds all database parameters together, in bytes.
 	MaxParameters = 64 << 10
@@ -20,29 +20,29 @@ const (
 	MaxPassword = 128
 )
 
-// DefaultStorageSize is that of the first FrameDB.
+// DefaultStorageSize is the default of StorageSpec.StorageSize, as in the original
+// FrameDB.
 const DefaultStorageSize = "10Gi"
 
-// StorageSpec is what a user asks of a persistent FrameDB. ApplyDefaults fills
-// what is zero; Validate then holds for what is stored.
+// StorageSpec is the desired state of a persistent instance. A stored spec has its
+// defaults applied and passes Validate.
 type StorageSpec struct {
 	NodeTag NodeTag `json:"node_tag"`
-	// StorageSize is the size of each TiKV's volume as Kubernetes writes it
-	// ("10Gi"); default DefaultStorageSize. Where nothing can hold a server to
-	// it, as with plain processes, it is what was asked for and no more.
+	// StorageSize is the size of each TiKV volume, as a Kubernetes quantity. The default is
+	// DefaultStorageSize. Drivers without volumes record it but do not enforce it.
 	StorageSize string `json:"storage_size"`
-	// Replicas are how many servers of each kind there are; each at least 1.
-	// A server of another engine, or an external one, is one.
+	// Replicas is the number of servers of each kind, at least 1. Other engines and external
+	// databases count as one server.
 	Replicas StorageReplicas `json:"replicas"`
-	// Parameters are configuration of the database.
+	// Parameters configures the database.
 	Parameters StorageParameters `json:"parameters,omitzero"`
-	// External is a server that exists already, which FrameDB uses and never
-	// starts or stops; nil has FrameDB run one.
+	// External selects an existing server, which FrameDB never starts or stops. If it is nil,
+	// FrameDB runs the server.
 	External *ExternalStorage `json:"external,omitempty"`
-	// Exclusive says that no other program writes into data_table: a row that
-	// is not what was stored is then damage, and never served.
+	// Exclusive declares that no other program writes to data_table. A row that differs from
+	// what FrameDB stored then counts as corrupt and is never served.
 	Exclusive bool `json:"exclusive,omitempty"`
-	// Backup is when it is backed up, and to where; nil for never.
+	// Backup schedules backups. Nil disables them.
 	Backup *BackupPlan `json:"backup,omitempty"`
 }
 
@@ -53,8 +53,8 @@ type StorageReplicas struct {
 	TiDB int `json:"tidb"`
 }
 
-// StorageParameters are JSON objects in the form of each server's
-// configuration file. What is not TiDB takes the system variables in TiDB.
+// StorageParameters holds a JSON object for each kind of server, structured like its
+// configuration file. Other engines read their system variables from the TiDB field.
 type StorageParameters struct {
 	PD   json.RawMessage `json:"pd,omitempty"`
 	TiKV json.RawMessage `json:"tikv,omitempty"`
@@ -65,28 +65,28 @@ type StorageParameters struct {
 type ExternalStorage struct {
 	Address  string `json:"address"`            // host:port
 	User     string `json:"user,omitempty"`     // default "root"
-	Database string `json:"database,omitempty"` // default DefaultDatabase; it has to exist, or the user may create it
+	Database string `json:"database,omitempty"` // default DefaultDatabase; it must exist unless User may create it
 	TLS      bool   `json:"tls,omitempty"`
 }
 
 // DefaultDatabase is the database that holds data_table.
 const DefaultDatabase = "framedb"
 
-// DefaultStorageUser is the user as whom FrameDB and applications connect.
+// DefaultStorageUser is the default database user for FrameDB and applications.
 const DefaultStorageUser = "root"
 
-// BackupPlan says when a FrameDB is backed up.
+// BackupPlan schedules the backups of an instance.
 type BackupPlan struct {
 	// Schedule is a cron line of five fields in UTC, or "@every 6h", "@daily"
 	// and the like.
 	Schedule string `json:"schedule"`
 	// Target is the name of a backup target in the agents' configuration.
 	Target string `json:"target"`
-	// Keep is how many complete backups stay; 0 keeps all.
+	// Keep is the number of complete backups to keep. 0 keeps all.
 	Keep int `json:"keep,omitempty"`
 }
 
-// PersistentInstance is a FrameDB on disk.
+// PersistentInstance is a database that stores its data on disk.
 type PersistentInstance struct {
 	ID FrameDBID `json:"framedb_id"`
 	StorageSpec
@@ -97,23 +97,22 @@ type PersistentInstance struct {
 	ModifyIndex uint64        `json:"modify_index"`
 }
 
-// StorageStatus is what the owner last reported of a persistent FrameDB.
+// StorageStatus is the state of a persistent instance as its owner last reported it.
 type StorageStatus struct {
 	Phase Phase `json:"phase"`
-	// Reason says in one sentence why it is not ready; empty when it is.
+	// Reason says why the instance is not ready. It is empty for a ready instance.
 	Reason string `json:"reason,omitempty"`
-	// ObservedGeneration is the newest generation that was brought about.
+	// ObservedGeneration is the latest generation that was fully applied.
 	ObservedGeneration uint64 `json:"observed_generation"`
-	// Engine is what really holds the data: "tidb", "mariadb" or "mysql";
-	// empty until it was asked.
+	// Engine is the detected database engine. It is empty until the server has been queried.
 	Engine Engine `json:"engine,omitempty"`
-	// Version is the server's own.
+	// Version is the version that the server reports.
 	Version string `json:"version,omitempty"`
 	// URL is mysql://host:port, without credentials.
 	URL string `json:"url,omitempty"`
 	// Socket is the server's unix socket on Node, empty where there is none.
 	Socket string `json:"socket,omitempty"`
-	// Node is where the server is, if it is on one node.
+	// Node is the server's node, if it runs on a single one.
 	Node NodeName `json:"node,omitempty"`
 	// Ready counts the servers that are ready.
 	Ready StorageReplicas `json:"ready"`
@@ -122,9 +121,9 @@ type StorageStatus struct {
 	LastBackup   string    `json:"last_backup,omitempty"`
 	LastBackupAt time.Time `json:"last_backup_at,omitzero"`
 	BackupReason string    `json:"backup_reason,omitempty"`
-	// Owner is the node whose agent works on it.
+	// Owner is the node whose agent manages the instance.
 	Owner NodeName `json:"owner,omitempty"`
-	// OwnerEpoch grows with each change of owner and fences the former one.
+	// OwnerEpoch increases with each change of owner. It fences off the previous owner.
 	OwnerEpoch uint64 `json:"owner_epoch"`
 }
 
@@ -141,20 +140,20 @@ const (
 type CreateStorage struct {
 	ID FrameDBID `json:"framedb_id"`
 	StorageSpec
-	// Password of the user; without it, the deployment's.
+	// Password is the database user's password. It defaults to the deployment's password.
 	Password string `json:"password,omitempty"`
 }
 
-// UpdateStorage is the body of PATCH /v1/storage/{framedb_id}; what is absent
-// stays as it is, and so does each count of Replicas that is 0. Parameters of a
-// kind of server replace those it had; {} takes them away.
+// UpdateStorage is the body of PATCH /v1/storage/{framedb_id}. Absent fields and replica
+// counts of 0 leave the current values unchanged. The parameters of each kind of server
+// are replaced as a whole; {} clears them.
 type UpdateStorage struct {
 	StorageSize *string            `json:"storage_size,omitempty"`
 	Replicas    *StorageReplicas   `json:"replicas,omitempty"`
 	Parameters  *StorageParameters `json:"parameters,omitempty"`
 	External    *ExternalStorage   `json:"external,omitempty"`
 	Exclusive   *bool              `json:"exclusive,omitempty"`
-	// Backup with an empty schedule ends backups.
+	// Backup replaces the backup plan. An empty plan disables backups.
 	Backup   *BackupPlan `json:"backup,omitempty"`
 	Password *string     `json:"password,omitempty"`
 }
@@ -190,8 +189,8 @@ var (
 	identifier = regexp.MustCompile(`^[A-Za-z0-9_][-A-Za-z0-9_]{0,63}$`)
 )
 
-// Validate checks each field and returns an Error whose Field is the JSON name
-// of the first one at fault. Schedules are checked by who runs them.
+// Validate returns an Error whose Field is the JSON name of the first invalid field. The
+// syntax of the backup schedule is left to the scheduler.
 func (s *StorageSpec) Validate() error {
 	if err := s.NodeTag.Validate(); err != nil {
 		return InField("node_tag", err)
@@ -264,8 +263,8 @@ func (p *BackupPlan) validate() error {
 	return nil
 }
 
-// ValidatePassword returns an ErrInvalidArgument with Field "password" when it
-// is too long or not printable ASCII. The empty one means the deployment's.
+// ValidatePassword returns an ErrInvalidArgument with Field "password" if p is too long or
+// not printable ASCII. An empty password selects the deployment's password.
 func ValidatePassword(p string) error {
 	if len(p) > MaxPassword || !isPrintable(p) {
 		return InField("password", Errorf(CodeInvalidArgument, "give at most %d printable ASCII characters without spaces", MaxPassword))

@@ -2,7 +2,7 @@ package wire
 
 import "strings"
 
-// withoutAccents writes letters that names do not have as people do without them.
+// withoutAccents transliterates accented letters to ASCII.
 var withoutAccents = strings.NewReplacer(
 	"ä", "ae", "ö", "oe", "ü", "ue", "Ä", "Ae", "Ö", "Oe", "Ü", "Ue", "ß", "ss", "æ", "ae", "Æ", "Ae", "ø", "o", "Ø", "O", "å", "a", "Å", "A", "œ", "oe",
 	"á", "a", "à", "a", "â", "a", "ã", "a", "ă", "a", "ą", "a", "Á", "A", "À", "A", "Â", "A", "ç", "c", "ć", "c", "č", "c", "Ç", "C", "Č", "C",
@@ -11,7 +11,7 @@ var withoutAccents = strings.NewReplacer(
 	"ť", "t", "ú", "u", "ù", "u", "û", "u", "ů", "u", "ű", "u", "Ú", "U", "ý", "y", "ÿ", "y", "ź", "z", "ż", "z", "ž", "z", "Ž", "Z",
 )
 
-// suggest returns a source ID that is like id and allowed; "" when there is none.
+// suggest returns a valid source ID that resembles id, or "" if there is none.
 func (id SourceID) suggest() SourceID {
 	text := strings.Map(func(r rune) rune {
 		if r < 0x80 && isSource(string(r)+"a"+string(r)) || strings.ContainsRune("-_.:@", r) {

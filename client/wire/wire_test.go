@@ -65,8 +65,7 @@ func TestNamesKeepTheirRules(t *testing.T) {
 	}
 }
 
-// TestShapesOfNames has regular expressions, which say the same in one line, look
-// at what is made of the characters that matter.
+// TestShapesOfNames compares the name checks with equivalent regular expressions.
 func TestShapesOfNames(t *testing.T) {
 	t.Parallel()
 	shapes := map[*regexp.Regexp]func(s string) validator{
@@ -211,5 +210,5 @@ func TestAllTags(t *testing.T) {
 	}
 }
 
-// Programs compare inputs: the type must not get a field that forbids it.
+// IngestInput must stay comparable, because programs use == on it.
 var _ map[wire.IngestInput]bool
