@@ -63,6 +63,7 @@ type agent struct {
 	dir       *dataDir
 	node      wire.NodeName
 	password  string
+	passwords passwordFiles
 	certs     *certs.Certs    // nil: connections are plain
 	tokens    *httpapi.Tokens // nil: everybody may do everything
 	listeners []net.Listener
@@ -154,7 +155,10 @@ func (a *agent) openDataDir(context.Context) error {
 	if a.shared() {
 		return nil // openKubernetes asks for it
 	}
-	a.password, err = dir.password(a.cfg.PasswordFile)
+	if a.password, err = dir.password(a.cfg.PasswordFile); err != nil {
+		return err
+	}
+	a.passwords.last, err = a.cfg.readPasswords()
 	return err
 }
 
@@ -260,7 +264,7 @@ func (a *agent) openProcesses(context.Context) error {
 		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel, Forwarder: a.cfg.forwarder,
 		BasePort: a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
 		StorageDir: a.dir.join(storageDir), TiDBServer: a.cfg.TiDBServer, MariaDB: a.cfg.MariaDB, BaseStoragePort: a.cfg.StoragePort,
-		StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
+		Passwords: a.acceptedPasswords, StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
 	})
 	if err != nil {
 		return err
@@ -367,7 +371,8 @@ func (a *agent) serve(context.Context) error {
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Members: a.members, Findings: a.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
-		Logger: a.log, Gatherer: a.metrics, Registerer: a.metrics,
+		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
+		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics,
 	})
 	if err != nil {
 		return err

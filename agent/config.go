@@ -61,6 +61,11 @@ type Config struct {
 	// PasswordFile holds the deployment's Redis password. Default: one is made
 	// at the first start and kept in <data_dir>/password.
 	PasswordFile string `koanf:"password_file"`
+	// FormerPasswordFile holds a second password that Redis accepts during a rotation.
+	// The file need not exist.
+	FormerPasswordFile string `koanf:"former_password_file"`
+	// AppPasswordFile holds the login of the restricted Redis user for applications.
+	AppPasswordFile string `koanf:"app_password_file"`
 
 	// Advertise is the IP address at which other machines reach this node; its
 	// Redis listens there too. Default: this machine's first one that is not

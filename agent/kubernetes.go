@@ -52,6 +52,9 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	var former string
+	if admin := a.acceptedPasswords().Admin; len(admin) > 1 {
+		former = admin[1]
+	}
 	if a.shared() {
 		ask := func(ctx context.Context, kept string) (password string, err error) {
 			password, former, err = kubernetes.SharedPassword(ctx, client, a.cfg.Namespace, kept)
@@ -72,7 +75,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	driver, err := kubernetes.New(kubernetes.Config{
-		Layout: a.cfg.layout(), Client: client, Node: a.node, Password: a.password, Shared: a.shared(), Logger: a.log,
+		Layout: a.cfg.layout(), Client: client, Node: a.node, Password: a.password, Shared: a.shared(), Passwords: a.acceptedPasswords, Logger: a.log,
 	})
 	if err != nil {
 		return err

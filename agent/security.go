@@ -27,12 +27,12 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 				"Restrict it to the agent's user and group.", "chmod o-rw "+file)
 		}
 	}
-	return list
+	return append(list, a.passwordFindings()...)
 }
 
 // secretFiles has an empty entry for each file that is not configured.
 func (c *Config) secretFiles() []string {
-	files := []string{c.PasswordFile, c.APITokensFile, c.GossipKeyFile, c.TLSKeyFile}
+	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.GossipKeyFile, c.TLSKeyFile}
 	for _, t := range c.BackupTargets {
 		files = append(files, t.SecretKeyFile)
 	}

@@ -69,6 +69,9 @@ func (c *Config) Validate() error {
 			wrong = append(wrong, wire.InField(check.key, asInvalid(check.err)))
 		}
 	}
+	if _, err := c.readPasswords(); err != nil {
+		wrong = append(wrong, err)
+	}
 	wrong = append(wrong, c.checkTLS()...)
 	return errors.Join(append(wrong, checkBackupTargets(c.BackupTargets)...)...)
 }

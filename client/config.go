@@ -69,6 +69,8 @@ type Config struct {
 	// Password is the deployment's Redis password, for Open. Empty: the file
 	// named by FRAMEDB_PASSWORD_FILE, else it is asked of the agent over its
 	// unix socket, which answers root and its own user only.
+	//
+	// The value "framedb-app <password>" selects the restricted user wire.AppUser.
 	Password string
 	// Logger hears of retries and reconnects; nil is silent.
 	Logger *slog.Logger

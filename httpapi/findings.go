@@ -52,7 +52,7 @@ func (s *Server) v1Findings(c *gin.Context) (reply, error) {
 }
 
 func (s *Server) v1NodeFindings(*gin.Context) (reply, error) {
-	return ok(nodeReport{findings.Merge(s.nodeFindings(), findings.OfOwner(s.cfg.Node, s.cfg.Sync.Degraded())), s.passwordCheck()})
+	return ok(nodeReport{findings.Merge(s.nodeFindings(), findings.OfOwner(s.cfg.Node, s.cfg.Sync.Degraded())), s.passwordCheck(s.cfg.Password)})
 }
 
 // knownFindings are those that this agent knows without asking anybody.
@@ -74,13 +74,19 @@ func (s *Server) nodeFindings() (list []wire.Finding) {
 
 // passwordCheck has only 16 bits: enough to notice a mistake, too few to identify a
 // password. It is empty on Kubernetes, where the agents share one Secret.
-func (s *Server) passwordCheck() string {
+func (s *Server) passwordCheck(password string) string {
 	if s.cfg.Nodes != nil {
 		return ""
 	}
-	mac := hmac.New(sha256.New, []byte(s.cfg.Password))
+	mac := hmac.New(sha256.New, []byte(password))
 	mac.Write([]byte(s.cfg.Store.Deployment()))
 	return hex.EncodeToString(mac.Sum(nil)[:2])
+}
+
+// acceptsPassword reports whether this node's Redis accepts the password with this check.
+func (s *Server) acceptsPassword(check string) bool {
+	matches := func(password string) bool { return s.passwordCheck(password) == check }
+	return matches(s.cfg.Password) || s.cfg.OtherPasswords != nil && slices.ContainsFunc(s.cfg.OtherPasswords(), matches)
 }
 
 // agentFindings returns the findings of another agent, or why it gave none.
@@ -100,7 +106,7 @@ func (s *Server) agentFindings(caller *http.Request, m *wire.Member) []wire.Find
 	case err != nil:
 		f.What = fmt.Sprintf("agent %s is unreachable from %s: %v", m.Name, s.cfg.Node, err)
 		f.Remedy = findings.ConnectionRemedy(err)
-	case report.PasswordCheck != s.passwordCheck():
+	case !s.acceptsPassword(report.PasswordCheck):
 		f.Check = findings.Security
 		f.What = fmt.Sprintf("agents %s and %s have different Redis passwords, so neither can use the other's clusters", s.cfg.Node, m.Name)
 		f.Remedy = "Copy the password of the node that has clusters to all nodes, name the file in password_file, and restart the agents."

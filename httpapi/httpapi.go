@@ -118,6 +118,8 @@ type Config struct {
 	Members func() []wire.Member
 	// AuditFile is the path of the audit log; empty for none.
 	AuditFile string
+	// OtherPasswords returns the passwords that Redis also accepts during a rotation. It may be nil.
+	OtherPasswords func() []string
 	// Findings returns the problems that only this agent can see; it may be nil.
 	Findings func() []wire.Finding
 	// Ready returns nil when the agent can answer, else why not. Until it did so

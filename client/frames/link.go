@@ -211,8 +211,9 @@ func (l *link) client() (*redis.Client, error) {
 	}
 	if l.rdb == nil {
 		network, addr := l.network()
+		user, password := resp.SplitLogin(l.password)
 		opts := &redis.Options{
-			Network: network, Addr: addr, Password: l.password,
+			Network: network, Addr: addr, Username: user, Password: password,
 			Protocol:                 2,
 			DisableIdentity:          true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // askTimeout bounds one question to one server: far above what a live one takes.
@@ -33,7 +33,7 @@ type servers interface {
 	tell(ctx context.Context, ip, peer string, o order, spec *wire.ClusterSpec) error
 	// admit has a Redis, or a Sentinel, take the passwords with these hashes of
 	// applications, and no others. Who is connected stays.
-	admit(ctx context.Context, ip, peer string, port int, hashes []string) error
+	admit(ctx context.Context, ip, peer string, port int, logins redisacl.Logins) error
 	// introduce makes the cluster's own users known to a server that has none of
 	// any cluster of ours, by the deployment's password, at the member's name.
 	introduce(ctx context.Context, host string, port int, password, peer string) error
@@ -84,7 +84,7 @@ func (realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
 		if err != nil {
 			return err
 		}
-		if m.redisTakes, err = takes(ctx, rdb); err != nil {
+		if m.redisTakes, err = redisacl.Read(ctx, rdb); err != nil {
 			return err
 		}
 		m.readInfo(info)
@@ -116,7 +116,7 @@ func (m *seen) readInfo(info string) {
 
 func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error {
 	return ask(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) (err error) {
-		if m.sentinelTakes, err = takes(ctx, rdb); err != nil {
+		if m.sentinelTakes, err = redisacl.Read(ctx, rdb); err != nil {
 			return err
 		}
 		// The address is asked for by itself: in the middle of a failover
@@ -197,31 +197,12 @@ func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wir
 	return nil
 }
 
-// takes asks for the passwords that a server takes of applications.
-func takes(ctx context.Context, rdb *redis.Client) ([]string, error) {
-	user, err := rdb.Do(ctx, "ACL", "GETUSER", applicationUser).Slice()
-	if err != nil {
-		return nil, err
-	}
-	hashes := []string{}
-	for i := 0; i+1 < len(user); i += 2 {
-		if all, ok := user[i+1].([]any); ok && user[i] == "passwords" {
-			for _, hash := range all {
-				hashes = append(hashes, fmt.Sprint(hash))
-			}
-		}
-	}
-	slices.Sort(hashes)
-	return hashes, nil
-}
-
-func (realServers) admit(ctx context.Context, ip, peer string, port int, hashes []string) error {
+func (realServers) admit(ctx context.Context, ip, peer string, port int, logins redisacl.Logins) error {
 	return ask(ctx, ip, port, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
-		rules := []any{"ACL", "SETUSER", applicationUser, "resetpass"}
-		for _, hash := range hashes {
-			rules = append(rules, "#"+hash)
+		if port == sentinelPort {
+			return logins.Apply(ctx, rdb, redisacl.Sentinel)
 		}
-		return rdb.Do(ctx, rules...).Err()
+		return logins.Apply(ctx, rdb, redisacl.Redis)
 	})
 }
 

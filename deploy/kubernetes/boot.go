@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // standing is how one server was seen.
@@ -32,7 +33,7 @@ type seen struct {
 	claim    deploy.Claim // an active Sentinel's
 	// redisTakes and sentinelTakes are the hashes of the passwords that each
 	// takes of applications, sorted; nil where it was not asked.
-	redisTakes, sentinelTakes []string
+	redisTakes, sentinelTakes redisacl.Logins
 	// redisStrange and sentinelStrange say that it runs, and does not know the
 	// cluster's own users.
 	redisStrange, sentinelStrange bool

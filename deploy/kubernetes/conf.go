@@ -4,11 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
@@ -35,9 +35,6 @@ const (
 	startSentinelKey = "start-sentinel.sh"
 	readyKey         = "ready.sh"
 )
-
-// applicationUser is whom Redis takes for a client that names no user.
-const applicationUser = "default"
 
 // Users of a cluster's own, all with its peer password. A server of another
 // cluster, at an address that was ours, refuses them.
@@ -108,21 +105,13 @@ type Passwords struct {
 	Deployment, Peer string
 	// Former are taken of applications besides.
 	Former []string
+	// App are the passwords of wire.AppUser.
+	App []string
 }
 
-// taken are the hashes of what applications may give, sorted.
-func (p *Passwords) taken() []string {
-	var all []string
-	for _, password := range append([]string{p.Deployment}, p.Former...) {
-		all = append(all, hashOf(password))
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-func hashOf(password string) string {
-	sum := sha256.Sum256([]byte(password))
-	return hex.EncodeToString(sum[:])
+// taken returns the logins that servers accept from clients.
+func (p *Passwords) taken() redisacl.Logins {
+	return redisacl.Passwords{Admin: append([]string{p.Deployment}, p.Former...), App: p.App}.Logins()
 }
 
 // user is one of a cluster's own.
@@ -134,7 +123,7 @@ type user struct {
 // line is what stands behind "user" in a file, or is told by ACL SETUSER. The
 // password is hashed: the line may be shown.
 func (u user) line(password string) []any {
-	return append([]any{u.name, "on", "#" + hashOf(password)}, u.rules...)
+	return append([]any{u.name, "on", "#" + redisacl.Hash(password)}, u.rules...)
 }
 
 // admitReplicas lets replicas log in to a Redis that has data. Redis itself would
@@ -166,22 +155,13 @@ func usersOf(port int) []user {
 	return redisUsers()
 }
 
-// applications is the line of the user that they all are.
-func applications(f *redisconf.File, p *Passwords) {
-	rules := []any{applicationUser, "on"}
-	for _, hash := range p.taken() {
-		rules = append(rules, "#"+hash)
-	}
-	f.Set("user", append(rules, "~*", "&*", "+@all")...)
-}
-
 // sentinelRules are what Sentinel does at a Redis.
 var sentinelRules = []any{"&*", "-@all", "+multi", "+slaveof", "+ping", "+exec", "+subscribe", "+config|rewrite", "+role", "+publish",
 	"+info", "+client|setname", "+client|kill", "+script|kill"}
 
 func redisAuth(p Passwords) string {
 	f := new(redisconf.File)
-	applications(f, &p)
+	p.taken().Configure(f, redisacl.Redis)
 	f.Set("masteruser", replicaUser)
 	f.Set("masterauth", redisconf.Quoted(p.Peer))
 	for _, u := range redisUsers() {
@@ -196,7 +176,7 @@ func redisAuth(p Passwords) string {
 
 func sentinelAuth(p Passwords) string {
 	f := new(redisconf.File)
-	applications(f, &p)
+	p.taken().Configure(f, redisacl.Sentinel)
 	f.Set("sentinel sentinel-user", sentinelUser)
 	f.Set("sentinel sentinel-pass", p.Peer)
 	for _, u := range sentinelUsers() {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
 )
@@ -72,7 +73,9 @@ type Config struct {
 	// Shared says that it was that of the Secret PasswordSecret. Run follows the
 	// Secret then: Redis and Sentinel take what stands there, and Password.
 	Shared bool
-	Logger *slog.Logger // nil is silent
+	// Passwords returns further passwords that servers accept if Shared is false.
+	Passwords redisacl.Source
+	Logger    *slog.Logger // nil is silent
 }
 
 // complete fills what is left open and refuses what cannot work.

@@ -24,6 +24,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 )
 
@@ -305,7 +306,7 @@ type scripted struct {
 	told    []string
 	tells   string // the peer password that they give away
 	peers   map[string]bool
-	takes   []string        // of applications, all of them; nil is not asked
+	takes   redisacl.Logins // of applications, all of them; nil is not asked
 	knows   map[string]bool // the strangers who were introduced
 }
 
@@ -379,7 +380,7 @@ func (s *scripted) introduce(_ context.Context, host string, port int, deploymen
 	return nil
 }
 
-func (s *scripted) admit(_ context.Context, ip, _ string, port int, hashes []string) error {
+func (s *scripted) admit(_ context.Context, ip, _ string, port int, hashes redisacl.Logins) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.told = append(s.told, fmt.Sprintf("%s:%d: takes %d passwords", ip, port, len(hashes)))

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
@@ -21,6 +22,8 @@ const (
 	PasswordSecret    = "framedb-password"
 	PasswordKey       = "password"
 	FormerPasswordKey = "former-password"
+	// AppPasswordKey holds the logins of wire.AppUser, as redisacl.ParseApp reads them.
+	AppPasswordKey = "app-password"
 )
 
 // SharedPassword returns the deployment's password, and the former one if it is
@@ -58,4 +61,17 @@ func passwordsOf(secret *corev1.Secret) (password, former string, err error) {
 		}
 	}
 	return password, former, nil
+}
+
+// appPasswordsOf returns the passwords of wire.AppUser, or none if the Secret lacks the key.
+func appPasswordsOf(secret *corev1.Secret, admin ...string) ([]string, error) {
+	text, ok := secret.Data[AppPasswordKey]
+	if !ok {
+		return nil, nil
+	}
+	app, err := redisacl.ParseApp(string(text), admin...)
+	if err != nil {
+		return nil, wire.Errorf(wire.CodeInvalidArgument, "the Secret %s, key %s: %s", PasswordSecret, AppPasswordKey, wire.AsError(err).Message)
+	}
+	return app, nil
 }

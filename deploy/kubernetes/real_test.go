@@ -25,7 +25,10 @@ type realMember struct {
 	dir string
 }
 
-const peer = "the-clusters-own"
+const (
+	peer        = "the-clusters-own"
+	appPassword = "of-applications"
+)
 
 func startMember(t *testing.T, name wire.ClusterName) *realMember {
 	t.Helper()
@@ -39,7 +42,7 @@ func startMemberAt(t *testing.T, name wire.ClusterName, ip, peer string) *realMe
 	if err := os.Mkdir(data, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	p := Passwords{Deployment: password, Peer: peer}
+	p := Passwords{Deployment: password, Peer: peer, App: []string{appPassword}}
 	s := spec(2)
 	start := startSentinel(sentinelID("ns", name), "invalid")
 	for file, content := range map[string]string{

@@ -13,12 +13,14 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // passwords are what servers are to take of applications: what stands in the
 // Secret now, and always what this agent itself gives, until it starts anew.
 type passwords struct {
 	own       string
+	files     redisacl.Source
 	namespace string
 	log       *slog.Logger
 	secret    cache.SharedIndexInformer // nil: the password is not shared
@@ -29,7 +31,7 @@ type passwords struct {
 }
 
 func newPasswords(cfg *Config) *passwords {
-	p := &passwords{own: cfg.Password, namespace: cfg.Namespace, log: cfg.Logger, last: Passwords{Deployment: cfg.Password}}
+	p := &passwords{own: cfg.Password, files: cfg.Passwords, namespace: cfg.Namespace, log: cfg.Logger, last: Passwords{Deployment: cfg.Password}}
 	if cfg.Shared {
 		p.secret = follow(cfg.Client, cfg.Client.Secrets(cfg.Namespace), new(corev1.Secret), metav1.ListOptions{
 			FieldSelector: fields.OneTermEqualSelector("metadata.name", PasswordSecret).String(),
@@ -52,7 +54,8 @@ func (p *passwords) run(ctx context.Context) {
 // agent's own must not be refused meanwhile).
 func (p *passwords) known() (Passwords, error) {
 	if p.secret == nil {
-		return Passwords{Deployment: p.own}, nil
+		all := p.files.Including(p.own)
+		return Passwords{Deployment: p.own, Former: all.Admin[1:], App: all.App}, nil
 	}
 	if !p.secret.HasSynced() {
 		return Passwords{}, wire.Errorf(wire.CodeUnavailable, "the Secret %s could not be read yet", PasswordSecret)
@@ -62,7 +65,11 @@ func (p *passwords) known() (Passwords, error) {
 	if secret := get[corev1.Secret](p.secret, p.namespace, PasswordSecret); secret != nil {
 		password, former, err := passwordsOf(secret)
 		if err == nil {
-			p.last = Passwords{Deployment: password, Former: p.besides(password, former)}
+			p.last.Deployment, p.last.Former = password, p.besides(password, former)
+			var app []string
+			if app, err = appPasswordsOf(secret, password, former); err == nil {
+				p.last.App = app
+			}
 		}
 		p.tell(err)
 	}
@@ -101,7 +108,7 @@ func (s server) String() string {
 
 // outdated are the servers that take other passwords of applications than they
 // are to. One that was not asked is none.
-func outdated(members []seen, taken []string) []server {
+func outdated(members []seen, taken redisacl.Logins) []server {
 	var late []server
 	for _, m := range members {
 		if m.redisTakes != nil && !slices.Equal(m.redisTakes, taken) {

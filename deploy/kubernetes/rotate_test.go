@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // sharing has the bed's driver follow the Secret, which says this.
@@ -73,7 +74,7 @@ func (b *bed) knows(want ...string) {
 	b.t.Helper()
 	b.eventually("the passwords are "+strings.Join(want, ", "), func() error {
 		p, err := b.passwords.known()
-		if got := append([]string{p.Deployment}, p.Former...); err == nil && !slices.Equal(got, want) {
+		if got := slices.Concat([]string{p.Deployment}, p.Former, p.App); err == nil && !slices.Equal(got, want) {
 			err = errors.New("they are " + strings.Join(got, ", "))
 		}
 		return err
@@ -131,6 +132,14 @@ func TestThePasswordIsRotated(t *testing.T) {
 		t.Error("they were told, and are told again")
 	}
 
+	b.share(map[string]string{PasswordKey: "new", AppPasswordKey: "framedb-app app\n"})
+	b.knows("new", password, "app")
+	if !late() {
+		t.Error("the missing application user is not noticed")
+	}
+	b.share(map[string]string{PasswordKey: "newer", AppPasswordKey: "invalid"})
+	b.knows("newer", password, "app")
+
 	b.share(map[string]string{PasswordKey: "n e w"})
 	b.share(map[string]string{PasswordKey: "new"})
 	b.knows("new", password) // this agent gives it
@@ -163,11 +172,11 @@ func TestServersTakeANewPasswordWhileTheyRun(t *testing.T) {
 	}
 	m.start("sh", m.dir+"/"+startSentinelKey)
 	m.seen("sentinel", servers.sentinel)
-	old := Passwords{Deployment: password}
-	both := Passwords{Deployment: "another", Former: []string{password}}
+	old := Passwords{Deployment: password, App: []string{appPassword}}
+	both := Passwords{Deployment: "another", Former: []string{password}, App: []string{"app"}}
 	now := Passwords{Deployment: "another"}
 	for _, port := range []int{redisPort, sentinelPort} {
-		takes := func() []string {
+		takes := func() redisacl.Logins {
 			if port == redisPort {
 				return m.seen("redis", servers.redis).redisTakes
 			}
@@ -194,6 +203,9 @@ func TestServersTakeANewPasswordWhileTheyRun(t *testing.T) {
 			ping := func(ctx context.Context, c *redis.Client) error { return c.Ping(ctx).Err() }
 			if err := ask(ctx, m.ip, port, "", "another", ping); err != nil {
 				t.Errorf("port %d, the new one: %v", port, err)
+			}
+			if err := ask(ctx, m.ip, port, wire.AppUser, "app", ping); (err == nil) != (step.passwords.App != nil) {
+				t.Errorf("port %d, the application user: %v", port, err)
 			}
 			if err := ask(ctx, m.ip, port, "", password, ping); (err == nil) != step.old {
 				t.Errorf("port %d, the former one: %v", port, err)

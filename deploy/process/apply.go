@@ -2,12 +2,14 @@ package process
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // application is one Apply under way.
@@ -21,6 +23,8 @@ type application struct {
 	runs   map[string]bool
 	claims []deploy.Claim
 	failed map[string]error // by configuration file
+	// passwords are read once, so that all servers get the same.
+	passwords redisacl.Passwords
 }
 
 // Apply implements deploy.Driver.
@@ -51,7 +55,7 @@ func (d *Driver) begin(t *turn, name wire.ClusterName) (*application, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &application{Driver: d, turn: t, c: c, spec: c.spec, runs: map[string]bool{}, failed: map[string]error{}}, nil
+	return &application{Driver: d, turn: t, c: c, spec: c.spec, passwords: d.accepted(), runs: map[string]bool{}, failed: map[string]error{}}, nil
 }
 
 func (a *application) run(ctx context.Context) error {
@@ -64,6 +68,12 @@ func (a *application) run(ctx context.Context) error {
 	if err := a.move(); err != nil {
 		return err
 	}
+	// A server that cannot be given the passwords must not keep others from starting.
+	return errors.Join(a.updatePasswords(ctx), a.startAndEnd(ctx))
+}
+
+// startAndEnd starts the missing servers and ends the surplus ones.
+func (a *application) startAndEnd(ctx context.Context) error {
 	a.keepKnowledge(ctx)
 	if a.settled() {
 		return a.result()
@@ -203,7 +213,7 @@ func (a *application) startSentinels(ctx context.Context, told *deploy.Claim) {
 		case !knows:
 			k = newKnowledge(*told)
 		}
-		starts = append(starts, start{s, sentinelConf(&a.cfg, s, &a.spec, k, others)})
+		starts = append(starts, start{s, sentinelConf(&a.cfg, a.passwords, s, &a.spec, k, others)})
 	}
 	a.startAll(ctx, starts)
 }
@@ -263,7 +273,7 @@ func (a *application) startable(ctx context.Context) []start {
 			a.turn.reasons[s.conf()] = boot.Reason
 			continue
 		}
-		starts = append(starts, start{s, redisConf(&a.cfg, s, &a.spec, boot)})
+		starts = append(starts, start{s, redisConf(&a.cfg, a.passwords, s, &a.spec, boot)})
 	}
 	return starts
 }

@@ -27,6 +27,11 @@ func (d *Driver) ask(ctx context.Context, e wire.Endpoint, f func(context.Contex
 
 // askSlowly is ask for what takes as long as it takes: until ctx ends.
 func (d *Driver) askSlowly(ctx context.Context, e wire.Endpoint, f func(context.Context, *redis.Client) error) error {
+	return askWith(ctx, e, d.cfg.Password, f)
+}
+
+// askWith calls f with a new connection that logs in with password.
+func askWith(ctx context.Context, e wire.Endpoint, password string, f func(context.Context, *redis.Client) error) error {
 	// Dialled before the client is made, which complains to the standard log
 	// of a port where nobody listens yet.
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(e))
@@ -38,7 +43,7 @@ func (d *Driver) askSlowly(ctx context.Context, e wire.Endpoint, f func(context.
 	defer stop()
 	rdb := redis.NewClient(&redis.Options{
 		Dialer:                   func(context.Context, string, string) (net.Conn, error) { return conn, nil },
-		Password:                 d.cfg.Password,
+		Password:                 password,
 		Protocol:                 2,
 		DisableIdentity:          true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
 )
@@ -45,11 +46,13 @@ type Config struct {
 	// StorageDir holds everything of the persistent FrameDBs, their data above
 	// all. One driver at a time may use it. Default: <Dir>/.storage.
 	StorageDir string
-	// Password is asked of everyone by Redis and Sentinel. Running processes
-	// keep the one that they started with: end them before it changes.
-	// Printable ASCII without spaces, quotes and backslashes: Sentinel writes
-	// it into its file without quotes.
+	// Password is the administrative password, with which the driver and the servers
+	// log in. To change it, list the previous one in Passwords. It must pass
+	// redisconf.CheckPassword.
 	Password string
+	// Passwords returns further passwords that the servers accept; nil means none.
+	// Observe notices a change, and Apply passes it to the running servers.
+	Passwords redisacl.Source
 	// Host is the IP address that the processes listen on and announce. It
 	// holds for clusters made from now on; others keep theirs. Default 127.0.0.1.
 	Host string

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 func TestProcessIsKnownByPidStartAndBoot(t *testing.T) {
@@ -91,7 +92,7 @@ sentinel known-sentinel mymaster 127.0.0.1 8999 4c1f580e677c528449537c1d6f55581f
 		t.Fatalf("got %+v, %v", k, ok)
 	}
 	s := server{kind: sentinelServer, dir: "/d", Endpoint: wire.Endpoint{Host: "127.0.0.1", Port: 8000}}
-	conf := string(sentinelConf(&Config{Password: "new"}, s, &wire.ClusterSpec{Quorum: 3, DownAfter: 700}, k, beside{
+	conf := string(sentinelConf(&Config{Password: "new"}, redisacl.Passwords{Admin: []string{"new"}}, s, &wire.ClusterSpec{Quorum: 3, DownAfter: 700}, k, beside{
 		replicas:  []wire.Endpoint{{Host: "127.0.0.1", Port: 7000}, {Host: "127.0.0.1", Port: 7001}},
 		sentinels: map[string]wire.Endpoint{k.id: s.Endpoint, "other": {Host: "127.0.0.1", Port: 8001}},
 	}))

@@ -20,6 +20,7 @@ import (
 //
 //	<cluster>/spec.json            the spec of the last Apply
 //	<cluster>/born                 present once a Redis of it may have been started
+//	<cluster>/passwords.stamp      see stampName
 //	<cluster>/forwarder.conf       forwarderFile, with forwarder.log and forwarder.pid
 //	<cluster>/<ordinal>/ports.json memberFile
 //	<cluster>/<ordinal>/redis.conf, redis.log, redis.pid, appendonlydir/

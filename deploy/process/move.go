@@ -20,7 +20,7 @@ func (a *application) move() error {
 		k, knows, err := readKnowledge(s.conf())
 		if knows {
 			k.claim.Master.Host = a.cfg.Host
-			err = writeFile(s.conf(), sentinelConf(&a.cfg, s, &a.spec, k, beside{}))
+			err = writeFile(s.conf(), sentinelConf(&a.cfg, a.passwords, s, &a.spec, k, beside{}))
 		}
 		if err != nil {
 			return err

@@ -145,7 +145,7 @@ func (d *Driver) ensurePort(ctx context.Context, s server, port *int, base int) 
 func (a *application) writeFirstSentinels() error {
 	for _, m := range a.c.members {
 		s := m.sentinel()
-		conf := sentinelConf(&a.cfg, s, &a.spec, newKnowledge(*newestOf(a.c, 0)), beside{})
+		conf := sentinelConf(&a.cfg, a.passwords, s, &a.spec, newKnowledge(*newestOf(a.c, 0)), beside{})
 		if err := writeFile(s.conf(), conf); err != nil {
 			return err
 		}

@@ -3,16 +3,20 @@ package process
 import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
 // commonConf begins a file with the directives that Redis and Sentinel share.
-func commonConf(s server, password string) *redisconf.File {
+func commonConf(s server, p redisacl.Passwords) *redisconf.File {
 	f := new(redisconf.File)
 	f.Set("bind", s.Host)
 	f.Set("port", s.Port)
 	f.Set("protected-mode", "yes")
-	f.Set("requirepass", redisconf.Quoted(password))
+	f.Set("requirepass", redisconf.Quoted(p.Admin[0]))
+	if !onlyOne(p) {
+		p.Logins().Configure(f, s.appRules())
+	}
 	f.Set("daemonize", "no")
 	f.Set("supervised", "no")
 	f.Set("dir", redisconf.Quoted(s.dir))
@@ -26,8 +30,8 @@ func commonConf(s server, password string) *redisconf.File {
 // redisConf is the configuration of a member. It is written afresh before each
 // start, because Sentinel rewrites the file when it makes the member master or
 // replica.
-func redisConf(cfg *Config, s server, spec *wire.ClusterSpec, boot deploy.Boot) []byte {
-	f := commonConf(s, cfg.Password)
+func redisConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, boot deploy.Boot) []byte {
+	f := commonConf(s, p)
 	f.Set("masterauth", redisconf.Quoted(cfg.Password))
 	f.Set("unixsocket", redisconf.Quoted(s.socket))
 	f.Set("unixsocketperm", 777)

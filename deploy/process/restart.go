@@ -61,6 +61,9 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	if err := a.observe(); err != nil {
 		return err
 	}
+	if err := a.updatePasswords(ctx); err != nil {
+		return err
+	}
 	return a.restart(ctx, m)
 }
 

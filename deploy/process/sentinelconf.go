@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // knowledge is what a Sentinel has learnt and keeps in its file. It survives
@@ -81,9 +82,9 @@ type beside struct {
 // it could fail over to nobody. Those that are members no more it is not told
 // of: a Sentinel that still counts them may find no majority, and one that
 // meets another cluster's server at an old address joins the two.
-func sentinelConf(cfg *Config, s server, spec *wire.ClusterSpec, k knowledge, others beside) []byte {
+func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, k knowledge, others beside) []byte {
 	const of = wire.MasterName
-	f := commonConf(s, cfg.Password)
+	f := commonConf(s, p)
 	f.Set("sentinel myid", k.id)
 	f.Set("sentinel announce-ip", s.Host)
 	f.Set("sentinel announce-port", s.Port)

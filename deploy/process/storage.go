@@ -36,7 +36,8 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 	}
 	seen := deploy.Storage{
 		Exists: true, Running: running, Host: srv.Host, Port: srv.Port, Node: d.cfg.Node,
-		Wanted: wire.StorageReplicas{TiDB: 1}, NeedsApply: !running || !s.noted(), Reason: t.reasons[srv.conf()],
+		Wanted: wire.StorageReplicas{TiDB: 1}, NeedsApply: !running || !s.noted() || !stamped(s.dir, d.accepted()),
+		Reason: t.reasons[srv.conf()],
 	}
 	switch {
 	case running:

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/redisacl"
 )
 
 // restartGrace is how long a database has to end in order before it is killed,
@@ -64,7 +65,8 @@ func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.
 		return err
 	}
 	defer d.give(t)
-	a := &storageApply{Driver: d, turn: t, spec: spec, to: d.passwords(password)}
+	accepted := d.accepted()
+	a := &storageApply{Driver: d, turn: t, spec: spec, to: databasePasswords(password, accepted.Admin)}
 	procs, err := d.scanStorage()
 	if err != nil {
 		return err
@@ -72,7 +74,7 @@ func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.
 	if a.s, err = d.loadStorage(id, procs); err != nil {
 		return err
 	}
-	if err := a.run(ctx); err != nil {
+	if err := a.run(ctx, accepted); err != nil {
 		t.reasons[a.s.server().conf()] = wire.AsError(err).Message
 		return err
 	}
@@ -80,16 +82,20 @@ func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.
 	return nil
 }
 
-// passwords has the deployment's in the place of the empty one.
-func (d *Driver) passwords(p deploy.StoragePassword) sqlstore.Passwords {
-	to := sqlstore.Passwords{Password: orElse(p.Password, d.cfg.Password)}
-	if p.Changing {
-		to.Former, to.HasFormer = orElse(p.Former, d.cfg.Password), true
+// databasePasswords replaces an empty password by the deployment's, which is admin[0].
+// Such a database also follows a rotation of the deployment's password.
+func databasePasswords(p deploy.StoragePassword, admin []string) sqlstore.Passwords {
+	to := sqlstore.Passwords{Password: orElse(p.Password, admin[0])}
+	switch {
+	case p.Changing:
+		to.Former, to.HasFormer = orElse(p.Former, admin[0]), true
+	case p.Password == "" && len(admin) > 1:
+		to.Former, to.HasFormer = admin[1], true
 	}
 	return to
 }
 
-func (a *storageApply) run(ctx context.Context) error {
+func (a *storageApply) run(ctx context.Context, accepted redisacl.Passwords) error {
 	var err error
 	if a.db, err = a.cfg.database(a.s.file.Kind); err != nil {
 		return err
@@ -97,6 +103,14 @@ func (a *storageApply) run(ctx context.Context) error {
 	if err := a.prepare(ctx); err != nil {
 		return err
 	}
+	if stamped(a.s.dir, accepted) {
+		return a.ensureServer(ctx)
+	}
+	return stampAfter(a.s.dir, accepted, func() error { return a.ensureServer(ctx) })
+}
+
+// ensureServer makes the server run with the wanted configuration and passwords.
+func (a *storageApply) ensureServer(ctx context.Context) error {
 	conf, err := a.db.config(a.s, &a.spec)
 	if err != nil {
 		return err

@@ -1,6 +1,19 @@
 package resp
 
-import "github.com/framedb/framedb/client/wire"
+import (
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// SplitLogin splits "framedb-app <password>" and ignores further lines. Any other
+// value is a password of the default user, for which user is empty.
+func SplitLogin(login string) (user, password string) {
+	if words := strings.Fields(login); len(words) > 1 && words[0] == wire.AppUser {
+		return words[0], words[1]
+	}
+	return "", login
+}
 
 // Login authenticates and reads one reply for each of the further commands, in
 // one round trip. Without a password nothing is sent for it.
@@ -8,7 +21,9 @@ import "github.com/framedb/framedb/client/wire"
 // Errors: the Error of the first command that the server refuses, beside the
 // replies of the others.
 func (c *Conn) Login(password string, then ...[]string) ([]any, error) {
-	if password != "" {
+	if user, secret := SplitLogin(password); user != "" {
+		c.Command("AUTH", user, secret)
+	} else if password != "" {
 		c.Command("AUTH", password)
 	}
 	for _, cmd := range then {

@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import datetime
 import io
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -146,6 +147,24 @@ def test_a_wrong_password_is_told_at_once(agent: Agent, source: str) -> None:
     with framedb.connect(agent.addr, password="wrong") as db, pytest.raises(framedb.PermissionDeniedError) as e:
         db.put(source, PICTURE)
     assert "password" in str(e.value)
+
+
+def test_the_application_user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    login = tmp_path / "app-password"
+    login.write_text("framedb-app new\nframedb-app old\n")
+    monkeypatch.setenv("FRAMEDB_PASSWORD_FILE", str(login))
+    agent = Agent(FRAMEDB_APP_PASSWORD_FILE=str(login))
+    try:
+        with framedb.connect(agent.start().addr) as db:
+            db.create_cluster("alpha")
+            db.map("camera")
+            with db.consume("camera") as frames:
+                key = db.put("camera", PICTURE)
+                assert [frame.key for frame in frames.take(timeout=60)] == [key]
+                assert close(db.get(key).numpy(), PICTURE)
+            assert db._data.is_direct
+    finally:
+        agent.remove()
 
 
 def test_buffers_with_gaps(db: framedb.FrameDB, source: str) -> None:

@@ -42,7 +42,7 @@ class Connection:
         self.sent = False  # whether the last pipeline left this program
         if password:
             try:
-                self.execute("AUTH", password)
+                self.execute("AUTH", *_login(password))
             except BaseException:
                 self.close()
                 raise
@@ -149,3 +149,9 @@ def read_exactly(stream: BinaryIO, size: int) -> memoryview:
             raise ConnectionResetError(f"the connection was closed after {at} of {size} bytes")
         at += n
     return view.toreadonly()
+
+
+def _login(password: str) -> list[str]:
+    """Return the arguments of AUTH. "framedb-app <password>" selects the restricted user for applications."""
+    words = password.split()
+    return words[:2] if words[:1] == ["framedb-app"] else [password]

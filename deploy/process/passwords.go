@@ -1,0 +1,137 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/deploy/sockets"
+)
+
+// stampName is a file in the directory of a cluster or database. It holds a hash of
+// the passwords that the running servers were last given. It is empty during a
+// change, and absent while Config.Password is the only password.
+const stampName = "passwords.stamp"
+
+// accepted returns the passwords that servers should accept now.
+func (d *Driver) accepted() redisacl.Passwords { return d.cfg.Passwords.Including(d.cfg.Password) }
+
+func onlyOne(p redisacl.Passwords) bool { return len(p.Admin) == 1 && len(p.App) == 0 }
+
+// stampOf includes the rules, so that an upgrade that changes them reaches running servers.
+func stampOf(p redisacl.Passwords) string {
+	return redisacl.Hash(fmt.Sprintf("%q %q %q", p, redisacl.Redis, redisacl.Sentinel))
+}
+
+// stamped reports whether the servers in dir have been given p.
+func stamped(dir string, p redisacl.Passwords) bool {
+	have, err := os.ReadFile(filepath.Join(dir, stampName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return onlyOne(p)
+	}
+	return string(have) == stampOf(p)
+}
+
+// stampAfter runs change and, if it succeeds, records that the servers in dir have p.
+// An interrupted change is repeated even if the passwords are changed back.
+func stampAfter(dir string, p redisacl.Passwords, change func() error) error {
+	path := filepath.Join(dir, stampName)
+	if err := writeFile(path, nil); err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		return err
+	}
+	if onlyOne(p) {
+		return sockets.Remove(path)
+	}
+	return writeFile(path, []byte(stampOf(p)))
+}
+
+// updatePasswords gives the passwords to the running servers. Each step finishes on
+// all servers before the next begins, so they can always log in to each other.
+func (a *application) updatePasswords(ctx context.Context) error {
+	if stamped(a.c.dir, a.passwords) {
+		return nil
+	}
+	var running []server
+	for _, m := range a.c.members {
+		running = append(running, m.redis(a.Driver), m.sentinel())
+	}
+	running = slices.DeleteFunc(running, func(s server) bool { return !a.runs[s.conf()] })
+	return stampAfter(a.c.dir, a.passwords, func() error {
+		for _, step := range []passwordStep{a.addLogins, a.useOwnPassword, a.dropOtherLogins} {
+			if err := errors.Join(parallel(running, func(s server) error { return a.runStep(ctx, s, step) })...); err != nil {
+				return err
+			}
+		}
+		a.log.Info("passwords updated", "cluster", a.c.name, "administrative", len(a.passwords.Admin), "application", len(a.passwords.App))
+		return nil
+	})
+}
+
+type passwordStep func(context.Context, *redis.Client, server) error
+
+// runStep logs in with the first password that works: after a restart of the agent
+// a server may know only the former one.
+func (a *application) runStep(ctx context.Context, s server, step passwordStep) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
+	defer cancel()
+	for _, password := range a.passwords.Admin {
+		err = askWith(ctx, s.Endpoint, password, func(ctx context.Context, rdb *redis.Client) error { return step(ctx, rdb, s) })
+		if !redis.HasErrorPrefix(err, "WRONGPASS") {
+			break
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	var refusal redis.Error
+	if !errors.As(err, &refusal) {
+		err = errors.New("it does not answer") // the text goes into the cluster's status, so it must not vary
+	}
+	return wire.Errorf(wire.CodeUnavailable, "update the passwords of %s at %s: %v", s.kind, address(s.Endpoint), err)
+}
+
+func (a *application) addLogins(ctx context.Context, rdb *redis.Client, s server) error {
+	have, err := redisacl.Read(ctx, rdb)
+	if err != nil {
+		return err
+	}
+	return a.passwords.Logins().With(have).Apply(ctx, rdb, s.appRules())
+}
+
+// useOwnPassword makes a server log in to the others with this agent's password.
+func (a *application) useOwnPassword(ctx context.Context, rdb *redis.Client, s server) error {
+	if s.kind == redisServer {
+		return rdb.ConfigSet(ctx, "masterauth", a.cfg.Password).Err()
+	}
+	// Setting a password closes the Sentinel's connections, even if it is the same.
+	have, err := rdb.Do(ctx, "SENTINEL", "CONFIG", "GET", "sentinel-pass").StringSlice()
+	if err != nil || slices.Equal(have, []string{"sentinel-pass", a.cfg.Password}) {
+		return err
+	}
+	if err := rdb.Do(ctx, "SENTINEL", "SET", wire.MasterName, "auth-pass", a.cfg.Password).Err(); err != nil {
+		return err
+	}
+	return rdb.Do(ctx, "SENTINEL", "CONFIG", "SET", "sentinel-pass", a.cfg.Password).Err()
+}
+
+func (a *application) dropOtherLogins(ctx context.Context, rdb *redis.Client, s server) error {
+	return a.passwords.Logins().Apply(ctx, rdb, s.appRules())
+}
+
+func (s server) appRules() redisacl.Rules {
+	if s.kind == redisServer {
+		return redisacl.Redis
+	}
+	return redisacl.Sentinel
+}
