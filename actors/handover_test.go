@@ -68,23 +68,85 @@ func TestAReplacedMasterTakesNoWriteAfterItsPause(t *testing.T) {
 }
 
 // While an older agent is registered, SENTINEL FAILOVER is allowed. The owner
-// then pauses the old master as soon as it hears of the failover.
+// then pauses the old master as soon as it hears of the failover. Sentinel would
+// leave it only 0.1 s for that, so the test delays the promotion until the pause.
 func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t))
 	b.oldAgents.Store(true)
-	b.start().create("alpha", spec(3))
+	patient := spec(3)
+	patient.DownAfter, patient.FailoverTimeout = 60_000, 180_000
+	b.start().create("alpha", patient)
 	before := b.ready("alpha").Status.Master
+	old := b.at(b.member(before))
+	atAll := func(command ...any) {
+		t.Helper()
+		for _, row := range b.store.View().InstancesOf("alpha") {
+			if err := b.at(*row).Do(t.Context(), command...).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	sentinels := b.sentinels("alpha")
 	w := b.write(sentinels)
 	w.await(200)
 	b.replicated("alpha")
 	c := sentinel.New(sentinel.Config{Password: password})
 	defer c.Close()
+	eventually(t, func() error {
+		if !strings.Contains(b.sentinel(sentinels[0]).ClientList(t.Context()).Val(), " sub=3 ") {
+			return errors.New("the owner has not subscribed to failovers")
+		}
+		return nil
+	})
+	atAll("ACL", "SETUSER", "default", "-slaveof") // Sentinel promotes with this command
+	atAll("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 1_000_000)
 	eventually(t, func() error { return c.Failover(t.Context(), sentinels[:1]) })
+	b.awaitCommand(old, "CLIENT PAUSE 3000 WRITE")  // at Sentinel's announcement
+	b.awaitCommand(old, "CLIENT PAUSE 10000 WRITE") // renewed while Sentinel waits
+	chosen := b.chosenReplica(c, sentinels[0])
+	eventually(t, func() error {
+		if want, have := old.DBSize(t.Context()).Val(), chosen.DBSize(t.Context()).Val(); want == 0 || have != want {
+			return fmt.Errorf("the chosen replica has %d of %d keys", have, want)
+		}
+		return nil
+	})
+	atAll("ACL", "SETUSER", "default", "+slaveof")
+	if err := chosen.Do(t.Context(), "REPLICAOF", "NO", "ONE").Err(); err != nil {
+		t.Fatal(err)
+	}
 	b.newMaster("alpha", before)
 	w.await(200)
 	w.expectAll(b.at(b.member(b.store.cluster("alpha").Status.Master)))
+}
+
+// awaitCommand waits until a command is in the slow log of a server.
+func (b *bed) awaitCommand(rdb *redis.Client, command string) {
+	b.t.Helper()
+	eventually(b.t, func() error {
+		entries, err := rdb.SlowLogGet(b.t.Context(), -1).Result()
+		for _, e := range entries {
+			if strings.Join(e.Args, " ") == command {
+				return nil
+			}
+		}
+		return fmt.Errorf("%s was not executed (%v)", command, err)
+	})
+}
+
+// chosenReplica waits until a Sentinel has chosen the replica to promote.
+func (b *bed) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *redis.Client) {
+	b.t.Helper()
+	eventually(b.t, func() error {
+		for _, r := range c.Ask(b.t.Context(), []wire.Endpoint{at})[0].Replicas {
+			if strings.Contains(r.Flags, "promoted") {
+				chosen = b.redis("tcp", fmt.Sprintf("%s:%d", r.Host, r.Port))
+				return nil
+			}
+		}
+		return errors.New("no replica is chosen")
+	})
+	return chosen
 }
 
 func TestAHandOverLosesNoWrite(t *testing.T) {
