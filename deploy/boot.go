@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Claim is what one running Sentinel says of the master.
+// Claim is the master that one running Sentinel reports.
 type Claim struct {
 	Master wire.Endpoint
 	Epoch  uint64 // Sentinel's config-epoch: the newest wins
@@ -24,12 +24,12 @@ type Boot struct {
 	ReplicaOf *wire.Endpoint
 }
 
-// Peer is a member as it was just seen.
+// Peer is the observed state of a member.
 type Peer struct {
 	Ordinal int
 	wire.Endpoint
 	Running bool
-	// Empty says that it runs and has nothing to lose; see NeverSynced.
+	// Empty reports that the member runs but has no data; see NeverSynced.
 	Empty bool
 }
 
@@ -55,16 +55,16 @@ func NewestMaster(claims []Claim) (newest Claim, ok bool) {
 	return newest, ok
 }
 
-// DecideBoot says how the member self, which does not run, may start. fresh
-// says that no member of the cluster ever started, claims are what the running
-// Sentinels say, peers are the other members.
+// DecideBoot decides how the stopped member self may start. fresh is true if no member of
+// the cluster has ever started, claims come from the running Sentinels, and peers are the
+// other members.
 //
-// A member starts as master only when it cannot wipe anybody: in a fresh
-// cluster, as the only member, or when Sentinel names it and nobody else runs.
-// Empty members do not count: promoting one would wipe the master's backup.
-// A master that died while others live comes back empty, so it waits until
-// Sentinel has promoted one that has the data, and then follows that one.
-// What could not be seen never starts a master.
+// A member starts as master only if that cannot wipe another member's data: in a fresh
+// cluster, as the only member, or when Sentinel names it and no other member runs. Empty
+// members do not count, because promoting one would wipe the master's backup. A master
+// that died while others survived comes back empty, so it waits until Sentinel has
+// promoted a member with data and then follows that one. A failed observation never leads
+// to a new master.
 func DecideBoot(self Peer, fresh bool, claims []Claim, peers []Peer) Boot {
 	if fresh {
 		return bootFresh(self, peers)
@@ -82,7 +82,7 @@ func DecideBoot(self Peer, fresh bool, claims []Claim, peers []Peer) Boot {
 	return bootByClaim(self, newest.Master, peers)
 }
 
-// bootFresh: member 0 is the first master.
+// bootFresh makes member 0 the first master.
 func bootFresh(self Peer, peers []Peer) Boot {
 	if self.Ordinal == 0 {
 		return Boot{}

@@ -6,32 +6,31 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// StorageDriver deploys persistent FrameDBs. All methods are safe for
-// concurrent use, for one FrameDB too, idempotent, and return when what they
-// were asked is done or ctx ends. An error means "could not see" or "could not
-// do", never "is wrong".
+// StorageDriver deploys persistent instances. All methods are idempotent and safe for
+// concurrent use, even on the same instance. They return when the work is done or ctx
+// ends. An error means that an observation or action failed, never that the instance is
+// unhealthy.
 type StorageDriver interface {
-	// ObserveStorage tells what there is of it now. One of which there is
-	// nothing gives a zero Storage and no error.
+	// ObserveStorage returns the current state of an instance. If the instance does not exist,
+	// it returns a zero Storage and no error.
 	ObserveStorage(ctx context.Context, id wire.FrameDBID) (Storage, error)
-	// ApplyStorage makes its servers run with the spec, and have the password.
-	// It never deletes data. It does not wait until they are ready.
+	// ApplyStorage runs the instance's servers with the given spec and password. It never
+	// deletes data and does not wait until they are ready.
 	//
-	// Errors: ErrInvalidArgument (a part of the spec that the driver cannot
-	// bring about; Field says which), ErrConflict (something under its name is
-	// somebody else's), ErrDiskFull, ErrUnavailable, ErrOperatorMissing (the
-	// cluster has no TiDB Operator v2), ctx's.
+	// Errors: ErrInvalidArgument (the driver does not support the part of the spec in Field),
+	// ErrConflict (a foreign object has the instance's name), ErrDiskFull, ErrUnavailable,
+	// ErrOperatorMissing (TiDB Operator v2 is not installed), ctx's.
 	ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.StorageSpec, password StoragePassword) error
-	// RemoveStorage ends everything of it and deletes its data. Nothing to
-	// remove is success.
+	// RemoveStorage stops an instance and deletes its data. It succeeds if the instance does
+	// not exist.
 	RemoveStorage(ctx context.Context, id wire.FrameDBID) error
-	// StorageNodeBound reports whether what was deployed, its data with it, is
-	// on this machine alone: no other node ever takes it over.
+	// StorageNodeBound reports whether instances and their data are tied to this machine, so
+	// that no other node can take them over.
 	StorageNodeBound() bool
 }
 
-// StoragePassword is the password that the database is to have. The empty one
-// is the deployment's.
+// StoragePassword is the desired password of a database. An empty password stands for the
+// deployment's.
 type StoragePassword struct {
 	Password string
 	// Former is the one that the database may still have, if Changing.
@@ -39,18 +38,17 @@ type StoragePassword struct {
 	Changing bool
 }
 
-// Storage is what was observed of a persistent FrameDB.
+// Storage is the observed state of a persistent instance.
 type Storage struct {
-	// Exists is true when there is anything of it.
+	// Exists is true if any part of the instance exists.
 	Exists bool
-	// Running is true when a server was positively seen.
+	// Running is true if a running server was observed.
 	Running bool
 	Host    string
 	Port    int
 	Socket  string        // unix socket, on Node; empty where there is none
-	Node    wire.NodeName // where it is, if on one node
-	// Engine and Version are what the server, or who deployed it, says of
-	// itself; empty while not known.
+	Node    wire.NodeName // set if the instance is on a single node
+	// Engine and Version come from the server or its operator. They are empty while unknown.
 	Engine  wire.Engine
 	Version string
 	// Wanted and Ready count the servers of each kind.

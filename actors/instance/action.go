@@ -10,28 +10,28 @@ import (
 
 // Action is one step of a plan.
 type Action interface {
-	// String says in a few words what is done, for the log and for reasons.
+	// String describes the action in a few words, for logs and reasons.
 	String() string
 }
 
-// Apply has the driver bring about a spec.
+// Apply passes a spec to the driver.
 type Apply struct {
 	Spec wire.ClusterSpec
-	// Generation is the one that the spec fulfils; 0 when it is held back,
-	// because members that are to leave have to stay a while.
+	// Generation is the generation of Spec. It is 0 if Spec was enlarged because surplus
+	// members cannot leave yet.
 	Generation uint64
 }
 
 // Failover asks Sentinel to make another member master.
 type Failover struct {
-	// Sentinels are those that would choose well; one of them is asked.
+	// Sentinels lists the Sentinels that would choose a suitable replica. One of them is
+	// asked.
 	Sentinels []wire.Endpoint
-	// Pause is a living master that hands over, else zero. Its writes are held
-	// until it follows its successor or has ended, so that none is acknowledged
-	// and then lost.
+	// Pause is the running master that hands over, or zero. Its writes are paused until it
+	// follows its successor or stops, so no acknowledged write is lost.
 	Pause wire.Endpoint
-	// Heirs are the replicas that may be chosen then. The failover starts when
-	// they have all that the master took.
+	// Heirs are the replicas that Sentinel may choose. The failover starts once they have all
+	// of the master's writes.
 	Heirs []wire.Endpoint
 	// Fence says that the paused master is fenced as well; see fence.go.
 	Fence bool
@@ -49,13 +49,13 @@ type Unfence struct {
 	Redis  wire.Endpoint
 }
 
-// Follow has a former master follow the one that Sentinel named in its place.
+// Follow makes a former master a replica of its successor.
 type Follow struct {
 	Member        wire.FrameDBID
 	Redis, Master wire.Endpoint
 }
 
-// Restart has the driver start a member's Redis anew, as a replica.
+// Restart restarts a member's Redis as a replica.
 type Restart struct{ Member wire.FrameDBID }
 
 // SentinelSet changes settings at one Sentinel.
@@ -88,7 +88,7 @@ type ServeTag struct {
 	Member wire.FrameDBID
 }
 
-// Purge removes everything of the cluster, then its row.
+// Purge removes the cluster's servers and data, and then its row.
 type Purge struct{}
 
 func (a Apply) String() string         { return fmt.Sprintf("deploy %d members", a.Spec.Replicas) }
@@ -101,6 +101,6 @@ func (a SentinelSet) String() string   { return fmt.Sprintf("set up the Sentinel
 func (a SentinelReset) String() string { return fmt.Sprintf("reset the Sentinel of %s", a.Member) }
 func (a ConfigSet) String() string     { return fmt.Sprintf("set up %s", a.Member) }
 func (a ServeTag) String() string {
-	return fmt.Sprintf("lead the socket of %s to %s", a.Tag, a.Member)
+	return fmt.Sprintf("point the socket of %s at %s", a.Tag, a.Member)
 }
 func (a Purge) String() string { return "remove the cluster" }

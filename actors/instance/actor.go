@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Instance is the actor of one cluster. Its fields are lost at a restart; what
-// has to outlive one is in the Record.
+// Instance is the actor of one cluster. A restart resets its fields, so lasting state is
+// kept in the Record.
 type Instance struct {
 	cfg       Config
 	loop      *round.Loop[seen]

@@ -2,21 +2,21 @@ package instance
 
 import "github.com/framedb/framedb/client/wire"
 
-// asked is a Handover and who waits for it.
-type asked struct {
+// handoverRequest is a Handover and the channel for its result.
+type handoverRequest struct {
 	Handover            // belongs to the holder of the turn
 	answer   chan error // gets one value
 }
 
-// HandOver asks for another master: to, or any member that is in sync if to is
-// empty. The channel gets one value, after the round that saw the new master or
-// refused. withdraw ends the request; a failover that has begun goes on.
+// HandOver requests that member to becomes master, or any synced replica if to is empty.
+// The channel receives one value, after the round that observed the new master or refused
+// the request. withdraw cancels the request, but not a failover that has begun.
 //
 // Errors: ErrConflict (there is one member, the member is not in sync, or
 // another request is under way), ErrInvalidArgument (no such member),
 // ErrUnavailable (the Sentinels do not agree on a master), that of Close.
 func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
-	asks := &asked{Handover{To: to}, make(chan error, 1)}
+	asks := &handoverRequest{Handover{To: to}, make(chan error, 1)}
 	r.mu.Lock()
 	busy := r.asks != nil
 	if !busy {
@@ -31,15 +31,15 @@ func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func
 	return asks.answer, func() { r.endHandover(asks, nil) }
 }
 
-// asking returns the request that waits, nil if there is none.
-func (r *Record) asking() *asked {
+// pendingHandover returns the pending request, or nil.
+func (r *Record) pendingHandover() *handoverRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.asks
 }
 
-// decided tells who waits for a request what a round came to.
-func (r *Record) decided(asks *asked, d Decision) {
+// decided records a round's decision and answers the request if it is over.
+func (r *Record) decided(asks *handoverRequest, d Decision) {
 	if asks == nil {
 		return
 	}
@@ -49,7 +49,7 @@ func (r *Record) decided(asks *asked, d Decision) {
 	}
 }
 
-func (r *Record) endHandover(asks *asked, err error) {
+func (r *Record) endHandover(asks *handoverRequest, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if asks != nil && r.asks == asks {

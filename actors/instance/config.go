@@ -1,7 +1,6 @@
-// Package instance is the actor that keeps one FrameDB cluster in line with
-// the store: it observes, plans and acts, again and again. The plan is a pure
-// function of what was observed; nothing is remembered that could be looked
-// at.
+// Package instance is the actor that reconciles one cluster with the store. In each round
+// it observes, plans and acts. The plan is a pure function of the observation, and the
+// actor remembers nothing that it can observe.
 package instance
 
 import (
@@ -27,27 +26,27 @@ type Store interface {
 
 // Tags decides which cluster of the node serves a node tag.
 type Tags interface {
-	// Serves reports whether the cluster does.
+	// Serves reports whether the cluster serves the tag.
 	Serves(tag wire.NodeTag, cluster wire.ClusterName) bool
-	// Point leads the tag's socket to the cluster's member, unless another
-	// cluster serves the tag by now.
+	// Point links the tag's socket to the cluster's member, unless another cluster now serves
+	// the tag.
 	Point(ctx context.Context, tag wire.NodeTag, cluster wire.ClusterName, member wire.FrameDBID) error
 }
 
-// Lease says until when this node may act on what its store shows. It is that
-// of the node, for all clusters.
+// Lease limits how long this node may act on its view of the store. All clusters of a node
+// share one lease.
 type Lease interface {
-	// Hold has the lease renewed until release is called, and returns a context
-	// that ends when it could not be, or with ctx. The store's View then
-	// contains all that was acknowledged before Hold was called.
+	// Hold keeps renewing the lease until release is called. The returned context ends with
+	// ctx or when a renewal fails. After Hold returns, the store's View contains every write
+	// acknowledged before the call.
 	//
-	// Errors: that of the store, which could not confirm; ctx's.
+	// Errors: the store's, if it cannot confirm the lease; ctx's.
 	Hold(ctx context.Context) (held context.Context, release func(), err error)
-	// Stands reports whether it stands at this moment.
+	// Stands reports whether the lease is valid now.
 	Stands() bool
 }
 
-// Observer hears what an instance does, for metrics. It must not block.
+// Observer receives events for metrics. It must not block.
 type Observer interface {
 	// Round is called after each round.
 	Round(took time.Duration, err error)
@@ -55,16 +54,16 @@ type Observer interface {
 	Published(n int)
 }
 
-// Config says which cluster an actor works on, and with what.
+// Config holds an actor's cluster and dependencies.
 type Config struct {
-	// Context ends every job; Jobs counts those that run.
+	// Context cancels all jobs, and Jobs counts the running ones.
 	Context context.Context
 	Jobs    *sync.WaitGroup
 
 	Cluster   wire.ClusterName
 	Namespace string
-	// Node works on the cluster while it owns it in Epoch, and nothing is done
-	// before Begin, when a former owner has stopped for certain.
+	// Node manages the cluster while it owns it in Epoch. It waits until Begin, when any
+	// former owner has certainly stopped.
 	Node  wire.NodeName
 	Epoch uint64
 	Begin time.Time
@@ -91,22 +90,21 @@ type Config struct {
 	Timing    Timing
 }
 
-// Timing says how often an instance looks.
+// Timing holds the intervals and time limits of rounds.
 type Timing struct {
-	// Ready is the pause between rounds while all is well. Shorter finds a dead
-	// process earlier and asks Redis more often. Default 5 s; kept apart by up
-	// to a fifth at random, so that instances do not march in step.
+	// Ready is the pause between rounds of a healthy cluster. A shorter one finds dead
+	// processes sooner but queries Redis more often. Default 5 s, with up to 20% jitter.
 	Ready time.Duration
 	// Unready is the pause while something is wrong. Default 1 s.
 	Unready time.Duration
-	// Acted is the pause after something was done. Default 200 ms; it doubles up
-	// to Unready while there is always something to do.
+	// Acted is the pause after a round that changed something. Default 200 ms. It doubles up
+	// to Unready while rounds keep acting.
 	Acted time.Duration
 	// Round bounds one round. Default 2 min: a driver may have to start many
 	// processes.
 	Round time.Duration
-	// Goodbye bounds how long the end of a cluster waits until its writers were
-	// told where to write from now on. Default 2 s.
+	// Goodbye bounds how long a removal waits until writers have been sent their new routes.
+	// Default 2 s.
 	Goodbye time.Duration
 }
 
@@ -118,7 +116,7 @@ func DefaultTiming() Timing {
 	}
 }
 
-// Pauses are those between rounds.
+// Pauses returns the pauses between rounds.
 func (t Timing) Pauses() round.Pauses {
 	return round.Pauses{Ready: t.Ready, Unready: t.Unready, Acted: t.Acted}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// askTimeout bounds one dial and one answer of a member: far above what a live
-// one takes, and short enough that a round with a dead one goes on.
+// askTimeout bounds one dial and one reply. It is ample for a healthy member, and short
+// enough that a dead one does not stall the round.
 const askTimeout = time.Second
 
 // Conns keeps connections to the members of one cluster. Safe for concurrent
@@ -31,8 +31,8 @@ func NewConns(password string) *Conns {
 	return &Conns{password: password, clients: map[wire.Endpoint]*redis.Client{}}
 }
 
-// At returns the client of one member. It is closed when the member is not
-// kept any more. After Close it fails every command.
+// At returns the client of one member. The client is closed when Keep omits the member,
+// and by Close.
 func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,13 +42,12 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	rdb := redis.NewClient(&redis.Options{
 		Addr:     net.JoinHostPort(e.Host, strconv.Itoa(e.Port)),
 		Password: c.password,
-		// The caller goes on in its next round; a second try here would only
-		// make this one longer.
+		// The next round retries. A retry here would only prolong this one.
 		MaxRetries:               -1,
-		ReadBufferSize:           4 << 10, // answers are short, and kept connections many
+		ReadBufferSize:           4 << 10, // replies are short, and there are many connections
 		WriteBufferSize:          4 << 10,
 		PoolSize:                 2,
-		PipelinePoolSize:         -1, // none beside it, whose connections have 256 KiB each
+		PipelinePoolSize:         -1, // no separate pool: its connections take 256 KiB each
 		MaxIdleConns:             2,
 		DialTimeout:              askTimeout,
 		ReadTimeout:              askTimeout,
@@ -66,7 +65,7 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	return rdb
 }
 
-// Keep closes the connections to all others.
+// Keep closes the connections to all members that are not in list.
 func (c *Conns) Keep(list []wire.Endpoint) {
 	keep := map[wire.Endpoint]bool{}
 	for _, e := range list {

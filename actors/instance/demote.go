@@ -11,24 +11,24 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// How long a master that is replaced holds its writes back. The pause ends when
-// it follows its successor.
+// These limit how long writes are paused on a master that is being replaced. The pause
+// ends early when it follows its successor.
 const (
-	// failoverBegins is for a failover that may still be given up.
+	// failoverBegins applies to a failover that may still be aborted.
 	failoverBegins = 3 * time.Second
-	// handover is for one that was planned or has a successor already. Sentinel
-	// needs one to three seconds; if no agent does it, it takes 8 s to tell the old
-	// master.
+	// handover applies to a planned failover, or once a successor exists. Sentinel needs one
+	// to three seconds to promote, and 8 s to demote the old master if no agent does.
 	handover = 10 * time.Second
-	// catchUp is how long replicas have for the last writes, which they mostly have
-	// within a millisecond.
+	// catchUp is how long replicas may take to receive the last writes. They usually need a
+	// millisecond.
 	catchUp = time.Second
 )
 
-// failover has one of the Sentinels start a failover. A living master holds its
-// writes from before, so that its successor has them all.
+// failover asks one Sentinel to start a failover. It first pauses writes on a running
+// master, so that the successor has them all.
 func (w *worker) failover(ctx context.Context, a Failover) error {
 	if a.Pause.Port == 0 {
 		return w.cfg.Sentinels.FailoverAsAgent(ctx, a.Sentinels)
@@ -55,8 +55,8 @@ func pauseWrites(ctx context.Context, rdb *redis.Client, d time.Duration) error 
 	return rdb.Do(ctx, "CLIENT", "PAUSE", d.Milliseconds(), "WRITE").Err()
 }
 
-// holdWrites pauses the writes of a master. A replica would hold back what it is
-// sent, too: one that has become a replica by now goes on.
+// holdWrites pauses writes on a master. If the server has become a replica, it lifts the
+// pause, which would also block replication.
 func holdWrites(ctx context.Context, rdb *redis.Client, d time.Duration) error {
 	if err := pauseWrites(ctx, rdb, d); err != nil {
 		return err
@@ -68,7 +68,7 @@ func holdWrites(ctx context.Context, rdb *redis.Client, d time.Duration) error {
 	return err
 }
 
-// caughtUp waits until all heirs have what the paused master took.
+// caughtUp waits until all heirs have reached the offset of the paused master.
 func (w *worker) caughtUp(ctx context.Context, a Failover) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUp)
 	defer cancel()
@@ -80,8 +80,6 @@ func (w *worker) caughtUp(ctx context.Context, a Failover) error {
 	if err != nil {
 		return err
 	}
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
 	for _, heir := range a.Heirs {
 		for {
 			has, err := offset(heir)
@@ -91,19 +89,17 @@ func (w *worker) caughtUp(ctx context.Context, a Failover) error {
 			if has >= all {
 				break
 			}
-			select {
-			case <-again.C:
-			case <-ctx.Done():
-				return wire.Errorf(wire.CodeUnavailable, "%s lacks %d bytes of what the master took %v ago", address(heir), all-has, catchUp)
+			if !retry.Sleep(ctx, 10*time.Millisecond) {
+				return wire.Errorf(wire.CodeUnavailable, "%s is still %d bytes behind the master after %v", address(heir), all-has, catchUp)
 			}
 		}
 	}
 	return nil
 }
 
-// follow does to a former master what Sentinel does to it some seconds later:
-// its clients are disconnected, so that they ask for the new one. Those whose
-// writes were held first get READONLY, which tells them that nothing was written.
+// follow demotes a former master, as Sentinel would some seconds later, and disconnects
+// its clients so that they look up the new one. Paused writes first fail with READONLY,
+// which tells clients that nothing was written.
 func (w *worker) follow(ctx context.Context, a Follow) error {
 	old := w.cfg.Record.conns.At(a.Redis)
 	if _, err := old.TxPipelined(ctx, func(p redis.Pipeliner) error {

@@ -7,10 +7,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// failover starts a failover when one is due, and reports whether it did. A
-// member that is silent is left to Sentinel; here it is only about a master
-// that was seen not to run, where waiting for down-after gains nothing, and
-// one that has to leave or is asked to hand over.
+// failover plans a failover if one is due and reports whether it did. It handles a master
+// that has stopped, where waiting for down-after gains nothing, and one that must leave or
+// hand over. An unreachable master is left to Sentinel.
 func (p *planner) failover() bool {
 	m := p.Seen.at(p.master)
 	switch {
@@ -23,13 +22,12 @@ func (p *planner) failover() bool {
 	return false
 }
 
-// handOver has a living master hand over to a member that is in sync.
+// handOver plans a failover from a running master to a synced replica.
 func (p *planner) handOver() bool {
 	return p.start(Failover{Sentinels: p.forLivingMaster(), Pause: p.master, Heirs: p.heirs(), Fence: p.needsFence(p.masterMember())})
 }
 
-// start starts a failover if a Sentinel would choose well and none is under
-// way.
+// start plans f if a suitable Sentinel exists and no failover is in progress.
 func (p *planner) start(f Failover) bool {
 	if !p.agreed || len(f.Sentinels) == 0 || p.Seen.failingOver() || p.Now.Sub(p.Past.FailoverAt) < failoverEvery {
 		return false
@@ -38,10 +36,9 @@ func (p *planner) start(f Failover) bool {
 	return true
 }
 
-// restart has a member start anew that needs it, one at a time while all others
-// are well. The master is the last: it hands over, and then is one of them. If
-// it does not know that yet it is ended at once, since what it still takes is
-// lost.
+// restart restarts the members that need it, one at a time and only while all others are
+// healthy. The master goes last, after handing over. If it still acts as master then, it
+// is restarted at once, because any write that it accepts is lost.
 func (p *planner) restart() {
 	master := p.masterMember()
 	if master == nil || p.Now.Sub(p.Past.RestartAt) < restartEvery {
@@ -52,21 +49,19 @@ func (p *planner) restart() {
 		if m == master || !m.Redis.NeedsRestart {
 			continue
 		}
-		if m.Answers() && m.Info.Role == wire.RoleMaster || p.wellBut(m) {
+		if m.Answers() && m.Info.Role == wire.RoleMaster || p.healthyExcept(m) {
 			p.do(Restart{Member: m.ID})
 		}
 		return
 	}
-	if master.Redis.NeedsRestart && p.wellBut(nil) {
+	if master.Redis.NeedsRestart && p.healthyExcept(nil) {
 		p.handOver()
 	}
 }
 
-// forDeadMaster returns the Sentinels that would choose the member that has
-// most of the data. What one replica has acknowledged must not be lost to
-// another with less, and a Sentinel chooses by what it read a while ago. So
-// every member that runs has to be seen, and nobody else to say that it is
-// master.
+// forDeadMaster returns the Sentinels that would choose the most advanced replica.
+// Sentinels choose by offsets that may be stale, which could lose replicated writes. It
+// returns none unless every running member answers and none claims to be master.
 func (p *planner) forDeadMaster() []wire.Endpoint {
 	most := int64(-1)
 	for i := range p.Seen.Members {
@@ -83,16 +78,15 @@ func (p *planner) forDeadMaster() []wire.Endpoint {
 	})
 }
 
-// forLivingMaster returns the Sentinels that would choose a member that stays
-// and is in sync, whichever they choose: there is time to wait for that.
+// forLivingMaster returns the Sentinels whose candidates all stay and are in sync. A
+// running master can wait for that.
 func (p *planner) forLivingMaster() []wire.Endpoint {
 	return p.sentinelsThatChoose(candidates, func(m *Member) bool {
 		return m.inSync(p.master)
 	})
 }
 
-// sentinelsThatChoose returns the Sentinels of whose candidates every one
-// stays and is good.
+// sentinelsThatChoose returns the Sentinels whose candidates are all good and not barred.
 func (p *planner) sentinelsThatChoose(from func(*sentinel.Report) []sentinel.Replica, good func(*Member) bool) []wire.Endpoint {
 	var fit []wire.Endpoint
 	for _, r := range p.Seen.reports() {
@@ -108,15 +102,15 @@ func (p *planner) sentinelsThatChoose(from func(*sentinel.Report) []sentinel.Rep
 	return fit
 }
 
-// candidates are the replicas that a Sentinel may make master.
+// candidates returns the replicas that a Sentinel may promote.
 func candidates(r *sentinel.Report) []sentinel.Replica {
 	return slices.DeleteFunc(slices.Clone(r.Replicas), func(replica sentinel.Replica) bool {
 		return replica.Down || replica.Priority == 0
 	})
 }
 
-// choice is the candidate that a Sentinel prefers, or several when it takes
-// the first of them by an ID that we do not know.
+// choice returns the candidates that a Sentinel ranks best. Sentinel breaks ties by run
+// ID, which the report lacks.
 func choice(r *sentinel.Report) []sentinel.Replica {
 	all := candidates(r)
 	if len(all) == 0 {

@@ -7,11 +7,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// eventsName is the parameter by which Redis tells of new frames.
+// eventsName is the parameter that enables notifications about new frames.
 const eventsName = "notify-keyspace-events"
 
-// withEvents adds to a cluster's settings that Redis tells of new frames. The settings
-// are copied: a row of the store stays as it is.
+// withEvents enables those notifications in spec. It copies the settings, so the store's
+// row is not modified.
 func withEvents(spec *wire.ClusterSpec) {
 	settings := maps.Clone(spec.Settings)
 	if settings == nil {

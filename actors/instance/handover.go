@@ -14,17 +14,17 @@ type Handover struct {
 	From wire.FrameDBID
 }
 
-// Decision is what a round came to about a Handover.
+// Decision is the state of a Handover after one round.
 type Decision struct {
-	// From is the Handover's, set once it is accepted.
+	// From is the value for Handover.From, set once the request is accepted.
 	From wire.FrameDBID
 	// Over is true when the request is fulfilled, or refused with Err.
 	Over bool
 	Err  error
 }
 
-// decide looks at a request before anything is planned. One that is over bars
-// nobody any more.
+// decide evaluates the request before planning. It clears a finished request, so that it
+// bars no member.
 func (p *planner) decide() Decision {
 	if p.Handover == nil {
 		return Decision{}
@@ -46,7 +46,7 @@ func (p *planner) decide() Decision {
 	return d
 }
 
-// refusal is why a hand-over cannot begin, with what to do about it.
+// refusal returns why a hand-over cannot begin, with the remedy, or nil.
 func (p *planner) refusal(to wire.FrameDBID) error {
 	name := p.Cluster.Name
 	if p.Seen.Err != nil {
@@ -93,8 +93,8 @@ func (p *planner) memberIDs() []string {
 	return ids
 }
 
-// barred reports whether a member must not become master now: it leaves, or
-// somebody asked for another one.
+// barred reports whether a member must not become master now, because it is leaving or a
+// hand-over excludes it.
 func (p *planner) barred(m *Member) bool {
 	switch {
 	case p.leaves(m):
@@ -124,11 +124,10 @@ type Reign struct {
 	Epoch  uint64
 }
 
-// replaced returns the member that was master until a Sentinel named successor
-// in a newer epoch, while it still takes writes: Sentinel itself tells it only
-// after 8 s. A member that is made a replica loses what its master does not have.
-// So both have to say that they are master, and no Sentinel that runs may be
-// silent: it could know of a newer epoch.
+// replaced returns a former master that still accepts writes, and the successor that a
+// Sentinel named in a newer epoch. Sentinel itself demotes it only after 8 s. A demoted
+// member loses any data that its new master lacks. So both must report the master role,
+// and every running Sentinel must answer, since it could know a newer epoch.
 func (p *planner) replaced() (old, successor *Member) {
 	newest := p.Seen.newest()
 	if newest == nil || newest.Epoch <= p.Past.Reign.Epoch || newest.Master == p.Past.Reign.Master || p.Seen.sentinelSilent() {
@@ -141,7 +140,7 @@ func (p *planner) replaced() (old, successor *Member) {
 	return old, successor
 }
 
-// reign is the one to remember after this round.
+// reign returns the Reign to remember after this round.
 func (p *planner) reign() Reign {
 	if old, _ := p.replaced(); old != nil {
 		return p.Past.Reign
@@ -153,7 +152,7 @@ func (p *planner) reign() Reign {
 	return Reign{newest.Master, newest.Epoch}
 }
 
-// demote has a replaced master follow its successor.
+// demote makes a replaced master follow its successor.
 func (p *planner) demote() {
 	if old, successor := p.replaced(); old != nil {
 		p.do(Follow{Member: old.ID, Redis: old.redis(), Master: successor.redis()})

@@ -10,48 +10,47 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// Observation is one look at a cluster. What could not be seen stands beside
-// what was seen as an error, so that no one takes the one for the other.
+// Observation is a snapshot of a cluster. Each failed query is recorded as an error, so
+// that unknown is never mistaken for unhealthy.
 type Observation struct {
 	At time.Time
-	// Err says that the driver could not see the deployment; nothing else was
-	// looked at then.
+	// Err is set if the driver could not observe the cluster. Nothing else was queried then.
 	Err       error
 	Exists    bool
-	FilesLost bool     // the next Apply puts them back
+	FilesLost bool     // see deploy.Deployment
 	Members   []Member // by ordinal
 }
 
 // Member is one member as the driver, its Redis and its Sentinel show it.
 type Member struct {
 	deploy.Member
-	// Info is what Redis says of itself; valid when InfoErr is nil.
+	// Info is the state of its Redis; valid if InfoErr is nil.
 	Info    Info
 	InfoErr error
-	// Says is what the Sentinel beside it reports; valid when Says.Err is nil.
+	// Says is the report of its Sentinel; valid if Says.Err is nil.
 	Says sentinel.Report
 }
 
-// Info is what one Redis says of itself.
+// Info is the state that one Redis reports.
 type Info struct {
 	Origin Origin
 
 	Role wire.Role
 	// Follows is a replica's master.
 	Follows wire.Endpoint
-	// LinkUp is true when the link to that master stands.
+	// LinkUp is true while the replica is connected to that master.
 	LinkUp bool
-	// Syncing is true while a replica copies everything anew, or loads it.
+	// Syncing is true during a full sync and while data is loading.
 	Syncing bool
-	// Online is how many replicas a master counts as following it: a moment
-	// after they say so, and those alone count for min-replicas-to-write and WAIT.
+	// Online is the number of replicas that a master lists as online. It lags slightly behind
+	// the replicas' own view. Only these count for min-replicas-to-write and WAIT.
 	Online int
-	// Offset is how much of the replication stream it has, or neverSynced.
+	// Offset is the replication offset, or neverSynced.
 	Offset int64
 
 	Settings Settings
-	// Unsaved names the field of INFO that says that the backup could not be
-	// written to disk, for which Redis refuses writes; empty when it could.
+	// Unsaved names the INFO field that reports a failed write of the backup, or is empty.
+	// Redis refuses writes after such a failure.
 	Unsaved string
 	// RefusedWrites counts the commands that it answered with READONLY.
 	RefusedWrites int64
@@ -62,9 +61,8 @@ type Info struct {
 	OpsPerSecond int64
 }
 
-// neverSynced is the offset that Redis gives for a replica that has no data of
-// any master: replicationInfo starts from it. A true offset is 0 or the length
-// of at least one command.
+// neverSynced is the offset that Redis reports for a replica that has never synced. A real
+// offset is 0 or at least the length of one command.
 const neverSynced = 1
 
 // Settings are a member's settings that are changed while it runs.
@@ -89,10 +87,10 @@ func (m *Member) sentinel() wire.Endpoint {
 	return wire.Endpoint{Host: m.Sentinel.Host, Port: m.Sentinel.Port}
 }
 
-// Answers reports whether its Redis could be asked.
+// Answers reports whether the member's Redis answered.
 func (m *Member) Answers() bool { return m.Redis.Running && m.InfoErr == nil }
 
-// saysMaster reports whether there is a member that says it is master.
+// saysMaster reports whether m is not nil and reports the master role.
 func (m *Member) saysMaster() bool { return m != nil && m.Answers() && m.Info.Role == wire.RoleMaster }
 
 // follows reports whether it answers as a replica of the master.
@@ -100,7 +98,7 @@ func (m *Member) follows(master wire.Endpoint) bool {
 	return m.Answers() && m.Info.Role == wire.RoleReplica && m.Info.Follows == master
 }
 
-// inSync reports whether it has what the master has, but for the last moment.
+// inSync reports whether the member has synced and is connected to master.
 func (m *Member) inSync(master wire.Endpoint) bool {
 	return m.follows(master) && m.Info.LinkUp && !m.Info.Syncing
 }
@@ -110,8 +108,8 @@ func (m *Member) hasData() bool {
 	return m.saysMaster() || m.Answers() && m.Info.LinkUp && !m.Info.Syncing
 }
 
-// wasInSync reports whether it followed the master, which is gone now, and
-// still has the data of it: it is not in the middle of a copy.
+// wasInSync reports whether the member still holds a complete copy from master, which may
+// be dead.
 func (m *Member) wasInSync(master wire.Endpoint) bool {
 	return m.follows(master) && !m.Info.Syncing && m.Info.Offset != neverSynced
 }
@@ -133,7 +131,7 @@ func (o *Observation) ordinal(n int) *Member {
 	return &o.Members[i]
 }
 
-// reports are those of the Sentinels that answered.
+// reports returns the reports of the Sentinels that answered.
 func (o *Observation) reports() []sentinel.Report {
 	var all []sentinel.Report
 	for _, m := range o.Members {
@@ -164,9 +162,9 @@ func (o *Observation) named() (wire.Endpoint, bool) {
 	return wire.Endpoint{}, false
 }
 
-// agreed returns the master that every Sentinel names. It needs at least
-// quorum of them, or all when fewer run: a Sentinel that runs and does not
-// answer may know better, one that was seen not to run does not.
+// agreed returns the master that all answering Sentinels name. Either quorum of them or
+// all running ones must have answered, because an unreachable Sentinel may know a newer
+// master.
 func (o *Observation) agreed(quorum int) (wire.Endpoint, bool) {
 	master, ok := o.named()
 	reports := o.reports()

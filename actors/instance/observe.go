@@ -16,9 +16,8 @@ import (
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
-// observe looks at a cluster: at what is deployed, then at every Redis and
-// Sentinel that runs, all at once. It takes a second or two at most behind the
-// driver.
+// observe queries the driver and then all running servers in parallel. The servers add at
+// most two seconds.
 func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observation {
 	o := Observation{At: w.now()}
 	d, err := w.cfg.Driver.Observe(ctx, w.cfg.Cluster)
@@ -46,7 +45,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 
 var errNotRunning = wire.Errorf(wire.CodeUnavailable, "it does not run")
 
-// askSentinels fills in what each Sentinel that runs says.
+// askSentinels fills in the reports of the running Sentinels.
 func (w *worker) askSentinels(ctx context.Context, o *Observation) {
 	reports := w.cfg.Sentinels.Ask(ctx, o.sentinels())
 	next := 0
@@ -58,7 +57,7 @@ func (w *worker) askSentinels(ctx context.Context, o *Observation) {
 	}
 }
 
-// These are parameters that INFO does not tell, or not of a master.
+// INFO omits these parameters, at least on a master.
 const (
 	priorityName   = "replica-priority"
 	backlogName    = "repl-backlog-size"
@@ -96,8 +95,8 @@ func endpoints(members []Member) []wire.Endpoint {
 	return all
 }
 
-// plain leaves out what differs each time, like our own port, so that a reason
-// in the store stays the same while nothing changes.
+// plain strips details that vary, such as the local port, so that the stored reason stays
+// stable.
 func plain(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) {

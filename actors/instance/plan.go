@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// failoverEvery is how long a failover that was started has until it is
-	// started again: Sentinel needs one to three seconds for one.
+	// failoverEvery is the wait before a failover is retried. Sentinel needs one to three
+	// seconds for one.
 	failoverEvery = 5 * time.Second
 	// restartEvery is the least time between restarts of members, however soon
 	// the cluster seems well again.
@@ -30,7 +30,7 @@ type Input struct {
 	// RestrictFailover is true when no agent needs the deployment's password for
 	// SENTINEL FAILOVER.
 	RestrictFailover bool
-	// Handover is what somebody asked for, or nil.
+	// Handover is the pending request, or nil.
 	Handover *Handover
 	Past     Past
 	Now      time.Time
@@ -39,7 +39,7 @@ type Input struct {
 
 // Past is what this agent did to the cluster earlier.
 type Past struct {
-	// Applied is the generation that the driver last brought about.
+	// Applied is the generation that the driver last applied.
 	Applied    uint64
 	FailoverAt time.Time
 	RestartAt  time.Time
@@ -49,22 +49,21 @@ type Past struct {
 	RefusedWrites map[wire.FrameDBID]int64
 	// stable is the address that the driver last returned from ServeMaster.
 	stable wire.Endpoint
-	// logged is what the last plan was to do, so that a plan that is the same
-	// again and again is told once.
+	// logged is the last plan that was logged, so that a repeated plan is logged once.
 	logged string
 }
 
-// Plan is what to do now, in this order, and what to report then.
+// Plan holds the actions of one round, in order, and the report to store afterwards.
 type Plan struct {
 	Actions []Action
 	Report  Report
-	// Handover is what became of the request.
+	// Handover is the decision on Input.Handover.
 	Handover Decision
 	Reign    Reign
 }
 
-// MakePlan decides. It is pure. Two rules stand above all others: nothing is
-// healed that could not be seen, and Sentinel decides who follows whom.
+// MakePlan is a pure function that plans one round. It follows two rules above all: never
+// repair what could not be observed, and let Sentinel choose the master.
 func MakePlan(in Input) Plan {
 	p := planner{Input: in}
 	if in.Cluster.Status.Phase == wire.PhaseRemoving {
@@ -92,7 +91,7 @@ func MakePlan(in Input) Plan {
 
 type planner struct {
 	Input
-	// master is whom all Sentinels name, if agreed.
+	// master is the member that all Sentinels name; valid if agreed.
 	master  wire.Endpoint
 	agreed  bool
 	actions []Action
@@ -100,7 +99,7 @@ type planner struct {
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }
 
-// leaves reports whether a member is to end because the cluster shrank.
+// leaves reports whether a member is surplus because the cluster shrank.
 func (p *planner) leaves(m *Member) bool { return m.Ordinal >= p.Cluster.Replicas }
 
 func (p *planner) shrinks() bool {
@@ -112,7 +111,7 @@ func (p *planner) shrinks() bool {
 	return false
 }
 
-// masterMember is the member that all Sentinels name and that says so itself.
+// masterMember returns the member that all Sentinels name if it confirms its role, or nil.
 func (p *planner) masterMember() *Member {
 	if !p.agreed {
 		return nil
@@ -124,8 +123,7 @@ func (p *planner) masterMember() *Member {
 	return m
 }
 
-// configure brings the settings of each Redis that answers in line. Members
-// that are barred must not become master.
+// configure corrects the settings of each reachable Redis. Barred members get priority 0.
 func (p *planner) configure() {
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
@@ -151,7 +149,7 @@ func (p *planner) options(m *Member) map[string]string {
 		options["appendonly"] = map[bool]string{true: "yes", false: "no"}[spec.Backup]
 	}
 	for name, value := range spec.Settings {
-		// What this Redis does not know is set all the same: it says why not.
+		// Set an unknown parameter anyway, so that Redis' error is reported.
 		if was, known := have.Others[name]; !known || !wire.SameSetting(name, was, value) {
 			options[name] = value
 		}
@@ -191,8 +189,8 @@ func bufferOptions(maxMemory int64, have wire.RedisSettings) map[string]string {
 	return options
 }
 
-// apply has the driver start what is missing, end what leaves and put back
-// lost files, unless all is as it should be; it reports whether it did.
+// apply plans an Apply if the spec changed, members must start or leave, or files are
+// lost. It reports whether it did.
 func (p *planner) apply() bool {
 	spec, generation := p.Cluster.ClusterSpec, p.Cluster.Generation
 	if p.shrinks() && !p.mayShrink() {
@@ -205,7 +203,7 @@ func (p *planner) apply() bool {
 	return false
 }
 
-// present is how many members there have to be to keep every one there is.
+// present returns the replica count that keeps every existing member.
 func (p *planner) present() int {
 	n := p.Cluster.Replicas
 	for _, m := range p.Seen.Members {

@@ -19,7 +19,7 @@ var (
 	errCould = errors.New("could not see")
 )
 
-// well is a cluster of n members that is as it should be; member 0 is master.
+// well returns a healthy cluster of n members with member 0 as master.
 func well(n int) *Input {
 	spec := wire.ClusterSpec{NodeTag: "tag", Replicas: n, Quorum: n/2 + 1}
 	spec.ApplyDefaults()
@@ -79,10 +79,10 @@ func (o *Observation) introduce() {
 	}
 }
 
-// stop is a process that was seen not to run.
+// stop marks a process as stopped.
 func (m *Member) stop() { m.Redis.Running, m.Redis.Reason, m.InfoErr = false, "killed", errNotRunning }
 
-// kill is a dead master as its replicas see it.
+// kill marks the master as dead, also in its replicas' state.
 func killMaster(in *Input) {
 	in.Seen.Members[0].stop()
 	for i := range in.Seen.Members[1:] {
@@ -170,7 +170,7 @@ type planCase struct {
 	n      int
 	given  func(in *Input)
 	want   string
-	reason string // the beginning of it
+	reason string // a prefix
 }
 
 func run(t *testing.T, cases []planCase) {
@@ -253,7 +253,7 @@ func TestPlanHealsNothingUnseen(t *testing.T) {
 				in.Seen.Members[i].Says.Master = wire.Endpoint{Host: "elsewhere", Port: 1}
 			}
 			in.Serves = true
-		}, "", "Sentinel names elsewhere:1 as master, which is no member"},
+		}, "", "Sentinel names elsewhere:1 as master, which is not a member"},
 		{"Sentinels that disagree", 3, func(in *Input) {
 			in.Seen.Members[1].Says.Master, in.Serves = redisAt(1), true
 		}, "", "the Sentinels do not agree on who is master"},
@@ -477,7 +477,7 @@ func TestPlanSetsUp(t *testing.T) {
 	})
 }
 
-// gone makes a Sentinel know a member that is no more.
+// gone makes a Sentinel list a removed member.
 func gone(in *Input, ordinal int) {
 	says := &in.Seen.Members[ordinal].Says
 	says.Replicas = append(says.Replicas, sentinel.Replica{Endpoint: redisAt(9), Down: true})

@@ -8,8 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// problems says what keeps the cluster from being ready, the worst first, one
-// sentence each.
+// problems returns why the cluster is not ready, one sentence per problem, worst first.
 func (p *planner) problems() []string {
 	all := p.memberProblems()
 	all = append(all, p.masterProblems()...)
@@ -17,7 +16,7 @@ func (p *planner) problems() []string {
 	return append(all, p.syncProblems()...)
 }
 
-// oneSentence is what an operator reads first.
+// oneSentence returns the first problem and the number of others.
 func oneSentence(problems []string) string {
 	switch len(problems) {
 	case 0:
@@ -50,7 +49,7 @@ func (p *planner) memberProblems() []string {
 	return all
 }
 
-// masterProblems are about who is master.
+// masterProblems covers the choice of the master.
 func (p *planner) masterProblems() []string {
 	name, ok := p.Seen.named()
 	if !ok {
@@ -59,7 +58,7 @@ func (p *planner) masterProblems() []string {
 	m := p.Seen.at(name)
 	switch {
 	case m == nil:
-		return []string{fmt.Sprintf("Sentinel names %s as master, which is no member", address(name))}
+		return []string{fmt.Sprintf("Sentinel names %s as master, which is not a member", address(name))}
 	case !p.agreed:
 		return []string{"the Sentinels do not agree on who is master"}
 	case m.Answers() && m.Info.Role != wire.RoleMaster:
@@ -70,8 +69,8 @@ func (p *planner) masterProblems() []string {
 	return nil
 }
 
-// sentinelProblems are about the Sentinels' processes and what they know: one
-// that does not know a replica could not make it master.
+// sentinelProblems covers Sentinels that are down or have not discovered all members. A
+// Sentinel cannot promote an unknown replica.
 func (p *planner) sentinelProblems() []string {
 	var all []string
 	for ordinal := range p.Cluster.Replicas {
@@ -89,8 +88,8 @@ func (p *planner) sentinelProblems() []string {
 	return all
 }
 
-// syncProblems are about members that answer and are not in sync, or of which
-// the master does not know yet that they are: it may refuse writes until then.
+// syncProblems covers reachable members that are not in sync, or that the master does not
+// list as online yet. The master may refuse writes until it does.
 func (p *planner) syncProblems() []string {
 	var all []string
 	syncing, synced, verb := 0, 0, "is"

@@ -9,20 +9,20 @@ import (
 	"github.com/framedb/framedb/actors/routing"
 )
 
-// Record is what has to outlive a restart of an instance actor. Safe for
+// Record holds the state that survives a restart of an instance actor. It is safe for
 // concurrent use.
 type Record struct {
 	*round.Record
-	// Outbox holds what is to be published on the cluster's Redis.
+	// Outbox holds the messages to publish on the cluster's Redis.
 	Outbox *routing.Outbox
 
 	conns *Conns
 	past  Past // belongs to the holder of the turn
 
 	mu   sync.Mutex
-	seen Observation  // guarded by mu: the last one
-	loss lossDetector // guarded by mu
-	asks *asked       // guarded by mu: nil when nobody asks for another master
+	seen Observation      // guarded by mu: the last one
+	loss lossDetector     // guarded by mu
+	asks *handoverRequest // guarded by mu: nil if no hand-over is pending
 }
 
 // NewRecord makes the record of one cluster.
@@ -30,11 +30,11 @@ func NewRecord(password string, turn round.Turn) *Record {
 	return &Record{Record: round.NewRecord(turn), Outbox: routing.NewOutbox(), conns: NewConns(password)}
 }
 
-// Close ends the connections and whatever waits, with err.
+// Close closes the connections and fails all waiting calls with err.
 func (r *Record) Close(err error) {
 	r.conns.Close()
 	r.Record.Close(err)
-	r.endHandover(r.asking(), err)
+	r.endHandover(r.pendingHandover(), err)
 }
 
 func (r *Record) saw(o Observation) {
@@ -43,8 +43,8 @@ func (r *Record) saw(o Observation) {
 	r.seen = o
 }
 
-// Seen returns the last observation and when it was made; the zero one before
-// the first.
+// Seen returns the members and time of the last observation, or zero values before the
+// first.
 func (r *Record) Seen() (members []Member, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,14 +13,15 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// refcountPool is how many connections the service has to the master: its six
-// loops do little at once.
+// refcountPool is the service's number of connections to the master. Its six loops are
+// rarely busy at the same time.
 const refcountPool = 4
 
-// Counts says how the reference counts of owned clusters are kept in order.
+// Counts configures the reference count service of owned clusters.
 type Counts struct {
 	// Timing is refcount.DefaultTiming when zero.
 	Timing refcount.Timing
@@ -30,12 +31,12 @@ type Counts struct {
 	Counters   *refcount.Counters // see refcount.Config
 }
 
-// againIn is the pause before a service that could not begin tries again: one
-// of a former incarnation that has the same metrics ends soon.
-const againIn = time.Second
+// refcountRetry is the pause after the service failed to start. Its predecessor may still
+// have the same metrics registered.
+const refcountRetry = time.Second
 
-// counter is the actor that keeps a cluster's reference counts in order, as
-// long as this node owns the cluster and it is not being removed.
+// counter is the actor that maintains a cluster's reference counts while this node owns
+// the cluster and it is not being removed.
 type counter struct {
 	cfg     Config
 	cancel  context.CancelFunc
@@ -57,12 +58,12 @@ func (s *counter) Receive(c actor.Context) {
 }
 
 func (s *counter) keep(ctx context.Context) {
-	for pause := time.Until(s.cfg.Begin); rest(ctx, pause); pause = againIn {
+	for pause := time.Until(s.cfg.Begin); retry.Sleep(ctx, pause); pause = refcountRetry {
 		err := s.run(ctx)
 		if err == nil {
 			return
 		}
-		s.cfg.Logger.Warn("reference counts are not kept in order, will try again", "cluster", s.cfg.Cluster, "err", err)
+		s.cfg.Logger.Warn("the reference count service failed; retrying", "cluster", s.cfg.Cluster, "err", err)
 	}
 }
 
@@ -99,8 +100,8 @@ func (s *counter) run(ctx context.Context) error {
 	return err
 }
 
-// follow tells the data path where the members are, until ctx ends or the
-// cluster is being removed.
+// follow passes changes of the members to cluster until ctx ends or the cluster is being
+// removed.
 func (s *counter) follow(ctx context.Context, cluster *frames.Cluster, known []wire.Instance) {
 	for {
 		view := s.cfg.Store.View()
@@ -129,14 +130,4 @@ func (s *counter) members(view *state.View) []wire.Instance {
 		members[i] = *row
 	}
 	return members
-}
-
-// rest reports false when ctx ended first.
-func rest(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(max(d, 0)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Report is what goes into the store. Owner and epoch are those under which the
-// round was run.
+// Report is the status that a round stores. It carries the owner and epoch under which the
+// round ran.
 type Report struct {
 	Status    wire.ClusterStatus
 	Instances []wire.Instance
 }
 
-// Differs reports whether the store has something else.
+// Differs reports whether the report differs from the stored state.
 func (r *Report) Differs(in *Input) bool {
 	stored := slices.Clone(in.Stored)
 	for i := range stored {
@@ -25,8 +25,8 @@ func (r *Report) Differs(in *Input) bool {
 		!slices.EqualFunc(r.Instances, stored, func(a, b wire.Instance) bool { return reflect.DeepEqual(a, b) })
 }
 
-// Blame puts a step that failed into the report. What the driver says comes
-// before what was seen, which is mostly its consequence.
+// Blame records a failed action. A driver's error replaces the observed reason, which is
+// usually its consequence.
 func (r *Report) Blame(a Action, err error) {
 	switch _, deploying := a.(Apply); {
 	case deploying:
@@ -66,7 +66,7 @@ func (p *planner) report() Report {
 	return Report{Status: s, Instances: instances}
 }
 
-// unseen leaves everything that was seen earlier as it is.
+// unseen returns the stored state with a new reason and phase.
 func (p *planner) unseen(reason string) Report {
 	s := p.Cluster.Status
 	s.Reason = reason
@@ -80,7 +80,8 @@ func Crashed(row wire.Cluster, stored []wire.Instance, reason string) Report {
 	return p.unseen(reason)
 }
 
-// phase is what follows on old: creating lasts until all was well once.
+// phase returns the phase after old. A cluster stays in PhaseCreating until it is healthy
+// for the first time.
 func phase(old wire.Phase, well bool) wire.Phase {
 	switch {
 	case well:
@@ -92,8 +93,8 @@ func phase(old wire.Phase, well bool) wire.Phase {
 	}
 }
 
-// settled reports whether the newest spec is brought about: the driver has
-// applied it, nobody leaves any more and no setting differs.
+// settled reports whether the newest spec is in effect: the driver has applied it, no
+// member is leaving and no setting differs.
 func (p *planner) settled() bool {
 	if p.Past.Applied != p.Cluster.Generation || p.shrinks() {
 		return false
@@ -129,7 +130,7 @@ func (p *planner) instance(m *Member) wire.Instance {
 	return row
 }
 
-// health is how a member's Redis is, and why when it is not healthy.
+// health returns the health of a member's Redis, with a reason unless it is healthy.
 func (p *planner) health(m *Member) (wire.Health, string) {
 	master, named := p.Seen.named()
 	switch {

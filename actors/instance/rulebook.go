@@ -13,21 +13,20 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ruleBook is what the reference counts' service has to know of a cluster's
-// sources. There may be a million, so only what changed is read again.
+// ruleBook caches the per-source rules for the reference count service. A cluster may have
+// a million sources, so it rereads only the changed ones.
 type ruleBook struct {
 	cluster wire.ClusterName
 
 	mu                   sync.Mutex
 	rules                map[wire.SourceID]frames.SourceRule
-	mappings, ingestions uint64 // the tables' indexes that rules is of
-	// metadata are those that were read last, and sizes what they name: most
-	// sources have the same.
+	mappings, ingestions uint64 // the table indexes at which rules was built
+	// metadata and sizes cache the last parsed metadata, which most sources share.
 	metadata json.RawMessage
 	sizes    []string
 }
 
-// read returns the rules of the sources that have any; the map stays as it is.
+// read returns the rules of the sources that have any. The returned map is never modified.
 func (b *ruleBook) read(view *state.View) map[wire.SourceID]frames.SourceRule {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -50,8 +49,8 @@ func (b *ruleBook) read(view *state.View) map[wire.SourceID]frames.SourceRule {
 	return rules
 }
 
-// sourceRule is what a mapping's metadata and the source's ingestion say: the
-// sizes of both, and the retention, unless the frames are kept elsewhere.
+// sourceRule combines the sizes of a mapping's metadata and of the source's ingestion. It
+// includes the retention unless the frames go to another target.
 func (b *ruleBook) sourceRule(view *state.View, m *wire.Mapping) (rule frames.SourceRule, ruled bool) {
 	if in, found := view.Ingestion(m.Source); found {
 		rule.Sizes = slices.Clone(in.Sizes)

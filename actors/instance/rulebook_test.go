@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// What a ruleBook has read earlier makes no difference to what it says.
+// A cached ruleBook returns the same rules as a new one.
 func TestRuleBookForgetsWhatChanged(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -32,7 +32,7 @@ func TestRuleBookForgetsWhatChanged(t *testing.T) {
 	})
 }
 
-// anyChange is one of a few sources' mapping or ingestion.
+// anyChange draws a change to the mapping or ingestion of one of a few sources.
 func anyChange(rt *rapid.T, view *state.View) state.Command {
 	source := wire.SourceID(fmt.Sprint("cam-", rapid.IntRange(1, 3).Draw(rt, "source")))
 	cluster := rapid.SampledFrom([]wire.ClusterName{"x", "y"}).Draw(rt, "cluster")

@@ -132,8 +132,8 @@ func checkRule(t *rapid.T, p *planner, a Action) {
 	}
 }
 
-// checkHeirs: whoever the asked Sentinels may choose stays, and has as much as
-// anyone.
+// checkHeirs checks that every replica that the Sentinels may choose stays and has the
+// highest offset.
 func checkHeirs(t *rapid.T, p *planner, f Failover) {
 	most := int64(-1)
 	for i := range p.Seen.Members {

@@ -8,11 +8,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// infoPeriod is how often Sentinels read INFO. By it they know replicas and
-// how far they are; their default of ten seconds is too old to choose by.
+// infoPeriod is how often Sentinels read INFO to learn the replicas and their offsets.
+// With the default of ten seconds they would choose by stale offsets.
 const infoPeriod = time.Second
 
-// setSentinels brings the settings of each Sentinel that answers in line.
+// setSentinels corrects the settings of each reachable Sentinel.
 func (p *planner) setSentinels() {
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
@@ -56,11 +56,11 @@ func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {
 	return options
 }
 
-// resetSentinel makes one Sentinel forget members that are gone. A Sentinel
-// that was reset knows nobody for a moment and could not fail over, so this is
-// done only when all is well, and to one only while the others know everyone.
+// resetSentinel makes one Sentinel forget removed members. After a reset it briefly knows
+// no replica and cannot fail over. So the cluster must be healthy, and all Sentinels must
+// know all members.
 func (p *planner) resetSentinel() {
-	if !p.wellBut(nil) {
+	if !p.healthyExcept(nil) {
 		return
 	}
 	var stale *Member
@@ -78,9 +78,9 @@ func (p *planner) resetSentinel() {
 	}
 }
 
-// wellBut: exactly the members that should be there run, agree on a master that
-// answers and, except for one, are in sync.
-func (p *planner) wellBut(one *Member) bool {
+// healthyExcept reports whether exactly the desired members run, agree on a reachable
+// master and are in sync. The member one need not be in sync.
+func (p *planner) healthyExcept(one *Member) bool {
 	if p.masterMember() == nil || p.Seen.failingOver() || p.shrinks() || !p.allRun(p.Cluster.Replicas) {
 		return false
 	}
@@ -105,8 +105,7 @@ func (p *planner) knowsAll(m *Member) bool {
 	return m.Says.Others >= len(p.Seen.Members)-1
 }
 
-// knowsMore reports whether it knows replicas or Sentinels that are not of the
-// cluster any more.
+// knowsMore reports whether the member's Sentinel still lists removed members.
 func (p *planner) knowsMore(m *Member) bool {
 	for _, r := range m.Says.Replicas {
 		if p.Seen.at(r.Endpoint) == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // follow tells the watch which Sentinels and which Redis members run.
@@ -16,10 +17,10 @@ type follow struct{ sentinels, members []wire.Endpoint }
 
 func (follow) IgnoreDeadLetterLogging() {}
 
-// watch is the actor that holds the writes of a master that Sentinel replaces,
-// and pokes the instance when a Sentinel announces a new master, and when a member closes a connection that it holds for nothing but
-// this: a process that dies is noticed at once. Missing either costs only
-// time: the instance looks by itself as well.
+// watch is the actor that reacts to events between rounds. It pauses writes on a master
+// that Sentinel is replacing. It triggers a round when Sentinel announces a new master, or
+// when an idle connection to a member closes because the process died. A missed trigger
+// only costs time, since rounds also run periodically.
 type watch struct {
 	cfg    Config
 	to     follow
@@ -54,7 +55,7 @@ func (w *watch) listen(to follow) {
 	ctx, w.cancel = context.WithCancel(w.cfg.Context)
 	if len(to.sentinels) > 0 {
 		w.cfg.Jobs.Go(func() {
-			// It returns ctx's error only; it connects again by itself.
+			// It reconnects by itself and returns only ctx's error.
 			_ = w.cfg.Sentinels.WatchFailovers(ctx, to.sentinels, w.cfg.Record.Poke, func(old wire.Endpoint, promoted bool) {
 				if slices.Contains(to.members, old) {
 					w.cfg.Jobs.Go(func() { w.hold(ctx, old, promoted) })
@@ -63,38 +64,30 @@ func (w *watch) listen(to follow) {
 		})
 	}
 	for _, member := range to.members {
-		w.cfg.Jobs.Go(func() { w.holdOn(ctx, member) })
+		w.cfg.Jobs.Go(func() { w.watchMember(ctx, member) })
 	}
 }
 
-// hold has a master that Sentinel replaces hold its writes back, whoever asked
-// for the failover: what it takes from now on may not reach its successor. It
-// needs no lease, since a pause harms nothing and ends by itself.
+// hold pauses writes on a master that Sentinel is replacing, because they may not reach
+// its successor. It needs no lease: a pause is harmless and expires.
 func (w *watch) hold(ctx context.Context, old wire.Endpoint, promoted bool) {
 	pause := failoverBegins
 	if promoted {
 		pause = handover
 	}
 	if err := holdWrites(ctx, w.cfg.Record.conns.At(old), pause); err != nil {
-		w.cfg.Logger.Info("the writes of a master that is being replaced cannot be held", "cluster", w.cfg.Cluster, "master", address(old), "err", plain(err))
+		w.cfg.Logger.Info("cannot pause writes on a master that is being replaced", "cluster", w.cfg.Cluster, "master", address(old), "err", plain(err))
 	}
 	if promoted {
 		w.cfg.Record.Poke()
 	}
 }
 
-// holdOn keeps a connection to a member and pokes when it is lost. The
-// connection is never used; Redis leaves it alone.
-func (w *watch) holdOn(ctx context.Context, member wire.Endpoint) {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
-	for {
-		select {
-		case <-pause.C:
-			pause.Reset(w.cfg.Timing.Unready)
-		case <-ctx.Done():
-			return
-		}
+// watchMember keeps an idle connection to a member and triggers a round when it closes. Redis
+// does not time it out.
+func (w *watch) watchMember(ctx context.Context, member wire.Endpoint) {
+	for next := time.Now(); retry.Sleep(ctx, time.Until(next)); {
+		next = time.Now().Add(w.cfg.Timing.Unready)
 		dialer := net.Dialer{Timeout: askTimeout}
 		conn, err := dialer.DialContext(ctx, "tcp", address(member))
 		if err != nil {

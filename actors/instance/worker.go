@@ -27,17 +27,17 @@ type worker struct {
 	grouped groups.SourceTracker
 }
 
-// result is what one round came to.
+// result is the outcome of one round.
 type result struct {
 	round.Outcome
 	seen seen
 }
 
-// seen is what the other actors of the cluster have to know.
+// seen is the part of an observation that the cluster's other actors need.
 type seen struct {
 	// master is the zero endpoint when it is not known for sure.
 	master wire.Endpoint
-	// sentinels and members are those that run, if any was seen.
+	// sentinels and members list the running servers; valid if any is true.
 	any                bool
 	sentinels, members []wire.Endpoint
 }
@@ -49,7 +49,7 @@ func (w *worker) round(ctx context.Context) result {
 		return result{Outcome: round.Outcome{Err: err, Untold: err}}
 	}
 	defer release()
-	// The report is stored also when the time for all else is over.
+	// The time limit does not apply to storing the report.
 	limited, cancel := context.WithTimeout(held, w.cfg.Timing.Round)
 	defer cancel()
 	in, ok := w.input()
@@ -62,7 +62,7 @@ func (w *worker) round(ctx context.Context) result {
 		w.detectDataLoss(&in)
 	}
 	in.Now = w.now()
-	asks := w.cfg.Record.asking()
+	asks := w.cfg.Record.pendingHandover()
 	if asks != nil {
 		h := asks.Handover
 		in.Handover = &h
@@ -75,7 +75,7 @@ func (w *worker) round(ctx context.Context) result {
 		return result{Outcome: round.Outcome{Gone: true}}
 	}
 	if err := context.Cause(held); err != nil {
-		return result{Outcome: round.Outcome{Err: err, Untold: err}} // what was seen may be cut off
+		return result{Outcome: round.Outcome{Err: err, Untold: err}} // the observation may be incomplete
 	}
 	res.Ready = res.Ready && plan.Report.Status.Phase == wire.PhaseReady && asks == nil
 	w.reportAddress(&plan.Report.Status)
@@ -84,15 +84,15 @@ func (w *worker) round(ctx context.Context) result {
 	return res
 }
 
-// owned is the cluster's row, if it is this node's in this epoch.
+// owned returns the cluster's row and whether this node owns it in this epoch.
 func (w *worker) owned(view *state.View) (*wire.Cluster, bool) {
 	row, ok := view.Cluster(w.cfg.Cluster)
 	return row, ok && row.Status.Owner == w.cfg.Node && row.Status.OwnerEpoch == w.cfg.Epoch
 }
 
-// mayAct is asked before each step. It does not rely on a timer or a context to
-// have ended: this process may have been stopped in between. The order matters:
-// while the lease stands, the view is new enough.
+// mayAct is checked before each action. It does not rely on timers or contexts, because
+// the process may have been suspended. It checks the lease first: a valid lease guarantees
+// that the view is recent enough.
 func (w *worker) mayAct(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -146,14 +146,13 @@ func (w *worker) outcome(in *Input, plan *Plan) result {
 	return res
 }
 
-// act does the plan's steps in their order, as long as this node may. A step
-// that fails does not keep the later ones from being done: each is right by
-// itself.
+// act executes the plan's actions in order while this node may act. The actions are
+// independent, so it continues after a failure.
 func (w *worker) act(ctx context.Context, in *Input, plan *Plan) (purged bool) {
 	w.log(plan.Actions)
 	for _, a := range plan.Actions {
 		if err := w.mayAct(ctx); err != nil {
-			w.cfg.Logger.Warn("a round ends early", "cluster", w.cfg.Cluster, "before", a.String(), "err", err)
+			w.cfg.Logger.Warn("round aborted", "cluster", w.cfg.Cluster, "before", a.String(), "err", err)
 			return false
 		}
 		err := w.do(ctx, in, a)
@@ -171,7 +170,7 @@ func (w *worker) act(ctx context.Context, in *Input, plan *Plan) (purged bool) {
 	return false
 }
 
-// log tells what is going to be done, if that is news.
+// log logs the planned actions if they differ from the last round's.
 func (w *worker) log(actions []Action) {
 	var steps []string
 	for _, a := range actions {
@@ -258,13 +257,13 @@ func (w *worker) configSet(ctx context.Context, a ConfigSet) error {
 	return refused
 }
 
-// purge ends a cluster. Its writers listen on its own Redis: they are told
-// where to write first, as long as that takes a moment only.
+// purge removes a cluster. Its writers subscribe on its own Redis, so purge first waits
+// briefly until their new routes are published.
 func (w *worker) purge(ctx context.Context) error {
 	goodbye, cancel := context.WithTimeout(ctx, w.cfg.Timing.Goodbye)
 	defer cancel()
 	if !w.cfg.Record.Outbox.Flush(goodbye) {
-		w.cfg.Logger.Warn("the cluster ends before all its writers were told of it", "cluster", w.cfg.Cluster)
+		w.cfg.Logger.Warn("removing the cluster before all its writers were notified", "cluster", w.cfg.Cluster)
 	}
 	if err := w.cfg.Driver.Remove(ctx, w.cfg.Cluster); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// hands is the lease, the driver, the tags and the store of one worker.
+// hands fakes the lease, driver, tags and store of one worker.
 type hands struct {
 	deploy.Driver
 	*state.State
@@ -77,8 +77,7 @@ func atWork(t *testing.T) (*hands, *worker) {
 	}}
 }
 
-// A process that is stopped for long in the middle of a round knows nothing of
-// it; no timer of its own need have run before it goes on.
+// A process that is suspended during a round may resume before any of its timers fires.
 func TestEachStepIsAskedFor(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -109,8 +108,7 @@ func TestEachStepIsAskedFor(t *testing.T) {
 	}
 }
 
-// TestARoundEndsWithItsEpoch: nothing is done or reported of a look that was
-// begun as the owner.
+// A round that loses ownership while it observes neither acts nor reports.
 func TestARoundEndsWithItsEpoch(t *testing.T) {
 	t.Parallel()
 	h, w := atWork(t)

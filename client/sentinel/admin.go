@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Why a failover was refused; each comes with ErrConflict.
+// These errors explain a refused failover. Each is wrapped together with ErrConflict.
 var (
 	// ErrNoGoodReplica is returned when no replica is fit to become master.
 	ErrNoGoodReplica = errors.New("no replica is fit to become master")
@@ -49,8 +49,8 @@ func (c *Client) Failover(ctx context.Context, sentinels []wire.Endpoint) error 
 	return nil
 }
 
-// inOrderOfAnswer returns the reports of the Sentinels, quickest first, so that
-// dead ones are never waited for one after the other.
+// inOrderOfAnswer returns the Sentinels' reports, fastest first, so that the timeouts of
+// dead ones do not add up.
 func (c *Client) inOrderOfAnswer(ctx context.Context, sentinels []wire.Endpoint) []Report {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -73,18 +73,18 @@ func (c *Client) Set(ctx context.Context, one wire.Endpoint, options map[string]
 	return c.command(ctx, one, args...)
 }
 
-// SetInfoPeriod sets how often one Sentinel reads INFO of master and replicas;
-// it holds until that Sentinel restarts. The default of ten seconds leaves it
-// choosing the next master by old offsets, and unaware of new replicas.
+// SetInfoPeriod sets how often one Sentinel reads INFO from master and replicas, until
+// that Sentinel restarts. With the default of ten seconds it chooses a master by stale
+// offsets and misses new replicas.
 //
 // Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx's.
 func (c *Client) SetInfoPeriod(ctx context.Context, one wire.Endpoint, period time.Duration) error {
 	return c.command(ctx, one, "DEBUG", "INFO-PERIOD", strconv.FormatInt(period.Milliseconds(), 10))
 }
 
-// Reset makes one Sentinel forget the replicas and Sentinels of the master and
-// find them anew. Do it to one Sentinel at a time, and only when the master is
-// known to be well: until they are found again it can fail over to nobody.
+// Reset makes one Sentinel forget and rediscover the replicas and other Sentinels. It
+// cannot fail over meanwhile, so reset one Sentinel at a time and only while the master is
+// healthy.
 //
 // Errors: ErrUnavailable, ctx's.
 func (c *Client) Reset(ctx context.Context, one wire.Endpoint) error {

@@ -13,7 +13,7 @@ import (
 // maxText bounds one string in a Sentinel's answer, in bytes.
 const maxText = 64 << 10
 
-// Report is what one Sentinel says; Err says that it could not be asked.
+// Report is the answer of one Sentinel. Err is set if the query failed.
 type Report struct {
 	Sentinel wire.Endpoint
 	Err      error
@@ -27,8 +27,8 @@ type Report struct {
 	DownAfter       int64
 	FailoverTimeout int64
 	ParallelSyncs   int
-	// InfoPeriod is how often it reads INFO of master and replicas, in
-	// milliseconds; 0 when it is too old to say. Only Ask asks for it.
+	// InfoPeriod is how often it reads INFO from master and replicas, in milliseconds. It is 0
+	// before Redis 7.0. Only Ask returns it.
 	InfoPeriod int64
 	// Failover is the permission for SENTINEL FAILOVER.
 	Failover Permission
@@ -39,18 +39,16 @@ type Replica struct {
 	wire.Endpoint
 	Down  bool // s_down, o_down or disconnected
 	Flags string
-	// Priority and Offset are the replica's replica-priority and replication
-	// offset as the Sentinel last read them, up to InfoPeriod ago. By them it
-	// chooses the next master: lowest priority first, but 0 never, then highest
-	// offset.
+	// Priority and Offset are the replica-priority and replication offset that the Sentinel
+	// read up to InfoPeriod ago. It promotes the replica with the lowest priority other than
+	// 0, then with the highest offset.
 	Priority int
 	Offset   int64
 }
 
-// Ask asks every Sentinel at once for all that it knows; the reports are in
-// the order of the endpoints. It returns when all answered or failed, after a
-// second at most. A Sentinel that does not know the master has Err
-// ErrNotFound, one that does not answer ErrUnavailable.
+// Ask queries all Sentinels in parallel and returns their full reports in the order of the
+// endpoints. It takes at most a second. Err is ErrNotFound for a Sentinel that does not
+// monitor the master, and ErrUnavailable for one that does not answer.
 func (c *Client) Ask(ctx context.Context, sentinels []wire.Endpoint) []Report {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -69,16 +67,16 @@ func (c *Client) Ask(ctx context.Context, sentinels []wire.Endpoint) []Report {
 	return reports
 }
 
-// poll is one question to several Sentinels.
+// poll is one query of several Sentinels.
 type poll struct {
 	ctx     context.Context
 	total   int
-	left    int // not heard of yet
+	left    int // answers still outstanding
 	answers chan Report
 }
 
-// poll asks all Sentinels. A question ends with ctx or after stepTimeout twice
-// (dial, answer), whoever still waits for it; Close waits for its goroutine.
+// poll queries all Sentinels. Each query ends with ctx or after two stepTimeouts (dial and
+// reply), even if nobody waits for it. Close waits for the goroutines.
 func (c *Client) poll(ctx context.Context, sentinels []wire.Endpoint, replicas bool) *poll {
 	p := &poll{ctx: ctx, total: len(sentinels), left: len(sentinels), answers: make(chan Report, len(sentinels))}
 	for _, s := range sentinels {
@@ -97,8 +95,8 @@ func (c *Client) poll(ctx context.Context, sentinels []wire.Endpoint, replicas b
 
 func (p *poll) outstanding() bool { return p.left > 0 && p.ctx.Err() == nil }
 
-// majority waits until more than half of the Sentinels answered or nobody is
-// left; with too many silent, until a moment after the first answer.
+// majority waits until more than half of the Sentinels have answered or all queries have
+// ended, but at most grace after the first answer.
 func (p *poll) majority() []Report {
 	var reports []Report
 	var late <-chan time.Time
@@ -122,7 +120,7 @@ func (p *poll) majority() []Report {
 	return reports
 }
 
-// rest waits for everyone, as long as ctx allows.
+// rest waits for the remaining answers until ctx ends.
 func (p *poll) rest() []Report {
 	var reports []Report
 	for p.left > 0 {
@@ -141,8 +139,8 @@ func askOne(ctx context.Context, cn *conn, replicas bool) Report {
 	r := Report{Sentinel: cn.server}
 	var address, master, list, timers, permission any
 	err := cn.use(ctx, func(c *resp.Conn) error {
-		// The address is asked for by itself: in the middle of a failover
-		// SENTINEL MASTER shows the old one with the new epoch.
+		// Query the address separately: during a failover SENTINEL MASTER shows the old address
+		// with the new epoch.
 		c.Command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", wire.MasterName)
 		c.Command("SENTINEL", "MASTER", wire.MasterName)
 		questions := []*any{&address, &master}

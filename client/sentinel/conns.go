@@ -13,14 +13,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// idleAfter is how long a connection may stand unused. Short dials again for a
-// rare question, long keeps descriptors on both sides.
+// idleAfter is how long an unused connection stays open. A shorter time causes more dials;
+// a longer one ties up file descriptors on both sides.
 const idleAfter = time.Minute
 
-// conns holds one connection for each server that was asked lately.
+// conns holds one connection for each recently used server.
 type conns struct {
 	password string
-	users    sync.WaitGroup // whoever holds a conn
+	users    sync.WaitGroup // counts the holders of connections
 
 	mu        sync.Mutex
 	byServer  map[wire.Endpoint]*conn
@@ -32,7 +32,7 @@ type conns struct {
 type conn struct {
 	server   wire.Endpoint
 	password string
-	turn     chan struct{} // holds one token; who has it uses live
+	turn     chan struct{} // holds one token, which guards live
 	live     *resp.Conn
 
 	holders  int       // guarded by conns.mu
@@ -43,8 +43,7 @@ func newConns(password string) *conns {
 	return &conns{password: password, byServer: map[wire.Endpoint]*conn{}}
 }
 
-// hold returns the connection to a server. Call done when the answer is there:
-// only connections that nobody holds are closed for being idle.
+// hold returns the connection to a server. It is not closed as idle until done is called.
 func (c *conns) hold(server wire.Endpoint) (cn *conn, done func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +83,7 @@ func (c *conns) sweepLocked(now time.Time) {
 	}
 }
 
-// close waits for the questions under way, a second at most.
+// close waits for requests in progress, at most a second, and closes the connections.
 func (c *conns) close() {
 	c.mu.Lock()
 	c.closed = true
@@ -103,10 +102,9 @@ func (cn *conn) drop() {
 	}
 }
 
-// use runs f with the connection, within ctx and stepTimeout for the dial and
-// for f each. The server may have ended a kept connection long ago, so f runs
-// once more with a new one when it fails on that. An error reply keeps the
-// connection.
+// use calls f with the connection. The dial and f are each bounded by ctx and stepTimeout.
+// The server may have closed an idle connection, so f is retried once on a new one. An
+// error reply leaves the connection open.
 func (cn *conn) use(ctx context.Context, f func(*resp.Conn) error) error {
 	select {
 	case <-cn.turn:
@@ -157,7 +155,7 @@ func dial(ctx context.Context, server wire.Endpoint, password string) (*resp.Con
 	return c, nil
 }
 
-// broken reports whether err is none that the server answered.
+// broken reports whether err is a connection error rather than an error reply.
 func broken(err error) bool { return err != nil && resp.CodeOf(err) == "" }
 
 func isTimeout(err error) bool {
@@ -167,8 +165,8 @@ func isTimeout(err error) bool {
 
 func addr(e wire.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(e.Port)) }
 
-// unavailable wraps a failed question. A server that answers with an error is
-// there, but of no use for the question either.
+// unavailable wraps a failed request in ErrUnavailable, even if the server sent an error
+// reply.
 func unavailable(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, fmt.Errorf("%w: %w", wire.ErrUnavailable, err))
 }

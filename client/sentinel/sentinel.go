@@ -1,7 +1,6 @@
-// Package sentinel asks a cluster's Sentinels what they know and checks it
-// with Redis itself. A Sentinel may be wrong for a moment (it is behind, or cut
-// off), so the newest config-epoch wins and the master that it names must say
-// ROLE master before it is believed.
+// Package sentinel queries a cluster's Sentinels and verifies their answers with Redis. A
+// Sentinel may be outdated or partitioned, so the newest config-epoch wins, and the master
+// that it names must confirm its role.
 package sentinel
 
 import (
@@ -17,30 +16,29 @@ import (
 )
 
 const (
-	// askTimeout bounds one question to all Sentinels: far above what a live
-	// one takes, below what a person notices.
+	// askTimeout bounds one query of all Sentinels. It is ample for a healthy one and short
+	// enough for interactive use.
 	askTimeout = time.Second
 	// stepTimeout bounds one dial and one answer of one server.
 	stepTimeout = 500 * time.Millisecond
-	// grace is how long the others have after the first answer, when so many
-	// are silent that no majority can come together.
+	// grace is how long to wait for a majority after the first answer.
 	grace = 100 * time.Millisecond
 )
 
-// Config says how Sentinels and Redis are asked.
+// Config configures a Client.
 type Config struct {
-	// Password is the deployment's, for Sentinel and Redis both.
+	// Password is used for both Sentinel and Redis. The login of wire.AppUser permits lookups
+	// only.
 	Password string
 	Logger   *slog.Logger // nil is silent
 }
 
-// Client keeps one connection to each Sentinel and each master that it asked
-// lately; those not used for a minute are closed at the next call. Safe for
-// concurrent use.
+// Client keeps one connection to each Sentinel and master that it has queried. Connections
+// that were idle for a minute are closed at the next call. It is safe for concurrent use.
 type Client struct {
 	log     *slog.Logger
 	conns   *conns
-	silence time.Duration // silentFor; tests have less time
+	silence time.Duration // silentFor, shortened in tests
 }
 
 // New makes a client; it does not dial.
@@ -52,9 +50,8 @@ func New(cfg Config) *Client {
 	return &Client{log: log, conns: newConns(cfg.Password), silence: silentFor}
 }
 
-// Close closes the connections. It returns when no question is under way any
-// more, after a second at most. Calls after it give ErrUnavailable; a Watch
-// ends with its own ctx.
+// Close waits for requests in progress, at most a second, and closes the connections.
+// Later calls return ErrUnavailable. A Watch ends only with its own ctx.
 func (c *Client) Close() error {
 	c.conns.close()
 	return nil
@@ -72,9 +69,8 @@ func (c *Client) Master(ctx context.Context, sentinels []wire.Endpoint) (wire.En
 	return r.Master, err
 }
 
-// Topology returns the master as Master does, and the replicas that the same
-// Sentinel knows, without those that it holds for down. The ID stays empty:
-// Sentinels do not know it.
+// Topology returns the master as Master does, and the replicas that the same Sentinel
+// considers up. The ID is empty, because Sentinels do not know it.
 func (c *Client) Topology(ctx context.Context, sentinels []wire.Endpoint) (wire.Topology, error) {
 	r, err := c.resolve(ctx, sentinels, true)
 	if err != nil {
@@ -82,7 +78,7 @@ func (c *Client) Topology(ctx context.Context, sentinels []wire.Endpoint) (wire.
 	}
 	t := wire.Topology{Master: r.Master, Replicas: []wire.Endpoint{}}
 	for _, replica := range r.Replicas {
-		// In the middle of a failover the new master still stands among them.
+		// During a failover the new master is still listed as a replica.
 		if !replica.Down && replica.Endpoint != r.Master {
 			t.Replicas = append(t.Replicas, replica.Endpoint)
 		}
@@ -106,10 +102,9 @@ func (c *Client) resolve(ctx context.Context, sentinels []wire.Endpoint, replica
 	return best, err
 }
 
-// confirm goes through what was reported, newest config-epoch first, and
-// returns the first whose master says that it is one. A master that says that
-// it is none disproves its report. One that cannot be asked ends the search: an
-// older report may name a former master that is cut off and does not know it.
+// confirm returns the report with the newest config-epoch whose master confirms its role.
+// It skips a master that denies it. An unreachable master ends the search, because an
+// older report may name a partitioned former master.
 func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) {
 	var known []Report
 	err := error(wire.Errorf(wire.CodeUnavailable, "no Sentinel is known"))
@@ -134,12 +129,12 @@ func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) 
 		if role == wire.RoleMaster {
 			return r, nil
 		}
-		err = wire.Errorf(wire.CodeUnavailable, "the Sentinel at %s names %s as master, which says that it is none", addr(r.Sentinel), addr(r.Master))
+		err = wire.Errorf(wire.CodeUnavailable, "the Sentinel at %s names %s as master, but that server is not a master", addr(r.Sentinel), addr(r.Master))
 	}
 	return Report{}, fmt.Errorf("find the master: %w", err)
 }
 
-// Role asks a Redis server what it is, by ROLE.
+// Role returns the role of a Redis server.
 //
 // Errors: ErrUnavailable, ctx's.
 func (c *Client) Role(ctx context.Context, server wire.Endpoint) (wire.Role, error) {

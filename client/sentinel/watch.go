@@ -6,12 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// What Sentinels announce of a failover, in this order.
+// Sentinels announce a failover on these channels, in this order.
 const (
 	tryChannel     = "+try-failover"   // it begins; a replica is promoted 0.1 s later at the earliest
 	promoteChannel = "+promoted-slave" // another member is master; the old one may not know yet
@@ -19,22 +18,20 @@ const (
 )
 
 const (
-	// silentFor is how long nothing may come before the Sentinel is pinged; a
-	// second time without anything ends the connection. A Sentinel that hangs is
-	// noticed after twice that at the latest.
+	// silentFor is the idle time after which a Sentinel is pinged. A second idle period closes
+	// the connection, so a hung Sentinel is noticed within twice this time.
 	silentFor = 5 * time.Second
 	// Pauses between attempts to reach a Sentinel again.
 	firstPause = 100 * time.Millisecond
 	maxPause   = 5 * time.Second
 )
 
-// Watch calls changed after each +switch-master of any of the Sentinels and
-// after each connect and reconnect to one (something may have been missed
-// before), until ctx ends; then it returns ctx's error. One failover is told
-// once by each Sentinel. changed must not block; it is never called by two
-// goroutines at once.
+// Watch calls changed after each +switch-master, and after each new connection to a
+// Sentinel, since events may have been missed. Every Sentinel reports each failover.
+// changed must not block and is never called concurrently. Watch runs until ctx ends and
+// returns ctx's error.
 //
-// It uses one connection for each Sentinel, beside those of the other calls.
+// It opens a separate connection to each Sentinel.
 func (c *Client) Watch(ctx context.Context, sentinels []wire.Endpoint, changed func()) error {
 	return c.listen(ctx, sentinels, []string{switchChannel}, func(e event) {
 		if e.channel == switchChannel {
@@ -43,10 +40,9 @@ func (c *Client) Watch(ctx context.Context, sentinels []wire.Endpoint, changed f
 	})
 }
 
-// WatchFailovers is Watch that also calls replacing while a Sentinel replaces
-// old, whoever asked for that: when it begins, and again with promoted set when
-// another member is master. A failover that has begun may still be given up.
-// Neither function is called while the other one runs.
+// WatchFailovers is like Watch, but also calls replacing when any failover of old begins,
+// and again with promoted set when another member is master. A failover that has begun may
+// still be aborted. The two functions are never called concurrently.
 func (c *Client) WatchFailovers(ctx context.Context, sentinels []wire.Endpoint, changed func(), replacing func(old wire.Endpoint, promoted bool)) error {
 	return c.listen(ctx, sentinels, []string{tryChannel, promoteChannel, switchChannel}, func(e event) {
 		switch {
@@ -58,12 +54,12 @@ func (c *Client) WatchFailovers(ctx context.Context, sentinels []wire.Endpoint, 
 	})
 }
 
-// event is one message of a Sentinel, or a subscription that stands, which has
-// no text.
+// event is a message from a Sentinel, or the confirmation of a subscription, which has no
+// text.
 type event struct{ channel, text string }
 
-// master is the one that is replaced. The text of its own events is "master
-// NAME HOST PORT", that of a replica's ends with "@ NAME HOST PORT".
+// master returns the master that is being replaced. A master's events read "master NAME
+// HOST PORT", and a replica's end with "@ NAME HOST PORT".
 func (e event) master() wire.Endpoint {
 	words := strings.Fields(e.text)
 	if len(words) < 4 {
@@ -72,14 +68,14 @@ func (e event) master() wire.Endpoint {
 	return endpoint(words[len(words)-2], words[len(words)-1])
 }
 
-// listen calls told for each event of any Sentinel until ctx ends.
-func (c *Client) listen(ctx context.Context, sentinels []wire.Endpoint, channels []string, told func(event)) error {
+// listen calls handle for each event of any Sentinel until ctx ends.
+func (c *Client) listen(ctx context.Context, sentinels []wire.Endpoint, channels []string, handle func(event)) error {
 	var mu sync.Mutex
 	tell := func(e event) {
 		mu.Lock()
 		defer mu.Unlock()
 		if ctx.Err() == nil {
-			told(e)
+			handle(e)
 		}
 	}
 	var watchers sync.WaitGroup
@@ -91,27 +87,23 @@ func (c *Client) listen(ctx context.Context, sentinels []wire.Endpoint, channels
 	return ctx.Err()
 }
 
-func (c *Client) watchOne(ctx context.Context, s wire.Endpoint, channels []string, told func(event)) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = firstPause, maxPause
+func (c *Client) watchOne(ctx context.Context, s wire.Endpoint, channels []string, handle func(event)) {
+	pause := retry.NewBackoff(firstPause, maxPause)
 	for ctx.Err() == nil {
 		err := c.follow(ctx, s, channels, func(e event) {
 			pause.Reset()
-			told(e)
+			handle(e)
 		})
 		if ctx.Err() != nil {
 			return
 		}
 		c.log.Debug("watching a Sentinel failed", "sentinel", addr(s), "err", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause.NextBackOff()):
-		}
+		pause.Sleep(ctx)
 	}
 }
 
 // follow subscribes and reports until the connection fails or ctx ends.
-func (c *Client) follow(ctx context.Context, s wire.Endpoint, channels []string, told func(event)) error {
+func (c *Client) follow(ctx context.Context, s wire.Endpoint, channels []string, handle func(event)) error {
 	conn, err := dial(ctx, s, c.conns.password)
 	if err != nil {
 		return err
@@ -137,13 +129,13 @@ func (c *Client) follow(ctx context.Context, s wire.Endpoint, channels []string,
 		}
 		asked = false
 		if e, ok := eventOf(got); ok {
-			told(e)
+			handle(e)
 		}
 	}
 }
 
-// eventOf reads ["message", channel, text] and ["subscribe", channel, number];
-// ["pong", ""] is none.
+// eventOf parses ["message", channel, text] and ["subscribe", channel, number]. ["pong",
+// ""] is not an event.
 func eventOf(reply any) (e event, ok bool) {
 	list, _ := reply.([]any)
 	if len(list) != 3 {

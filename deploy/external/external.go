@@ -1,6 +1,6 @@
-// Package external is the driver of persistent FrameDBs on a database server
-// that exists already. It connects, and never starts, stops or deletes
-// anything: what is removed from FrameDB is forgotten, its data stays.
+// Package external is the driver for persistent instances on an existing database server.
+// It never starts, stops or deletes anything: the data of a removed instance stays on the
+// server.
 package external
 
 import (
@@ -15,11 +15,11 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// dialTimeout bounds one look at a server.
+// dialTimeout bounds one connection attempt.
 const dialTimeout = 3 * time.Second
 
-// Driver knows where servers are, from the last Apply: it keeps nothing on
-// disk. It starts no goroutine.
+// Driver remembers each server's address from the last Apply, in memory only. It starts no
+// goroutine.
 type Driver struct {
 	mu        sync.Mutex
 	addresses map[wire.FrameDBID]string // guarded by mu
@@ -33,8 +33,8 @@ func New() *Driver { return &Driver{addresses: map[wire.FrameDBID]string{}} }
 // StorageNodeBound is false: any node can connect.
 func (d *Driver) StorageNodeBound() bool { return false }
 
-// ObserveStorage implements deploy.StorageDriver: a server runs if it takes a
-// connection. That it does not is Storage.Reason, no error.
+// ObserveStorage implements deploy.StorageDriver. A server counts as running if it accepts
+// a connection. A failed connection is reported in Storage.Reason, not as an error.
 func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.Storage, error) {
 	if err := id.Validate(); err != nil {
 		return deploy.Storage{}, err
@@ -72,8 +72,7 @@ func (d *Driver) address(id wire.FrameDBID) (address string, known bool) {
 	return address, known
 }
 
-// ApplyStorage implements deploy.StorageDriver. The password is the one by
-// which FrameDB logs in: it is never set.
+// ApplyStorage implements deploy.StorageDriver. It never changes the server's password.
 func (d *Driver) ApplyStorage(_ context.Context, id wire.FrameDBID, spec wire.StorageSpec, _ deploy.StoragePassword) error {
 	if err := id.Validate(); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -53,7 +54,7 @@ func Serve(ctx context.Context, l net.Listener, path string, log *slog.Logger) e
 		case !failing:
 			log.Warn("cannot accept connections, will retry", "err", err)
 		default:
-			pause(ctx)
+			retry.Sleep(ctx, retryEvery)
 		}
 		failing = err != nil
 	}
@@ -88,7 +89,7 @@ func forward(ctx context.Context, client *net.TCPConn, masters *tracker) {
 func connect(ctx context.Context, masters *tracker) (*net.TCPConn, *master) {
 	ctx, cancel := context.WithTimeout(ctx, holdFor)
 	defer cancel()
-	for ; ctx.Err() == nil; pause(ctx) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, retryEvery) {
 		to := masters.find(ctx)
 		if to == nil {
 			continue
@@ -98,13 +99,6 @@ func connect(ctx context.Context, masters *tracker) (*net.TCPConn, *master) {
 		}
 	}
 	return nil, nil
-}
-
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(retryEvery):
-	case <-ctx.Done():
-	}
 }
 
 func address(e wire.Endpoint) string { return net.JoinHostPort(e.Host, strconv.Itoa(e.Port)) }

@@ -12,13 +12,13 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// application is one Apply under way.
-type application struct {
+// clusterApply is the state of one Apply.
+type clusterApply struct {
 	*Driver
 	turn  *turn
 	c     *cluster
 	spec  wire.ClusterSpec
-	fresh bool // nothing of the cluster ever ran
+	fresh bool // no server of the cluster has ever run
 	// runs holds the servers that were seen running, by configuration file.
 	runs   map[string]bool
 	claims []deploy.Claim
@@ -45,8 +45,8 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	return a.run(ctx)
 }
 
-// begin loads the cluster to work on it, as it was last specified.
-func (d *Driver) begin(t *turn, name wire.ClusterName) (*application, error) {
+// begin loads a cluster with its last applied spec.
+func (d *Driver) begin(t *turn, name wire.ClusterName) (*clusterApply, error) {
 	procs, err := d.scan()
 	if err != nil {
 		return nil, err
@@ -55,10 +55,10 @@ func (d *Driver) begin(t *turn, name wire.ClusterName) (*application, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &application{Driver: d, turn: t, c: c, spec: c.spec, passwords: d.accepted(), runs: map[string]bool{}, failed: map[string]error{}}, nil
+	return &clusterApply{Driver: d, turn: t, c: c, spec: c.spec, passwords: d.accepted(), runs: map[string]bool{}, failed: map[string]error{}}, nil
 }
 
-func (a *application) run(ctx context.Context) error {
+func (a *clusterApply) run(ctx context.Context) error {
 	if err := a.prepare(ctx); err != nil {
 		return err
 	}
@@ -73,15 +73,15 @@ func (a *application) run(ctx context.Context) error {
 }
 
 // startAndEnd starts the missing servers and ends the surplus ones.
-func (a *application) startAndEnd(ctx context.Context) error {
-	a.keepKnowledge(ctx)
+func (a *clusterApply) startAndEnd(ctx context.Context) error {
+	a.saveSentinelState(ctx)
 	if a.settled() {
 		return a.result()
 	}
 	if a.fresh {
-		// Redis first: a Sentinel that finds no master would call it down.
+		// Start Redis first, or the Sentinels would mark the master as down.
 		a.startMembers(ctx)
-		a.startSentinels(ctx, newestOf(a.c, 0))
+		a.startSentinels(ctx, firstMasterClaim(a.c, 0))
 	} else {
 		a.startSentinels(ctx, nil)
 		if a.claims = a.Driver.claims(ctx, a.runningSentinels()); len(a.claims) == 0 {
@@ -97,18 +97,18 @@ func (a *application) startAndEnd(ctx context.Context) error {
 	return a.result()
 }
 
-// wanted says whether the spec asks for the member.
-func (a *application) wanted(m *member) bool { return m.ordinal < a.spec.Replicas }
+// wanted reports whether the spec includes the member.
+func (a *clusterApply) wanted(m *member) bool { return m.ordinal < a.spec.Replicas }
 
-// stays says whether the member is to run: the master remains one, beyond the
-// spec too, until another is promoted.
-func (a *application) stays(m *member) bool {
+// stays reports whether the member should run. A surplus master stays until another member
+// is promoted.
+func (a *clusterApply) stays(m *member) bool {
 	newest, ok := deploy.NewestMaster(a.claims)
 	return a.wanted(m) || ok && newest.Master == m.redis(a.Driver).Endpoint
 }
 
-// observe sees what runs.
-func (a *application) observe() error {
+// observe records which servers are running.
+func (a *clusterApply) observe() error {
 	for _, m := range a.c.members {
 		for _, s := range []server{m.redis(a.Driver), m.sentinel()} {
 			_, runs, err := a.look(a.turn, s)
@@ -121,15 +121,15 @@ func (a *application) observe() error {
 	return nil
 }
 
-func (a *application) saw(s server, runs bool) {
+func (a *clusterApply) saw(s server, runs bool) {
 	a.runs[s.conf()] = runs
 	if runs {
 		delete(a.turn.reasons, s.conf())
 	}
 }
 
-// settled says that everything runs and nothing is beyond the spec.
-func (a *application) settled() bool {
+// settled reports whether all servers run and no member is surplus.
+func (a *clusterApply) settled() bool {
 	for _, m := range a.c.members {
 		if !a.wanted(m) || !a.runs[m.redis(a.Driver).conf()] || !a.runs[m.sentinel().conf()] {
 			return false
@@ -138,7 +138,7 @@ func (a *application) settled() bool {
 	return true
 }
 
-func (a *application) runningSentinels() []wire.Endpoint {
+func (a *clusterApply) runningSentinels() []wire.Endpoint {
 	var running []wire.Endpoint
 	for _, m := range a.c.members {
 		if s := m.sentinel(); a.runs[s.conf()] {
@@ -148,25 +148,24 @@ func (a *application) runningSentinels() []wire.Endpoint {
 	return running
 }
 
-// target is what a Sentinel without knowledge is told: the newest claim, or
-// nil when there is none to trust.
-func (a *application) target() *deploy.Claim {
+// target returns the master to configure in a Sentinel without saved state: the newest
+// claim, or nil if there is no reliable one.
+func (a *clusterApply) target() *deploy.Claim {
 	if newest, ok := deploy.NewestMaster(a.claims); ok {
 		return &newest
 	}
 	if len(a.claims) == 0 && len(a.c.members) == 1 {
-		return newestOf(a.c, 0)
+		return firstMasterClaim(a.c, 0)
 	}
 	return nil
 }
 
-// followed stands in for the claims where no Sentinel runs and none left what
-// it knew: the master is whom every member that runs names, the master itself
-// and those that follow it, also one that has died.
-func (a *application) followed(ctx context.Context) []deploy.Claim {
+// followed derives a claim from ROLE when no Sentinel runs or has saved state. All running
+// members must name the same master, which may itself be dead.
+func (a *clusterApply) followed(ctx context.Context) []deploy.Claim {
 	var master wire.Endpoint
 	for _, m := range a.c.members {
-		if _, knows, err := readKnowledge(m.sentinel().conf()); err != nil || knows || a.runs[m.sentinel().conf()] {
+		if _, knows, err := readSentinelState(m.sentinel().conf()); err != nil || knows || a.runs[m.sentinel().conf()] {
 			return nil
 		}
 		s := m.redis(a.Driver)
@@ -182,64 +181,63 @@ func (a *application) followed(ctx context.Context) []deploy.Claim {
 	if !slices.ContainsFunc(a.c.members, func(m *member) bool { return a.peer(m).Endpoint == master }) {
 		return nil
 	}
-	a.log.Warn("no Sentinel knows the master: they learn anew whom the members follow", "cluster", a.c.name, "master", address(master))
+	a.log.Warn("no Sentinel knows the master; using the one that the members follow", "cluster", a.c.name, "master", address(master))
 	return []deploy.Claim{{Master: master}}
 }
 
-// newestOf is the claim that a member is the first master.
-func newestOf(c *cluster, ordinal int) *deploy.Claim {
+// firstMasterClaim returns the claim that a member is the first master.
+func firstMasterClaim(c *cluster, ordinal int) *deploy.Claim {
 	m := c.member(ordinal)
 	return &deploy.Claim{Master: wire.Endpoint{Host: m.file.Host, Port: m.file.RedisPort}}
 }
 
-// startSentinels starts the missing Sentinels, those that know the master by
-// what they know, the others by what they are told; without that they wait.
-func (a *application) startSentinels(ctx context.Context, told *deploy.Claim) {
-	others := a.beside()
+// startSentinels starts the stopped Sentinels. One without saved state monitors the master
+// in fallback, or stays stopped if that is nil.
+func (a *clusterApply) startSentinels(ctx context.Context, fallback *deploy.Claim) {
+	others := a.knownMembers()
 	var starts []start
 	for _, m := range a.c.members {
 		s := m.sentinel()
 		if !a.stays(m) || a.runs[s.conf()] || a.failed[s.conf()] != nil {
 			continue
 		}
-		k, knows, err := readKnowledge(s.conf())
+		k, knows, err := readSentinelState(s.conf())
 		switch {
 		case err != nil:
 			a.fail(s, err)
 			continue
-		case !knows && told == nil:
+		case !knows && fallback == nil:
 			a.turn.reasons[s.conf()] = "no Sentinel of the cluster could be asked which member is the master"
 			continue
 		case !knows:
-			k = newKnowledge(*told)
+			k = newSentinelState(*fallback)
 		}
 		starts = append(starts, start{s, sentinelConf(&a.cfg, a.passwords, s, &a.spec, k, others)})
 	}
 	a.startAll(ctx, starts)
 }
 
-// keepKnowledge has the Sentinels that run write down again what they know,
-// where that was lost.
-func (a *application) keepKnowledge(ctx context.Context) {
+// saveSentinelState makes running Sentinels rewrite their lost configuration files.
+func (a *clusterApply) saveSentinelState(ctx context.Context) {
 	for _, m := range a.c.members {
 		s := m.sentinel()
-		if _, knows, err := readKnowledge(s.conf()); err != nil || knows || !a.runs[s.conf()] {
+		if _, knows, err := readSentinelState(s.conf()); err != nil || knows || !a.runs[s.conf()] {
 			continue
 		}
 		if err := a.flushConfig(ctx, s.Endpoint); err != nil {
-			a.fail(s, fmt.Errorf("have it write %s: %w", s.conf(), err))
+			a.fail(s, fmt.Errorf("rewrite %s: %w", s.conf(), err))
 		}
 	}
 }
 
-func (a *application) beside() beside {
-	b := beside{sentinels: map[string]wire.Endpoint{}}
+func (a *clusterApply) knownMembers() knownMembers {
+	b := knownMembers{sentinels: map[string]wire.Endpoint{}}
 	for _, m := range a.c.members {
 		if !a.wanted(m) {
 			continue
 		}
 		b.replicas = append(b.replicas, m.redis(a.Driver).Endpoint)
-		if k, knows, err := readKnowledge(m.sentinel().conf()); err == nil && knows {
+		if k, knows, err := readSentinelState(m.sentinel().conf()); err == nil && knows {
 			b.sentinels[k.id] = m.sentinel().Endpoint
 		}
 	}
@@ -248,7 +246,7 @@ func (a *application) beside() beside {
 
 // startMembers starts the missing members that may start, the master before
 // those that follow it.
-func (a *application) startMembers(ctx context.Context) {
+func (a *clusterApply) startMembers(ctx context.Context) {
 	for ctx.Err() == nil {
 		starts := a.startable(ctx)
 		if len(starts) == 0 {
@@ -258,7 +256,7 @@ func (a *application) startMembers(ctx context.Context) {
 	}
 }
 
-func (a *application) startable(ctx context.Context) []start {
+func (a *clusterApply) startable(ctx context.Context) []start {
 	var starts []start
 	for _, m := range a.c.members {
 		s := m.redis(a.Driver)
@@ -278,14 +276,14 @@ func (a *application) startable(ctx context.Context) []start {
 	return starts
 }
 
-func (a *application) peer(m *member) deploy.Peer {
+func (a *clusterApply) peer(m *member) deploy.Peer {
 	s := m.redis(a.Driver)
 	return deploy.Peer{Ordinal: m.ordinal, Endpoint: s.Endpoint, Running: a.runs[s.conf()]}
 }
 
 // peersOf returns the other members. Whether they are empty matters only to the
 // master, so they are asked only then.
-func (a *application) peersOf(ctx context.Context, self *member) []deploy.Peer {
+func (a *clusterApply) peersOf(ctx context.Context, self *member) []deploy.Peer {
 	newest, _ := deploy.NewestMaster(a.claims)
 	isMaster := newest.Master == a.peer(self).Endpoint
 	var peers []deploy.Peer
@@ -299,7 +297,7 @@ func (a *application) peersOf(ctx context.Context, self *member) []deploy.Peer {
 	return peers
 }
 
-func (a *application) endpointRuns(e wire.Endpoint) bool {
+func (a *clusterApply) endpointRuns(e wire.Endpoint) bool {
 	for _, m := range a.c.members {
 		if p := a.peer(m); p.Endpoint == e && p.Running {
 			return true
@@ -314,9 +312,8 @@ type start struct {
 	conf []byte
 }
 
-// startAll starts servers side by side. What fails is remembered, and tried
-// again by the next Apply.
-func (a *application) startAll(ctx context.Context, starts []start) {
+// startAll starts servers in parallel. It records failures, which the next Apply retries.
+func (a *clusterApply) startAll(ctx context.Context, starts []start) {
 	errs := parallel(starts, func(st start) error { return a.start(ctx, st.server, st.conf) })
 	for i, st := range starts {
 		if errs[i] != nil {
@@ -333,14 +330,14 @@ func (a *application) startAll(ctx context.Context, starts []start) {
 	}
 }
 
-func (a *application) fail(s server, err error) {
+func (a *clusterApply) fail(s server, err error) {
 	a.failed[s.conf()] = err
 	a.turn.reasons[s.conf()] = err.Error()
 	a.log.Warn("could not set up a server", "kind", s.kind, "address", address(s.Endpoint), "error", err)
 }
 
-// result is the first failure in the order of the members; Observe has all.
-func (a *application) result() error {
+// result returns the first failure in member order. Observe reports all of them.
+func (a *clusterApply) result() error {
 	for _, m := range a.c.members {
 		for _, s := range []server{m.redis(a.Driver), m.sentinel()} {
 			if err := a.failed[s.conf()]; err != nil {
@@ -351,18 +348,18 @@ func (a *application) result() error {
 	return nil
 }
 
-// endSurplus ends the members beyond the spec, except one that may be the
-// master: with it would go the only data, or all that the others follow.
-func (a *application) endSurplus(ctx context.Context) {
+// endSurplus removes the surplus members. It keeps one that may be the master, because
+// that may hold the only copy of the data.
+func (a *clusterApply) endSurplus(ctx context.Context) {
 	_, agreed := deploy.NewestMaster(a.claims)
 	for _, m := range a.c.members {
 		s := m.redis(a.Driver)
 		switch {
 		case a.wanted(m):
 		case !agreed:
-			a.turn.reasons[s.conf()] = "is beyond the replicas, but no Sentinel could be asked whether it is the master"
+			a.turn.reasons[s.conf()] = "is surplus, but no Sentinel could be asked whether it is the master"
 		case a.stays(m):
-			a.turn.reasons[s.conf()] = "is beyond the replicas, but still the master: waits for a failover to a member that stays"
+			a.turn.reasons[s.conf()] = "is surplus, but still the master: waiting for a failover to a remaining member"
 		default:
 			if err := a.retire(ctx, m); err != nil {
 				a.fail(s, err)
@@ -373,7 +370,7 @@ func (a *application) endSurplus(ctx context.Context) {
 
 // retire ends a member beyond the spec. The forwarder forgets it first, because
 // another cluster may get its ports.
-func (a *application) retire(ctx context.Context, m *member) error {
+func (a *clusterApply) retire(ctx context.Context, m *member) error {
 	staying := slices.DeleteFunc(slices.Clone(a.c.members), func(m *member) bool { return !a.stays(m) })
 	if err := a.updateForwarder(a.c, staying); err != nil {
 		return err

@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// asidePrefix begins the name of a directory that SetAside made, which nobody
-	// but an operator deletes.
+	// asidePrefix begins the names of directories created by SetAside. Only an operator
+	// deletes them.
 	asidePrefix = ".set-aside-"
-	// asideMark is in a cluster's directory while SetAside is under way: what is
-	// there then is not deleted, though no Redis runs any more.
+	// asideMark is a file that marks a SetAside in progress. A retry keeps a marked directory
+	// even though no Redis runs any more.
 	asideMark = "set-aside"
 )
 
 var _ deploy.Keeper = (*Driver)(nil)
 
-// SetAside implements deploy.Keeper. The Sentinels end first, then the servers
-// that have the data write it to disk and end in one step, so that no write can
-// come in between. One that cannot be asked, or cannot write, runs on.
+// SetAside implements deploy.Keeper. It stops the Sentinels first. Then the servers with
+// data run SHUTDOWN SAVE, so that no write arrives after the save. A server that is
+// unreachable or cannot save keeps running.
 func (d *Driver) SetAside(ctx context.Context, name wire.ClusterName) (string, error) {
 	kept, err := d.save(ctx, name)
 	if err != nil {
@@ -42,8 +42,7 @@ func (d *Driver) SetAside(ctx context.Context, name wire.ClusterName) (string, e
 	return aside, d.remove(ctx, name, func(dir string) error { return os.Rename(dir, aside) })
 }
 
-// save has the data of a cluster written to its directory, and reports whether
-// there is any.
+// save writes a cluster's data to its directory and reports whether there was any.
 func (d *Driver) save(ctx context.Context, name wire.ClusterName) (bool, error) {
 	t, err := d.take(ctx, name)
 	if err != nil {
@@ -76,9 +75,9 @@ func (d *Driver) save(ctx context.Context, name wire.ClusterName) (bool, error) 
 
 func (d *Driver) saveAll(ctx context.Context, holders []*member) error {
 	return errors.Join(parallel(holders, func(m *member) error {
-		err := d.askSlowly(ctx, m.redis(d).Endpoint, func(ctx context.Context, rdb *redis.Client) error { return rdb.ShutdownSave(ctx).Err() })
+		err := d.askWithoutTimeout(ctx, m.redis(d).Endpoint, func(ctx context.Context, rdb *redis.Client) error { return rdb.ShutdownSave(ctx).Err() })
 		if err != nil {
-			return fmt.Errorf("%s does not write its data to %s: %w", m.id, m.dir, err)
+			return fmt.Errorf("%s could not save its data to %s: %w", m.id, m.dir, err)
 		}
 		return nil
 	})...)
@@ -86,12 +85,12 @@ func (d *Driver) saveAll(ctx context.Context, holders []*member) error {
 
 // hasAppendOnlyFiles reports whether there is data of a cluster with backup.
 func (c *cluster) hasAppendOnlyFiles() bool {
-	found, _ := fs.Glob(os.DirFS(c.dir), "*/appendonlydir/*") // the pattern is good
+	found, _ := fs.Glob(os.DirFS(c.dir), "*/appendonlydir/*") // the pattern is valid
 	return len(found) > 0
 }
 
-// holders are the running members whose data is to be kept: each master that has
-// any, or else the replica that has most. Errors: one that runs cannot be asked.
+// holders returns the running members whose data must be saved: every master with data, or
+// else the most advanced replica. It fails if a running member is unreachable.
 func (d *Driver) holders(ctx context.Context, members []*member) ([]*member, error) {
 	var masters []*member
 	var best *member
@@ -107,7 +106,7 @@ func (d *Driver) holders(ctx context.Context, members []*member) ([]*member, err
 		has, err := d.holding(ctx, m.redis(d).Endpoint)
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("ask %s what it has: %w", m.id, err)
+			return nil, fmt.Errorf("check %s for data: %w", m.id, err)
 		case !has.keys:
 		case has.master:
 			masters = append(masters, m)
@@ -121,7 +120,7 @@ func (d *Driver) holders(ctx context.Context, members []*member) ([]*member, err
 	return masters, nil
 }
 
-// holding is what a Redis says of its data.
+// holding describes the data of one Redis.
 type holding struct {
 	keys, master bool
 	offset       int64

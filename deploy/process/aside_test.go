@@ -21,7 +21,7 @@ func (b *bed) savedIn(dir, key string) bool {
 	return strings.Contains(string(text), key)
 }
 
-// TestWhatIsSetAsideIsKept: a cluster ends, and what it had is on disk.
+// A cluster that is set aside stops, and its data stays on disk.
 func TestWhatIsSetAsideIsKept(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", spec(3))
@@ -59,8 +59,7 @@ func TestNothingIsSetAsideOfAnEmptyCluster(t *testing.T) {
 	}
 }
 
-// TestWhatCannotBeWrittenRunsOn keeps a member from writing its file, as a full
-// disk does: it keeps the data in memory until it can.
+// A member that cannot save, as on a full disk, keeps running with its data.
 func TestWhatCannotBeWrittenRunsOn(t *testing.T) {
 	b := newBed(t)
 	m := b.create("alpha", spec(1))[0]

@@ -15,25 +15,24 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// askTimeout bounds one question to one server on this machine.
+// askTimeout bounds one request to a local server.
 const askTimeout = time.Second
 
-// ask has f ask the server at an address.
+// ask calls f with a connection to the server at e, within askTimeout.
 func (d *Driver) ask(ctx context.Context, e wire.Endpoint, f func(context.Context, *redis.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return d.askSlowly(ctx, e, f)
+	return d.askWithoutTimeout(ctx, e, f)
 }
 
-// askSlowly is ask for what takes as long as it takes: until ctx ends.
-func (d *Driver) askSlowly(ctx context.Context, e wire.Endpoint, f func(context.Context, *redis.Client) error) error {
+// askWithoutTimeout is like ask, but only ctx limits its duration.
+func (d *Driver) askWithoutTimeout(ctx context.Context, e wire.Endpoint, f func(context.Context, *redis.Client) error) error {
 	return askWith(ctx, e, d.cfg.Password, f)
 }
 
 // askWith calls f with a new connection that logs in with password.
 func askWith(ctx context.Context, e wire.Endpoint, password string, f func(context.Context, *redis.Client) error) error {
-	// Dialled before the client is made, which complains to the standard log
-	// of a port where nobody listens yet.
+	// Dial here, because go-redis would write each refused connection to the standard log.
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(e))
 	if err != nil {
 		return err
@@ -47,19 +46,19 @@ func askWith(ctx context.Context, e wire.Endpoint, password string, f func(conte
 		Protocol:                 2,
 		DisableIdentity:          true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		ReadBufferSize:           4 << 10, // a connection asks little
+		ReadBufferSize:           4 << 10, // requests and replies are small
 		WriteBufferSize:          4 << 10,
 		PoolSize:                 1,
-		MaxRetries:               -1, // the caller asks again
+		MaxRetries:               -1, // the caller retries
 		DialerRetries:            1,
 		ContextTimeoutEnabled:    true,
-		ReadTimeout:              -1, // ctx ends it
+		ReadTimeout:              -1, // ctx sets the limit
 	})
 	defer rdb.Close()
 	return f(ctx, rdb)
 }
 
-// askPID asks the server at an address which process it is.
+// askPID returns the process ID that the server at e reports.
 func (d *Driver) askPID(ctx context.Context, e wire.Endpoint) (pid int, err error) {
 	err = d.ask(ctx, e, func(ctx context.Context, rdb *redis.Client) error {
 		info, err := rdb.Info(ctx, "server").Result()
@@ -73,7 +72,7 @@ func (d *Driver) askPID(ctx context.Context, e wire.Endpoint) (pid int, err erro
 	return pid, err
 }
 
-// askMaster asks a Redis who its master is; one that is master names itself.
+// askMaster returns the master of the Redis at e, which may be e itself.
 func (d *Driver) askMaster(ctx context.Context, e wire.Endpoint) (master wire.Endpoint, err error) {
 	err = d.ask(ctx, e, func(ctx context.Context, rdb *redis.Client) error {
 		role, err := rdb.Do(ctx, "ROLE").Slice() // "master", … or "slave", host, port, …
@@ -109,8 +108,7 @@ func (d *Driver) flushConfig(ctx context.Context, sentinel wire.Endpoint) error 
 	})
 }
 
-// claims asks all Sentinels who is master. Those that do not answer say
-// nothing.
+// claims asks all Sentinels for the master and skips those that do not answer.
 func (d *Driver) claims(ctx context.Context, sentinels []wire.Endpoint) []deploy.Claim {
 	var claims []deploy.Claim
 	for _, r := range d.sentinels.Ask(ctx, sentinels) {

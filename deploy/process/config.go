@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	// longestMember is how long a member's socket file name can be.
+	// longestMember is the maximum length of a member's socket file name.
 	longestMember = wire.MaxClusterName + len("-redis-node-99.sock")
 	// oldestRedis is the first major version with functions and a replication
 	// backlog that takes memory only as it fills.
@@ -35,16 +35,15 @@ const (
 
 // Config says how the driver runs Redis.
 type Config struct {
-	// Dir holds everything of the clusters: settings, logs, append-only files.
-	// One driver at a time may use it.
+	// Dir holds the clusters' settings, logs and append-only files. Only one driver may use it
+	// at a time.
 	Dir string
-	// SocketDir holds the Redis sockets. The sockets let everyone in who has
-	// the password; this directory's permissions decide who may try. It is made
-	// with mode 0755 when missing. At most 47 bytes, because unix socket paths
-	// end at 107. Default: <Dir>/.sockets.
+	// SocketDir holds the Redis sockets. Its permissions decide who can connect; clients still
+	// need a password. It is created with mode 0755 if missing. The path has at most 47 bytes,
+	// because socket paths are limited to 107. Default: <Dir>/.sockets.
 	SocketDir string
-	// StorageDir holds everything of the persistent FrameDBs, their data above
-	// all. One driver at a time may use it. Default: <Dir>/.storage.
+	// StorageDir holds the files and data of persistent instances. Only one driver may use it
+	// at a time. Default: <Dir>/.storage.
 	StorageDir string
 	// Password is the administrative password, with which the driver and the servers
 	// log in. To change it, list the previous one in Passwords. It must pass
@@ -53,15 +52,15 @@ type Config struct {
 	// Passwords returns further passwords that the servers accept; nil means none.
 	// Observe notices a change, and Apply passes it to the running servers.
 	Passwords redisacl.Source
-	// Host is the IP address that the processes listen on and announce. It
-	// holds for clusters made from now on; others keep theirs. Default 127.0.0.1.
+	// Host is the IP address that the processes listen on and announce. An existing cluster
+	// keeps its address until all its servers have stopped. Default 127.0.0.1.
 	Host string
 	// Node is the node that members are reported to be on.
 	Node wire.NodeName
 	// RedisServer is the program; default redis-server, looked up in PATH.
 	RedisServer string
-	// RedisSentinel is the program for Sentinels; default redis-sentinel in
-	// PATH and, where there is none, RedisServer: they are one program.
+	// RedisSentinel is the executable for Sentinels. Default: redis-sentinel in PATH, or else
+	// RedisServer, which is the same program.
 	RedisSentinel string
 	// Forwarder is the program that runs forward.Serve when it is started as
 	// "<Forwarder> forward <file> <host:port>". If it is empty, clusters have no
@@ -72,30 +71,26 @@ type Config struct {
 	// its ports for life.
 	BasePort         int
 	BaseSentinelPort int
-	// TiDBServer and MariaDB are the programs that hold persistent FrameDBs;
+	// TiDBServer and MariaDB are the programs that hold persistent instances;
 	// default: tidb-server in PATH, or else mariadbd in PATH or where
 	// distributions put it. They are looked for when one is created.
 	TiDBServer string
 	MariaDB    string
-	// BaseStoragePort is where the search for a port of a persistent FrameDB
+	// BaseStoragePort is where the search for a port of a persistent instance
 	// begins, default 4000. It keeps its port for life.
 	BaseStoragePort int
 	// AnyPort ignores these ports and begins at a random port below those that the
 	// kernel gives to outgoing connections. For tests that run side by side.
 	AnyPort bool
-	// ReplBacklog is Redis' repl-backlog-size in bytes: how much of the write
-	// stream a replica may miss and still catch up without a full copy. It must
-	// hold several frames. Each member of a cluster with replicas may use that
-	// much on top of its frames, and no more than it was ever written to: an
-	// idle cluster uses none. Never more than a quarter of the spec's
-	// MaxMemory, because Redis counts it there. Default 256 MiB, or a 32nd of
-	// the machine's memory where that is less.
+	// ReplBacklog is Redis' repl-backlog-size in bytes: how much of the write stream a replica
+	// may miss without needing a full sync. It must hold several frames. Each member of a
+	// cluster with replicas may use this much extra memory, which is allocated as writes
+	// arrive. Redis counts it towards the spec's MaxMemory, so it is capped at a quarter of
+	// that. Default: the smaller of 256 MiB and 1/32 of the machine's memory.
 	ReplBacklog int64
-	// ReplicaBuffer is the hard limit, in bytes, of what a master holds for a
-	// replica that reads too slowly, such as during its full copy; half of it
-	// for a minute is too much as well. Small cuts replicas off in the middle
-	// of their copy, again and again; large lets a stuck replica take that much
-	// of the machine's memory. Default 1 GiB.
+	// ReplicaBuffer is the hard limit, in bytes, of a master's output buffer for one replica.
+	// The soft limit is half of it for a minute. A small value makes full syncs fail
+	// repeatedly; a large one lets a stuck replica use that much memory. Default 1 GiB.
 	ReplicaBuffer int64
 	// StopOnClose ends all processes in Close; otherwise they run on and the
 	// next driver on Dir takes them over.
@@ -106,7 +101,7 @@ type Config struct {
 	Logger        *slog.Logger // nil is silent
 }
 
-// complete fills what is left open and refuses what cannot work.
+// complete sets defaults and validates the configuration.
 func (c *Config) complete() error {
 	if runtime.GOOS != "linux" {
 		return wire.Errorf(wire.CodeInvalidArgument, "the process driver needs Linux, this is %s", runtime.GOOS)
@@ -132,13 +127,13 @@ func (c *Config) completeDirs() error {
 	}
 	c.Dir = dir
 	if c.StorageDir == "" {
-		c.StorageDir = filepath.Join(c.Dir, ".storage") // no cluster is named so
+		c.StorageDir = filepath.Join(c.Dir, ".storage") // not a valid cluster name
 	}
 	if c.StorageDir, err = filepath.Abs(c.StorageDir); err != nil {
 		return wire.InField("storage_dir", err)
 	}
 	if c.SocketDir == "" {
-		c.SocketDir = filepath.Join(c.Dir, ".sockets") // no cluster is named so
+		c.SocketDir = filepath.Join(c.Dir, ".sockets") // not a valid cluster name
 	}
 	if c.SocketDir, err = filepath.Abs(c.SocketDir); err != nil {
 		return wire.InField("socket_dir", err)
@@ -173,7 +168,7 @@ func (c *Config) completeNumbers() error {
 		c.Host = DefaultHost
 	}
 	if ip := net.ParseIP(c.Host); ip == nil || ip.IsUnspecified() {
-		return wire.InField("host", wire.Errorf(wire.CodeInvalidArgument, "%q is no address that clients can connect to: give an IP address of this machine", c.Host))
+		return wire.InField("host", wire.Errorf(wire.CodeInvalidArgument, "%q is not an address that clients can connect to: give an IP address of this machine", c.Host))
 	}
 	orDefault(&c.BasePort, DefaultBasePort)
 	orDefault(&c.BaseSentinelPort, DefaultBaseSentinelPort)
@@ -226,9 +221,10 @@ func (c *Config) completePrograms() error {
 	return checkVersion(c.RedisServer)
 }
 
-// Programs returns the programs that a Config with these two names runs.
+// Programs resolves the values of Config.RedisServer and Config.RedisSentinel to
+// executables.
 //
-// Errors: those of New about programs, with the key named.
+// Errors: ErrUnavailable, with the configuration key as Field.
 func Programs(server, sentinel string) (redisServer, redisSentinel string, err error) {
 	c := Config{RedisServer: server, RedisSentinel: sentinel}
 	err = c.completePrograms()
@@ -243,7 +239,7 @@ func lookUp(path, name string) (string, error) {
 		}
 		path = found
 	} else if _, err := exec.LookPath(path); err != nil {
-		return "", fmt.Errorf("%s is no program that can be run", path)
+		return "", fmt.Errorf("%s is not an executable program", path)
 	}
 	return filepath.Abs(path)
 }
@@ -256,7 +252,7 @@ func checkVersion(program string) error {
 	said, err := exec.CommandContext(ctx, program, "--version").Output()
 	_, rest, found := strings.Cut(string(said), "v=")
 	if err != nil || !found {
-		return wire.InField("redis_server", wire.Errorf(wire.CodeUnavailable, "%s --version says nothing of a Redis: set redis_server to the program", program))
+		return wire.InField("redis_server", wire.Errorf(wire.CodeUnavailable, "%s --version does not print a Redis version: set redis_server to the program", program))
 	}
 	version, _, _ := strings.Cut(rest, " ")
 	var major int

@@ -61,7 +61,7 @@ func TestNewRefusesWhatCannotWork(t *testing.T) {
 	}
 }
 
-// TestMissingRedis is alone with its environment, so not parallel.
+// TestMissingRedis changes the environment, so it is not parallel.
 func TestMissingRedis(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)

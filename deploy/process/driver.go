@@ -1,6 +1,6 @@
-// Package process runs clusters as redis-server and redis-sentinel processes,
-// and persistent FrameDBs as a database server, on this machine. The processes outlive the driver: the next one on the same
-// directory takes them over. DESIGN.md tells how.
+// Package process runs clusters as redis-server and redis-sentinel processes on this
+// machine, and persistent instances as database servers. The processes outlive the driver,
+// and the next driver in the same directory adopts them. See DESIGN.md.
 package process
 
 import (
@@ -37,8 +37,8 @@ type Driver struct {
 
 var _ deploy.Driver = (*Driver)(nil)
 
-// New checks the configuration and reads which ports are in use. It starts
-// nothing; what runs from before is found by the first Observe or Apply.
+// New validates the configuration and reserves the ports in use. It starts nothing. The
+// first Observe or Apply finds the servers that are already running.
 //
 // Errors: ErrInvalidArgument and ErrUnavailable (no Redis) with the field,
 // ErrDiskFull.
@@ -95,7 +95,7 @@ func (d *Driver) openDirs() error {
 	return d.openStorage()
 }
 
-// sweepRemoved deletes what a Remove that was cut off left.
+// sweepRemoved deletes the leftovers of interrupted removals.
 func sweepRemoved(dir string) error {
 	halfRemoved, err := fs.Glob(os.DirFS(dir), removedPrefix+"*")
 	if err != nil {
@@ -121,8 +121,7 @@ func (d *Driver) Password() string { return d.cfg.Password }
 // SocketDir is Config.SocketDir, absolute.
 func (d *Driver) SocketDir() string { return d.cfg.SocketDir }
 
-// names are those that have a directory that may be a cluster's, or a process;
-// sorted.
+// names returns the sorted names of the clusters that have a directory or a process.
 func (d *Driver) names(procs table) ([]wire.ClusterName, error) {
 	entries, err := os.ReadDir(d.cfg.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -154,7 +153,7 @@ func (d *Driver) List(context.Context) ([]deploy.Found, error) {
 		if err := c.readSpec(); err != nil {
 			return nil, err
 		}
-		if c.specced {
+		if c.hasSpec {
 			found = append(found, deploy.Found{Name: name, Spec: c.spec})
 		}
 	}
@@ -189,7 +188,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	return deployment, nil
 }
 
-// see loads a cluster, with the process table where its files do not tell all.
+// see loads a cluster. It scans the process table only if files are missing.
 func (d *Driver) see(name wire.ClusterName) (*cluster, error) {
 	c, err := d.load(name, nil)
 	if err != nil || c.complete() {
@@ -212,12 +211,12 @@ func (d *Driver) observe(t *turn, c *cluster, s server) (deploy.Process, error) 
 		p.Reason = "does not run, see " + s.log()
 	}
 	if running && s.kind == redisServer {
-		miss(&p, s, id, c.spec.Backup)
+		checkLostFiles(&p, s, id, c.spec.Backup)
 	}
 	return p, nil
 }
 
-// look is find, and remembers how a server ended.
+// look is like find, but also logs and records why a server exited.
 func (d *Driver) look(t *turn, s server) (id identity, running bool, err error) {
 	id, running, why, err := d.find(s)
 	if why != "" {

@@ -81,8 +81,7 @@ func (b *bed) hasFrame(members []deploy.Member) {
 	})
 }
 
-// TestMasterAndSentinelsDieTogether: the Sentinels that start then have nobody
-// to ask for the replicas.
+// The restarted Sentinels cannot discover the replicas through the dead master.
 func TestMasterAndSentinelsDieTogether(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", spec(3))

@@ -20,7 +20,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// occupy listens where a server should.
+// occupy takes a server's port.
 func occupy(t *testing.T, p deploy.Process) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", p.Host, p.Port))
@@ -141,7 +141,7 @@ func TestHalfDoneCreate(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", slow(3))
 	b.killEverything("alpha")
-	// As far as the first Apply had come: the spec and one member's ports.
+	// The first Apply wrote only the spec and one member's ports.
 	dir := filepath.Join(b.cfg.Dir, "alpha")
 	for _, name := range []string{"born", "1", "2"} {
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
@@ -212,7 +212,7 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// brokenRedis is a program that is asked for its version and else fails.
+// brokenRedis returns a program that fails unless it is asked for its version.
 func brokenRedis(t *testing.T, version, complaint string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "redis-server")
@@ -236,7 +236,7 @@ func TestServerThatEndsAtItsStart(t *testing.T) {
 	if !strings.Contains(members[0].Redis.Reason, "no luck") || !strings.Contains(members[1].Redis.Reason, "to start first") {
 		t.Errorf("members are %+v", members)
 	}
-	// With the remedy it goes on from there.
+	// Apply continues once the cause is fixed.
 	b.cfg.RedisServer = ""
 	b.open()
 	b.create("alpha", slow(2))
@@ -263,9 +263,8 @@ func TestRefusedNamesChangeNothing(t *testing.T) {
 // envApply makes this test program apply a cluster and be killed on the way.
 const envApply = "FRAMEDB_TEST_APPLY"
 
-// TestDriverKilledAnywhere kills the program of a driver at many moments of
-// an Apply and of a Remove; the next driver brings both to their end, with no
-// process twice and none forgotten.
+// TestDriverKilledAnywhere kills a driver at many points of Apply and Remove. The next
+// driver completes both without duplicating or losing a process.
 func TestDriverKilledAnywhere(t *testing.T) {
 	b := newBed(t, func(c *process.Config) { c.DieWithParent = false })
 	for i := range 12 {

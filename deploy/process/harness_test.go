@@ -68,7 +68,7 @@ func newBed(t *testing.T, change ...func(*process.Config)) *bed {
 	return b
 }
 
-// open makes the driver anew, as an agent that starts again does.
+// open replaces the driver, as a restart of the agent does.
 func (b *bed) open() {
 	b.t.Helper()
 	if b.Driver != nil {
@@ -197,8 +197,7 @@ func (b *bed) synced(name wire.ClusterName, replicas int) deploy.Member {
 	return master
 }
 
-// eventually polls until check is content, for a minute: a right run does not
-// wait for its end.
+// eventually polls until check returns nil, for at most a minute.
 func (b *bed) eventually(check func() error) {
 	b.t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -217,7 +216,7 @@ func (b *bed) eventually(check func() error) {
 	}
 }
 
-// client connects by TCP; the test ends with it closed.
+// client connects by TCP. The caller closes it.
 func client(e deploy.Process, password string) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: net.JoinHostPort(e.Host, strconv.Itoa(e.Port)), Password: password, Protocol: 2, MaxRetries: -1, DisableIdentity: true,

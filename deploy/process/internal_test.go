@@ -69,7 +69,7 @@ func TestZombieWithThreadsIsNotGone(t *testing.T) {
 // TestSentinelKeepsWhatItKnows reads a file as Sentinel 7.0 rewrites it and
 // writes ours from that.
 func TestSentinelKeepsWhatItKnows(t *testing.T) {
-	k, ok := parseKnowledge(`bind 127.0.0.1
+	k, ok := parseSentinelState(`bind 127.0.0.1
 port 21350
 sentinel announce-ip "127.0.0.1"
 sentinel monitor mymaster 127.0.0.1 7001 2
@@ -84,7 +84,7 @@ sentinel current-epoch 6
 sentinel known-replica mymaster 127.0.0.1 7999
 sentinel known-sentinel mymaster 127.0.0.1 8999 4c1f580e677c528449537c1d6f55581fa6e42d46
 `)
-	want := knowledge{
+	want := sentinelState{
 		id:    "554ea5caf35da653764a782c6ba386b2125606db",
 		claim: deploy.Claim{Master: wire.Endpoint{Host: "127.0.0.1", Port: 7001}, Epoch: 4}, leaderEpoch: 5, currentEpoch: 6,
 	}
@@ -92,7 +92,7 @@ sentinel known-sentinel mymaster 127.0.0.1 8999 4c1f580e677c528449537c1d6f55581f
 		t.Fatalf("got %+v, %v", k, ok)
 	}
 	s := server{kind: sentinelServer, dir: "/d", Endpoint: wire.Endpoint{Host: "127.0.0.1", Port: 8000}}
-	conf := string(sentinelConf(&Config{Password: "new"}, redisacl.Passwords{Admin: []string{"new"}}, s, &wire.ClusterSpec{Quorum: 3, DownAfter: 700}, k, beside{
+	conf := string(sentinelConf(&Config{Password: "new"}, redisacl.Passwords{Admin: []string{"new"}}, s, &wire.ClusterSpec{Quorum: 3, DownAfter: 700}, k, knownMembers{
 		replicas:  []wire.Endpoint{{Host: "127.0.0.1", Port: 7000}, {Host: "127.0.0.1", Port: 7001}},
 		sentinels: map[string]wire.Endpoint{k.id: s.Endpoint, "other": {Host: "127.0.0.1", Port: 8001}},
 	}))
@@ -111,7 +111,7 @@ sentinel known-sentinel mymaster 127.0.0.1 8999 4c1f580e677c528449537c1d6f55581f
 		}
 	}
 	for _, torn := range []string{"", "sentinel myid 55", "sentinel monitor mymaster 127.0.0.1 7001 2", "sentinel monitor mymaster 127.0.0.1", "sentinel monitor other 127.0.0.1 7001 2\nsentinel myid 55"} {
-		if k, ok := parseKnowledge(torn); ok {
+		if k, ok := parseSentinelState(torn); ok {
 			t.Errorf("%q is taken for %+v", torn, k)
 		}
 	}

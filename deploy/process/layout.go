@@ -33,7 +33,7 @@ const (
 	removedPrefix = ".removed-"
 )
 
-// memberFile is what a member keeps for life.
+// memberFile holds the permanent properties of a member.
 type memberFile struct {
 	Host         string `json:"host"`
 	RedisPort    int    `json:"redis_port"`
@@ -46,7 +46,7 @@ type memberFile struct {
 type cluster struct {
 	name    wire.ClusterName
 	dir     string
-	specced bool // it has a spec; else spec is zero
+	hasSpec bool // false if spec.json is missing or damaged
 	spec    wire.ClusterSpec
 	marked  bool      // the file "born" is there
 	members []*member // by ordinal
@@ -54,18 +54,18 @@ type cluster struct {
 	forwarder server // its port is 0 if the cluster never had one
 }
 
-// exists says that there is something of the cluster.
-func (c *cluster) exists() bool { return c.specced || len(c.members) > 0 }
+// exists reports whether the cluster has a spec or a member.
+func (c *cluster) exists() bool { return c.hasSpec || len(c.members) > 0 }
 
-// born says that a Redis of it may have run. A cluster of which no member is
-// left has nothing to lose, whatever the mark says.
+// born reports whether a Redis of the cluster may have run. A cluster without members has
+// no data to lose, so its mark is ignored.
 func (c *cluster) born() bool {
 	ran := func(m *member) bool { return m.file.Started || m.lost || len(m.found) > 0 }
 	return len(c.members) > 0 && (c.marked || slices.ContainsFunc(c.members, ran))
 }
 
-// complete says that all files are there by which the next driver finds what
-// runs, and starts what does not.
+// complete reports whether all files exist that the next driver needs to adopt or start
+// the servers.
 func (c *cluster) complete() bool {
 	whole := func(ordinal int) bool { m := c.member(ordinal); return m != nil && m.whole() }
 	for ordinal := range c.spec.Replicas {
@@ -73,7 +73,7 @@ func (c *cluster) complete() bool {
 			return false
 		}
 	}
-	return c.specced && c.marked && !slices.ContainsFunc(c.members, func(m *member) bool { return !m.whole() })
+	return c.hasSpec && c.marked && !slices.ContainsFunc(c.members, func(m *member) bool { return !m.whole() })
 }
 
 type member struct {
@@ -81,14 +81,13 @@ type member struct {
 	ordinal int
 	dir     string
 	file    memberFile
-	lost    bool            // its file was gone, and was put together anew
-	found   map[kind][]proc // what runs from its directory, if that was looked for
+	lost    bool            // ports.json was missing, so file is reconstructed
+	found   map[kind][]proc // its processes, if the process table was scanned
 }
 
-// whole says that its ports, its processes and what its Sentinel knows are
-// noted.
+// whole reports whether the member's ports, pids and Sentinel state are on disk.
 func (m *member) whole() bool {
-	_, knows, err := readKnowledge(m.sentinel().conf())
+	_, knows, err := readSentinelState(m.sentinel().conf())
 	return !m.lost && err == nil && knows && m.sentinel().noted() && m.server(redisServer).noted()
 }
 
@@ -142,8 +141,8 @@ func (c *cluster) memberOf(s server) *member {
 	return nil
 }
 
-// load reads what there is of a cluster; nothing is no error. With the process
-// table it also finds members that have lost their files and run.
+// load reads a cluster's files; a missing cluster is not an error. Given the process
+// table, it also finds running members that have lost their files.
 func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 	c := &cluster{name: name, dir: d.clusterDir(name)}
 	if err := c.readSpec(); err != nil {
@@ -169,12 +168,12 @@ func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 	return c, nil
 }
 
-// readSpec reads the spec and the mark. A damaged spec counts as none: the next
-// Apply brings another.
+// readSpec reads the spec and the "born" mark. A damaged spec counts as missing, and the
+// next Apply rewrites it.
 func (c *cluster) readSpec() error {
 	switch err := readJSON(filepath.Join(c.dir, specName), &c.spec); {
 	case err == nil:
-		c.specced = true
+		c.hasSpec = true
 	case isLost(err):
 		c.spec = wire.ClusterSpec{}
 	default:
@@ -183,16 +182,16 @@ func (c *cluster) readSpec() error {
 	_, err := os.Stat(filepath.Join(c.dir, bornName))
 	c.marked = err == nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("look at cluster %s: %w", c.name, err)
+		return fmt.Errorf("inspect cluster %s: %w", c.name, err)
 	}
 	return nil
 }
 
-// ordinals are those that have a directory or a process.
+// ordinals returns the ordinals that have a directory or a process.
 func (c *cluster) ordinals(procs table) ([]int, error) {
 	entries, err := os.ReadDir(c.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("look at cluster %s: %w", c.name, err)
+		return nil, fmt.Errorf("inspect cluster %s: %w", c.name, err)
 	}
 	var all []int
 	for _, e := range entries {
@@ -215,9 +214,9 @@ func parseOrdinal(name string) (ordinal int, ok bool) {
 	return ordinal, err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == name
 }
 
-// read reads the member's ports. Where their file is lost they are learnt from
-// what runs, or else from what it was last started with. A directory without
-// any of that never ran anything: known is false.
+// read reads the member's ports. If their file is lost, it takes them from the running
+// processes or else from the configuration files. Without any of these the member never
+// ran, and known is false.
 func (m *member) read(procs table) (known bool, err error) {
 	m.found = map[kind][]proc{}
 	for _, k := range []kind{redisServer, sentinelServer} {
@@ -241,14 +240,13 @@ func (m *member) read(procs table) (known bool, err error) {
 	return m.file.Host != "", nil
 }
 
-// lastAddress is where the server listens, or did when it last ran; zero when
-// nothing tells.
+// lastAddress returns the server's current or last address, or zero if that is unknown.
 func (s server) lastAddress() wire.Endpoint {
 	if len(s.found) > 0 {
 		return s.found[0].Endpoint
 	}
 	var e wire.Endpoint
-	conf, _ := os.ReadFile(s.conf()) // if it cannot be read it tells nothing
+	conf, _ := os.ReadFile(s.conf()) // an unreadable file yields no address
 	for line := range strings.Lines(string(conf)) {
 		switch words := strings.Fields(line); {
 		case len(words) != 2:
@@ -266,7 +264,7 @@ func (s server) lastAddress() wire.Endpoint {
 
 var errDamaged = errors.New("is damaged")
 
-// isLost tells of a file that is not there, or whose content is none.
+// isLost reports whether err means that a file is missing or damaged.
 func isLost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) }
 
 func readJSON(path string, into any) error {
@@ -288,9 +286,9 @@ func writeJSON(path string, v any) error {
 	return writeFile(path, append(b, '\n'))
 }
 
-// writeFile replaces a file in one step, on disk before it returns. Mode 0600:
-// the files hold the password or are nobody else's business. Callers hold the
-// cluster, so that the name of the new file is theirs.
+// writeFile syncs a temporary file and renames it to path. The mode is 0600, because some
+// files hold passwords. The caller must hold the cluster's turn, since the temporary name
+// is fixed.
 func writeFile(path string, content []byte) error {
 	fresh := path + ".new"
 	f, err := os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -321,7 +319,7 @@ func makeDir(path string, mode fs.FileMode) error {
 	return nil
 }
 
-// fileError gives a failed write its meaning for people.
+// fileError wraps a write error and turns a full disk into ErrDiskFull.
 func fileError(path string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeDiskFull,

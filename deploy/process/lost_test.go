@@ -33,7 +33,7 @@ func (b *bed) lose(patterns ...string) {
 	}
 }
 
-// found tells that the driver sees all members run, and the files missing.
+// found checks that the driver sees all members running and reports lost files.
 func (b *bed) found(name wire.ClusterName, pids map[string]int) {
 	b.t.Helper()
 	d, err := b.Observe(b.ctx, name)
@@ -45,8 +45,7 @@ func (b *bed) found(name wire.ClusterName, pids map[string]int) {
 	}
 }
 
-// restored tells that after an Apply the same processes run, and a driver can
-// go on from the files.
+// restored checks that Apply restores the files without restarting a process.
 func (b *bed) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[string]int) {
 	b.t.Helper()
 	b.apply(name, s)
@@ -135,8 +134,7 @@ func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
 	}
 }
 
-// TestLostFilesOfTheCluster loses what is about all members, in each way, when
-// another than the first is master.
+// TestLostFilesOfTheCluster loses each cluster-wide file while member 0 is not the master.
 func TestLostFilesOfTheCluster(t *testing.T) {
 	b := newBed(t)
 	s := slow(3)
@@ -173,8 +171,8 @@ func TestLostFilesOfTheCluster(t *testing.T) {
 	b.hasFrame(b.observe("alpha"))
 }
 
-// TestRemoveEndsAllOfTheClusterAndNobodyElse: a second server runs from the
-// member's file, and somebody reads that.
+// Remove stops a second server that uses the member's file, but not a program that only
+// reads it.
 func TestRemoveEndsAllOfTheClusterAndNobodyElse(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", slow(1))
@@ -293,7 +291,7 @@ func TestLostBackupComesBackByARestart(t *testing.T) {
 	}
 }
 
-// emptySentinels ends all Sentinels and all that they know.
+// emptySentinels stops all Sentinels and deletes their state.
 func (b *bed) emptySentinels(members []deploy.Member, also ...deploy.Process) {
 	b.t.Helper()
 	for _, m := range members {
@@ -324,7 +322,7 @@ func TestSentinelsLearnFromTheMembersWhomTheyFollow(t *testing.T) {
 			t.Errorf("Sentinel %d names %s, want port %d", i, got, members[2].Redis.Port)
 		}
 	}
-	// The master with them: the others still say whom they followed.
+	// The master dies too. The replicas still name it.
 	b.emptySentinels(members, members[2].Redis)
 	b.eventually(func() error {
 		b.apply("alpha", spec(3))

@@ -8,7 +8,7 @@ import (
 // move gives the members the node's present address. It does so only while none of the
 // cluster's servers runs, because stopping them would lose frames. A member's file is
 // written after its Sentinel's, so that an interrupted move is repeated.
-func (a *application) move() error {
+func (a *clusterApply) move() error {
 	if slices.ContainsFunc(a.c.members, func(m *member) bool { return a.runs[m.redis(a.Driver).conf()] || a.runs[m.sentinel().conf()] }) ||
 		!slices.ContainsFunc(a.c.members, func(m *member) bool { return m.file.Host != a.cfg.Host }) {
 		return nil
@@ -17,10 +17,10 @@ func (a *application) move() error {
 	for _, m := range a.c.members {
 		m.file.Host = a.cfg.Host
 		s := m.sentinel()
-		k, knows, err := readKnowledge(s.conf())
+		k, knows, err := readSentinelState(s.conf())
 		if knows {
 			k.claim.Master.Host = a.cfg.Host
-			err = writeFile(s.conf(), sentinelConf(&a.cfg, a.passwords, s, &a.spec, k, beside{}))
+			err = writeFile(s.conf(), sentinelConf(&a.cfg, a.passwords, s, &a.spec, k, knownMembers{}))
 		}
 		if err != nil {
 			return err

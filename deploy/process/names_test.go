@@ -15,7 +15,7 @@ func inOddDirs(c *process.Config) {
 	c.Dir, c.SocketDir = filepath.Join(root, oddName, "data"), filepath.Join(root, oddName)
 }
 
-// TestStorageInOddDirectory: a persistent FrameDB starts, and starts again,
+// TestStorageInOddDirectory: a persistent instance starts, and starts again,
 // wherever its files are.
 func TestStorageInOddDirectory(t *testing.T) {
 	b := newBed(t, inOddDirs)

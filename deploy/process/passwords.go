@@ -58,7 +58,7 @@ func stampAfter(dir string, p redisacl.Passwords, change func() error) error {
 
 // updatePasswords gives the passwords to the running servers. Each step finishes on
 // all servers before the next begins, so they can always log in to each other.
-func (a *application) updatePasswords(ctx context.Context) error {
+func (a *clusterApply) updatePasswords(ctx context.Context) error {
 	if stamped(a.c.dir, a.passwords) {
 		return nil
 	}
@@ -82,7 +82,7 @@ type passwordStep func(context.Context, *redis.Client, server) error
 
 // runStep logs in with the first password that works: after a restart of the agent
 // a server may know only the former one.
-func (a *application) runStep(ctx context.Context, s server, step passwordStep) (err error) {
+func (a *clusterApply) runStep(ctx context.Context, s server, step passwordStep) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
 	for _, password := range a.passwords.Admin {
@@ -101,7 +101,7 @@ func (a *application) runStep(ctx context.Context, s server, step passwordStep) 
 	return wire.Errorf(wire.CodeUnavailable, "update the passwords of %s at %s: %v", s.kind, address(s.Endpoint), err)
 }
 
-func (a *application) addLogins(ctx context.Context, rdb *redis.Client, s server) error {
+func (a *clusterApply) addLogins(ctx context.Context, rdb *redis.Client, s server) error {
 	have, err := redisacl.Read(ctx, rdb)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (a *application) addLogins(ctx context.Context, rdb *redis.Client, s server
 }
 
 // useOwnPassword makes a server log in to the others with this agent's password.
-func (a *application) useOwnPassword(ctx context.Context, rdb *redis.Client, s server) error {
+func (a *clusterApply) useOwnPassword(ctx context.Context, rdb *redis.Client, s server) error {
 	if s.kind == redisServer {
 		return rdb.ConfigSet(ctx, "masterauth", a.cfg.Password).Err()
 	}
@@ -125,7 +125,7 @@ func (a *application) useOwnPassword(ctx context.Context, rdb *redis.Client, s s
 	return rdb.Do(ctx, "SENTINEL", "CONFIG", "SET", "sentinel-pass", a.cfg.Password).Err()
 }
 
-func (a *application) dropOtherLogins(ctx context.Context, rdb *redis.Client, s server) error {
+func (a *clusterApply) dropOtherLogins(ctx context.Context, rdb *redis.Client, s server) error {
 	return a.passwords.Logins().Apply(ctx, rdb, s.appRules())
 }
 

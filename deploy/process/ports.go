@@ -14,9 +14,9 @@ import (
 
 const (
 	maxPort = 65535
-	// Where AnyPort picks: above the ports of well-known services, below
-	// Linux' ip_local_port_range, from which an outgoing connection could take
-	// a port while its member is down.
+	// The range of AnyPort lies above well-known services and below Linux'
+	// ip_local_port_range, where an outgoing connection could take the port of a stopped
+	// member.
 	anyPortFirst = 10240
 	anyPortLast  = 32767
 )
@@ -43,8 +43,7 @@ func (p *ports) release(ports ...int) {
 	}
 }
 
-// take finds a port that no member owns and nobody listens on, from first to
-// last, and owns it.
+// take reserves the first port in first..last that is neither reserved nor in use.
 func (p *ports) take(ctx context.Context, host string, first, last int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +60,7 @@ func (p *ports) take(ctx context.Context, host string, first, last int) (int, er
 			return n, nil
 		}
 	}
-	return 0, wire.Errorf(wire.CodeUnavailable, "no port from %d to %d is free at %s: end what holds them or set another first port", first, last, host)
+	return 0, wire.Errorf(wire.CodeUnavailable, "no port from %d to %d is free at %s: free a port or configure another base port", first, last, host)
 }
 
 // takePort takes the next port for Redis or Sentinel.
@@ -82,7 +81,7 @@ func portIsFree(ctx context.Context, e wire.Endpoint) (bool, error) {
 		l.Close()
 		return true, nil
 	case errors.Is(err, syscall.EADDRINUSE), errors.Is(err, syscall.EACCES):
-		return false, nil // EACCES: a port that only root may have
+		return false, nil // EACCES: a privileged port
 	default:
 		return false, wire.InField("host", wire.Errorf(wire.CodeUnavailable, "cannot listen at %s: %v", address(e), err))
 	}

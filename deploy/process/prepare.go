@@ -10,10 +10,10 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// prepare makes the files that must be there before anything runs. In a new
-// cluster the Sentinels' files are written before the mark that it was born,
-// so that from then on there is always somebody to ask for the master.
-func (a *application) prepare(ctx context.Context) error {
+// prepare creates the files that must exist before any server starts. For a new cluster it
+// writes the Sentinels' files before the "born" mark, so a marked cluster always has a
+// record of its master.
+func (a *clusterApply) prepare(ctx context.Context) error {
 	a.fresh = !a.c.born()
 	if err := a.writeSpec(); err != nil {
 		return err
@@ -39,8 +39,8 @@ func (a *application) prepare(ctx context.Context) error {
 	return writeFile(filepath.Join(a.c.dir, bornName), nil)
 }
 
-func (a *application) writeSpec() error {
-	if a.c.specced && reflect.DeepEqual(a.c.spec, a.spec) {
+func (a *clusterApply) writeSpec() error {
+	if a.c.hasSpec && reflect.DeepEqual(a.c.spec, a.spec) {
 		return nil
 	}
 	if err := makeDir(a.c.dir, 0o700); err != nil {
@@ -49,10 +49,10 @@ func (a *application) writeSpec() error {
 	return writeJSON(filepath.Join(a.c.dir, specName), a.spec)
 }
 
-// restore writes down again what a member's processes have told.
-func (a *application) restore(m *member) error {
+// restore rewrites a member's lost files from what its processes show.
+func (a *clusterApply) restore(m *member) error {
 	if m.lost {
-		a.log.Warn("a member has lost its files: written anew", "member", m.id, "redis", m.file.RedisPort, "sentinel", m.file.SentinelPort)
+		a.log.Warn("rewriting the lost files of a member", "member", m.id, "redis", m.file.RedisPort, "sentinel", m.file.SentinelPort)
 		if err := makeDir(m.dir, 0o700); err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (a *application) restore(m *member) error {
 		if !running || readJSON(s.pidFile(), &noted) == nil && noted == id {
 			continue
 		}
-		a.log.Info("found a process that was not noted", "kind", s.kind, "pid", id.PID, "address", address(s.Endpoint))
+		a.log.Info("adopted a process without a pid file", "kind", s.kind, "pid", id.PID, "address", address(s.Endpoint))
 		if err := writeJSON(s.pidFile(), id); err != nil {
 			return err
 		}
@@ -79,9 +79,9 @@ func (a *application) restore(m *member) error {
 	return nil
 }
 
-// prepareMember gives a member its ports. One that nobody knows of yet gets
-// others when somebody took them meanwhile; otherwise they are for life.
-func (a *application) prepareMember(ctx context.Context, ordinal int) error {
+// prepareMember assigns a member's ports. They are permanent once other servers know them.
+// Until then, a port that another program has taken is replaced.
+func (a *clusterApply) prepareMember(ctx context.Context, ordinal int) error {
 	m := a.c.member(ordinal)
 	if m != nil && (m.file.Started || !a.fresh && !m.lost && ordinal == 0) {
 		return nil
@@ -112,11 +112,10 @@ func (a *application) prepareMember(ctx context.Context, ordinal int) error {
 	return writeJSON(filepath.Join(m.dir, memberName), m.file)
 }
 
-// claimedPort is where the Sentinel of an only member, which has lost its
-// directory, expects its Redis; 0 when it does not tell. With other members it
-// is not asked: the master of a claim may start before them, and this one has
-// nothing that they should copy.
-func (a *application) claimedPort(ctx context.Context, m *member) int {
+// claimedPort returns the port at which the Sentinel expects the Redis of a single-member
+// cluster that lost its directory, or 0 if unknown. It must not be used for larger
+// clusters: the empty member could start as master and wipe the others.
+func (a *clusterApply) claimedPort(ctx context.Context, m *member) int {
 	newest, ok := deploy.NewestMaster(a.Driver.claims(ctx, []wire.Endpoint{m.sentinel().Endpoint}))
 	if !ok || newest.Master.Host != m.file.Host {
 		return 0
@@ -125,7 +124,8 @@ func (a *application) claimedPort(ctx context.Context, m *member) int {
 	return newest.Master.Port
 }
 
-// ensurePort leaves a port that is free, or held by the server itself.
+// ensurePort keeps *port if it is free or held by the server itself, and otherwise assigns
+// another.
 func (d *Driver) ensurePort(ctx context.Context, s server, port *int, base int) error {
 	if *port != 0 {
 		free, err := portIsFree(ctx, wire.Endpoint{Host: d.cfg.Host, Port: *port})
@@ -142,10 +142,10 @@ func (d *Driver) ensurePort(ctx context.Context, s server, port *int, base int) 
 	return err
 }
 
-func (a *application) writeFirstSentinels() error {
+func (a *clusterApply) writeFirstSentinels() error {
 	for _, m := range a.c.members {
 		s := m.sentinel()
-		conf := sentinelConf(&a.cfg, a.passwords, s, &a.spec, newKnowledge(*newestOf(a.c, 0)), beside{})
+		conf := sentinelConf(&a.cfg, a.passwords, s, &a.spec, newSentinelState(*firstMasterClaim(a.c, 0)), knownMembers{})
 		if err := writeFile(s.conf(), conf); err != nil {
 			return err
 		}

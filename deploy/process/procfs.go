@@ -16,16 +16,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// identity names one process for ever: a pid alone is given to another process
-// later.
+// identity identifies a process uniquely. A pid alone does not, because pids are reused.
 type identity struct {
-	// PID is 0 in a file that was written before a start whose outcome was not
-	// written.
+	// PID is 0 if a start began and its outcome was not recorded.
 	PID int `json:"pid"`
 	// StartTicks is when it started, in clock ticks since Boot (proc(5), field
 	// 22 of /proc/<pid>/stat).
 	StartTicks uint64 `json:"start_ticks"`
-	// Boot is the kernel's boot_id: ticks begin anew with each boot.
+	// Boot is the kernel's boot_id. Ticks restart from zero at each boot.
 	Boot string `json:"boot_id"`
 }
 
@@ -38,21 +36,22 @@ type procStat struct {
 	startTicks uint64
 }
 
-// gone tells of a process that has ended, though its parent has not asked yet.
-// While other threads are still ending, so are its sockets: they hold its port.
+// gone reports whether the process has exited and only waits to be reaped. While other
+// threads are still exiting, it may hold its port and does not count as gone.
 func (s procStat) gone() bool { return s.state == 'X' || s.state == 'Z' && s.threads <= 1 }
 
 func isNoProcess(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH)
 }
 
-// readStat gives an error for which isNoProcess holds when there is none.
+// readStat reads /proc/<pid>/stat. If the process does not exist, the error satisfies
+// isNoProcess.
 func readStat(pid int) (procStat, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return procStat{}, err
 	}
-	// The command, in parentheses, may hold anything; all behind it is numbers.
+	// The command name, in parentheses, may contain any character, so parsing starts after it.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(fields) < 20 {
 		return procStat{}, fmt.Errorf("/proc/%d/stat has %d fields", pid, len(fields))
@@ -69,13 +68,13 @@ func readStat(pid int) (procStat, error) {
 func bootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
-		return "", fmt.Errorf("learn the machine's boot ID: %w", err)
+		return "", fmt.Errorf("read the machine's boot ID: %w", err)
 	}
 	return strings.TrimSpace(string(b)), nil
 }
 
-// alive tells whether the very process still runs. An own child that has ended
-// is reaped, and why tells how it ended.
+// alive reports whether exactly this process still runs. It reaps an exited child of this
+// process, and why describes the exit.
 func (d *Driver) alive(id identity) (alive bool, why string, err error) {
 	if id.Boot != d.boot {
 		return false, "", nil
@@ -85,7 +84,7 @@ func (d *Driver) alive(id identity) (alive bool, why string, err error) {
 	case err != nil && isNoProcess(err):
 		return false, "", nil
 	case err != nil:
-		return false, "", fmt.Errorf("look at process %d: %w", id.PID, err)
+		return false, "", fmt.Errorf("inspect process %d: %w", id.PID, err)
 	case s.startTicks != id.StartTicks:
 		return false, "", nil // another process has the pid now
 	case !s.gone():
@@ -96,7 +95,7 @@ func (d *Driver) alive(id identity) (alive bool, why string, err error) {
 	return false, "", nil
 }
 
-// reap takes an ended child from the process table and says how it ended.
+// reap collects an exited child and describes its exit.
 func reap(pid int) string {
 	var status syscall.WaitStatus
 	if got, err := syscall.Wait4(pid, &status, syscall.WNOHANG, nil); err != nil || got != pid {
@@ -115,8 +114,7 @@ type proc struct {
 	wire.Endpoint
 }
 
-// table holds servers that run from below our directories, by configuration
-// file; of several with the same, the one that runs longest is the first.
+// table maps configuration files to the processes that run with them, oldest first.
 type table map[string][]proc
 
 // scan finds the servers of clusters.
@@ -130,9 +128,9 @@ func (d *Driver) scanFor(s server) (table, error) {
 	return d.scanStorage()
 }
 
-// scanBy goes through all processes for those that a driver on this directory
-// started, as the command line tells, so it is for when files do not tell. It
-// takes some 10 µs for each process of the machine.
+// scanBy searches all command lines for servers that a driver started in this directory.
+// It takes about 10 µs per process on the machine, so it is the fallback for missing
+// files.
 func (d *Driver) scanBy(serverOf func(argv []string) (server, bool)) (table, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -162,8 +160,8 @@ func (d *Driver) scanBy(serverOf func(argv []string) (server, bool)) (table, err
 	return procs, nil
 }
 
-// serverOf is the server that has exactly this command line. That nobody has
-// by chance, as somebody has who reads the configuration file.
+// serverOf returns the server with exactly this command line. The exact match excludes
+// other programs that name the configuration file, such as an editor.
 func (d *Driver) serverOf(argv []string) (server, bool) {
 	if len(argv) < 6 {
 		return d.forwarderOf(argv)
@@ -180,9 +178,8 @@ func (d *Driver) serverOf(argv []string) (server, bool) {
 	return s, ok && wire.ClusterName(name).Validate() == nil && filepath.Clean(home) == d.cfg.Dir
 }
 
-// leader identifies a process that leads its session, which Redis' own children
-// do not, and that has our root directory: to one in a container the same path
-// is another file.
+// leader returns the identity of a session leader that shares our root directory. That
+// excludes Redis' forked children, and containers, where the same path is another file.
 func (d *Driver) leader(pid int) (identity, bool) {
 	s, err := readStat(pid)
 	if err != nil || s.session != pid || s.gone() {

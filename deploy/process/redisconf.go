@@ -21,8 +21,8 @@ func commonConf(s server, p redisacl.Passwords) *redisconf.File {
 	f.Set("supervised", "no")
 	f.Set("dir", redisconf.Quoted(s.dir))
 	f.Set("logfile", redisconf.Quoted(s.log()))
-	// The command line stays what we gave, and names the configuration file:
-	// by that a process is found again, and people see in ps what it is.
+	// Keep the original command line. It names the configuration file, by which scan and
+	// operators recognize the process.
 	f.Set("set-proc-title", "no")
 	return f
 }

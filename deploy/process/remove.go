@@ -15,25 +15,23 @@ import (
 )
 
 const (
-	// closeWithin bounds Close; closeGrace is what of it the servers have to
-	// end by themselves. A little more than Redis' shutdown-timeout.
+	// closeWithin bounds Close. closeGrace is the part of it before SIGKILL, slightly more
+	// than Redis' shutdown-timeout.
 	closeWithin = 5 * time.Second
 	closeGrace  = 3500 * time.Millisecond
-	// sideBySide is how many servers are started or ended at once.
-	sideBySide = 16
+	// maxParallel is how many servers are started or stopped at once.
+	maxParallel = 16
 )
 
-// Remove implements deploy.Driver. The processes end first; then the files are
-// gone from under the cluster's name in one step, so that a Remove that is cut
-// off leaves either a cluster that can be removed again, or nothing.
+// Remove implements deploy.Driver. It stops the processes and then renames the directory,
+// so an interrupted Remove leaves either nothing or a cluster that can be removed again.
 func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 	return d.remove(ctx, name, func(dir string) error {
 		return discard(dir, filepath.Join(d.cfg.Dir, removedPrefix+string(name)))
 	})
 }
 
-// remove ends everything of a cluster; away then takes its directory away in one
-// step.
+// remove stops a cluster and calls away, which must move its directory atomically.
 func (d *Driver) remove(ctx context.Context, name wire.ClusterName, away func(dir string) error) error {
 	t, err := d.take(ctx, name)
 	if err != nil {
@@ -73,7 +71,7 @@ func (d *Driver) endCluster(ctx context.Context, c *cluster, grace time.Duration
 	return errors.Join(d.endAll(ctx, c.members, grace), d.end(ctx, c.forwarder, 0))
 }
 
-// endAll ends members: their Sentinels first, which would call the others down.
+// endAll stops members. It stops the Sentinels first, so that they start no failover.
 func (d *Driver) endAll(ctx context.Context, members []*member, grace time.Duration) error {
 	errs := parallel(members, func(m *member) error { return d.end(ctx, m.sentinel(), grace) })
 	if err := errors.Join(errs...); err != nil {
@@ -82,7 +80,7 @@ func (d *Driver) endAll(ctx context.Context, members []*member, grace time.Durat
 	return errors.Join(parallel(members, func(m *member) error { return d.end(ctx, m.redis(d), grace) })...)
 }
 
-// endMember ends one member and deletes all of it.
+// endMember stops one member and deletes its files.
 func (d *Driver) endMember(ctx context.Context, t *turn, m *member) error {
 	if err := d.endAll(ctx, []*member{m}, endGrace); err != nil {
 		return err
@@ -106,8 +104,7 @@ func (d *Driver) dropSockets(m *member) error {
 	return d.dropLinks(m.id)
 }
 
-// discard makes a directory vanish in one step, to aside, and then deletes it.
-// It needs no space, so it works on a full disk.
+// discard renames a directory to aside and deletes it. It also works on a full disk.
 func discard(dir, aside string) error {
 	if err := os.RemoveAll(aside); err != nil {
 		return err
@@ -118,9 +115,9 @@ func discard(dir, aside string) error {
 	return os.RemoveAll(aside)
 }
 
-// Close ends the processes when Config.StopOnClose says so, within 5 seconds,
-// and otherwise leaves them to the next driver. Calls under way are waited
-// for, as long; later ones fail with ErrUnavailable.
+// Close stops the processes if Config.StopOnClose is set, and otherwise leaves them to the
+// next driver. It waits for calls in progress and takes at most 5 seconds. Later calls
+// fail with ErrUnavailable.
 func (d *Driver) Close(ctx context.Context) error {
 	d.mu.Lock()
 	again := d.closed
@@ -167,7 +164,7 @@ func (d *Driver) closeCluster(ctx context.Context, name wire.ClusterName, procs 
 // the order of the items.
 func parallel[T any](items []T, work func(T) error) []error {
 	errs := make([]error, len(items))
-	slots := make(chan struct{}, sideBySide)
+	slots := make(chan struct{}, maxParallel)
 	var all sync.WaitGroup
 	for i, item := range items {
 		slots <- struct{}{}

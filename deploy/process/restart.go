@@ -11,29 +11,28 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// miss says what a running Redis has lost that it makes only when it starts.
-func miss(p *deploy.Process, s server, id identity, backup bool) {
+// checkLostFiles sets NeedsRestart if a running Redis has lost files that it creates only at start.
+func checkLostFiles(p *deploy.Process, s server, id identity, backup bool) {
 	var lost string
 	if info, err := os.Lstat(s.socket); errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() != fs.ModeSocket {
 		p.Socket = "" // no client could connect
 		lost = fmt.Sprintf("its socket %s was deleted", s.socket)
 	}
-	if backup && movedOut(s, id) {
+	if backup && dirReplaced(s, id) {
 		lost = fmt.Sprintf("its directory %s was deleted, so that nothing is backed up", s.dir)
 	}
 	if lost == "" {
 		return
 	}
 	p.NeedsRestart = true
-	p.Reason = lost + ": it is made anew when the member restarts, which waits until another member can serve (a cluster of one needs a second: set replicas to 2)"
+	p.Reason = lost + ": a restart recreates it as soon as another member can take over (a cluster of one needs a second: set replicas to 2)"
 }
 
-// movedOut says that the process works in another directory than the one that
-// is there now.
-func movedOut(s server, id identity) bool {
+// dirReplaced reports whether the working directory of the process was deleted or replaced.
+func dirReplaced(s server, id identity) bool {
 	works, err := os.Stat(fmt.Sprintf("/proc/%d/cwd", id.PID))
 	if err != nil {
-		return false // it has ended, or could not be seen
+		return false // it has exited or cannot be inspected
 	}
 	now, err := os.Stat(s.dir)
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(works, now)
@@ -43,7 +42,7 @@ func movedOut(s server, id identity) bool {
 func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	name, ordinal, ok := id.SplitMember()
 	if !ok {
-		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is no member's ID", id))
+		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is not the ID of a member", id))
 	}
 	t, err := d.take(ctx, name)
 	if err != nil {
@@ -55,7 +54,7 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 		return err
 	}
 	m := a.c.member(ordinal)
-	if m == nil || !a.c.specced {
+	if m == nil || !a.c.hasSpec {
 		return wire.Errorf(wire.CodeNotFound, "there is no member %s, or its cluster has to be applied first", id)
 	}
 	if err := a.observe(); err != nil {
@@ -67,8 +66,8 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	return a.restart(ctx, m)
 }
 
-// restart ends only what others can do without.
-func (a *application) restart(ctx context.Context, m *member) error {
+// restart restarts a member only if it is a replica of a running master.
+func (a *clusterApply) restart(ctx context.Context, m *member) error {
 	a.claims = a.Driver.claims(ctx, a.runningSentinels())
 	s := m.redis(a.Driver)
 	newest, agreed := deploy.NewestMaster(a.claims)

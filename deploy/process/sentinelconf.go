@@ -15,37 +15,36 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// knowledge is what a Sentinel has learnt and keeps in its file. It survives
-// the rewriting of the file at each start; all else there is ours.
-type knowledge struct {
+// sentinelState is the state that a Sentinel saves in its file. The driver preserves it and
+// regenerates the rest of the file at each start.
+type sentinelState struct {
 	id           string // its myid, which the other Sentinels know it by
 	claim        deploy.Claim
 	leaderEpoch  uint64
 	currentEpoch uint64
 }
 
-// newKnowledge is that of a Sentinel that starts for the first time.
-func newKnowledge(claim deploy.Claim) knowledge {
+// newSentinelState returns the state of a Sentinel that starts for the first time.
+func newSentinelState(claim deploy.Claim) sentinelState {
 	var id [20]byte
 	rand.Read(id[:]) // never fails
-	return knowledge{id: hex.EncodeToString(id[:]), claim: claim, currentEpoch: claim.Epoch}
+	return sentinelState{id: hex.EncodeToString(id[:]), claim: claim, currentEpoch: claim.Epoch}
 }
 
-// readKnowledge reads a sentinel.conf. ok is false when there is none, or none
-// that tells all.
-func readKnowledge(path string) (k knowledge, ok bool, err error) {
+// readSentinelState reads a sentinel.conf. ok is false if the file is missing or incomplete.
+func readSentinelState(path string) (k sentinelState, ok bool, err error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return knowledge{}, false, nil
+		return sentinelState{}, false, nil
 	}
 	if err != nil {
-		return knowledge{}, false, fmt.Errorf("read what Sentinel knows: %w", err)
+		return sentinelState{}, false, fmt.Errorf("read what Sentinel knows: %w", err)
 	}
-	k, ok = parseKnowledge(string(b))
+	k, ok = parseSentinelState(string(b))
 	return k, ok, nil
 }
 
-func parseKnowledge(conf string) (k knowledge, ok bool) {
+func parseSentinelState(conf string) (k sentinelState, ok bool) {
 	for line := range strings.Lines(conf) {
 		words := strings.Fields(line)
 		if len(words) < 3 || words[0] != "sentinel" {
@@ -71,18 +70,17 @@ func parseKnowledge(conf string) (k knowledge, ok bool) {
 	return k, k.id != "" && k.claim.Master.Port != 0
 }
 
-// beside are the other members as a Sentinel is told of them.
-type beside struct {
-	replicas  []wire.Endpoint // all members but the claimed master, as Sentinel wants it
+// knownMembers lists the members for a Sentinel's configuration.
+type knownMembers struct {
+	replicas  []wire.Endpoint // sentinelConf omits the master among them
 	sentinels map[string]wire.Endpoint
 }
 
-// sentinelConf is the configuration of a Sentinel that knows k. It is told of
-// the other members instead of finding them, which takes it 10 s, during which
-// it could fail over to nobody. Those that are members no more it is not told
-// of: a Sentinel that still counts them may find no majority, and one that
-// meets another cluster's server at an old address joins the two.
-func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, k knowledge, others beside) []byte {
+// sentinelConf returns the configuration of a Sentinel with state k. It lists the other
+// members, because discovery takes 10 s, during which no failover is possible. It omits
+// former members: counting them can prevent a majority, and another cluster's server at a
+// reused address would merge the two clusters.
+func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, k sentinelState, others knownMembers) []byte {
 	const of = wire.MasterName
 	f := commonConf(s, p)
 	f.Set("sentinel myid", k.id)

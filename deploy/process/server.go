@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/sockets"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 type kind string
@@ -38,7 +39,7 @@ const (
 	// killTimeout bounds the wait after SIGKILL; beyond it the process hangs
 	// in the kernel.
 	killTimeout = 5 * time.Second
-	// maxLog is the size in bytes above which a log is put aside at a start.
+	// maxLog is the size in bytes above which a log is rotated at start.
 	maxLog    = 8 << 20
 	pollEvery = 5 * time.Millisecond
 )
@@ -49,9 +50,9 @@ type server struct {
 	dir  string // the member's
 	wire.Endpoint
 	socket string
-	found  []proc // what runs as it, where that was looked for
-	// program and answers are set for databases and forwarders: what is run, and
-	// whether it accepts clients.
+	found  []proc // its processes, if the process table was scanned
+	// program and answers are set for databases and forwarders. They are the executable and
+	// its readiness check.
 	program string
 	answers func(context.Context) bool
 }
@@ -62,9 +63,8 @@ func (s server) pidFile() string { return s.file(".pid") }
 
 func (s server) file(suffix string) string { return filepath.Join(s.dir, string(s.kind)+suffix) }
 
-// args are what the program is started with. The address is there for people
-// who read the process table, and for scan, which has only that when the files
-// are gone.
+// args returns the server's arguments. They include the address for operators who run ps,
+// and for scan, which has no other source when files are lost.
 func (s server) args() []string {
 	switch s.kind {
 	case forwarderServer:
@@ -81,14 +81,14 @@ func (s server) args() []string {
 	return args
 }
 
-// noted says that the pid file names a process, running or not.
+// noted reports whether the pid file names a process, running or not.
 func (s server) noted() bool {
 	var id identity
 	return readJSON(s.pidFile(), &id) == nil && id.PID != 0
 }
 
-// find tells whether the server runs, from its pid file and from what was found
-// in the process table. why says how it ended, when that is learnt just now.
+// find uses the pid file and s.found to determine whether the server runs. If this call
+// discovers that it has exited, why describes the exit.
 func (d *Driver) find(s server) (id identity, running bool, why string, err error) {
 	if readJSON(s.pidFile(), &id) == nil {
 		running, why, err = d.alive(id)
@@ -103,14 +103,14 @@ func (d *Driver) find(s server) (id identity, running bool, why string, err erro
 	return id, running, why, err
 }
 
-// start runs a server that does not run and waits until it answers.
+// start starts a stopped server and waits until it answers.
 func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 	free, err := portIsFree(ctx, s.Endpoint)
 	if err != nil {
 		return err
 	}
 	if !free {
-		if found, err := d.startedLate(s, identity{}); err != nil || found {
+		if found, err := d.adoptOrphan(s, identity{}); err != nil || found {
 			return err
 		}
 		return wire.Errorf(wire.CodeUnavailable,
@@ -118,7 +118,7 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 			s.Port, s.Host, s.Port)
 	}
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {
-		return err // it was there when the driver was made
+		return err // New created it, so it was deleted since
 	}
 	if err := s.sweep(); err != nil {
 		return err
@@ -135,16 +135,15 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 	if failed == nil {
 		return nil
 	}
-	if found, err := d.startedLate(s, id); err != nil || found {
+	if found, err := d.adoptOrphan(s, id); err != nil || found {
 		return err
 	}
 	return failed
 }
 
-// startedLate finds another process than ours that was forked by a driver that
-// died then, and became a server only after this one had looked for those. Who
-// comes second finds the port taken.
-func (d *Driver) startedLate(s server, ours identity) (bool, error) {
+// adoptOrphan adopts a process other than ours that a crashed driver forked, and that
+// became a server only after our scan. The second of the two finds the port taken.
+func (d *Driver) adoptOrphan(s server, ours identity) (bool, error) {
 	procs, err := d.scanFor(s)
 	if err != nil {
 		return false, err
@@ -171,8 +170,8 @@ func (s server) sweep() error {
 	return nil
 }
 
-// fork starts the process. The pid file says "being started" before, so that a
-// process whose pid we could not write any more is looked for, never doubled.
+// fork starts the process. It first writes pid 0 to the pid file, so that after a crash
+// the next driver searches for the process instead of starting a second one.
 func (d *Driver) fork(s server) (identity, error) {
 	logFile, err := openLog(s.log())
 	if err != nil {
@@ -208,7 +207,7 @@ func (d *Driver) fork(s server) (identity, error) {
 	defer p.Release() // it is found and reaped by its identity
 	stat, err := readStat(p.Pid)
 	if err != nil {
-		return identity{}, fmt.Errorf("look at process %d: %w", p.Pid, err)
+		return identity{}, fmt.Errorf("inspect process %d: %w", p.Pid, err)
 	}
 	id := identity{PID: p.Pid, StartTicks: stat.startTicks, Boot: d.boot}
 	return id, writeJSON(s.pidFile(), id)
@@ -236,13 +235,13 @@ func (d *Driver) awaitAnswer(ctx context.Context, s server, id identity) error {
 		}
 		if !alive {
 			os.Remove(s.pidFile())
-			return wire.Errorf(wire.CodeUnavailable, "%s at %s %s after its start: %s", s.kind, address(s.Endpoint), orElse(why, "ended"), s.lastWords())
+			return wire.Errorf(wire.CodeUnavailable, "%s at %s %s after its start: %s", s.kind, address(s.Endpoint), orElse(why, "ended"), s.lastLoggedError())
 		}
 		if d.answered(ctx, s, id) {
 			return nil
 		}
-		if err := wait(ctx, pollEvery); err != nil {
-			return fmt.Errorf("wait for %s at %s (see %s): %w", s.kind, address(s.Endpoint), s.log(), err)
+		if !retry.Sleep(ctx, pollEvery) {
+			return fmt.Errorf("wait for %s at %s (see %s): %w", s.kind, address(s.Endpoint), s.log(), context.Cause(ctx))
 		}
 	}
 }
@@ -257,20 +256,8 @@ func (d *Driver) answered(ctx context.Context, s server, id identity) bool {
 
 var errNoAnswer = wire.Errorf(wire.CodeUnavailable, "it does not answer within %v", startTimeout)
 
-// wait returns after a moment, or with ctx's cause.
-func wait(ctx context.Context, moment time.Duration) error {
-	t := time.NewTimer(moment)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// end ends the server, and what else runs as it: SIGTERM, and SIGKILL when it
-// still runs after grace. A process that is not positively ours gets no signal.
+// end stops all processes of the server with SIGTERM, and with SIGKILL after grace. It
+// signals only processes whose identity it has verified.
 func (d *Driver) end(ctx context.Context, s server, grace time.Duration) error {
 	for {
 		id, running, _, err := d.find(s)
@@ -292,7 +279,7 @@ func (d *Driver) end(ctx context.Context, s server, grace time.Duration) error {
 }
 
 func (d *Driver) kill(ctx context.Context, id identity, grace time.Duration) error {
-	p, err := os.FindProcess(id.PID) // holds on to this very process (pidfd)
+	p, err := os.FindProcess(id.PID) // a pidfd, which is safe against pid reuse
 	if err != nil {
 		return err
 	}
@@ -301,7 +288,7 @@ func (d *Driver) kill(ctx context.Context, id identity, grace time.Duration) err
 		signal os.Signal
 		within time.Duration
 	}{{syscall.SIGTERM, grace}, {syscall.SIGKILL, killTimeout}} {
-		// Asked again only now: what p holds on to is then known to be ours.
+		// Checking after the pidfd is open proves that p is our process.
 		if alive, _, err := d.alive(id); err != nil || !alive {
 			return err
 		}
@@ -312,7 +299,7 @@ func (d *Driver) kill(ctx context.Context, id identity, grace time.Duration) err
 			return err
 		}
 	}
-	return wire.Errorf(wire.CodeUnavailable, "process %d does not end, not even by SIGKILL", id.PID)
+	return wire.Errorf(wire.CodeUnavailable, "process %d is still running after SIGKILL", id.PID)
 }
 
 func (d *Driver) awaitEnd(ctx context.Context, id identity, within time.Duration) (gone bool, err error) {
@@ -323,7 +310,7 @@ func (d *Driver) awaitEnd(ctx context.Context, id identity, within time.Duration
 		if err != nil || !alive {
 			return !alive, err
 		}
-		if err := wait(limit, pollEvery); err != nil {
+		if !retry.Sleep(limit, pollEvery) {
 			return false, ctx.Err()
 		}
 	}

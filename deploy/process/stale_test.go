@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestAnEmptyReplicaDeniesNoFrame: it starts while its master stands still, and
-// answers with an error that clients repeat until it has the frames.
+// A replica that starts while its master is frozen answers with a retryable error until it
+// has synced.
 func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", spec(2))

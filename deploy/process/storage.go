@@ -51,8 +51,8 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 	return seen, nil
 }
 
-// RemoveStorage implements deploy.StorageDriver. As with Remove the files are
-// gone from under the name in one step.
+// RemoveStorage implements deploy.StorageDriver. Like Remove, it renames the directory
+// before deleting it.
 func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	t, err := d.takeStorage(ctx, id)
 	if err != nil {
@@ -69,23 +69,23 @@ func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	}
 	if s.exists() {
 		if err := d.end(ctx, s.server(), endGrace); err != nil {
-			return fmt.Errorf("remove persistent FrameDB %s: %w", id, err)
+			return fmt.Errorf("remove persistent instance %s: %w", id, err)
 		}
 	}
 	if s.socket != "" {
 		if err := sockets.Remove(s.socket); err != nil {
-			return fmt.Errorf("remove persistent FrameDB %s: %w", id, err)
+			return fmt.Errorf("remove persistent instance %s: %w", id, err)
 		}
 	}
 	if err := discard(s.dir, filepath.Join(d.cfg.StorageDir, removedPrefix+string(id))); err != nil {
-		return fmt.Errorf("remove persistent FrameDB %s: %w", id, err)
+		return fmt.Errorf("remove persistent instance %s: %w", id, err)
 	}
 	d.ports.release(s.file.Port)
 	clear(t.reasons)
 	return nil
 }
 
-// takeStorage waits for the turn on a persistent FrameDB.
+// takeStorage waits for the turn on a persistent instance.
 func (d *Driver) takeStorage(ctx context.Context, id wire.FrameDBID) (*turn, error) {
 	if err := id.Validate(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (d *Driver) takeStorage(ctx context.Context, id wire.FrameDBID) (*turn, err
 	return d.takeDir(ctx, d.storageDir(id))
 }
 
-// openStorage learns which ports persistent FrameDBs have.
+// openStorage reserves the ports of existing persistent instances.
 func (d *Driver) openStorage() error {
 	if err := sweepRemoved(d.cfg.StorageDir); err != nil {
 		return err
@@ -116,11 +116,11 @@ func (d *Driver) openStorage() error {
 	return nil
 }
 
-// storageIDs are those that have a directory or a process.
+// storageIDs returns the instances that have a directory or a process.
 func (d *Driver) storageIDs(procs table) ([]wire.FrameDBID, error) {
 	entries, err := os.ReadDir(d.cfg.StorageDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("list the persistent FrameDBs: %w", err)
+		return nil, fmt.Errorf("list the persistent instances: %w", err)
 	}
 	known := map[wire.FrameDBID]bool{}
 	for _, e := range entries {

@@ -16,11 +16,11 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// restartGrace is how long a database has to end in order before it is killed,
-// which costs it time when it starts again, and no data.
+// restartGrace is how long a database may take to shut down before it is killed. A kill
+// loses no data, but slows the next start.
 const restartGrace = 20 * time.Second
 
-// storageApply is one ApplyStorage under way.
+// storageApply is the state of one ApplyStorage.
 type storageApply struct {
 	*Driver
 	turn *turn
@@ -35,30 +35,29 @@ type database interface {
 	kind() kind
 	engine() wire.Engine
 	program() string
-	// config is its configuration file. Errors: ErrInvalidArgument with the
-	// Field of the parameter.
+	// config returns the configuration file. Errors: ErrInvalidArgument with the parameter as
+	// Field.
 	config(s *storage, spec *wire.StorageSpec) ([]byte, error)
-	// check has the program read a configuration file, without effect on what
-	// runs. Errors: ErrInvalidArgument with what it says.
+	// check lets the program validate a configuration without affecting the running server.
+	// Errors: ErrInvalidArgument with the program's message.
 	check(ctx context.Context, s *storage, conf []byte) error
-	// create makes the files of an empty database in a directory. The setup is
-	// written.
+	// create initializes an empty database in dir. The caller has written setup.sql.
 	create(ctx context.Context, s *storage, conf []byte, dir string) error
-	// setsUpAtStart says that each start executes the setup, not only the first.
+	// setsUpAtStart reports whether every start executes setup.sql, not only the first.
 	setsUpAtStart() bool
-	// settingsSQL are statements of the setup that no file can hold.
+	// settingsSQL returns statements for settings that the configuration file cannot hold.
 	settingsSQL() string
 }
 
-// ApplyStorage implements deploy.StorageDriver. A server whose configuration is
-// another than the one that it started with is restarted; one that would not
-// start with the new one runs on with the old one.
+// ApplyStorage implements deploy.StorageDriver. It restarts a server whose configuration
+// has changed. If the new configuration is invalid, the server keeps running with the old
+// one.
 func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.StorageSpec, password deploy.StoragePassword) error {
 	if err := spec.Validate(); err != nil {
 		return err
 	}
 	if spec.External != nil {
-		return wire.InField("external", wire.Errorf(wire.CodeInvalidArgument, "an external server is none that runs here"))
+		return wire.InField("external", wire.Errorf(wire.CodeInvalidArgument, "the process driver does not manage external servers"))
 	}
 	t, err := d.takeStorage(ctx, id)
 	if err != nil {
@@ -128,7 +127,7 @@ func (a *storageApply) ensureServer(ctx context.Context) error {
 		}
 	}
 	switch {
-	case running && (same || err != nil): // what it started with is not known: let it be
+	case running && (same || err != nil): // do not restart if the old configuration is unreadable
 		if err := writeJSON(srv.pidFile(), id); err != nil {
 			return err
 		}
@@ -137,7 +136,7 @@ func (a *storageApply) ensureServer(ctx context.Context) error {
 		}
 		return a.setPassword(ctx)
 	case running:
-		a.log.Info("a database is restarted with another configuration", "framedb_id", a.s.id)
+		a.log.Info("restarting a database with a new configuration", "framedb_id", a.s.id)
 		return a.restart(ctx, conf)
 	}
 	if err := emptyDir(a.s.tmp()); err != nil {
@@ -149,7 +148,7 @@ func (a *storageApply) ensureServer(ctx context.Context) error {
 	return a.start(ctx, conf)
 }
 
-// server is what runs, and how it is asked.
+// server returns the instance's server with its executable and readiness check.
 func (a *storageApply) server() server {
 	srv := a.s.server()
 	srv.program = a.db.program()
@@ -160,7 +159,8 @@ func (a *storageApply) server() server {
 	return srv
 }
 
-// login is over the socket where there is one: it leads to nobody else.
+// login returns the connection settings. They prefer the socket, which cannot lead to
+// another server.
 func (a *storageApply) login(password string) sqlstore.Server {
 	return sqlstore.Server{
 		Address: address(a.s.server().Endpoint), Socket: a.s.socket,
@@ -168,19 +168,19 @@ func (a *storageApply) login(password string) sqlstore.Server {
 	}
 }
 
-// prepare gives it a directory and a port. One whose server never ran gets
-// another port when somebody took it meanwhile; otherwise it is for life. The
-// address is that of the machine, which may change.
+// prepare assigns a directory and a port. The port is permanent once the server has run;
+// until then it is replaced if another program takes it. The host follows the machine's
+// address.
 func (a *storageApply) prepare(ctx context.Context) error {
 	if _, err := os.Stat(a.s.data()); err == nil {
 		a.s.file.Born = true
 	} else if !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("look at the data: %w", err)
+		return fmt.Errorf("inspect the data: %w", err)
 	}
 	file := a.s.file
 	file.Kind = a.db.kind()
 	if file.Host != "" && file.Host != a.cfg.Host {
-		a.log.Info("a database listens at another address from now on", "framedb_id", a.s.id, "former", file.Host, "host", a.cfg.Host)
+		a.log.Info("moving a database to the node's new address", "framedb_id", a.s.id, "former", file.Host, "host", a.cfg.Host)
 		if err := a.end(ctx, a.s.server(), restartGrace); err != nil {
 			return err
 		}
@@ -209,13 +209,13 @@ func (a *storageApply) note() error {
 	return nil
 }
 
-// create makes the data, aside first, so that what is there is whole. Data that
-// was there once is never made anew: it may be on a disk that is not mounted.
+// create initializes the data in a temporary directory and renames it, so the data is
+// never incomplete. It never recreates missing data, which may be on an unmounted disk.
 func (a *storageApply) create(ctx context.Context, conf []byte) error {
 	if a.s.file.Born {
 		if _, err := os.Stat(a.s.data()); err != nil {
 			return wire.Errorf(wire.CodeUnavailable,
-				"its data is not where it was, %v: bring it back (is a disk not mounted?), or remove the FrameDB and create it anew", err)
+				"its data directory is missing, %v: restore it (is a disk not mounted?), or remove the instance and create it again", err)
 		}
 		return nil
 	}
@@ -223,7 +223,7 @@ func (a *storageApply) create(ctx context.Context, conf []byte) error {
 	if err := emptyDir(fresh); err != nil {
 		return err
 	}
-	a.log.Info("a database is made", "framedb_id", a.s.id, "engine", a.db.engine(), "dir", a.s.dir)
+	a.log.Info("creating a database", "framedb_id", a.s.id, "engine", a.db.engine(), "dir", a.s.dir)
 	if err := writeFile(a.s.setup(), []byte(a.setupSQL())); err != nil {
 		return err
 	}
@@ -269,8 +269,7 @@ func (a *storageApply) restart(ctx context.Context, conf []byte) error {
 	return a.start(ctx, conf)
 }
 
-// setPassword sees to it that the server that runs takes the passwords that it
-// is to take, and no other.
+// setPassword makes the running server accept exactly the desired passwords.
 func (a *storageApply) setPassword(ctx context.Context) error {
 	set, err := os.ReadFile(a.s.setup())
 	_, asked := a.login(a.to.Password).Ask(ctx)
@@ -285,7 +284,7 @@ func (a *storageApply) setPassword(ctx context.Context) error {
 	case refused == nil:
 		return writeFile(a.s.setup(), []byte(a.setupSQL()))
 	case errors.Is(refused, wire.ErrForbidden) && a.db.setsUpAtStart() && string(set) != a.setupSQL():
-		a.log.Warn("a database takes neither the new password nor the former one: it is restarted, which sets the new one", "framedb_id", a.s.id)
+		a.log.Warn("a database rejects both the new and the former password; restarting it to set the new one", "framedb_id", a.s.id)
 		conf, err := os.ReadFile(a.s.server().conf())
 		if err != nil {
 			return err

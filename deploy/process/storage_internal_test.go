@@ -34,8 +34,8 @@ func TestTiDBConfiguration(t *testing.T) {
 		`{"path": "/"}`:                       "leave it out",
 		`{"split-table": true}`:               "leave it out",
 		`{"status": {"report-status": true}}`: "leave it out",
-		`{"a.b": 1}`:                          "no name",
-		`{"a": null}`:                         "no value",
+		`{"a.b": 1}`:                          "not a valid",
+		`{"a": null}`:                         "has a value",
 	} {
 		spec.Parameters.TiDB = []byte(parameters)
 		if _, err := (tidb{}).config(s, &spec); !errors.Is(err, wire.ErrInvalidArgument) || !strings.Contains(err.Error(), want) {
@@ -44,10 +44,8 @@ func TestTiDBConfiguration(t *testing.T) {
 	}
 }
 
-// TestTiDBRefusesParameters has a script in the place of TiDB, which says what
-// the real one does (8.4): it takes misspelt settings for right when it is only
-// asked to check its configuration, and names them before it tells its version
-// when it is to be strict.
+// TestTiDBRefusesParameters uses a script that behaves like TiDB 8.4: --config-check
+// accepts misspelled settings, and --config-strict -V reports them.
 func TestTiDBRefusesParameters(t *testing.T) {
 	t.Parallel()
 	s := &storage{dir: t.TempDir()}
@@ -102,8 +100,7 @@ func TestLastErrorOfTiDB(t *testing.T) {
 	}
 }
 
-// TestWhichDatabase: what holds data goes on with it, whatever is installed
-// later.
+// An instance keeps its kind of server, whatever is installed later.
 func TestWhichDatabase(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "tidb-server")
@@ -161,8 +158,7 @@ func TestTiDBByTiUP(t *testing.T) {
 	}
 }
 
-// TestStorageCommandLines: a server is found by exactly what it is started
-// with.
+// A server is recognized by its exact command line.
 func TestStorageCommandLines(t *testing.T) {
 	t.Parallel()
 	d := &Driver{cfg: Config{StorageDir: "/d/storage"}}

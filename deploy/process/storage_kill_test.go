@@ -41,8 +41,8 @@ func TestStorageDriverKilledAnywhere(t *testing.T) {
 	}
 }
 
-// TestStorageLosesNothing kills the database at many moments, the first of its
-// life among them.
+// TestStorageLosesNothing kills the database at many points, including right after its
+// first start.
 func TestStorageLosesNothing(t *testing.T) {
 	b := newBed(t)
 	var kept []objects.Key

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/deploy/sockets"
 )
 
-// The files of a persistent FrameDB, below StorageDir:
+// The files of a persistent instance, below StorageDir:
 //
 //	<id>/storage.json                 storageFile
 //	<id>/data/                        the database's own
@@ -28,31 +28,31 @@ const (
 	setupName     = "setup.sql"
 )
 
-// storageFile is what a persistent FrameDB keeps for life.
+// storageFile holds the permanent properties of a persistent instance.
 type storageFile struct {
 	// Kind is the server that can read the data.
 	Kind kind   `json:"server"`
 	Host string `json:"host"`
 	Port int    `json:"port"`
-	// Born says that the data is there: a server is never started on none
-	// again.
+	// Born records that the data directory was created. From then on the server never starts
+	// without it.
 	Born bool `json:"born"`
 }
 
-// storage is one persistent FrameDB as its files and its process show it.
+// storage is one persistent instance as its files and its process show it.
 type storage struct {
 	id     wire.FrameDBID
 	dir    string
 	socket string // empty where its path would be too long
 	file   storageFile
-	lost   bool // the file is not there, and was put together from what runs
+	lost   bool // storage.json was missing, so file is reconstructed
 	found  []proc
 }
 
-// exists says that there is anything of it.
+// exists reports whether the instance has files or a process.
 func (s *storage) exists() bool { return s.file.Kind != "" }
 
-// noted says that all files are there by which the next driver finds what runs.
+// noted reports whether all files exist that the next driver needs to adopt the server.
 func (s *storage) noted() bool { return !s.lost && s.server().noted() }
 
 func (s *storage) data() string  { return filepath.Join(s.dir, dataName) }
@@ -70,8 +70,8 @@ func (d *Driver) storageDir(id wire.FrameDBID) string {
 	return filepath.Join(d.cfg.StorageDir, string(id))
 }
 
-// storageSocket begins with a character with which neither a tag nor a member
-// does. It is empty where unix(7) allows no path so long.
+// storageSocket returns the instance's socket path, or "" if it would be too long. The
+// name begins with '_', which no tag or member does.
 func (d *Driver) storageSocket(id wire.FrameDBID) string {
 	path := sockets.Path(d.cfg.SocketDir, "_"+id)
 	if len(path) > sockets.MaxPath {
@@ -80,7 +80,7 @@ func (d *Driver) storageSocket(id wire.FrameDBID) string {
 	return path
 }
 
-// seeStorage loads it, with the process table where its files do not tell all.
+// seeStorage loads an instance. It scans the process table only if files are missing.
 func (d *Driver) seeStorage(id wire.FrameDBID) (*storage, error) {
 	s, err := d.loadStorage(id, nil)
 	if err != nil || s.exists() && s.noted() {
@@ -93,7 +93,7 @@ func (d *Driver) seeStorage(id wire.FrameDBID) (*storage, error) {
 	return d.loadStorage(id, procs)
 }
 
-// loadStorage reads what there is of it; nothing is no error.
+// loadStorage reads an instance's files; a missing instance is not an error.
 func (d *Driver) loadStorage(id wire.FrameDBID, procs table) (*storage, error) {
 	s := &storage{id: id, dir: d.storageDir(id), socket: d.storageSocket(id)}
 	err := readJSON(filepath.Join(s.dir, storageName), &s.file)
@@ -110,7 +110,7 @@ func (d *Driver) loadStorage(id wire.FrameDBID, procs table) (*storage, error) {
 			s.file = storageFile{Kind: k, Host: found[0].Host, Port: found[0].Port, Born: true}
 			s.found = found
 		case s.lost && err == nil && s.file.Kind == "":
-			s.file.Kind = k // its address is gone; where its data is, tells prepare
+			s.file.Kind = k // the address is lost; prepare checks for the data
 		case s.file.Kind == k:
 			s.found = found
 		}
@@ -118,7 +118,7 @@ func (d *Driver) loadStorage(id wire.FrameDBID, procs table) (*storage, error) {
 	return s, nil
 }
 
-// scanStorage finds the servers of persistent FrameDBs.
+// scanStorage finds the servers of persistent instances.
 func (d *Driver) scanStorage() (table, error) { return d.scanBy(d.storageServerOf) }
 
 // storageServerOf is the database server that has exactly this command line.

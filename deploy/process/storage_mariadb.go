@@ -18,8 +18,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// mariadb stands in for TiDB on one machine. It keeps what it acknowledged
-// through kill -9 and a loss of power.
+// mariadb replaces TiDB on a single machine. Acknowledged writes survive kill -9 and power
+// loss.
 type mariadb struct{ path string }
 
 var _ database = mariadb{}
@@ -30,7 +30,7 @@ func (m mariadb) program() string     { return m.path }
 func (m mariadb) setsUpAtStart() bool { return true }
 func (m mariadb) settingsSQL() string { return "" }
 
-// mariadbOwn are settings that hold the driver's own promises.
+// mariadbOwn lists the settings that are reserved for the driver.
 var mariadbOwn = []string{
 	"basedir", "bind_address", "datadir", "init_file", "pid_file", "plugin_dir", "plugin_load", "plugin_load_add", "port",
 	"skip_grant_tables", "skip_networking", "socket", "tmpdir", "user", "defaults_file", "defaults_extra_file", "bootstrap", "chroot", "daemonize",
@@ -40,7 +40,8 @@ var mariadbOwn = []string{
 // changes. In an absolute path a ':' would begin another directory.
 const mariadbTmp = "../" + tmpName
 
-// mariadbDefaults are lean, since a laptop may run several, and lose nothing.
+// mariadbDefaults keep writes durable and use little memory, since a laptop may run
+// several servers.
 var mariadbDefaults = []string{
 	"character_set_server=utf8mb4",
 	"collation_server=utf8mb4_bin",
@@ -83,15 +84,14 @@ func (m mariadb) config(s *storage, spec *wire.StorageSpec) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// quotedOption is a value as MariaDB reads it from an option file. Other bytes
-// stand for themselves: there is no \x.
+// quotedOption quotes a value for a MariaDB option file, which has no \x escapes.
 func quotedOption(value string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`
 }
 
 var variable = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,99}$`)
 
-// writeVariables writes a JSON object of system variables, in their order.
+// writeVariables writes a JSON object of system variables, sorted by name.
 func writeVariables(b io.Writer, object json.RawMessage, own []string) error {
 	if len(object) == 0 {
 		return nil
@@ -113,14 +113,14 @@ func writeVariables(b io.Writer, object json.RawMessage, own []string) error {
 	for _, name := range names {
 		plain := strings.ReplaceAll(name, "-", "_")
 		if !variable.MatchString(name) {
-			return refuse(name, "is no name of a system variable: this FrameDB is held by MariaDB, not TiDB")
+			return refuse(name, "is not the name of a system variable: this instance runs on MariaDB, not TiDB")
 		}
 		if slices.Contains(own, plain) || slices.Contains(own, strings.TrimPrefix(plain, "loose_")) {
-			return refuse(name, "is FrameDB's to set: leave it out")
+			return refuse(name, "is set by FrameDB: leave it out")
 		}
 		text, ok := variableText(values[name])
 		if !ok {
-			return refuse(name, "is no string, number or boolean of one line: this FrameDB is held by MariaDB, which takes system variables")
+			return refuse(name, "must be a single-line string, a number or a boolean: this instance runs on MariaDB, which takes system variables")
 		}
 		fmt.Fprintf(b, "%s=%s\n", plain, text)
 	}
@@ -139,8 +139,8 @@ func variableText(value any) (text string, ok bool) {
 	return "", false
 }
 
-// check has the program read the file as it does at a start. It looks into its
-// data directory then, so it gets another one.
+// check lets MariaDB parse the configuration. MariaDB accesses its data directory while
+// doing so, so it gets a temporary one.
 func (m mariadb) check(ctx context.Context, s *storage, conf []byte) error {
 	aside, err := os.MkdirTemp(s.dir, "check-")
 	if err != nil {
@@ -162,8 +162,8 @@ func (m mariadb) check(ctx context.Context, s *storage, conf []byte) error {
 	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "MariaDB refuses the parameters: %s", lastErrorOf(said)))
 }
 
-// create runs the server's own bootstrap, which gives it the system tables and
-// ends. There is no user yet but the one that owns views.
+// create runs MariaDB's bootstrap, which creates the system tables and exits. The only
+// user afterwards is the owner of the system views.
 func (m mariadb) create(ctx context.Context, s *storage, _ []byte, dir string) error {
 	script, err := m.systemTables()
 	if err != nil {
@@ -184,10 +184,10 @@ func (m mariadb) create(ctx context.Context, s *storage, _ []byte, dir string) e
 	case diskIsFull(said):
 		return fileError(dir, syscall.ENOSPC)
 	}
-	return wire.Errorf(wire.CodeUnavailable, "%s could not make a database: %v: %s", m.path, err, lastErrorOf(said))
+	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", m.path, err, lastErrorOf(said))
 }
 
-// run runs a helper and returns what it said on stderr.
+// run runs a helper program and returns its standard error.
 func (m mariadb) run(cmd *exec.Cmd) (said string, err error) {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -195,8 +195,8 @@ func (m mariadb) run(cmd *exec.Cmd) (said string, err error) {
 	return stderr.String(), err
 }
 
-// systemTables are the statements that come with the server, under the names
-// that versions give them.
+// systemTables returns the SQL scripts that ship with the server. Their names vary between
+// versions.
 func (m mariadb) systemTables() ([]byte, error) {
 	program, err := filepath.EvalSymlinks(m.path)
 	if err != nil {
@@ -228,7 +228,7 @@ func diskIsFull(said string) bool { return noSpace.MatchString(said) }
 // mariadbPrefix is "2026-11-30 19:33:06 0 [ERROR] ".
 var mariadbPrefix = regexp.MustCompile(`^[-0-9]+ +[:0-9]+ +\d+ \[ERROR\] `)
 
-// lastErrorOf is the last line that says what was wrong.
+// lastErrorOf returns the last error line in MariaDB's output.
 func lastErrorOf(said string) string {
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	for _, line := range slices.Backward(lines) {
@@ -240,8 +240,8 @@ func lastErrorOf(said string) string {
 	return lines[len(lines)-1]
 }
 
-// lastWords is what a server that ended wrote last, for an error message.
-func (s server) lastWords() string {
+// lastLoggedError returns the last error in the server's log, for an error message.
+func (s server) lastLoggedError() string {
 	lastError := lastErrorOf
 	switch s.kind {
 	case tidbServer:

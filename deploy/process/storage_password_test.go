@@ -11,8 +11,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// TestStoragePasswordChangesUnderLoad: who has the former password gets in
-// until it is taken away, who has the new one from the moment that it is set.
+// The former password works until it is removed, and the new one as soon as it is set.
 func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 	b := newBed(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
@@ -68,8 +67,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 	b.expect(login(seen, "second's 'quotes\\"), "k", "v")
 }
 
-// TestStoragePasswordIsBroughtInLine whatever the database has, and whether it
-// runs.
+// Apply sets the password, whichever one the database has and whether or not it runs.
 func TestStoragePasswordIsBroughtInLine(t *testing.T) {
 	b := newBed(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
@@ -84,7 +82,7 @@ func TestStoragePasswordIsBroughtInLine(t *testing.T) {
 	takes("second")
 	takes("first")
 
-	// Somebody set one by hand, or the one in between was set and never told.
+	// The database has a password that the driver does not know.
 	by := sqlstore.Passwords{Password: "by hand"}
 	if err := login(seen, "second").SetPassword(b.ctx, by); err != nil {
 		t.Fatal(err)

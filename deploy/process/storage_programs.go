@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// database is the kind of server that holds a persistent FrameDB: the one that
-// can read its data, or else the best that this machine has.
+// database returns the server for a persistent instance: the kind that wrote its data or,
+// for a new instance, the best one installed.
 //
 // Errors: ErrUnavailable (a program is missing) with the key to set.
 func (c *Config) database(has kind) (database, error) {
@@ -29,7 +29,7 @@ func (c *Config) database(has kind) (database, error) {
 	db, err := c.mariadb()
 	if err != nil && c.MariaDB == "" {
 		return nil, wire.InField("mariadbd", wire.Errorf(wire.CodeUnavailable,
-			"there is neither tidb-server nor mariadbd in PATH: install one (for development: apt-get install mariadb-server-core, or tiup install tidb), or create the FrameDB on an external server"))
+			"there is neither tidb-server nor mariadbd in PATH: install one (for development: apt-get install mariadb-server-core, or tiup install tidb), or create the instance on an external server"))
 	}
 	return db, err
 }
@@ -47,8 +47,8 @@ func (c *Config) tidb() (database, error) {
 	return tidb{path}, nil
 }
 
-// byTiUP is the tidb-server that TiDB's own installer brought last, which puts
-// none into PATH; empty when there is none.
+// byTiUP returns the tidb-server that TiUP installed last, or "". TiUP does not add it to
+// PATH.
 func byTiUP() (newest string) {
 	home := os.Getenv("TIUP_HOME")
 	if home == "" {
@@ -68,7 +68,7 @@ func byTiUP() (newest string) {
 	return newest
 }
 
-// mariadbPlaces are where distributions put it, outside of many a PATH.
+// mariadbPlaces are the paths that distributions use. They are often not in PATH.
 var mariadbPlaces = [...]string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/local/sbin/mariadbd"}
 
 func (c *Config) mariadb() (database, error) {
@@ -84,9 +84,9 @@ func (c *Config) mariadb() (database, error) {
 	return nil, wire.InField("mariadbd", wire.Errorf(wire.CodeUnavailable, "%v: install MariaDB (apt-get install mariadb-server-core) or set mariadbd to the program", err))
 }
 
-// runHelper runs a program to its end, with nothing of our environment. The
-// kernel kills it when the thread that started it ends: with us, whatever
-// happens, and not before.
+// runHelper runs a program to completion with an empty environment. The kernel kills it
+// when the starting thread exits. That thread is locked, so it exits only with this
+// process.
 func runHelper(cmd *exec.Cmd) error {
 	cmd.Env = []string{}
 	cmd.SysProcAttr = processAttr(true)
@@ -95,8 +95,8 @@ func runHelper(cmd *exec.Cmd) error {
 	return cmd.Run()
 }
 
-// syncAll has the kernel write down everything of the file system on which the
-// directory is: a program that ended need not have done that.
+// syncAll flushes the file system that holds dir. A program may exit without syncing its
+// files.
 func syncAll(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

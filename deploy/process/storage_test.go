@@ -212,7 +212,7 @@ func TestStoragePortTaken(t *testing.T) {
 	b.expect(login(seen, "first"), "k", "v")
 }
 
-// TestStorageParameters: what the server refuses is told, and harms nothing.
+// Parameters that the server rejects are reported and change nothing.
 func TestStorageParameters(t *testing.T) {
 	b := newBed(t)
 	s := storageSpec()
@@ -225,9 +225,9 @@ func TestStorageParameters(t *testing.T) {
 		`{"no_such_thing": 1}`:       "no_such_thing",
 		`{"max_connections": "5x"}`:  "5x",
 		`{"datadir": "/"}`:           "leave it out",
-		`{"socket\n": 1}`:            "no name",
+		`{"socket\n": 1}`:            "not the name",
 		`{"log": {"level": "info"}}`: "system variables",
-		`{"sql_mode": "a\nb"}`:       "one line",
+		`{"sql_mode": "a\nb"}`:       "single-line",
 	} {
 		s.Parameters.TiDB = []byte(parameters)
 		err := b.ApplyStorage(b.ctx, disk, s, secret("first"))
@@ -256,7 +256,7 @@ func TestStorageDataIsNeverMadeAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := b.ApplyStorage(b.ctx, disk, storageSpec(), secret("first"))
-	if !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "bring it back") {
+	if !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "restore it") {
 		t.Errorf("without its data: %v", err)
 	}
 	if err := os.Rename(data+".moved", data); err != nil {

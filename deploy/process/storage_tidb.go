@@ -16,13 +16,14 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/tidbconf"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// tidb is one tidb-server with its embedded store, for development: without PD
-// and TiKV there is one copy, on this machine. That store keeps its locks in
-// memory, so that kill -9 in the middle of a transaction of two phases leaves a
-// part of it: each transaction is to have one phase, which takes one region and
-// one batch. Even so a loss of power takes what the kernel has not written yet.
+// tidb is one tidb-server with its embedded store, for development. Without PD and TiKV
+// there is only one copy of the data. The store keeps locks in memory, so kill -9 can
+// leave a two-phase transaction half applied. The driver therefore forces one-phase
+// commits, which require a single region and a single batch. Power loss can still lose
+// unsynced writes.
 type tidb struct{ path string }
 
 var _ database = tidb{}
@@ -31,14 +32,14 @@ func (t tidb) kind() kind          { return tidbServer }
 func (t tidb) engine() wire.Engine { return wire.EngineTiDB }
 func (t tidb) program() string     { return t.path }
 
-// setsUpAtStart: only create executes initialize-sql-file.
+// setsUpAtStart is false, because TiDB executes initialize-sql-file only during create.
 func (t tidb) setsUpAtStart() bool { return false }
 
 func (t tidb) settingsSQL() string {
 	return "SET GLOBAL tidb_enable_1pc = ON;\nSET GLOBAL tidb_txn_commit_batch_size = 1073741824;\n"
 }
 
-// tidbOwn are settings that hold the driver's own promises.
+// tidbOwn lists the settings that are reserved for the driver.
 var tidbOwn = []string{
 	"host", "port", "socket", "store", "path", "initialize-sql-file", "temp-dir", "tmp-storage-path", "split-table",
 	"log.file.filename", "status.report-status", "security.skip-grant-table",
@@ -58,9 +59,8 @@ func (t tidb) config(s *storage, spec *wire.StorageSpec) ([]byte, error) {
 	return []byte("# written by FrameDB before each start\n" + settings.TOML()), nil
 }
 
-// check has the program tell its version, which it does after it has read its
-// configuration. Its --config-check calls a misspelt setting right, and one of a
-// wrong type.
+// check runs tidb-server -V, which parses the configuration first. --config-check would
+// accept misspelled settings and wrong types.
 func (t tidb) check(ctx context.Context, s *storage, conf []byte) error {
 	file := filepath.Join(s.dir, "check.conf")
 	if err := writeFile(file, conf); err != nil {
@@ -82,8 +82,7 @@ func (t tidb) check(ctx context.Context, s *storage, conf []byte) error {
 	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "TiDB refuses the parameters: %s", why))
 }
 
-// tidbFatal is the line of the log with which the server ends; its error is
-// quoted where that is needed.
+// tidbFatal matches a fatal log line and captures its error, which may be quoted.
 var tidbFatal = regexp.MustCompile(`(?m)^\[[^]]*\] \[FATAL\].*? \[error=("(?:[^"\\]|\\.)*"|[^]]*)\]`)
 
 // tidbCrash is the line above a Go stack trace, which gives the cause.
@@ -102,9 +101,9 @@ func lastErrorOfTiDB(said string) string {
 	return cmp.Or(tidbCrash.FindString(said), lines[len(lines)-1])
 }
 
-// create has a server bootstrap itself there, which nobody can reach but over a
-// socket in its own directory, and ends it. One that is killed in its first
-// second may not start again, or stays without password and settings for ever.
+// create bootstraps a database in dir with a temporary server that listens only on a
+// private socket. This is a separate step because a server killed in its first second may
+// never start again, or may never get its password and settings.
 func (t tidb) create(ctx context.Context, s *storage, conf []byte, dir string) error {
 	file, socket := filepath.Join(s.tmp(), "create.conf"), filepath.Join(s.tmp(), "s")
 	if err := writeFile(file, conf); err != nil {
@@ -123,7 +122,7 @@ func (t tidb) create(ctx context.Context, s *storage, conf []byte, dir string) e
 			if _, err := os.Stat(socket); err == nil {
 				end() // it listens once it has executed the setup
 			}
-			_ = wait(made, pollEvery)
+			retry.Sleep(made, pollEvery)
 		}
 	})
 	err := runHelper(cmd)
@@ -133,10 +132,10 @@ func (t tidb) create(ctx context.Context, s *storage, conf []byte, dir string) e
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case listened && errors.Is(err, context.Canceled): // it ended in order
+	case listened && errors.Is(err, context.Canceled): // a clean shutdown
 		return nil
 	case diskIsFull(said.String()):
 		return fileError(dir, syscall.ENOSPC)
 	}
-	return wire.Errorf(wire.CodeUnavailable, "%s could not make a database: %v: %s", t.path, err, lastErrorOfTiDB(said.String()))
+	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", t.path, err, lastErrorOfTiDB(said.String()))
 }

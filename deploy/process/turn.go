@@ -8,17 +8,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// turn is the right to work on one cluster or persistent FrameDB.
+// turn is the lock of one cluster or persistent instance. Waiting for it can be canceled.
 type turn struct {
-	dir   string        // of what is worked on
-	token chan struct{} // holds one token while nobody has the turn
-	users int           // guarded by Driver.mu: who has it or waits for it
-	// reasons are Process.Reason by configuration file, as the last Apply and
-	// the observations since left them. Guarded by the turn itself.
+	dir   string        // of the cluster or instance
+	token chan struct{} // holds one token while unlocked
+	users int           // guarded by Driver.mu: the holder and the waiters
+	// reasons holds the latest Process.Reason for each configuration file. It is guarded by
+	// the turn itself.
 	reasons map[string]string
 }
 
-// take waits for the turn on a cluster, for a caller.
+// take validates a cluster's name and waits for its turn.
 func (d *Driver) take(ctx context.Context, name wire.ClusterName) (*turn, error) {
 	if err := name.Validate(); err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (d *Driver) take(ctx context.Context, name wire.ClusterName) (*turn, error)
 	return d.takeDir(ctx, d.clusterDir(name))
 }
 
-// takeDir is take by the directory of what is worked on.
+// takeDir is like acquire, but fails once the driver is closed.
 func (d *Driver) takeDir(ctx context.Context, dir string) (*turn, error) {
 	t, err := d.acquire(ctx, dir)
 	if err != nil {
@@ -42,7 +42,7 @@ func (d *Driver) takeDir(ctx context.Context, dir string) (*turn, error) {
 	return t, nil
 }
 
-// acquire waits for the turn on what has this directory.
+// acquire waits for the turn of the cluster or instance in dir.
 func (d *Driver) acquire(ctx context.Context, dir string) (*turn, error) {
 	d.mu.Lock()
 	t := d.turns[dir]
@@ -58,11 +58,11 @@ func (d *Driver) acquire(ctx context.Context, dir string) (*turn, error) {
 		return t, nil
 	case <-ctx.Done():
 		d.leave(t)
-		return nil, fmt.Errorf("wait for the work on %s that is under way: %w", filepath.Base(dir), ctx.Err())
+		return nil, fmt.Errorf("wait for another operation on %s: %w", filepath.Base(dir), ctx.Err())
 	}
 }
 
-// give hands the turn on.
+// give releases the turn.
 func (d *Driver) give(t *turn) {
 	forget := len(t.reasons) == 0
 	t.token <- struct{}{}
@@ -73,7 +73,7 @@ func (d *Driver) give(t *turn) {
 	}
 }
 
-// leave gives up waiting.
+// leave removes a waiter.
 func (d *Driver) leave(t *turn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package redisconf writes configuration files of Redis and Sentinel, and has
-// the settings that every member runs with, whatever driver starts it.
+// Package redisconf writes configuration files for Redis and Sentinel. It defines the
+// settings that all drivers give to every member.
 package redisconf
 
 import (
@@ -20,13 +20,13 @@ const (
 // minBacklog is Redis' own default.
 const minBacklog = 1 << 20
 
-// Buffers bound what replication may hold, in bytes.
+// Buffers limits the memory used for replication, in bytes.
 type Buffers struct {
 	// Backlog is how much of the write stream a replica may miss and still catch
 	// up without a full copy. It must hold several frames.
 	Backlog int64
-	// Replica is the hard limit of what a master holds for a replica that reads
-	// too slowly; half of it for a minute is too much as well.
+	// Replica is the hard limit of a master's output buffer for one replica. The soft limit is
+	// half of it for a minute.
 	Replica int64
 }
 
@@ -44,14 +44,14 @@ func (f *File) Set(directive string, args ...any) {
 	f.b.WriteByte('\n')
 }
 
-// Bytes is the file so far.
+// Bytes returns the content of the file.
 func (f *File) Bytes() []byte { return []byte(f.b.String()) }
 
-// String is the file so far.
+// String returns the content of the file.
 func (f *File) String() string { return f.b.String() }
 
-// Frames appends how a member keeps frames: what is refused, what goes to disk,
-// how much memory there is, and how replicas copy.
+// Frames appends the settings for storing frames: disabled commands, persistence, memory
+// limits and replication.
 func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("rename-command", "FLUSHALL", `""`)
 	f.Set("rename-command", "FLUSHDB", `""`)
@@ -60,8 +60,7 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("save", `""`)
 	f.Set("appendonly", yesNo(spec.Backup))
 	f.Set("appendfsync", "everysec")
-	// What a full copy leaves on disk would come back at a start as frames
-	// that were counted down long ago.
+	// An RDB file left by a full sync would bring long-deleted frames back at the next start.
 	f.Set("rdb-del-sync-files", yesNo(!spec.Backup))
 	f.Set("maxmemory", spec.MaxMemory)
 	f.Set("maxmemory-policy", spec.MaxMemoryPolicy)
@@ -74,17 +73,17 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("repl-diskless-sync", "yes")
 	f.Set("repl-diskless-sync-delay", 0)
 	f.Set("repl-diskless-load", "on-empty-db")
-	// A member that starts without data answers MASTERDOWN, for which clients try
-	// again, until it has copied all of it; else it would say that no frame exists.
-	// actors/instance has it answer always from then on.
+	// Until its first sync completes, a member answers MASTERDOWN, which clients retry.
+	// Otherwise it would report existing frames as missing. actors/instance enables stale
+	// reads after that sync.
 	f.Set("replica-serve-stale-data", "no")
 	f.Set("repl-backlog-size", Backlog(b.Backlog, spec.MaxMemory))
 	f.Set(OutputBuffer, "replica", b.Replica, b.Replica/2, 60)
 	for _, name := range slices.Sorted(maps.Keys(spec.Settings)) {
-		f.Set(name, Quoted(spec.Settings[name])) // of two the last one counts
+		f.Set(name, Quoted(spec.Settings[name])) // overrides an earlier line
 	}
-	// A master that is told to end waits so many seconds for its replicas to
-	// catch up; less than what it is given before it is killed.
+	// On shutdown a master waits this many seconds for its replicas to catch up. That is less
+	// than its grace period before SIGKILL.
 	f.Set("shutdown-timeout", 3)
 }
 
@@ -97,7 +96,7 @@ func Backlog(configured, maxMemory int64) int64 {
 	return max(minBacklog, min(configured, maxMemory/4))
 }
 
-// Quoted is a string argument as Redis' sdssplitargs reads it.
+// Quoted quotes a string for Redis' configuration parser, sdssplitargs.
 func Quoted(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
@@ -116,8 +115,8 @@ func Quoted(s string) string {
 	return b.String()
 }
 
-// CheckPassword refuses what Redis would take for no password, and what
-// Sentinel, which writes it into its file without quotes, could not read again.
+// CheckPassword rejects an empty password, and one that Sentinel could not read back from
+// its file, where it writes passwords without quotes.
 //
 // Errors: ErrInvalidArgument.
 func CheckPassword(password string) error {

@@ -24,15 +24,15 @@ const suffix = ".sock"
 // it. Persistent instances use it too, but never share a name with a cluster.
 const clusterPrefix = "_"
 
-// Path is where a member's socket is.
+// Path returns the path of a member's socket.
 func Path(dir string, member wire.FrameDBID) string {
 	return filepath.Join(dir, string(member)+suffix)
 }
 
 // CheckTag refuses a tag that cannot have a link in dir.
 //
-// Errors: ErrInvalidArgument (the tag is no tag, too long for a unix path, or
-// spelled like a member's ID).
+// Errors: ErrInvalidArgument (the tag is invalid, too long for a socket path, or spelled
+// like a member's ID).
 func CheckTag(dir string, tag wire.NodeTag) error {
 	if err := tag.Validate(); err != nil {
 		return wire.InField("node_tag", err)
@@ -46,13 +46,11 @@ func CheckTag(dir string, tag wire.NodeTag) error {
 	return nil
 }
 
-// Link leads the tag to the member's socket, in one step, or removes the link
-// when member is empty. The link is relative, so that it leads to the same
-// socket where the directory is mounted elsewhere. Calls for one directory must
-// not overlap.
+// Link atomically points the tag's link at the member's socket, or removes the link if
+// member is empty. The link is relative, so it also works where the directory is mounted
+// under another path. Calls for one directory must not overlap.
 //
-// Errors: those of CheckTag, ErrConflict (something that is no link has that
-// name), ErrDiskFull.
+// Errors: those of CheckTag, ErrConflict (another file has that name), ErrDiskFull.
 func Link(dir string, tag wire.NodeTag, member wire.FrameDBID) error {
 	if err := CheckTag(dir, tag); err != nil {
 		return err
@@ -138,7 +136,7 @@ func Unlink(dir string, member wire.FrameDBID) error {
 	return nil
 }
 
-// Remove removes a file; none is success.
+// Remove removes a file if it exists.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -148,15 +146,15 @@ func Remove(path string) error {
 
 func tagLink(dir string, tag wire.NodeTag) string { return filepath.Join(dir, string(tag)+suffix) }
 
-// mayReplace refuses what is no link: somebody else's socket, such as the
-// agent's.
+// mayReplace returns an error if the path exists and is not a link. It could be another
+// socket, such as the agent's.
 func mayReplace(link string) error {
 	info, err := os.Lstat(link)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("look at %s: %w", link, err)
+		return fmt.Errorf("inspect %s: %w", link, err)
 	case info.Mode()&fs.ModeSymlink == 0:
 		return wire.Errorf(wire.CodeConflict, "%s exists and is not a link: remove it, use another name, or set another socket_dir", link)
 	}
@@ -181,7 +179,7 @@ func replaceLink(link, target string) error {
 	return nil
 }
 
-// linkError gives a failed write its meaning for people.
+// linkError wraps a write error and turns a full disk into ErrDiskFull.
 func linkError(path string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeDiskFull,

@@ -1,5 +1,5 @@
-// Package tidbconf makes configuration files of PD, TiKV and TiDB out of the
-// parameters of a persistent FrameDB, whatever driver starts them.
+// Package tidbconf generates the configuration files of PD, TiKV and TiDB from the
+// parameters of a persistent instance, for all drivers.
 package tidbconf
 
 import (
@@ -13,13 +13,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Settings are a configuration: dotted names ("log.level") to values as TOML
-// writes them.
+// Settings maps dotted names ("log.level") to TOML literals.
 type Settings map[string]string
 
-// Parse reads a JSON object in the form of the configuration file of one kind
-// of server: "pd", "tikv" or "tidb". Nothing gives no settings. Own are dotted
-// names that are not the user's to set; what is within one is not either.
+// Parse reads a JSON object that mirrors the configuration file of one kind of server:
+// "pd", "tikv" or "tidb". Empty input yields no settings. own lists the dotted names that
+// are reserved, along with everything nested in them.
 //
 // Errors: ErrInvalidArgument with Field "parameters.<kind>" and the setting.
 func Parse(kind string, object json.RawMessage, own []string) (Settings, error) {
@@ -32,7 +31,7 @@ func Parse(kind string, object json.RawMessage, own []string) (Settings, error) 
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		for _, o := range own {
 			if name == o || strings.HasPrefix(name, o+".") || strings.HasPrefix(o, name+".") {
-				return nil, wire.InField("parameters."+kind, wire.Errorf(wire.CodeInvalidArgument, "%q is FrameDB's to set: leave it out", name))
+				return nil, wire.InField("parameters."+kind, wire.Errorf(wire.CodeInvalidArgument, "%q is set by FrameDB: leave it out", name))
 			}
 		}
 	}
@@ -42,8 +41,8 @@ func Parse(kind string, object json.RawMessage, own []string) (Settings, error) 
 // Set sets a setting to a string, number, boolean or list of those.
 func (s Settings) Set(name string, value any) { s[name] = literal(value) }
 
-// TOML is the file, a setting on each line, in the order of their names. There
-// are no tables, so that a setting can stand anywhere.
+// TOML returns the file, with one setting per line, sorted by name. It uses no tables, so
+// the order of the lines does not matter.
 func (s Settings) TOML() string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(s)) {
@@ -59,7 +58,7 @@ func (s Settings) read(prefix string, object json.RawMessage) error {
 	}
 	for name, text := range values {
 		if name == "" || strings.ContainsAny(name, ".\"\\\n\r") {
-			return wire.Errorf(wire.CodeInvalidArgument, "%q is no name of a setting", name)
+			return wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid setting name", name)
 		}
 		if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 			if err := s.read(prefix+name+".", text); err != nil {
@@ -71,14 +70,15 @@ func (s Settings) read(prefix string, object json.RawMessage) error {
 		dec.UseNumber()
 		var value any
 		if err := dec.Decode(&value); err != nil || !plain(value) {
-			return wire.Errorf(wire.CodeInvalidArgument, "%q is no value of a setting", prefix+name)
+			return wire.Errorf(wire.CodeInvalidArgument, "%q has a value that TOML cannot express", prefix+name)
 		}
 		s.Set(prefix+name, value)
 	}
 	return nil
 }
 
-// plain: TOML has no null, and writes an object within a list in another way.
+// plain reports whether the JSON form of a value is valid TOML. That excludes null and
+// objects inside lists.
 func plain(value any) bool {
 	switch v := value.(type) {
 	case []any:
@@ -89,7 +89,7 @@ func plain(value any) bool {
 	return true
 }
 
-// literal: JSON's strings, numbers, booleans and lists of those are TOML's.
+// literal encodes a plain value, for which JSON and TOML have the same syntax.
 func literal(value any) string {
 	b, err := json.Marshal(value)
 	if err != nil {

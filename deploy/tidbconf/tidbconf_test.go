@@ -34,16 +34,16 @@ func TestRefusedParameters(t *testing.T) {
 	own := []string{"security.ssl-ca", "labels", "name"}
 	for object, says := range map[string]string{
 		`[1]`:                            "array",
-		`{"a": null}`:                    `"a" is no value`,
-		`{"a": {"b": [1, {"c": 2}]}}`:    `"a.b" is no value`,
-		`{"a": {"b": [null]}}`:           `"a.b" is no value`,
-		`{"a.b": 1}`:                     `"a.b" is no name`,
-		`{"": 1}`:                        `"" is no name`,
-		`{"a\nb": 1}`:                    `no name`,
-		`{"name": "x"}`:                  `"name" is FrameDB's`,
-		`{"labels": {"zone": "x"}}`:      `"labels.zone" is FrameDB's`,
-		`{"security": {"ssl-ca": "/x"}}`: `"security.ssl-ca" is FrameDB's`,
-		`{"security": "off"}`:            `"security" is FrameDB's`,
+		`{"a": null}`:                    `"a" has a value`,
+		`{"a": {"b": [1, {"c": 2}]}}`:    `"a.b" has a value`,
+		`{"a": {"b": [null]}}`:           `"a.b" has a value`,
+		`{"a.b": 1}`:                     `"a.b" is not a valid`,
+		`{"": 1}`:                        `"" is not a valid`,
+		`{"a\nb": 1}`:                    `not a valid`,
+		`{"name": "x"}`:                  `"name" is set by FrameDB`,
+		`{"labels": {"zone": "x"}}`:      `"labels.zone" is set by FrameDB`,
+		`{"security": {"ssl-ca": "/x"}}`: `"security.ssl-ca" is set by FrameDB`,
+		`{"security": "off"}`:            `"security" is set by FrameDB`,
 	} {
 		_, err := Parse("tidb", []byte(object), own)
 		if !errors.Is(err, wire.ErrInvalidArgument) || wire.AsError(err).Field != "parameters.tidb" || !strings.Contains(err.Error(), says) {
