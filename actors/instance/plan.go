@@ -30,6 +30,9 @@ type Input struct {
 	// RestrictFailover is true when no agent needs the deployment's password for
 	// SENTINEL FAILOVER.
 	RestrictFailover bool
+	// MaySurge allows a temporary second member. That needs a scheduler, which starts
+	// it only where there is memory for it.
+	MaySurge bool
 	// Handover is the pending request, or nil.
 	Handover *Handover
 	Past     Past
@@ -71,6 +74,7 @@ func MakePlan(in Input) Plan {
 	}
 	if in.Seen.Err == nil {
 		p.master, p.agreed = in.Seen.agreed(in.Cluster.Quorum)
+		p.surge()
 	}
 	decision := p.decide()
 	if in.Seen.Err == nil {
@@ -95,6 +99,7 @@ type planner struct {
 	master  wire.Endpoint
 	agreed  bool
 	actions []Action
+	surging bool // see surge
 }
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }
@@ -193,7 +198,7 @@ func bufferOptions(maxMemory int64, have wire.RedisSettings) map[string]string {
 // lost. It reports whether it did.
 func (p *planner) apply() bool {
 	spec, generation := p.Cluster.ClusterSpec, p.Cluster.Generation
-	if p.shrinks() && !p.mayShrink() {
+	if p.shrinks() && !p.mayShrink() && !p.surgeAbandoned() {
 		spec.Replicas, generation = p.present(), 0
 	}
 	if generation != 0 && (p.Past.Applied != generation || p.shrinks()) || !p.allRun(spec.Replicas) || p.Seen.FilesLost {

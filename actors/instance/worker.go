@@ -114,6 +114,7 @@ func (w *worker) input() (Input, bool) {
 	}
 	in := Input{
 		Cluster: *row, Past: w.cfg.Record.past,
+		MaySurge:         !w.cfg.Driver.NodeBound(),
 		Serves:           w.cfg.Tags.Serves(row.NodeTag, row.Name),
 		RestrictFailover: w.cfg.RestrictFailover != nil && w.cfg.RestrictFailover(),
 	}

@@ -50,6 +50,8 @@ func (h *hands) Observe(context.Context, wire.ClusterName) (deploy.Deployment, e
 	return deploy.Deployment{}, nil
 }
 
+func (h *hands) NodeBound() bool { return true }
+
 func (h *hands) Serves(wire.NodeTag, wire.ClusterName) bool { return true }
 func (h *hands) Point(context.Context, wire.NodeTag, wire.ClusterName, wire.FrameDBID) error {
 	h.pointed++

@@ -1,0 +1,32 @@
+package instance
+
+// surge plans with two members while the only member of a cluster needs a restart.
+// The usual steps then restart it without losing frames: member 1 copies the data and
+// becomes master, member 0 restarts, and the cluster shrinks back to member 0.
+func (p *planner) surge() {
+	if m := p.Seen.ordinal(0); p.MaySurge && p.Cluster.Replicas == 1 && m != nil && m.Redis.NeedsRestart {
+		p.Cluster.Replicas, p.surging = 2, true
+	}
+}
+
+// surgeAbandoned reports whether the master stopped before the temporary member
+// could start. That member has to go, or it would take the room that the master's
+// new pod needs and then wait for it forever.
+func (p *planner) surgeAbandoned() bool {
+	first, second := p.Seen.ordinal(0), p.Seen.ordinal(1)
+	return p.MaySurge && p.Cluster.Replicas == 1 && p.present() == 2 &&
+		first != nil && !first.Redis.Running && first.ID == p.Cluster.Status.Master &&
+		!second.Redis.Running && !second.Sentinel.Running
+}
+
+// surgeNote extends the reason of a member that needs a restart.
+func (p *planner) surgeNote() string {
+	if !p.surging {
+		return ""
+	}
+	const note = "; a temporary second member holds its frames meanwhile"
+	if m := p.Seen.ordinal(1); m != nil && !m.Redis.Running {
+		return note + ", but does not run yet: " + m.Redis.Reason
+	}
+	return note
+}
