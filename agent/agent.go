@@ -294,7 +294,7 @@ func (a *agent) openGossip(context.Context) error {
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: a.cfg.announced(a.cfg.GossipBind),
-		Meta:   cluster.Meta{API: a.reachable(), Raft: a.store.Addr(), Version: version, Fields: fieldsKept},
+		Meta:   cluster.Meta{API: a.reachable(), Raft: a.store.Addr(), Version: version, Fields: fieldsKept, Spec: wire.SpecVersion},
 		Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {
@@ -372,7 +372,7 @@ func (a *agent) serve(context.Context) error {
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Members: a.members, Findings: a.findings, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
-		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics,
+		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a},
 	})
 	if err != nil {
 		return err

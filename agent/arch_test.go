@@ -40,7 +40,7 @@ var layers = []struct {
 	{"internal/retry", nil, "every package may import it"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"client", "agent/demo", "internal/findings"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"client", "agent/demo", "internal/findings", "internal/textfile"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client"}, "it shows what a user's program can do"},
 	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/findings", "internal/textfile", "raftstore"}, "the composition root"},
 }

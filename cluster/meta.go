@@ -18,6 +18,8 @@ type Meta struct {
 	// Fields counts the additions to replicated rows that the agent keeps; 0 of
 	// versions that told none.
 	Fields int `json:"f,omitempty"`
+	// Spec is the agent's wire.SpecVersion.
+	Spec int `json:"s,omitempty"`
 }
 
 // sameHost stands in an encoded Raft for the host of API, so that the longest

@@ -151,6 +151,9 @@ func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec w
 	asked := state.CreateClusters{Names: names, Spec: spec, Metadata: metadata}
 	cmd := asked
 	cmd.Spec = withBound(v, spec)
+	if err := s.checkSupported(&spec, &cmd.Spec); err != nil {
+		return nil, err
+	}
 	res, err := s.applyAs(c, asked, cmd) // a repetition is known though the default may differ
 	if err != nil {
 		return nil, err
@@ -213,6 +216,12 @@ func (s *Server) updateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.Cl
 		now = row.ClusterSpec
 	}
 	if err := cmd.CheckFor(&now); err != nil {
+		return wire.Cluster{}, err
+	}
+	var requested wire.ClusterSpec
+	cmd.ApplyTo(&requested)
+	cmd.ApplyTo(&now)
+	if err := s.checkSupported(&requested, &now); err != nil {
 		return wire.Cluster{}, err
 	}
 	row, _, err := propose[wire.Cluster](s, c, cmd)

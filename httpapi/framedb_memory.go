@@ -117,7 +117,8 @@ func (s *Server) seedCreateMemory(c *gin.Context, in *newMemory) (reply, error) 
 	if err != nil {
 		return reply{}, err
 	}
-	spec := specOf(tag, config)
+	spec := wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}
+	config.ApplyTo(&spec)
 	list, err := s.createClusters(c, []wire.ClusterName{wire.ClusterName(in.ID)}, spec, in.Metadata)
 	if err != nil {
 		spelling := redisSpelling("redis_config")
@@ -125,24 +126,6 @@ func (s *Server) seedCreateMemory(c *gin.Context, in *newMemory) (reply, error) 
 		return reply{}, respell(err, spelling)
 	}
 	return ok(s.memoryInfoNow(c.Request.Context(), in.ID, &list[0]))
-}
-
-// specOf is that of a cluster of one member.
-func specOf(tag wire.NodeTag, config wire.UpdateCluster) wire.ClusterSpec {
-	spec := wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1, Settings: wire.RedisSettings{}}
-	if config.MaxMemory != nil {
-		spec.MaxMemory = *config.MaxMemory
-	}
-	if config.MaxMemoryPolicy != nil {
-		spec.MaxMemoryPolicy = *config.MaxMemoryPolicy
-	}
-	if config.Backup != nil {
-		spec.Backup = *config.Backup
-	}
-	for name, value := range config.Settings {
-		spec.Settings[name] = *value
-	}
-	return spec
 }
 
 // memoryAt is the cluster that the ID in the path belongs to.

@@ -103,6 +103,7 @@ type Config struct {
 	Store     Store
 	Raft      Raft
 	Sync      Synchronizer
+	Specs     Specs // nil accepts every valid spec
 	Sentinels *sentinel.Client
 	Objects   Objects
 	Backups   Backups // nil where there are no backup targets

@@ -2213,6 +2213,19 @@ components:
         nodeTags: {type: array, items: {$ref: '#/components/schemas/NodeTag'}}
         alive: {type: boolean}
 
+    KubernetesSpec:
+      type: object
+      description: 'Customizes the pods and volumes; only with the kubernetes driver; at most 8 KiB. An update replaces the whole object, and {} restores the defaults.'
+      additionalProperties: false
+      properties:
+        tolerations: {type: array, items: {type: object, additionalProperties: true}, description: as spec.tolerations of a pod}
+        node_affinity: {type: object, additionalProperties: true, description: as spec.affinity.nodeAffinity of a pod; the node tag still applies}
+        resources: {type: object, additionalProperties: true, description: 'requests and limits of the Redis container: cpu, memory, ephemeral-storage'}
+        priority_class: {type: string}
+        storage_class: {type: string, description: for new volumes of a cluster with backup}
+        storage_size: {type: string, description: 'for new volumes, such as 50Gi'}
+        annotations: {type: object, additionalProperties: {type: string}, description: added to the pods}
+        labels: {type: object, additionalProperties: {type: string}, description: added to the pods and to all other objects except volumes}
     CreateCluster:
       type: object
       required: [name, node_tag, replicas, quorum]
@@ -2232,6 +2245,7 @@ components:
             down_after_ms: {type: integer, description: '100 to 3600000, 0 is the default, 60000'}
             failover_timeout_ms: {type: integer, description: '1000 to 3600000, 0 is the default, 18000'}
             parallel_syncs: {type: integer, description: '1 to 100, 0 is the default, 1'}
+            kubernetes: {$ref: '#/components/schemas/KubernetesSpec'}
           settings: {type: object, additionalProperties: {type: string, maxLength: 64}, description: 'parameters of redis.conf that all members have, such as {"hz": "20"}; a refusal lists those that may be set'}
           metadata: &clusterMetadata {type: object, additionalProperties: true, description: kept beside the cluster and given back; at most 4 KiB}
     UpdateCluster:

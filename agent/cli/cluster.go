@@ -222,6 +222,9 @@ func (s *session) printDetails(d *clusterDetails, unseen error) {
 	if len(c.Settings) > 0 {
 		t.row("Settings", settingsLine(c.Settings))
 	}
+	if !c.Kubernetes.IsZero() {
+		t.row("Kubernetes", kubernetesLine(c.Kubernetes))
+	}
 	if len(c.Metadata) > 0 {
 		t.row("Metadata", string(c.Metadata))
 	}

@@ -13,11 +13,9 @@ import (
 
 // createOptions are the flags of cluster create.
 type createOptions struct {
-	spec              wire.ClusterSpec
-	settings          settings
-	maxMemory         byteSize
-	downAfter, failTO time.Duration
-	wait              time.Duration
+	updateOptions
+	nodeTag          wire.NodeTag
+	replicas, quorum int
 }
 
 func (a *app) clusterCreate() *cobra.Command {
@@ -36,16 +34,16 @@ the creation continues and the exit code is 5.`,
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar((*string)(&o.spec.NodeTag), "node-tag", "", "run it on the node with this tag")
-	f.IntVar(&o.spec.Replicas, "replicas", 1, "number of Redis members, including the master")
-	f.IntVar(&o.spec.Quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
-	f.BoolVar(&o.spec.EnableMetrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
-	f.BoolVar(&o.spec.Backup, "backup", false, "keep an append-only file on disk")
+	f.StringVar((*string)(&o.nodeTag), "node-tag", "", "run it on the node with this tag")
+	f.IntVar(&o.replicas, "replicas", 1, "number of Redis members, including the master")
+	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
+	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
+	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
-	f.StringVar(&o.spec.MaxMemoryPolicy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
+	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
 	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m0s)")
 	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout (default 18s)")
-	f.IntVar(&o.spec.ParallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once (default 1)")
+	f.IntVar(&o.parallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once (default 1)")
 	o.settings.addSet(cmd)
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is ready")
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
@@ -54,14 +52,18 @@ the creation continues and the exit code is 5.`,
 }
 
 func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o createOptions) error {
-	spec := o.spec
-	spec.MaxMemory = int64(o.maxMemory)
-	spec.DownAfter, spec.FailoverTimeout = o.downAfter.Milliseconds(), o.failTO.Milliseconds()
-	u, err := o.settings.update(s.cmd)
+	u, err := o.update(s.cmd)
 	if err != nil {
 		return err
 	}
-	o.take(&spec, &u)
+	if s.cmd.Flags().Changed("replicas") || u.Replicas == nil {
+		u.Replicas = &o.replicas
+	}
+	if s.cmd.Flags().Changed("quorum") {
+		u.Quorum = &o.quorum
+	}
+	spec := wire.ClusterSpec{NodeTag: o.nodeTag}
+	u.ApplyTo(&spec)
 	if spec.Quorum == 0 {
 		spec.Quorum = max(spec.Replicas, 0)/2 + 1
 	}
@@ -72,30 +74,11 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 		}
 		spec.NodeTag = tag
 	}
-	cluster, err := s.client.CreateCluster(ctx, wire.CreateCluster{Name: name, ClusterSpec: spec}, 0)
+	cluster, err := s.client.CreateCluster(ctx, wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}, 0)
 	if err != nil {
 		return err
 	}
 	return s.printReached(ctx, "creating", cluster, o.wait)
-}
-
-// take adds what --set says; a flag goes before it.
-func (o *createOptions) take(spec *wire.ClusterSpec, u *wire.UpdateCluster) {
-	if u.MaxMemory != nil && o.maxMemory == 0 {
-		spec.MaxMemory = *u.MaxMemory
-	}
-	if u.MaxMemoryPolicy != nil && spec.MaxMemoryPolicy == "" {
-		spec.MaxMemoryPolicy = *u.MaxMemoryPolicy
-	}
-	if u.Backup != nil && !spec.Backup {
-		spec.Backup = *u.Backup
-	}
-	for name, value := range u.Settings {
-		if spec.Settings == nil {
-			spec.Settings = wire.RedisSettings{}
-		}
-		spec.Settings[name] = *value
-	}
 }
 
 // ownTag is the first tag of the node that is asked.

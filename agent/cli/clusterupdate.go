@@ -13,10 +13,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// settings are --set flags: parameters of redis.conf.
-type settings struct{ set, unset []string }
+// settings are the flags --set, --unset and --file.
+type settings struct {
+	set, unset []string
+	file       string
+}
 
 func (o *settings) addSet(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&o.file, "file", "f", "", "YAML or JSON file with settings as the API names them, such as kubernetes; flags override it")
 	cmd.Flags().StringArrayVar(&o.set, "set", nil, "PARAMETER=VALUE of redis.conf, such as maxmemory-policy=allkeys-lru or hz=20 (repeatable)")
 	must(cmd.RegisterFlagCompletionFunc("set", func(_ *cobra.Command, _ []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var fit []cobra.Completion
@@ -129,6 +133,11 @@ func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 	}
 	if len(u.Metadata) > 0 && !json.Valid(u.Metadata) {
 		return u, usagef(cmd, "--metadata is not a JSON object")
+	}
+	if o.file != "" {
+		if u, err = readSettingsFile(o.file, u); err != nil {
+			return u, usagef(cmd, "--file %s: %v", o.file, err)
+		}
 	}
 	return u, nil
 }

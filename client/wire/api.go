@@ -63,25 +63,6 @@ type CreateCluster struct {
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
-// UpdateCluster is the body of PATCH /v1/clusters/{name}; what is absent stays
-// as it is.
-type UpdateCluster struct {
-	Replicas        *int    `json:"replicas,omitempty"`
-	Quorum          *int    `json:"quorum,omitempty"`
-	EnableMetrics   *bool   `json:"enable_metrics,omitempty"`
-	Backup          *bool   `json:"backup,omitempty"`
-	MaxMemory       *int64  `json:"max_memory,omitempty"`
-	MaxMemoryPolicy *string `json:"max_memory_policy,omitempty"`
-	DownAfter       *int64  `json:"down_after_ms,omitempty"`
-	FailoverTimeout *int64  `json:"failover_timeout_ms,omitempty"`
-	ParallelSyncs   *int    `json:"parallel_syncs,omitempty"`
-	// Settings sets those that are named; null takes one away: nobody says then
-	// what it is, and members keep what they have until they are started anew.
-	Settings map[string]*string `json:"settings,omitempty"`
-	// Metadata replaces Cluster.Metadata; {} empties it.
-	Metadata json.RawMessage `json:"metadata,omitempty"`
-}
-
 // RemovedCluster is the response to DELETE /v1/clusters/{name}. It reports what happened
 // to the cluster's mappings.
 type RemovedCluster struct {

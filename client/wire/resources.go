@@ -46,39 +46,6 @@ const (
 	KindStorage Kind = "storage" // TiDB or another server with the MySQL protocol
 )
 
-// ClusterSpec is what a user asks of a cluster. ApplyDefaults fills what is
-// zero; Validate then holds for what is stored.
-type ClusterSpec struct {
-	NodeTag NodeTag `json:"node_tag"`
-	// Replicas counts Redis members in all, the master among them (1..MaxReplicas).
-	Replicas int `json:"replicas"`
-	// Quorum is how many Sentinels must agree that the master is down (1..Replicas).
-	Quorum        int  `json:"quorum"`
-	EnableMetrics bool `json:"enable_metrics"`
-	// Backup turns the append-only file on; off by default.
-	Backup bool `json:"backup"`
-	// MaxMemory bounds one member, in bytes; 0 means no bound of its own. A
-	// cluster that is created with 0 gets a part of its nodes' memory, if that is
-	// known.
-	MaxMemory int64 `json:"max_memory,omitempty"`
-	// MaxMemoryDefault says that MaxMemory was chosen in this way: it reserves no
-	// memory on Kubernetes. It ends when MaxMemory is changed.
-	MaxMemoryDefault bool `json:"max_memory_default,omitempty"`
-	// MaxMemoryPolicy is Redis' maxmemory-policy; default "noeviction", so that
-	// a full FrameDB refuses writes rather than dropping frames.
-	MaxMemoryPolicy string `json:"max_memory_policy"`
-	// DownAfter is how long a member must be silent before a Sentinel holds it
-	// for down, in milliseconds; default 60000.
-	DownAfter int64 `json:"down_after_ms"`
-	// FailoverTimeout is Sentinel's failover-timeout in milliseconds; default 18000.
-	FailoverTimeout int64 `json:"failover_timeout_ms"`
-	// ParallelSyncs is how many replicas copy from a new master at once; default 1.
-	ParallelSyncs int `json:"parallel_syncs"`
-	// Settings are further parameters of Redis, of SettableParameters, which all
-	// members have; changed while they run.
-	Settings RedisSettings `json:"settings,omitempty"`
-}
-
 // Cluster is a Redis master with its replicas and Sentinels.
 type Cluster struct {
 	Name ClusterName `json:"name"`

@@ -1,6 +1,11 @@
 package wire
 
-import "slices"
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+)
 
 // Limits of a cluster.
 const (
@@ -23,6 +28,142 @@ const (
 // MemoryPolicies are Redis' maxmemory-policy values.
 var MemoryPolicies = []string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
 	"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
+
+// ClusterSpec is the desired state of a cluster. A stored spec has its defaults applied
+// and is valid.
+type ClusterSpec struct {
+	NodeTag NodeTag `json:"node_tag"`
+	// Replicas is the number of Redis members, including the master (1..MaxReplicas).
+	Replicas int `json:"replicas"`
+	// Quorum is how many Sentinels must agree that the master is down (1..Replicas).
+	Quorum        int  `json:"quorum"`
+	EnableMetrics bool `json:"enable_metrics"`
+	// Backup turns the append-only file on; off by default.
+	Backup bool `json:"backup"`
+	// MaxMemory limits each member, in bytes; 0 means no limit. A cluster that is created with
+	// 0 gets a share of its nodes' memory, if that is known.
+	MaxMemory int64 `json:"max_memory,omitempty"`
+	// MaxMemoryDefault is true while MaxMemory is that default, which reserves no memory on
+	// Kubernetes.
+	MaxMemoryDefault bool `json:"max_memory_default,omitempty"`
+	// MaxMemoryPolicy is Redis' maxmemory-policy; default "noeviction", so that
+	// a full FrameDB refuses writes rather than dropping frames.
+	MaxMemoryPolicy string `json:"max_memory_policy"`
+	// DownAfter is how long a member must be unreachable before a Sentinel considers it down,
+	// in milliseconds; default 60000.
+	DownAfter int64 `json:"down_after_ms"`
+	// FailoverTimeout is Sentinel's failover-timeout in milliseconds; default 18000.
+	FailoverTimeout int64 `json:"failover_timeout_ms"`
+	// ParallelSyncs is how many replicas copy from a new master at once; default 1.
+	ParallelSyncs int `json:"parallel_syncs"`
+	// Settings holds further Redis parameters for all members; see SettableParameters. Changes
+	// need no restart.
+	Settings RedisSettings `json:"settings,omitempty"`
+	// Kubernetes customizes the pods and volumes.
+	Kubernetes KubernetesSpec `json:"kubernetes,omitzero"`
+}
+
+// KubernetesSpec customizes the pods and volumes of one cluster. Only the
+// kubernetes driver accepts it. A change to anything but the storage fields
+// restarts the members, one at a time.
+type KubernetesSpec struct {
+	// Tolerations and NodeAffinity have the syntax of a pod's spec.tolerations and
+	// spec.affinity.nodeAffinity. Pods still run only on nodes with the node tag.
+	Tolerations  json.RawMessage `json:"tolerations,omitempty"`
+	NodeAffinity json.RawMessage `json:"node_affinity,omitempty"`
+	// Resources holds requests and limits of the Redis container, in Kubernetes'
+	// syntax. Each value overrides the default, which follows from MaxMemory.
+	Resources     json.RawMessage `json:"resources,omitempty"`
+	PriorityClass string          `json:"priority_class,omitempty"`
+	// StorageClass and StorageSize override the agent's defaults for the volumes of
+	// a cluster with backup. Volumes that are already bound do not change.
+	StorageClass string `json:"storage_class,omitempty"`
+	StorageSize  string `json:"storage_size,omitempty"`
+	// Annotations are added to the pods.
+	Annotations map[string]string `json:"annotations,omitempty"`
+	// Labels are added to the pods and to all other objects except volumes.
+	Labels map[string]string `json:"labels,omitempty"`
+}
+
+// IsZero reports whether no field is set.
+func (k KubernetesSpec) IsZero() bool { return reflect.ValueOf(k).IsZero() }
+
+// SpecVersion is the newest version of ClusterSpec. Agents announce it by gossip.
+// An agent drops fields that it does not know, so every new field needs a new
+// version, here and in ClusterSpec.RequiredVersion.
+const SpecVersion = 1
+
+// RequiredVersion returns the SpecVersion that all agents need in order to store s,
+// and the JSON name of the field that requires it.
+func (s *ClusterSpec) RequiredVersion() (version int, field string) {
+	if !s.Kubernetes.IsZero() {
+		return 1, "kubernetes"
+	}
+	return 0, ""
+}
+
+// UpdateCluster is the body of PATCH /v1/clusters/{name}. Absent fields are unchanged.
+type UpdateCluster struct {
+	Replicas        *int    `json:"replicas,omitempty"`
+	Quorum          *int    `json:"quorum,omitempty"`
+	EnableMetrics   *bool   `json:"enable_metrics,omitempty"`
+	Backup          *bool   `json:"backup,omitempty"`
+	MaxMemory       *int64  `json:"max_memory,omitempty"`
+	MaxMemoryPolicy *string `json:"max_memory_policy,omitempty"`
+	DownAfter       *int64  `json:"down_after_ms,omitempty"`
+	FailoverTimeout *int64  `json:"failover_timeout_ms,omitempty"`
+	ParallelSyncs   *int    `json:"parallel_syncs,omitempty"`
+	// Settings sets the named parameters. null stops managing one: members keep its current
+	// value until they restart.
+	Settings map[string]*string `json:"settings,omitempty"`
+	// Metadata replaces Cluster.Metadata; {} empties it.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// Kubernetes replaces all of ClusterSpec.Kubernetes; {} restores the defaults.
+	Kubernetes *KubernetesSpec `json:"kubernetes,omitempty"`
+}
+
+// ApplyTo changes the fields of spec that the update sets, without validating them.
+// Raft's state machine calls it, so its result must be the same in every version.
+func (u *UpdateCluster) ApplyTo(spec *ClusterSpec) {
+	set(&spec.Replicas, u.Replicas)
+	set(&spec.Quorum, u.Quorum)
+	set(&spec.EnableMetrics, u.EnableMetrics)
+	set(&spec.Backup, u.Backup)
+	if u.MaxMemory != nil && *u.MaxMemory != spec.MaxMemory {
+		spec.MaxMemory, spec.MaxMemoryDefault = *u.MaxMemory, false
+	}
+	set(&spec.MaxMemoryPolicy, u.MaxMemoryPolicy)
+	set(&spec.DownAfter, u.DownAfter)
+	set(&spec.FailoverTimeout, u.FailoverTimeout)
+	set(&spec.ParallelSyncs, u.ParallelSyncs)
+	set(&spec.Kubernetes, u.Kubernetes)
+	spec.Settings = changeSettings(spec.Settings, u.Settings)
+}
+
+// changeSettings returns a changed copy, because stored rows are shared.
+func changeSettings(old RedisSettings, by map[string]*string) RedisSettings {
+	settings := maps.Clone(old)
+	for name, value := range by { // the order does not matter
+		switch {
+		case value == nil:
+			delete(settings, name)
+		case settings == nil:
+			settings = RedisSettings{name: *value}
+		default:
+			settings[name] = *value
+		}
+	}
+	if len(settings) == 0 {
+		return nil
+	}
+	return settings
+}
+
+func set[T any](to *T, from *T) {
+	if from != nil {
+		*to = *from
+	}
+}
 
 // ApplyDefaults fills fields that are zero with the defaults of the first
 // FrameDB. Replicas, Quorum and NodeTag have none.

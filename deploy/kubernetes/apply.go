@@ -21,6 +21,10 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	if err := spec.Validate(); err != nil {
 		return err
 	}
+	parsed, err := parseOverrides(&spec.Kubernetes)
+	if err != nil {
+		return err
+	}
 	give, err := d.take(ctx, name)
 	if err != nil {
 		return err
@@ -46,7 +50,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	members := d.look(ctx, name, peer, pods)
 	design := Design{
 		Layout: d.cfg.Layout, Name: name, Spec: spec,
-		Passwords: passwords,
+		Passwords: passwords, overrides: parsed,
 	}
 	design.Passwords.Peer = peer
 	design.Members, k.stays = keep(members, spec.Replicas, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
@@ -59,7 +63,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		}
 		members = d.look(ctx, name, peer, pods)
 	}
-	return errors.Join(d.release(ctx, &design, pods, members), d.replaceStuck(ctx, name, &s))
+	return errors.Join(d.release(ctx, &design, pods, members), d.replaceUnbound(ctx, &design, &s), d.replaceStuck(ctx, name, &s))
 }
 
 // keep says how many members there have to be: all that the spec asks for, and
@@ -189,7 +193,7 @@ func keptOf(set *appsv1.StatefulSet) Kept {
 // pods stay, and are the next one's, until they are restarted one by one.
 func (d *Driver) replaceSet(ctx context.Context, design *Design, set *appsv1.StatefulSet) error {
 	ours := set.Labels[ownerLabel] == manager
-	if ours && (len(set.Spec.VolumeClaimTemplates) > 0) == design.Spec.Backup {
+	if ours && design.matchesVolumes(set) {
 		return nil
 	}
 	orphan := metav1.DeletePropagationOrphan

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"time"
+
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // fingerprint stands for what is applied.
@@ -30,9 +32,7 @@ func (d *Driver) until(ctx context.Context, done func(context.Context) (bool, er
 		if ok || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(pollEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pollEvery) {
 			return ctx.Err()
 		}
 	}

@@ -33,6 +33,9 @@ const (
 	isMaster    = "true"
 	// specAnnotation holds the spec that was last applied, as JSON.
 	specAnnotation = "framedb/spec"
+	// classAnnotation holds the storage class that a cluster's spec chose for a volume.
+	// The claim's own field does not show that, because Kubernetes fills in a default.
+	classAnnotation = "framedb/storage-class"
 )
 
 const setSuffix = "-redis-node"
@@ -82,7 +85,8 @@ func objectLabels(c wire.ClusterName, tag wire.NodeTag) map[string]string {
 }
 
 func with(a map[string]string, b map[string]string) map[string]string {
-	both := maps.Clone(a)
+	both := map[string]string{}
+	maps.Copy(both, a)
 	maps.Copy(both, b)
 	return both
 }

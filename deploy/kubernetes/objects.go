@@ -24,6 +24,8 @@ type Design struct {
 	Members int
 	// Kept is what cannot be changed of a StatefulSet that is there.
 	Kept Kept
+	// overrides is parsed from Spec.Kubernetes.
+	overrides overrides
 }
 
 // Kept are fields of a StatefulSet that Kubernetes lets nobody change; zero
@@ -59,7 +61,9 @@ func (d *Design) Objects() Objects {
 	}
 }
 
-func (d *Design) labels() map[string]string { return objectLabels(d.Name, d.Spec.NodeTag) }
+func (d *Design) labels() map[string]string {
+	return with(d.Spec.Kubernetes.Labels, objectLabels(d.Name, d.Spec.NodeTag))
+}
 
 // selector is the one that the StatefulSet keeps, or ours.
 func (d *Design) selector() map[string]string {
@@ -153,7 +157,7 @@ func (d *Design) budget() *policyv1.PodDisruptionBudget {
 func specJSON(spec wire.ClusterSpec) string {
 	b, err := json.Marshal(spec)
 	if err != nil {
-		panic(err) // strings, numbers and booleans always marshal
+		panic(err) // Apply has parsed the raw JSON in it
 	}
 	return string(b)
 }

@@ -106,9 +106,7 @@ func (d *Driver) ask(ctx context.Context, name wire.ClusterName) (sight, error) 
 	case !apierrors.IsNotFound(err):
 		return sight{}, apiError("look at cluster "+string(name), err)
 	}
-	list, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, metav1.ListOptions{
-		LabelSelector: releaseLabel + "=" + string(name) + "," + appLabel + "=redis",
-	})
+	list, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, ofCluster(name))
 	if err != nil {
 		return sight{}, apiError("look at the pods of cluster "+string(name), err)
 	}
@@ -120,6 +118,11 @@ func (d *Driver) ask(ctx context.Context, name wire.ClusterName) (sight, error) 
 		s.secret = get[corev1.Secret](w.secrets, d.cfg.Namespace, serviceName(name))
 	}
 	return s, nil
+}
+
+// ofCluster selects the pods or volume claims of a cluster.
+func ofCluster(name wire.ClusterName) metav1.ListOptions {
+	return metav1.ListOptions{LabelSelector: releaseLabel + "=" + string(name) + "," + appLabel + "=redis"}
 }
 
 // podsOf are the members, by ordinal: those that the StatefulSet is to have, and
@@ -137,10 +140,11 @@ func podsOf(name wire.ClusterName, s *sight) []pod {
 			n = max(n, ordinal+1)
 		}
 	}
+	missing := "its pod does not exist; if this lasts, see the events of the StatefulSet " + setName(name)
 	pods := make([]pod, 0, n)
 	for ordinal := range n {
 		p := pod{ordinal: ordinal, name: name.Member(ordinal)}
-		p.redis.why, p.sentinel.why = "its pod is not there", "its pod is not there"
+		p.redis.why, p.sentinel.why = missing, missing
 		if it := found[ordinal]; it != nil {
 			p.read(it)
 		} else if s.set == nil || ordinal >= replicasOf(s.set) {

@@ -49,7 +49,7 @@ func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 // ended reports whether no pod of the cluster is left. Volumes go with the
 // StatefulSet, unless they are of an earlier one.
 func (d *Driver) ended(ctx context.Context, name wire.ClusterName) (bool, error) {
-	own := metav1.ListOptions{LabelSelector: releaseLabel + "=" + string(name) + "," + appLabel + "=redis"}
+	own := ofCluster(name)
 	pods, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, own)
 	if err != nil {
 		return false, apiError("look at the pods of cluster "+string(name), err)

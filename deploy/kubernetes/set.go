@@ -50,7 +50,7 @@ func (d *Design) set() *appsv1.StatefulSet {
 			RevisionHistoryLimit: new(int32(2)),
 			Selector:             &metav1.LabelSelector{MatchLabels: d.selector()},
 			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: with(d.labels(), d.selector())},
+				ObjectMeta: metav1.ObjectMeta{Labels: with(d.labels(), d.selector()), Annotations: d.Spec.Kubernetes.Annotations},
 				Spec:       d.pod(),
 			},
 		},
@@ -66,26 +66,11 @@ func (d *Design) set() *appsv1.StatefulSet {
 	return set
 }
 
-func (d *Design) claim() corev1.PersistentVolumeClaim {
-	claim := corev1.PersistentVolumeClaim{
-		TypeMeta:   typeMeta(corev1.SchemeGroupVersion, "PersistentVolumeClaim"),
-		ObjectMeta: metav1.ObjectMeta{Name: dataVolume, Labels: d.labels()},
-		Spec: corev1.PersistentVolumeClaimSpec{
-			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{
-				corev1.ResourceStorage: resource.MustParse(d.Layout.StorageSize), // Complete has parsed it
-			}},
-		},
-	}
-	if d.Layout.StorageClass != "" {
-		claim.Spec.StorageClassName = &d.Layout.StorageClass
-	}
-	return claim
-}
-
 func (d *Design) pod() corev1.PodSpec {
 	pod := corev1.PodSpec{
 		NodeSelector:                  map[string]string{tagLabel: string(d.Spec.NodeTag)},
+		Tolerations:                   d.overrides.tolerations,
+		PriorityClassName:             d.Spec.Kubernetes.PriorityClass,
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: new(int64(endGrace)),
@@ -108,6 +93,9 @@ func (d *Design) pod() corev1.PodSpec {
 		}},
 		Containers: []corev1.Container{d.redisContainer(), d.sentinelContainer()},
 		Volumes:    d.volumes(),
+	}
+	if d.overrides.affinity != nil {
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity}
 	}
 	if d.Spec.EnableMetrics {
 		pod.Containers = append(pod.Containers, d.metricsContainer())
@@ -198,23 +186,27 @@ func (d *Design) metricsContainer() corev1.Container {
 	return c
 }
 
+// baseMemory is what Redis needs without any frames, in bytes.
+const baseMemory = 64 << 20
+
 // redisResources sets a memory limit if there is a max_memory: the frames, half as
 // much again for fragmentation and a backup's fork, and 1 GiB for the buffers of a
 // slow replica or of clients (redisconf.ClientLimits). Changing the formula would
 // restart all members. There is no CPU limit, which would stall Redis. A default
 // max_memory adds nothing to the request, so that pods fit where they did before.
 func (d *Design) redisResources() corev1.ResourceRequirements {
-	const base = 64 << 20
 	frames := d.Spec.MaxMemory
 	reserved := frames
 	if d.Spec.MaxMemoryDefault {
 		reserved = 0
 	}
-	r := requests("50m", base+reserved)
+	r := requests("50m", baseMemory+reserved)
 	if frames > 0 {
-		limit := base + frames + frames/2 + redisconf.DefaultReplicaBuffer
+		limit := baseMemory + frames + frames/2 + redisconf.DefaultReplicaBuffer
 		r.Limits = corev1.ResourceList{corev1.ResourceMemory: *resource.NewQuantity(limit, resource.BinarySI)}
 	}
+	r.Requests = override(r.Requests, d.overrides.resources.Requests)
+	r.Limits = override(r.Limits, d.overrides.resources.Limits)
 	return r
 }
 

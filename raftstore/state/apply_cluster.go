@@ -2,7 +2,6 @@ package state
 
 import (
 	"encoding/json"
-	"maps"
 	"reflect"
 
 	"github.com/framedb/framedb/client/wire"
@@ -63,7 +62,7 @@ func (c UpdateCluster) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	row := *old
-	c.change(&row.ClusterSpec)
+	c.ApplyTo(&row.ClusterSpec)
 	if err := row.ClusterSpec.Validate(); err != nil {
 		return nil, err
 	}
@@ -80,46 +79,6 @@ func (c UpdateCluster) apply(t *tx) (any, error) {
 	}
 	t.putCluster(&row)
 	return &row, nil
-}
-
-func (c UpdateCluster) change(spec *wire.ClusterSpec) {
-	set(&spec.Replicas, c.Replicas)
-	set(&spec.Quorum, c.Quorum)
-	set(&spec.EnableMetrics, c.EnableMetrics)
-	set(&spec.Backup, c.Backup)
-	if c.MaxMemory != nil && *c.MaxMemory != spec.MaxMemory {
-		spec.MaxMemory, spec.MaxMemoryDefault = *c.MaxMemory, false
-	}
-	set(&spec.MaxMemoryPolicy, c.MaxMemoryPolicy)
-	set(&spec.DownAfter, c.DownAfter)
-	set(&spec.FailoverTimeout, c.FailoverTimeout)
-	set(&spec.ParallelSyncs, c.ParallelSyncs)
-	spec.Settings = changeSettings(spec.Settings, c.Settings)
-}
-
-// changeSettings leaves the stored map as it is: rows are shared.
-func changeSettings(old wire.RedisSettings, by map[string]*string) wire.RedisSettings {
-	settings := maps.Clone(old)
-	for name, value := range by { // each by itself, in any order
-		switch {
-		case value == nil:
-			delete(settings, name)
-		case settings == nil:
-			settings = wire.RedisSettings{name: *value}
-		default:
-			settings[name] = *value
-		}
-	}
-	if len(settings) == 0 {
-		return nil
-	}
-	return settings
-}
-
-func set[T any](to *T, from *T) {
-	if from != nil {
-		*to = *from
-	}
 }
 
 func (t *tx) cluster(name wire.ClusterName) (*wire.Cluster, error) {

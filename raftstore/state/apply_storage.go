@@ -202,3 +202,9 @@ func (c ReportStorage) apply(t *tx) (any, error) {
 	}
 	return nil, nil
 }
+
+func set[T any](to *T, from *T) {
+	if from != nil {
+		*to = *from
+	}
+}

@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func TestClusterSettingsFromAFile(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPI(t)
+	f.answer("POST /v1/clusters", cluster("cameras", wire.PhaseReady))
+	create := func(text string) outcome {
+		path := filepath.Join(t.TempDir(), "cluster.yaml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return stage{api: f}.run(t, "cluster", "create", "cameras", "-f", path, "--parallel-syncs", "2", "--set", "hz=20")
+	}
+	for text, want := range map[string]string{
+		"":                             "no settings",
+		"kubernetes: {label: {}}":      `unknown field "label"`,
+		"kubernetes: {labels: {a: 1}}": "kubernetes.labels: want string",
+		"backup: true\nbackup: false":  "line 2",
+	} {
+		if o := create(text); o.code == 0 || !strings.Contains(o.stderr, want) {
+			t.Errorf("%q: exit %d: %s", text, o.code, o.stderr)
+		}
+	}
+	o := create("\ufeffreplicas: 3\r\nparallel_syncs: 1\r\nsettings: {timeout: '5'}\r\nkubernetes:\r\n  tolerations:\r\n  - key: gpu\r\n")
+	const want = `"parallel_syncs":2,"settings":{"hz":"20","timeout":"5"},"kubernetes":{"tolerations":[{"key":"gpu"}]}}`
+	if got := f.asked("POST"); len(got) != 1 || !strings.HasSuffix(got[0], want) || !strings.Contains(got[0], `"replicas":3,"quorum":2`) {
+		t.Errorf("exit %d %s: sent %v", o.code, o.stderr, got)
+	}
+}
+
+func FuzzParseSettings(f *testing.F) {
+	f.Add([]byte("backup: true\nkubernetes: {tolerations: [{key: a}]}"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if u, err := parseSettings(text); err == nil {
+			if _, err := json.Marshal(u); err != nil {
+				t.Errorf("accepted settings cannot be sent: %v", err)
+			}
+		}
+	})
+}

@@ -1,0 +1,25 @@
+package agent
+
+import (
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/kubernetes"
+)
+
+// specs implements httpapi.Specs.
+type specs struct{ agent *agent }
+
+func (s specs) Versions() map[wire.NodeName]int {
+	versions := map[wire.NodeName]int{}
+	for _, m := range s.agent.gossip.Members() {
+		versions[m.Name] = m.Meta.Spec
+	}
+	versions[s.agent.node] = wire.SpecVersion
+	return versions
+}
+
+func (s specs) Check(spec *wire.ClusterSpec) error {
+	if driver := s.agent.driver.Name(); driver != kubernetesDriver && !spec.Kubernetes.IsZero() {
+		return wire.InField("kubernetes", wire.Errorf(wire.CodeInvalidArgument, "this deployment uses the %s driver, which runs no pods: omit this field", driver))
+	}
+	return kubernetes.CheckSpec(spec)
+}

@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Specs reports which cluster specs the deployment supports.
+type Specs interface {
+	// Versions returns the wire.SpecVersion of each agent that gossip has seen.
+	Versions() map[wire.NodeName]int
+	// Check returns an error that names a field if the driver cannot deploy the spec.
+	Check(*wire.ClusterSpec) error
+}
+
+// checkSupported refuses a change that the driver cannot deploy or that some agent
+// would drop. requested holds only the fields that the caller set; result is the
+// whole spec after the change.
+func (s *Server) checkSupported(requested, result *wire.ClusterSpec) error {
+	if s.cfg.Specs == nil {
+		return nil
+	}
+	if err := s.cfg.Specs.Check(result); err != nil {
+		return err
+	}
+	required, field := requested.RequiredVersion()
+	versions := s.cfg.Specs.Versions()
+	var older []string
+	for _, n := range s.cfg.Store.View().Nodes() {
+		if versions[n.Name] < required {
+			older = append(older, string(n.Name))
+		}
+	}
+	if len(older) > 0 {
+		return wire.InField(field, wire.Errorf(wire.CodeConflict,
+			"every agent must support this field: first upgrade, start or remove the agents on %s", strings.Join(older, ", ")))
+	}
+	return nil
+}

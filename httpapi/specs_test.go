@@ -1,0 +1,56 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// specVersions has a driver that refuses a priority class together with backup.
+type specVersions map[wire.NodeName]int
+
+func (s specVersions) Versions() map[wire.NodeName]int { return s }
+
+func (specVersions) Check(spec *wire.ClusterSpec) error {
+	if spec.Backup && spec.Kubernetes.PriorityClass != "" {
+		return wire.InField("backup", wire.Errorf(wire.CodeInvalidArgument, "unsupported"))
+	}
+	return nil
+}
+
+func TestKubernetesSettingsNeedEveryAgentAndTheDriver(t *testing.T) {
+	versions := specVersions{"n1": wire.SpecVersion}
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = versions })
+	const create, high = `{"node_tag":"node-1","replicas":1,"quorum":1,`, `"kubernetes":{"priority_class":"high","tolerations":[{"key":"a"}]}}`
+	patch := func(body string) answer { return a.do("PATCH", "/v1/clusters/old", body) }
+	a.do("POST", "/v1/clusters", create+`"name":"old"}`).want(t, 201)
+	before := a.store.tables(t)
+	for _, r := range []answer{a.do("POST", "/v1/clusters", create+`"name":"new",`+high), patch("{" + high)} {
+		r.refused(t, wire.CodeConflict, "kubernetes")
+		if message := r.failure(t).Message; !strings.HasSuffix(message, "on n2") {
+			t.Errorf("the refusal does not name the old agent: %s", message)
+		}
+	}
+	if a.store.tables(t) != before || strings.Contains(before, "kubernetes") {
+		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
+	}
+
+	versions["n2"] = wire.SpecVersion
+	a.do("POST", "/v1/clusters", create+`"name":"new","backup":true,`+high).refused(t, wire.CodeInvalidArgument, "backup")
+	patch(`{"kubernetes":{"priority":"high"}}`).refused(t, wire.CodeUnknownField, "kubernetes.priority")
+	for range 2 {
+		if c := decoded[wire.Cluster](t, patch("{"+high).want(t, 200)); c.Generation != 2 {
+			t.Errorf("generation %d, want 2", c.Generation)
+		}
+	}
+	patch(`{"backup":true}`).refused(t, wire.CodeInvalidArgument, "backup")
+
+	delete(versions, "n2") // an agent that is down must not block other changes
+	if c := decoded[wire.Cluster](t, patch(`{"replicas":2}`).want(t, 200)); c.Kubernetes.PriorityClass != "high" {
+		t.Errorf("another change dropped the settings: %+v", c)
+	}
+	if c := decoded[wire.Cluster](t, patch(`{"kubernetes":{}}`).want(t, 200)); !c.Kubernetes.IsZero() {
+		t.Errorf("the settings remain: %+v", c)
+	}
+}
