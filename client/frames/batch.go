@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// CheckDecrement reports whether d may stand in a batch.
+// CheckDecrement validates one decrement.
 //
 // Errors: ErrInvalidArgument.
 func CheckDecrement(d wire.Decrement) error {
@@ -17,11 +17,10 @@ func CheckDecrement(d wire.Decrement) error {
 	return c.check(&d)
 }
 
-// CheckDecrements reports whether these may be one batch of one source's
-// frames: it is what Decrement asks, and whose frames they are, at a tenth of
-// the cost of CheckDecrement for each.
+// CheckDecrements validates a batch as Decrement does, and checks that all frames belong
+// to source. It is ten times faster than calling CheckDecrement for each element.
 //
-// Errors: ErrInvalidArgument, ErrTooLarge; Field is "decrements" or one of them.
+// Errors: ErrInvalidArgument, ErrTooLarge. Field is "decrements" or "decrements[i]".
 func CheckDecrements(source wire.SourceID, batch []wire.Decrement) error {
 	prefix := countsOf(source)
 	for i := range batch {
@@ -32,7 +31,7 @@ func CheckDecrements(source wire.SourceID, batch []wire.Decrement) error {
 	return checkDecrements("decrements", "", batch)
 }
 
-// CheckUses is CheckDecrements for what Retain and TakeLease are asked.
+// CheckUses is like [CheckDecrements], for the arguments of Retain and TakeLease.
 func CheckUses(source wire.SourceID, uses []Use) error {
 	prefix := countsOf(source)
 	for i := range uses {
@@ -43,7 +42,7 @@ func CheckUses(source wire.SourceID, uses []Use) error {
 	return checkDecrements("uses", "", asDecrements(uses))
 }
 
-// countsOf begins the count keys of a source.
+// countsOf returns the prefix of a source's count keys.
 func countsOf(source wire.SourceID) string {
 	prefix := wire.FrameKey{Prefix: string(source) + "?"}.Count()
 	return prefix[:len(prefix)-len("__0")]
@@ -51,16 +50,16 @@ func countsOf(source wire.SourceID) string {
 
 func notOf(source wire.SourceID, field string, i int, key string) error {
 	return wire.InField(field+"["+strconv.Itoa(i)+"]",
-		wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is no count key of source %q", key, source))
+		wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is not a count key of source %q", key, source))
 }
 
-// checkDecrements checks a batch, which the caller gave in this field.
+// checkDecrements validates a token and a batch. Errors refer to the batch as field.
 func checkDecrements(field string, token wire.RequestID, batch []wire.Decrement) error {
 	if err := token.Validate(); err != nil {
 		return wire.InField("token", err)
 	}
 	if len(batch) > wire.MaxDecrements {
-		return wire.InField(field, wire.Errorf(wire.CodeTooLarge, "%d at once: at most %d", len(batch), wire.MaxDecrements))
+		return wire.InField(field, wire.Errorf(wire.CodeTooLarge, "%d entries are too many: give at most %d", len(batch), wire.MaxDecrements))
 	}
 	var c checker
 	for i := range batch {
@@ -75,28 +74,28 @@ func checkDecrements(field string, token wire.RequestID, batch []wire.Decrement)
 	for i := range batch {
 		if seen[batch[i].Key] = struct{}{}; len(seen) <= i {
 			return wire.InField(field+"["+strconv.Itoa(i)+"]",
-				wire.Errorf(wire.CodeInvalidArgument, "key: %q stands in the batch twice: add them up", batch[i].Key))
+				wire.Errorf(wire.CodeInvalidArgument, "key: %q appears twice in the batch: combine the amounts", batch[i].Key))
 		}
 	}
 	return nil
 }
 
-// checker checks decrements, and quickly those that differ from the last one in
-// the number only, as most do.
+// checker validates decrements. It has a fast path for the common case that only the frame
+// number differs from the previous decrement.
 type checker struct {
 	prefix string
 	last   uint64
 	n      int
-	// ascending is true when all keys had one prefix and growing numbers: then
-	// none came twice.
+	// ascending is true while all keys have the same prefix and increasing numbers, which
+	// rules out duplicates.
 	ascending bool
-	sizes     []string // of the last one
+	sizes     []string // of the previous decrement
 }
 
 func (c *checker) check(d *wire.Decrement) error {
 	switch {
 	case !c.key(d.Key):
-		return wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is no count key: give ref__<source>?<updates>?<restarts>__<number>", d.Key)
+		return wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is not a count key: give ref__<source>?<updates>?<restarts>__<number>", d.Key)
 	case d.By < 1 || d.By > wire.MaxDecrementBy:
 		return wire.Errorf(wire.CodeInvalidArgument, "by: %d is out of range: give 1 to %d", d.By, int64(wire.MaxDecrementBy))
 	case slices.Equal(d.Sizes, c.sizes):
@@ -128,8 +127,7 @@ func (c *checker) key(key string) bool {
 	return ok
 }
 
-// plainNumber reads a number without sign or leading zeros that surely fits;
-// ParseCountKey decides about others.
+// plainNumber parses up to 18 digits without a sign or leading zeros.
 func plainNumber(s string) (n uint64, ok bool) {
 	if s == "" || len(s) > len("999999999999999999") || s[0] == '0' && len(s) > 1 {
 		return 0, false
@@ -143,14 +141,14 @@ func plainNumber(s string) (n uint64, ok bool) {
 	return n, true
 }
 
-// plan is the order in which a batch goes to the function: group by group.
+// plan arranges a batch in groups, as the Lua functions expect it.
 type plan struct {
 	groups []batchGroup
-	usual  []string // for the groups without sizes
+	usual  []string // default sizes for groups that name none
 	order  []int    // indexes into the batch; nil is the batch's own order
 }
 
-// batchGroup is n members of a batch that drop alike; they share arguments.
+// batchGroup is n decrements that share their amount and sizes.
 type batchGroup struct {
 	by    int64
 	sizes []string
@@ -169,14 +167,13 @@ func (p *plan) at(i int) int {
 	return p.order[i]
 }
 
-// groupSizes are those whose data go with the counts of a group.
+// groupSizes selects the data to delete when a count of the group reaches zero.
 type groupSizes struct {
 	named []string
-	all   bool // also all that the master knows of the frame's source
+	all   bool // also delete all known sizes of the source
 }
 
-// allSizes is what framedb.lua takes for all sizes of a source; no size is
-// called that.
+// allSizes tells framedb.lua to delete all known sizes. It is not a valid size name.
 const allSizes = "*"
 
 func (s groupSizes) args() int {
@@ -193,7 +190,7 @@ func (p *plan) sizes(group int) groupSizes {
 	return groupSizes{named: p.usual, all: true}
 }
 
-// planOf makes the plan; usual is for the decrements that name no sizes.
+// planOf groups a batch. The usual sizes apply to decrements that name none.
 func planOf(batch []wire.Decrement, usual []string) plan {
 	first := batchGroup{by: batch[0].By, sizes: batch[0].Sizes, n: len(batch)}
 	if !slices.ContainsFunc(batch, func(d wire.Decrement) bool { return !first.fits(&d) }) {

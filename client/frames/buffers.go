@@ -7,14 +7,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Buffers come in sizes of powers of two, from 512 bytes to wire.MaxFrame, so
-// that a frame wastes less than half of its buffer and a source of frames of
-// about one size uses the same few again and again.
+// Buffer sizes are powers of two from 512 bytes to wire.MaxFrame. A frame wastes less than
+// half of its buffer, and frames of similar length reuse the same buffers.
 const (
 	minClass = 9 // 512 bytes
 	maxClass = 26
-	// spare is room for the line end that follows a value on the wire: with it
-	// a large value comes in whole reads.
+	// spare is room for the CRLF after a value, which saves a separate read.
 	spare = 2
 )
 
@@ -26,7 +24,7 @@ type buffer struct {
 	class int
 }
 
-// buffers holds what is not in use. The garbage collector empties it.
+// buffers pools the unused buffers of each size.
 type buffers [maxClass - minClass + 1]sync.Pool
 
 // get returns a buffer of at least n bytes; n is at most wire.MaxFrame.

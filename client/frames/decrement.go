@@ -8,27 +8,30 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxAnswer bounds the answer of one batch: 20 bytes a count at most.
+// maxAnswer bounds the reply to one batch, at 20 bytes per count.
 const maxAnswer = 20*wire.MaxDecrements + 16
 
-// Decrement applies the batch in one atomic step; the token makes a retry
-// change nothing for ten minutes, here and by the caller. A retry is the same
-// batch in the same order: another one under the same token is applied too.
-// With an empty token nothing is repeated. Results are in the order of the
-// batch. At most wire.MaxDecrements keys: to split a longer list, or not to, is
-// up to the caller, who knows what belongs together.
+// Decrement atomically lowers up to wire.MaxDecrements reference counts and deletes the
+// frames that reach zero. The results are in batch order.
 //
-// Errors: ErrInvalidArgument (the field is named; a count that is no integer
-// among them: Field is its key), ErrTooLarge, ErrUnavailable (not applied),
-// ErrOutcomeUnknown (repeat with the same token), ctx's. None of them changed
-// anything, but ErrOutcomeUnknown.
+// The token makes the call idempotent for ten minutes: the same batch, in the same order,
+// is applied only once. A different batch with the same token is applied separately. With
+// an empty token, the call is not retried after a lost reply.
+//
+// Named sizes are deleted atomically with the count. A decrement without sizes deletes all
+// known sizes of the source (see [Cluster.Learn]), which may take further short steps
+// before the call returns. If these are interrupted, the call still succeeds, and a retry
+// or the sweep deletes the remaining data.
+//
+// Errors: ErrInvalidArgument (for a count that is not an integer, Field is its key),
+// ErrTooLarge, ErrUnavailable, ErrOutcomeUnknown (retry with the same token). Only after
+// ErrOutcomeUnknown may the batch have been applied.
 func (c *Cluster) Decrement(ctx context.Context, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error) {
 	return c.DecrementIn(ctx, token, batch, nil)
 }
 
-// DecrementIn is Decrement where a decrement that names no sizes is also for
-// these, besides all that are known of its source (see Learn). They are no part
-// of the batch: a retry is one also when they have changed.
+// DecrementIn is like [Cluster.Decrement], but decrements without sizes also delete the
+// given sizes. A retry is recognized even if it passes different sizes.
 func (c *Cluster) DecrementIn(ctx context.Context, token wire.RequestID, batch []wire.Decrement, sizes []string) ([]wire.Decremented, error) {
 	if err := checkDecrements("decrements", token, batch); err != nil {
 		return nil, err

@@ -7,20 +7,17 @@ import (
 	"github.com/framedb/framedb/client/internal/resp"
 )
 
-// Footprint is the memory in bytes that Get would take for a key now: the
-// length of its value, rounded up to that of a buffer, a power of two; 0 when
-// there is no such key (or it holds no string). It costs the master next to
-// nothing, so whoever has to bound memory asks before Get. The value may be
-// replaced by a larger one meanwhile: look at the length that Get gives, too.
-//
-// Errors: as for any call.
+// Footprint returns the bytes that Get would allocate for key: the length of its value,
+// rounded up to a power of two. It returns 0 if the key is missing or is not a string. The
+// call is cheap, so use it before Get to limit memory. The value can be replaced in
+// between, so also check the length that Get returns.
 func (c *Cluster) Footprint(ctx context.Context, key string) (int64, error) {
 	var length int64
 	err := c.do(ctx, true, func(cn *conn) error {
 		end := cn.Within(ctx, stall)
 		reply, err := cn.Do("STRLEN", key)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 			if err == nil {
 				err = ctx.Err()
 			}

@@ -1,20 +1,20 @@
--- Counts frames down: all of a batch in one atomic step, once for each token.
+-- Lowers the reference counts of a batch atomically, once per token.
 --
--- KEYS        the count keys, ref__P__n, group by group, none of them twice
--- KEYS, last  the token's key; "" remembers nothing
+-- KEYS        the count keys, ref__P__n, group by group, without duplicates
+-- KEYS, last  the token's key; "" disables deduplication
 -- ARGV        for each group: how many keys, by how much, how many sizes, sizes;
---             "*" stands for all sizes that are known of the key's source
+--             "*" stands for all known sizes of the key's source
 --
--- Answers a MessagePack array with a number for each count key, in order:
---    n > 0    what is left; as text from 2^53 on, which Lua's numbers round
+-- Returns a MessagePack array with a number for each count key, in order:
+--    n > 0    the remaining count; a string from 2^53 on, to avoid rounding
 --    -1       there was no count; nothing was created
---    -2 - d   the count came to zero or below: it is gone, and d data keys too
--- A count that is no integer answers BADCOUNT and its key, and changes nothing.
+--    -2 - d   the count reached zero or below and was deleted with d data keys
+-- A count that is not an integer returns BADCOUNT and its key, and changes nothing.
 
 local remember_ms = 600000
 
--- parse returns the groups in args[arg] and behind it, each with its first and
--- last index in keys.
+-- parse returns the groups that start at args[arg], each with its first and last index in
+-- keys.
 local function parse(args, arg)
   local groups, key = {}, 1
   while arg <= #args do
@@ -29,7 +29,7 @@ local function parse(args, arg)
   return groups
 end
 
--- raise takes back what lower did, as far as there are results.
+-- raise undoes the decrements that have a result.
 local function raise(keys, groups, results)
   for _, g in ipairs(groups) do
     for i = g.first, math.min(g.last, #results) do
@@ -38,15 +38,14 @@ local function raise(keys, groups, results)
   end
 end
 
--- lower decrements the counts into results, one after the other, and raises an
--- error at one that is no integer. That costs nothing for the others, while to
--- look at each answer's type costs 7 %; DECR instead of DECRBY saves 3 %. Each
--- group learns which of its keys came to zero.
+-- lower decrements the counts, stores the new values in results, and lists the indexes
+-- that reached zero in each group's spent. It raises an error at a count that is not an
+-- integer; checking each reply's type instead would cost 7 %. DECR is 3 % faster than
+-- DECRBY.
 --
--- A decrement that leaves as much below zero as it took found either zero or no
--- count at all, and then made one: the number of keys tells which. Redis has to
--- look at all counts first, which costs a sixth: it removes those whose expiry
--- has passed only then, and DBSIZE has them until it does.
+-- A result of -by means that the count was zero, or was missing and has just been created.
+-- DBSIZE tells which. It includes expired keys until they are accessed, so EXISTS touches
+-- all counts first, which takes a sixth of the time.
 local function lower(keys, groups, results)
   local call = redis.call
   for _, g in ipairs(groups) do
@@ -71,8 +70,8 @@ local function lower(keys, groups, results)
   end
 end
 
--- lower_good is lower that passes over counts that are no integers, as if they
--- were not there, and returns the first of their keys.
+-- lower_good is like lower, but treats counts that are not integers as missing. It returns
+-- the first such key.
 local function lower_good(keys, groups, results)
   local bad
   for _, g in ipairs(groups) do
@@ -89,9 +88,9 @@ local function lower_good(keys, groups, results)
   return bad
 end
 
--- drop unlinks one size of the frames spent[from] to spent[to], and counts in
--- results what was there. To ask first tells the frames apart when not all had
--- it; two calls for many keys cost less than one for each.
+-- drop deletes one size of the frames spent[from] to spent[to] and updates results. If all
+-- or none have the size, it needs no command per frame. It returns the extra cost that
+-- missing keys caused, in commands; a bulk lookup counts as a quarter.
 local function drop(keys, spent, from, to, size, results)
   local data = {}
   for j = from, to do data[#data + 1] = keys[spent[j]]:sub(6) .. '__' .. size end
@@ -186,15 +185,15 @@ local function unlink(keys, groups, results)
   end
 end
 
--- exact replaces the counts that Lua's numbers round.
+-- exact replaces counts that Lua's numbers would round with their text.
 local function exact(keys, results)
   for i, n in ipairs(results) do
     if n >= 2^53 then results[i] = redis.call('GET', keys[i]) end
   end
 end
 
--- pack makes the answer. From 2^53 on a number is packed behind the byte 202 or
--- 207. To look for those costs nothing, to compare each count 1.5 %.
+-- pack encodes the results. Numbers of 2^53 and above start with byte 202 or 207.
+-- Searching for these bytes is free, while comparing each count costs 1.5 %.
 local function pack(keys, results)
   local answer = cmsgpack.pack(results)
   if answer:find('\202', 1, true) or answer:find('\207', 1, true) then

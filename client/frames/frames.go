@@ -1,6 +1,6 @@
-// Package frames is the data path to one in-memory FrameDB cluster: it finds
-// the master through Sentinel, checks it with ROLE, takes its unix socket when
-// that is on this machine, and reads, writes and counts down frames there.
+// Package frames reads, writes and releases the frames of one cluster. It finds the Redis
+// master through Sentinel, follows failovers, and uses the master's unix socket if it is
+// on this machine.
 package frames
 
 import (
@@ -22,34 +22,34 @@ const (
 	defaultRetryFor = 10 * time.Second
 )
 
-// Config says how a cluster's data is reached.
+// Config configures the connections to a cluster.
 type Config struct {
 	Password string
-	// Sentinels asks who the master is; several clusters may share one. Nil
-	// makes one, which Close closes.
+	// Sentinels locates the master. Several clusters may share one client. If it is nil, the
+	// Cluster creates and closes its own.
 	Sentinels *sentinel.Client
-	// PoolSize bounds the connections to the master, and with them the calls
-	// that are under way at once; further ones wait. More than the server's and
-	// the clients' cores gains little. Default 16.
+	// PoolSize limits the connections to the master, and so the concurrent calls. Further
+	// calls wait. More connections than processor cores bring little benefit. The default is
+	// 16.
 	PoolSize int
-	// RetryFor is how long after its first failure a call is tried again. It
-	// should exceed a failover, which takes the Sentinels' down-after and some
-	// two seconds. Default 10 s; negative means never.
+	// RetryFor is how long a call is retried after its first failure. It should exceed the
+	// duration of a failover: Sentinel's down-after plus about two seconds. The default is 10
+	// s. A negative value disables retries.
 	RetryFor time.Duration
-	Logger   *slog.Logger // nil is silent
+	Logger   *slog.Logger // nil disables logging
 }
 
-// Cluster is the data path to one cluster. Safe for concurrent use.
+// Cluster is a client for the frames of one cluster. It is safe for concurrent use.
 //
-// Any call may return ErrUnavailable (no master for as long as RetryFor; what
-// was asked was not done), ErrForbidden (the password is wrong) and ctx's
-// errors.
+// Besides the errors that it documents, any method may return ErrUnavailable (no master
+// within RetryFor; the operation was not executed), ErrForbidden (wrong password) or the
+// context's error. Package wire defines the errors.
 type Cluster struct {
 	cfg          Config
 	name         wire.ClusterName
 	log          *slog.Logger
 	ownSentinels bool
-	resolving    chan struct{} // holds one token; who has it may set link
+	resolving    chan struct{} // semaphore; its holder may set link
 	watchers     sync.WaitGroup
 	buffers      buffers
 	lengths      lengths
@@ -62,8 +62,8 @@ type Cluster struct {
 	closed  bool
 }
 
-// New makes the data path; it does not dial. Members are where the cluster's
-// members were last seen; see SetMembers.
+// New returns a client for the cluster with the given members. It connects on first use.
+// See also [Cluster.SetMembers].
 func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Cluster {
 	if cfg.PoolSize <= 0 {
 		cfg.PoolSize = defaultPoolSize
@@ -84,11 +84,11 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Cluster {
 	return c
 }
 
-// Name is the cluster's name.
+// Name returns the cluster's name.
 func (c *Cluster) Name() wire.ClusterName { return c.name }
 
-// SetMembers tells where the members are now: their Sentinels are asked from
-// then on. The connection to the master stays as long as it works.
+// SetMembers updates the addresses of the members and their Sentinels. Working connections
+// to the master stay open.
 func (c *Cluster) SetMembers(members []wire.Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,8 +100,8 @@ func (c *Cluster) SetMembers(members []wire.Instance) {
 	}
 }
 
-// Close closes all connections and waits for the background work. Calls under
-// way fail as if the server had gone, and are not tried again.
+// Close closes all connections and waits for background goroutines. Calls in progress fail
+// and are not retried.
 func (c *Cluster) Close() error {
 	c.mu.Lock()
 	c.closed = true
@@ -121,8 +121,7 @@ func (c *Cluster) Close() error {
 	return nil
 }
 
-// Master returns the endpoint that calls go to now, and the unix socket when
-// one is used.
+// Master returns the address of the current master, and its unix socket if that is in use.
 func (c *Cluster) Master(ctx context.Context) (ep wire.Endpoint, socket string, err error) {
 	err = c.retry(ctx, func() error {
 		link, err := c.master(ctx)
@@ -134,9 +133,10 @@ func (c *Cluster) Master(ctx context.Context) (ep wire.Endpoint, socket string, 
 	return ep, socket, err
 }
 
-// Redis returns the plain client of the master of this moment, for what this
-// package has no call for, such as Publish and Subscribe. It is closed when the
-// master changes: ask again. It never repeats a command by itself.
+// Redis returns a go-redis client for the current master, for commands that this package
+// does not cover, such as Publish and Subscribe. The client never retries commands. It
+// stops working when the master changes or restarts, so call Redis before each use instead
+// of keeping the result.
 func (c *Cluster) Redis(ctx context.Context) (*redis.Client, error) {
 	var rdb *redis.Client
 	err := c.retry(ctx, func() error {

@@ -8,31 +8,30 @@ import (
 )
 
 const (
-	// keysAtOnce bounds the keys of one MGET: Redis serves nobody else while it
-	// makes the answer. See bytesAtOnce, too.
+	// keysAtOnce bounds the keys of one MGET, because Redis serves no other client while it
+	// builds the reply. See also bytesAtOnce.
 	keysAtOnce = 64
-	// moreTime is from which size a value has a stall of its own.
+	// moreTime is the length above which a value gets its own read timeout.
 	moreTime = 1 << 20
 )
 
-// Frame is one value that was read. Data is valid until Release of its batch.
+// Frame is one value read by Get. Data is valid until its batch is released.
 type Frame struct {
 	Key  string
 	Data []byte
-	// Missing is true when there is no such key (or it holds no string); Data
-	// is nil then.
+	// Missing reports that the key does not exist or is not a string. Data is then nil.
 	Missing bool
 }
 
-// Batch is what Get read, in the order of the keys.
+// Batch holds the result of Get, in key order.
 type Batch struct {
 	Frames []Frame
 	held   []*buffer
 	pool   *buffers
 }
 
-// Release gives the buffers back; do not touch any Data after it. A batch that
-// is not released costs garbage, nothing else. A second Release does nothing.
+// Release returns the buffers to the pool and invalidates all Data. It is safe to call
+// twice. A batch that is never released is garbage collected.
 func (b *Batch) Release() {
 	held := b.held
 	b.held = nil
@@ -44,8 +43,8 @@ func (b *Batch) Release() {
 	}
 }
 
-// Take puts the i-th frame of other, when it is there, in the place at[i] of b.
-// The frames are b's then; other is released.
+// Take moves each frame i of other to position at[i] of b, skipping missing frames. It
+// then releases other.
 func (b *Batch) Take(other *Batch, at []int) {
 	for i, to := range at {
 		if !other.Frames[i].Missing {
@@ -56,14 +55,13 @@ func (b *Batch) Take(other *Batch, at []int) {
 	other.Release()
 }
 
-// Get reads keys from the master, up to 64 keys or 1 MiB at once. The frames are
-// of one moment only up to that.
+// Get reads keys from the master. It reads up to 64 keys or 1 MiB at a time, so a larger
+// batch is not an atomic snapshot.
 //
-// Errors: ErrUnavailable (no master for as long as RetryFor), ErrTooLarge (a
-// value exceeds wire.MaxFrame; Field is its key), ctx's.
+// Errors: ErrTooLarge (a value exceeds wire.MaxFrame; Field is its key).
 func (c *Cluster) Get(ctx context.Context, keys ...string) (*Batch, error) {
 	b := &Batch{Frames: make([]Frame, len(keys)), held: make([]*buffer, len(keys)), pool: &c.buffers}
-	read := 0 // what was read before a failure is kept
+	read := 0 // a retry resumes here
 	for read < len(keys) {
 		from := read
 		err := c.do(ctx, true, func(cn *conn) error {
@@ -89,8 +87,8 @@ func (c *Cluster) Get(ctx context.Context, keys ...string) (*Batch, error) {
 	return b, nil
 }
 
-// fill asks for up to keysAtOnce keys from keys[from] on and returns how far it
-// came.
+// fill reads up to keysAtOnce keys, starting at keys[from]. It returns the index of the
+// first unread key.
 func (b *Batch) fill(ctx context.Context, cn *conn, keys []string, from int) (int, error) {
 	until := min(from+keysAtOnce, len(keys))
 	cn.Begin(1 + until - from)
@@ -101,7 +99,7 @@ func (b *Batch) fill(ctx context.Context, cn *conn, keys []string, from int) (in
 	end := cn.Within(ctx, stall)
 	defer func() {
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 	}()
 	if err := cn.Flush(); err != nil {
@@ -132,7 +130,7 @@ func (b *Batch) fill(ctx context.Context, cn *conn, keys []string, from int) (in
 	return until, nil
 }
 
-// read reads the value of size bytes for the i-th key; -1 is missing.
+// read reads a value of size bytes into frame i. A size of -1 means a missing key.
 func (b *Batch) read(cn *conn, i int, key string, size int) error {
 	f := &b.Frames[i]
 	*f = Frame{Key: key, Missing: size < 0}
@@ -140,8 +138,8 @@ func (b *Batch) read(cn *conn, i int, key string, size int) error {
 		return nil
 	}
 	if size > wire.MaxFrame {
-		cn.spoiled = true
-		return final{wire.InField(key, wire.Errorf(wire.CodeTooLarge, "it has %d bytes, a frame has at most %d", size, wire.MaxFrame))}
+		cn.broken = true
+		return final{wire.InField(key, wire.Errorf(wire.CodeTooLarge, "value of %d bytes exceeds the frame limit of %d", size, wire.MaxFrame))}
 	}
 	buf := b.pool.get(size)
 	if err := cn.Read(buf.bytes[:size]); err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of consumer groups.
+// Limits of consumer groups.
 const (
 	// MaxKeepLast bounds Join.KeepLast.
 	MaxKeepLast = 1_000_000
-	// endAtOnce bounds the frames that one step ends: about a millisecond.
+	// endAtOnce bounds the frames that one step releases, to about a millisecond of work.
 	endAtOnce = 500
 )
 
@@ -52,36 +52,33 @@ func groupFunctions() []function {
 		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupArrive, fnGroupRetire, fnGroupRecord}
 }
 
-// Mark tells the frames of a cluster apart: each announced frame has another one,
-// also when its key was used before. Later frames have higher marks.
+// Mark uniquely identifies an announced frame within a cluster, even if its key is reused.
+// Later frames have higher marks.
 type Mark string
 
-// Announced is when the frame with this mark was announced, by the clock of its Redis.
+// Announced returns the time of the announcement, by the clock of the Redis master.
 func (m Mark) Announced() time.Time {
 	micros, _ := strconv.ParseInt(string(m), 10, 64)
 	return time.UnixMicro(micros)
 }
 
-// Announcement tells the groups of a source of a new frame.
+// Announcement describes a new frame to the consumer groups of its source.
 type Announcement struct {
 	Frame wire.FrameKey
-	// Time is when the frame was taken; zero is the time of the announcement.
+	// Time is the capture time. It defaults to the time of the announcement.
 	Time  time.Time
 	Sizes []string
-	// Guessed says that Sizes are those that the frame may have.
+	// Guessed means that Sizes lists candidates. Only those that exist are announced.
 	Guessed bool
-	// Format is that of the data, without spaces, where it does not tell by itself.
+	// Format names the data's format if it cannot be detected. It must not contain spaces.
 	Format string
-	// Meta is JSON of the writer's own, or nil.
+	// Meta is optional JSON metadata from the writer.
 	Meta json.RawMessage
 }
 
-// Announce gives frames to the groups of their sources. It does nothing for a
-// frame that is gone or was announced before, so it may be repeated, by anybody.
-// The frame's count must have one use for all groups together. Returns how many
-// were announced.
-//
-// Errors: as for any call.
+// Announce queues frames for the groups of their sources and returns how many it queued.
+// It skips deleted and already announced frames, so it is idempotent. Each frame's count
+// must include one reference for all groups together.
 func (c *Cluster) Announce(ctx context.Context, frames []Announcement) (int, error) {
 	args := make([]string, 0, 4*len(frames))
 	for _, f := range frames {
@@ -90,8 +87,9 @@ func (c *Cluster) Announce(ctx context.Context, frames []Announcement) (int, err
 	return c.announce(ctx, fnGroupAnnounce, args)
 }
 
-// Adopt is Announce for frames whose writers only stored them. A frame whose count is
-// below least(source) was written without the groups' use, so it keeps the uses that it has.
+// Adopt is like [Cluster.Announce], for frames that their writer stored without announcing
+// them. A count below least(source) is assumed to lack the groups' reference, so all its
+// existing references are kept.
 func (c *Cluster) Adopt(ctx context.Context, frames []Announcement, least func(wire.SourceID) int) (int, error) {
 	args := make([]string, 0, 5*len(frames))
 	for _, f := range frames {
@@ -127,10 +125,10 @@ func (a Announcement) args() []string {
 // Consumer names one consumer of a group.
 type Consumer struct {
 	Group wire.GroupName
-	ID    string // unique among all; letters and digits
+	ID    string // globally unique; letters and digits
 }
 
-// Join is what a consumer asks for when it joins its group.
+// Join holds the arguments of [Cluster.JoinGroup].
 type Join struct {
 	Consumer
 	// KeepLast is how many frames of a source may wait for the group (1 to
@@ -138,9 +136,9 @@ type Join struct {
 	KeepLast int
 	// Spread lets several consumers have frames of one source at the same time.
 	Spread bool
-	// For is how long the consumer lasts unless it is renewed.
+	// For is the time until the consumer expires unless it is renewed.
 	For time.Duration
-	// Last is how many frames of its history a source begins with, or FromStart.
+	// Last is the number of frames to deliver from each source's history, or FromStart.
 	Last    int
 	Info    json.RawMessage // see GroupState.Consumers
 	Sources []wire.SourceID
@@ -152,22 +150,22 @@ const FromStart = -1
 
 // Joined is the result of JoinGroup.
 type Joined struct {
-	Born      string // differs for each group that is made anew under the same name
-	Created   bool   // this call made the group
+	Born      string // changes when a group with the same name is recreated
+	Created   bool   // this call created the group
 	Restarted bool   // the group had ended because it had no consumer
-	Entered   bool   // the consumer was no member before
+	Entered   bool   // the consumer is a new member
 	Moving    bool   // sources are held back; see CopyGroups
 	Empty     bool   // the group has no source
 }
 
-// JoinGroup makes a consumer and, if need be, its group, which gets all frames of
-// the sources that are announced from now on. Called again, it renews the consumer
-// and adds sources.
+// JoinGroup adds a consumer to a group, creating the group if necessary. The group
+// receives all frames of the sources that are announced from then on. Calling it again
+// renews the consumer and adds new sources.
 //
-// Errors: ErrConflict (others use the group with another KeepLast or Spread),
-// ErrUnavailable (the group is being ended), and as for any call.
+// Errors: ErrConflict (the group is in use with a different KeepLast or Spread),
+// ErrUnavailable (the group is being removed).
 func (c *Cluster) JoinGroup(ctx context.Context, j Join) (Joined, error) {
-	args := []string{string(j.Group), j.ID, strconv.Itoa(j.KeepLast), flag(j.Spread), inMilliseconds(j.For), strconv.Itoa(j.Last), string(j.Info)}
+	args := []string{string(j.Group), j.ID, strconv.Itoa(j.KeepLast), flag(j.Spread), milliseconds(j.For), strconv.Itoa(j.Last), string(j.Info)}
 	for _, s := range j.Sources {
 		args = append(args, string(s))
 	}
@@ -186,7 +184,7 @@ func flag(b bool) string {
 	return "0"
 }
 
-// Delivery is a frame that a consumer was given.
+// Delivery is a frame delivered to a consumer.
 type Delivery struct {
 	Mark       Mark
 	Frame      wire.FrameKey
@@ -194,17 +192,17 @@ type Delivery struct {
 	Sizes      []string
 	Format     string // as announced
 	Meta       json.RawMessage
-	Dropped    int64 // frames of the source that the group did not get before it
-	Deliveries int   // with this one
+	Dropped    int64 // frames of the source that the group missed before this one
+	Deliveries int   // including this one
 }
 
-// TakeFrames gives a consumer up to n frames that wait, without waiting itself.
-// The consumer may hold at most so many, with these. Those in done it acknowledges
-// first, also when the call ends with one of the first two errors.
+// TakeFrames acknowledges the frames in done and then delivers up to n waiting frames,
+// without blocking. The consumer may hold no more than most frames in total. The
+// acknowledgements also take effect on ErrNotFound and ErrTooLarge.
 //
-// Errors: ErrNotFound (there is no such consumer: it expired, or Redis came back
-// empty), ErrTooLarge (it would hold more than most), ErrOutcomeUnknown (it may
-// hold frames that it does not know of: see ReturnOthers), and as for any call.
+// Errors: ErrNotFound (the consumer expired, or Redis lost its data), ErrTooLarge (the
+// limit would be exceeded), ErrOutcomeUnknown (frames may have been delivered; recover
+// with ReturnOthers).
 func (c *Cluster) TakeFrames(ctx context.Context, m Consumer, n, most int, done ...Mark) ([]Delivery, error) {
 	args := withMarks([]string{string(m.Group), m.ID, strconv.Itoa(n), strconv.Itoa(most)}, done)
 	reply, err := c.run(ctx, fnGroupTake, false, nil, args)
@@ -228,7 +226,7 @@ func parseEntries(reply any) ([]Delivery, error) {
 	return taken, nil
 }
 
-// HeldFrames returns the frames that a consumer was given and has not ended.
+// HeldFrames returns a consumer's unacknowledged frames.
 func (c *Cluster) HeldFrames(ctx context.Context, m Consumer) ([]Delivery, error) {
 	reply, err := c.readGroupKey(ctx, "HVALS", "framedb:held:"+m.ID)
 	if err != nil {
@@ -237,16 +235,17 @@ func (c *Cluster) HeldFrames(ctx context.Context, m Consumer) ([]Delivery, error
 	return parseEntries(reply)
 }
 
-// GroupsKey is the hash that has the groups of a source, by name.
+// GroupsKey returns the key of the Redis hash that lists a source's groups.
 func GroupsKey(source wire.SourceID) string { return "framedb:groups:" + string(source) }
 
-// WaitingKey is the list of a source's frames that wait for a group, the newest one last;
-// without a group it is the source's history. ParseEntry reads its elements.
+// WaitingKey returns the key of the Redis list of a source's frames that wait for a group,
+// oldest first. For an empty group name, the list is the source's history. Use
+// [ParseEntry] on its elements.
 func WaitingKey(g wire.GroupName, source wire.SourceID) string {
 	return "framedb:waiting:" + string(g) + ":" + string(source)
 }
 
-// ParseEntry reads what a group has of a frame; see group.lua.
+// ParseEntry parses a group's record of a frame. group.lua describes the format.
 func ParseEntry(entry string) (Delivery, error) {
 	f := strings.SplitN(entry, " ", 8)
 	if len(f) != 8 {
@@ -269,24 +268,25 @@ func ParseEntry(entry string) (Delivery, error) {
 	return d, nil
 }
 
-// Outcome says why a frame ends for a group.
+// Outcome is the reason why a group is done with a frame.
 type Outcome string
 
-// The outcomes that a consumer decides on.
+// The outcomes that a consumer can report.
 const (
 	Acknowledged Outcome = "a"
-	Lost         Outcome = "l" // its data was gone
-	WithoutSize  Outcome = "z" // it has not the size that the consumer asked for
+	Lost         Outcome = "l" // the data no longer exists
+	WithoutSize  Outcome = "z" // the frame lacks the requested size
 )
 
-// EndFrames ends frames that the consumer holds; others are passed over, so it may
-// be repeated. Returns how many it held.
+// EndFrames releases frames that the consumer holds and returns their number. It ignores
+// other marks, so it is idempotent.
 func (c *Cluster) EndFrames(ctx context.Context, m Consumer, why Outcome, marks []Mark) (int, error) {
 	return c.number(ctx, fnGroupAck, withMarks([]string{string(m.Group), m.ID, string(why)}, marks))
 }
 
-// ReturnOthers has all frames that the consumer holds, except the known ones, wait again
-// at the front. One that was delivered three times fails. Returns how many there were.
+// ReturnOthers returns all of the consumer's frames, except the known ones, to the front
+// of the queue and reports their number. A frame that was already delivered three times
+// fails instead.
 func (c *Cluster) ReturnOthers(ctx context.Context, m Consumer, known []Mark) (int, error) {
 	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID}, known))
 }
@@ -304,14 +304,14 @@ func (c *Cluster) number(ctx context.Context, f function, args []string) (int, e
 	return int(n), err
 }
 
-// LeaveGroup ends a consumer: what it held goes to others of its group at once.
-// Returns how many frames that were.
+// LeaveGroup removes a consumer, immediately returns its frames to the group and reports
+// their number.
 func (c *Cluster) LeaveGroup(ctx context.Context, m Consumer) (int, error) {
 	return c.number(ctx, fnGroupLeave, []string{string(m.Group), m.ID})
 }
 
-// ExpireConsumer ends one consumer that was not renewed in time. It returns the
-// consumer, with an empty ID when there was none, and how many frames it held.
+// ExpireConsumer removes one consumer that was not renewed in time. It returns the
+// consumer and the number of frames it held. The ID is empty if none has expired.
 func (c *Cluster) ExpireConsumer(ctx context.Context) (m Consumer, held int, err error) {
 	reply, err := c.run(ctx, fnGroupExpire, true, nil, nil)
 	if answer, _ := reply.([]any); len(answer) == 3 {
@@ -323,8 +323,8 @@ func (c *Cluster) ExpireConsumer(ctx context.Context) (m Consumer, held int, err
 	return m, held, err
 }
 
-// EndGroup ends one group that had no consumer for too long, in steps. It returns
-// the group, empty when there was none, and whether another step is needed.
+// EndGroup performs one step in removing a group that has had no consumer for too long. It
+// returns the group, or "" if none is due, and whether more steps are needed.
 func (c *Cluster) EndGroup(ctx context.Context) (g wire.GroupName, more bool, err error) {
 	reply, err := c.run(ctx, fnGroupEnd, true, nil, []string{strconv.Itoa(endAtOnce)})
 	if answer, _ := reply.([]any); len(answer) == 2 {
@@ -334,12 +334,11 @@ func (c *Cluster) EndGroup(ctx context.Context) (g wire.GroupName, more bool, er
 	return g, more, err
 }
 
-// ReadyChannel is the channel on which Redis tells that the consumer may take
-// frames; with an empty ID, that sources of the group have frames and no owner, or
-// that any consumer may take them.
+// ReadyChannel returns the pub/sub channel that signals waiting frames to the consumer.
+// With an empty ID, it signals frames of unassigned sources and of groups that spread.
 func (m Consumer) ReadyChannel() string { return "framedb:ready:" + string(m.Group) + ":" + m.ID }
 
-// refusedByGroup gives the refusals of group.lua their codes.
+// refusedByGroup converts the error replies of group.lua to wire errors.
 func refusedByGroup(err error) error {
 	switch resp.CodeOf(err) {
 	case "GONE":
@@ -347,7 +346,7 @@ func refusedByGroup(err error) error {
 	case "HOLDS":
 		return final{wire.InField("take", wire.Errorf(wire.CodeTooLarge, "the consumer holds too many frames: acknowledge some first"))}
 	case "ENDING":
-		return final{wire.InField("group", wire.Errorf(wire.CodeUnavailable, "the group is being ended: retry in a second"))}
+		return final{wire.InField("group", wire.Errorf(wire.CodeUnavailable, "the group is being removed: retry in a second"))}
 	case "DIFFERS":
 		return final{differs(err)}
 	}

@@ -19,7 +19,7 @@
 --    framedb:moved:<G>        hash: sources that moved here, and when; they are held
 --                             back until their former cluster has been drained
 --    framedb:sources:<G>      set: the sources of G
---    framedb:members:<G>      hash: the consumers of G, each with what it told
+--    framedb:members:<G>      hash: the consumers of G, each with its description
 --    framedb:consumers        sorted set: "<G> <C>" by when the consumer expires
 --    framedb:ends             sorted set: all groups by when they end; inf is never
 --    framedb:ended            sorted set: the groups that ended, by when
@@ -29,12 +29,12 @@
 --    framedb:histories        hash: the sources that have a history, with its length
 --    framedb:announced        hash: frames announced by writers (w<S>) and agents (a<S>)
 --
--- An entry is "<mark> <deliveries> <dropped> <time> <frame> <sizes> <rest>". The
--- mark is unique and rises; it is also when the frame's count expires, far beyond
--- any real time, so that a frame written anew under the same key has none. A frame
--- is announced once, and an entry never counts down the frame that replaced its own.
+-- An entry is "<mark> <deliveries> <dropped> <time> <frame> <sizes> <rest>". Marks are
+-- unique and increasing. The mark is also stored as the expiry time of the frame's count,
+-- far in the future, so overwriting the frame clears it. As a result, a frame is announced
+-- once, and an entry never releases a newer frame with the same key.
 --
--- Channel framedb:ready:<G>:<C> tells that C may take frames.
+-- Channel framedb:ready:<G>:<C> signals that frames are waiting for C.
 
 local max_deliveries, keep_failed, keep_ended, keep_events = 3, 10000, 1000, 100
 local linger_ms = 600000 -- how long a group lasts without a consumer
@@ -55,7 +55,7 @@ local function stamp() return string.format('%.0f', millis()) end
 
 local function source_of(frame) return (frame:match('^[^?]+')) end
 
--- parse returns what stands in an entry; all are strings.
+-- parse returns the fields of an entry as strings.
 local function parse(entry)
   return entry:match('^(%d+) (%d+) (%d+) (%d+) (%S+) (%S*) (.*)$')
 end
@@ -78,7 +78,7 @@ local function unlink(frame, sizes)
   redis.call('UNLINK', unpack(keys))
 end
 
--- finish takes the use of one group off a frame.
+-- finish releases one group's reference to a frame.
 local function finish(mark, frame, sizes)
   if is_marked(frame, mark) and redis.call('DECR', 'ref__' .. frame) <= 0 then unlink(frame, sizes) end
 end
@@ -87,7 +87,7 @@ local function note(g, letter, source)
   if g ~= '' then redis.call('HINCRBY', 'framedb:group:' .. g, letter .. source, 1) end
 end
 
--- reported names a source's field s. For one name that would be the field "spread".
+-- reported returns the name of a source's field s, avoiding a collision with "spread".
 local function reported(source) return (source == 'pread' and 'S' or 's') .. source end
 
 local function record(event)
@@ -96,7 +96,7 @@ local function record(event)
   redis.call('LTRIM', 'framedb:events', -keep_events, -1)
 end
 
--- make_ready has the source's owner take frames of it.
+-- make_ready signals the source's owner that frames are waiting.
 local function make_ready(g, source)
   if g == '' then return end
   local to = g .. ':' .. (redis.call('HGET', 'framedb:group:' .. g, 'o' .. source) or '')
@@ -105,7 +105,7 @@ local function make_ready(g, source)
   end
 end
 
--- drop ends the oldest frames that wait, until keep are left.
+-- drop releases the oldest waiting frames until keep are left.
 local function drop(g, source, keep)
   local list = 'framedb:waiting:' .. g .. ':' .. source
   for _ = keep + 1, redis.call('LLEN', list) do
@@ -122,8 +122,8 @@ local function push(g, source, entry, keep)
   if n == 1 and g == '' then redis.call('HSETNX', 'framedb:histories', source, keep) end
 end
 
--- groups_of returns names and keep_last of a source's groups in turn, with its
--- history, which keeps one frame by default.
+-- groups_of returns a flat list of the names and keep_last values of a source's groups. It
+-- includes the history, which keeps one frame by default.
 local function groups_of(source)
   local all = redis.call('HGETALL', 'framedb:groups:' .. source)
   for i = 1, #all, 2 do
@@ -133,8 +133,8 @@ local function groups_of(source)
   return all
 end
 
--- present returns the sizes that the frame has, where it is asked which: "?" and sizes that
--- it may have. A writer sets all keys of a frame at once.
+-- present returns the frame's sizes. A list that starts with "?" holds candidates, which
+-- it checks. Writers set all keys of a frame atomically.
 local function present(frame, sizes)
   if sizes:sub(1, 1) ~= '?' then return sizes end
   local has = {}
@@ -144,9 +144,9 @@ local function present(frame, sizes)
   return table.concat(has, ',')
 end
 
--- announce gives one frame to the groups of its source. The writer counted one
--- use for all of them together, unless the count is below least. Returns 1, 0 when
--- there is nothing to announce, and -1 when the count is no integer.
+-- announce queues a frame for the groups of its source. The count includes one reference
+-- for all groups together, unless it is below least. Returns 1, 0 if there is nothing to
+-- announce, or -1 if the count is not an integer.
 local function announce(by, least, frame, time, sizes, rest)
   local count = 'ref__' .. frame
   local expires = redis.call('PEXPIRETIME', count)
@@ -171,10 +171,9 @@ local function announce(by, least, frame, time, sizes, rest)
   return 1
 end
 
--- group_announce announces frames. ARGV: for each its name, when it was taken in
--- milliseconds (0 is now), its sizes with commas between them, and the rest, which
--- is for its consumers alone.
--- Answers what announce returned for each.
+-- group_announce announces frames. ARGV for each frame: name, capture time in milliseconds
+-- (0 for now), comma-separated sizes, and opaque text for consumers. Returns the results
+-- of announce.
 local function group_announce(keys, args)
   local results = {}
   for i = 1, #args, 4 do results[#results + 1] = announce('w', 0, unpack(args, i, i + 3)) end
@@ -188,7 +187,7 @@ local function group_adopt(keys, args)
   return results
 end
 
--- give makes c the owner of a source; '' is nobody.
+-- give assigns a source to c, or unassigns it if c is ''.
 local function give(g, source, c)
   local group = 'framedb:group:' .. g
   local old = redis.call('HGET', group, 'o' .. source) or ''
@@ -198,7 +197,7 @@ local function give(g, source, c)
   if redis.call('ZREM', 'framedb:ready:' .. g .. ':' .. old, source) == 1 then make_ready(g, source) end
 end
 
--- settle notes that a frame of the source is not pending any more.
+-- settle records that a frame is no longer pending, and completes a waiting handover.
 local function settle(g, source, mark)
   local group = 'framedb:group:' .. g
   if redis.call('HINCRBY', group, 'p' .. source, -1) > 0 then
@@ -213,7 +212,7 @@ local function settle(g, source, mark)
   if new then give(g, source, new) end
 end
 
--- fail ends a frame that was delivered too often.
+-- fail releases a frame that was delivered too often and records the failure.
 local function fail(g, mark, frame, sizes)
   finish(mark, frame, sizes)
   note(g, 'f', source_of(frame))
@@ -222,8 +221,7 @@ local function fail(g, mark, frame, sizes)
   record({kind = 'frame_failed', group = g, frame = frame})
 end
 
--- put_back has frames that c holds wait again, before all others and in their
--- order. Returns how many.
+-- put_back returns frames of c to the front of the queue, in order. Returns their number.
 local function put_back(g, c, marks)
   table.sort(marks, function(a, b) return tonumber(a) > tonumber(b) end)
   local held, keep, sources, n = 'framedb:held:' .. c, tonumber(redis.call('HGET', 'framedb:group:' .. g, 'keep')), {}, 0
@@ -250,9 +248,8 @@ local function put_back(g, c, marks)
   return n
 end
 
--- begin has a group get the frames of a source from now on, and up to last frames
--- of its history. With last -1 the group should have had all frames of the source:
--- those that are gone count as dropped.
+-- begin subscribes a group to a source and queues up to last frames of its history. With
+-- last -1, the group expects all frames of the source, so earlier ones count as dropped.
 local function begin(g, source, keep, last)
   local all = last < 0
   if all then last = tonumber(keep) end
@@ -273,8 +270,8 @@ local function begin(g, source, keep, last)
   end
 end
 
--- configure sets what all consumers of a group agree on. Returns a refusal when
--- others use the group as it was.
+-- configure stores the settings of a group. Returns an error reply if the group is in use
+-- with different settings.
 local function configure(g, keep, spread)
   local group = 'framedb:group:' .. g
   if redis.call('HEXISTS', group, 'ending') == 1 then return redis.error_reply('ENDING wait') end
@@ -289,9 +286,9 @@ local function configure(g, keep, spread)
   end
 end
 
--- group_join makes or renews a consumer, and adds sources to its group. ARGV: G, C,
--- keep_last, spread (0 or 1), for how many milliseconds it lasts, begin's last, its
--- description, sources. Answers the fields of Joined in group.go.
+-- group_join creates or renews a consumer and adds sources to its group. ARGV: G, C,
+-- keep_last, spread (0 or 1), TTL in milliseconds, last (see begin), description, sources.
+-- Returns the fields of Joined in group.go.
 local function group_join(keys, args)
   local g, c, keep = args[1], args[2], args[3]
   local group = 'framedb:group:' .. g
@@ -314,8 +311,8 @@ local function group_join(keys, args)
     redis.call('EXISTS', 'framedb:moved:' .. g), 1 - redis.call('EXISTS', 'framedb:sources:' .. g)}
 end
 
--- next_entry takes the next frame off a source's list, past those that are gone.
--- Without redelivered it leaves one that was delivered before, and returns true.
+-- next_entry pops the source's next frame, skipping deleted ones. If that frame was
+-- delivered before and redelivered is false, it leaves it queued and returns true.
 local function next_entry(g, source, redelivered)
   local list = 'framedb:waiting:' .. g .. ':' .. source
   while true do
@@ -353,8 +350,8 @@ local function deliver(g, c, source, mark, deliveries, dropped, rest)
   return entry
 end
 
--- ack ends the frames whose marks are args[first] and behind, if c holds them, and
--- counts them by a letter. Returns how many.
+-- ack releases the frames of c whose marks start at args[first], and adds them to the
+-- counter named by letter. Returns their number.
 local function ack(g, c, letter, args, first)
   local held, n = 'framedb:held:' .. c, 0
   for i = first, #args do
@@ -365,7 +362,7 @@ local function ack(g, c, letter, args, first)
       finish(mark, frame, sizes)
       note(g, letter, source_of(frame))
       settle(g, source_of(frame), mark)
-      if letter ~= 'a' and dropped ~= '0' then -- no program saw it: the next frame reports its number
+      if letter ~= 'a' and dropped ~= '0' then -- never delivered to the program, so the next frame reports these drops
         redis.call('HINCRBY', 'framedb:group:' .. g, reported(source_of(frame)), '-' .. dropped)
       end
       n = n + 1
@@ -374,8 +371,8 @@ local function ack(g, c, letter, args, first)
   return n
 end
 
--- next_source takes the source whose turn it is off ready, and returns it with its score.
--- Sources that are moving to another consumer or from another cluster go into paused.
+-- next_source pops the next source from ready and returns it with its score. Sources that
+-- are moving between consumers or clusters go into paused.
 local function next_source(g, ready, paused, moved)
   while true do
     local source, at = unpack(redis.call('ZPOPMIN', ready))
@@ -388,9 +385,9 @@ local function next_source(g, ready, paused, moved)
   end
 end
 
--- group_take gives waiting frames to a consumer, of its sources in turn. One that
--- was delivered before comes alone. ARGV: G, C, how many frames, how many C may hold
--- in all, and the marks of those that it acknowledges before. Answers their entries.
+-- group_take delivers waiting frames, round-robin over the consumer's sources. A
+-- redelivered frame comes alone. ARGV: G, C, the number of frames, the most that C may
+-- hold, and marks to acknowledge first. Returns the entries.
 local function group_take(keys, args)
   local g, c, n = args[1], args[2], tonumber(args[3])
   ack(g, c, 'a', args, 5)
@@ -415,12 +412,12 @@ local function group_take(keys, args)
   return taken
 end
 
--- group_ack ends frames for the group. ARGV: G, C, the letter of the counter, and
--- their marks. Answers how many C held.
+-- group_ack releases frames. ARGV: G, C, the counter's letter, marks. Returns how many of
+-- them C held.
 local function group_ack(keys, args) return ack(args[1], args[2], args[3], args, 4) end
 
--- group_nack has the frames that C holds wait again. ARGV: G, C, and the marks of those
--- that C keeps. Answers how many.
+-- group_nack requeues the frames of C. ARGV: G, C, the marks that C keeps. Returns the
+-- number requeued.
 local function group_nack(keys, args)
   local marks, keep = {}, {}
   for i = 3, #args do keep[args[i]] = true end
@@ -430,7 +427,7 @@ local function group_nack(keys, args)
   return put_back(args[1], args[2], marks)
 end
 
--- leave ends a consumer; returns how many frames it held.
+-- leave removes a consumer and returns how many frames it held.
 local function leave(g, c)
   redis.call('ZREM', 'framedb:consumers', g .. ' ' .. c)
   local info = redis.call('HGET', 'framedb:members:' .. g, c)
@@ -455,11 +452,11 @@ local function leave(g, c)
   return n
 end
 
--- group_leave ends a consumer. ARGV: G and C. Answers how many frames it held.
+-- group_leave calls leave. ARGV: G and C.
 local function group_leave(keys, args) return leave(args[1], args[2]) end
 
--- group_expire ends a consumer that nobody renewed. Answers G, C, and how many
--- frames it held; nothing when there is none.
+-- group_expire removes one expired consumer, if any. Returns G, C and the number of frames
+-- it held.
 local function group_expire()
   local it = redis.call('ZRANGEBYSCORE', 'framedb:consumers', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not it then return {} end
@@ -467,7 +464,7 @@ local function group_expire()
   return {g, c, leave(g, c)}
 end
 
--- empty ends up to max frames that wait for a group; returns how many it ended.
+-- empty releases up to max waiting frames and returns their number.
 local function empty(g, source, max)
   local entries = redis.call('LPOP', 'framedb:waiting:' .. g .. ':' .. source, max) or {}
   for _, entry in ipairs(entries) do
@@ -477,8 +474,8 @@ local function empty(g, source, max)
   return #entries
 end
 
--- group_end ends a group whose time has come, ARGV[1] frames at once. Answers G
--- and 1 when it is not done, or 0; nothing when there is none.
+-- group_end removes one expired group, if any, releasing up to ARGV[1] frames per call.
+-- Returns G, and 1 if more calls are needed or else 0.
 local function group_end(keys, args)
   local g = redis.call('ZRANGEBYSCORE', 'framedb:ends', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not g then return {} end
@@ -501,9 +498,8 @@ local function group_end(keys, args)
   return {g, 0}
 end
 
--- group_assign makes consumers the owners of sources, each as soon as no frame of
--- it is pending. ARGV: G, the generation that this was planned for, then S and C in
--- turn. Answers 0 when the group has changed since.
+-- group_assign assigns sources to consumers, each once it has no pending frames. ARGV: G,
+-- the expected generation, then pairs of S and C. Returns 0 if the generation has changed.
 local function group_assign(keys, args)
   local g = args[1]
   local group = 'framedb:group:' .. g
@@ -518,10 +514,10 @@ local function group_assign(keys, args)
   return 1
 end
 
--- group_list answers, without ARGV, all groups and in how many milliseconds each
--- ends (-1 is not); with a G, its hash, its consumers, and for each source its name,
--- how many frames wait, the first entry, and the newest one of its history; then
--- the sources that moved here.
+-- Without ARGV, group_list returns each group and the milliseconds until it expires (-1
+-- for never). Given G, it returns the group's hash, its consumers, its sources (name,
+-- number of waiting frames, first entry, newest history entry) and the sources that moved
+-- here.
 local function group_list(keys, args)
   if #args == 0 then
     local all, at = redis.call('ZRANGE', 'framedb:ends', 0, -1, 'WITHSCORES'), millis()

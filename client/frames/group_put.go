@@ -10,17 +10,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Check returns an ErrInvalidArgument when the announcement's own data cannot be kept.
+// Check validates Meta and Format. It returns ErrInvalidArgument or ErrTooLarge.
 func (a *Announcement) Check() error {
 	switch {
 	case len(a.Meta) > wire.MaxMeta:
-		return wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "it has %d bytes: at most %d", len(a.Meta), wire.MaxMeta))
+		return wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "%d bytes exceed the limit of %d", len(a.Meta), wire.MaxMeta))
 	case len(a.Meta) > 0 && !json.Valid(a.Meta):
-		return wire.InField("meta", wire.Errorf(wire.CodeInvalidArgument, "it is no JSON"))
+		return wire.InField("meta", wire.Errorf(wire.CodeInvalidArgument, "not valid JSON"))
 	}
 	for _, c := range a.Format {
 		if c <= ' ' || c > '~' {
-			return wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is no format: give one of ffmpeg's names, such as bgr24", a.Format))
+			return wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid format: give one of ffmpeg's names, such as bgr24", a.Format))
 		}
 	}
 	return nil
@@ -52,34 +52,34 @@ func (c *Cluster) putMarked(ctx context.Context, pairs []Pair, opts PutOptions, 
 		var err error
 		mark, err = putAnnounced(cn, pairs, opts, a)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		return err
 	})
 	if err == nil && mark == unannounced {
-		// The server does not have the functions: that loads them. If it fails, the
-		// cluster's owner announces the frame.
+		// The library is not loaded, and Announce loads it. If that fails, the cluster's owner
+		// announces the frame.
 		c.Announce(ctx, []Announcement{a})
 	}
 	return max(0, mark), err
 }
 
-// PutFrame stores a frame as Put does. With groups, which is what its mapping's metadata
-// say, it announces the frame in the same step, and tells what opts say of it.
+// PutFrame stores a frame like [Cluster.Put]. If groups is true (see [wire.HasGroups]), it
+// atomically announces the frame with the Time, Format and Meta of opts.
 //
-// Errors: those of PutAnnounced; ErrConflict (opts has Meta, and nobody would see it).
+// Errors: those of PutAnnounced; ErrConflict (opts.Meta is set but groups is false).
 func (c *Cluster) PutFrame(ctx context.Context, frame wire.FrameKey, pairs []Pair, opts PutOptions, groups bool) error {
 	_, err := c.PutFrameMarked(ctx, frame, pairs, opts, groups)
 	return err
 }
 
-// PutFrameMarked is PutFrame that also returns the frame's mark: the number that tells
-// it from other frames of the same key. The mark is 0 if it is unknown.
+// PutFrameMarked is like [Cluster.PutFrame], but also returns the frame's [Mark] as a
+// number, or 0 if it is unknown.
 func (c *Cluster) PutFrameMarked(ctx context.Context, frame wire.FrameKey, pairs []Pair, opts PutOptions, groups bool) (int64, error) {
 	if !groups {
 		if opts.Meta != "" {
 			return 0, wire.InField("meta", wire.Errorf(wire.CodeConflict,
-				"source %s has no consumer groups, so that nobody would see it: framedb source metadata %[1]s --groups", frame.Source()))
+				"source %s has no consumer groups to deliver metadata to; enable them with: framedb source metadata %[1]s --groups", frame.Source()))
 		}
 		return 0, c.Put(ctx, pairs, opts)
 	}
@@ -110,7 +110,7 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 		return 0, err
 	}
 	if opts.Replicas > 0 {
-		// Flushed by itself: Sent tells of whole commands only then.
+		// Flush WAIT separately, so that Sent is accurate for the write.
 		cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
 		if err := cn.Flush(); err != nil {
 			return 0, err
@@ -129,7 +129,7 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 		return 0, err
 	}
 	if refused != nil || err != nil {
-		cn.spoiled = opts.Replicas > 0 // the answer to WAIT is still to come
+		cn.broken = opts.Replicas > 0 // the reply to WAIT is still unread
 		if refused != nil {
 			return 0, refused
 		}
@@ -146,7 +146,7 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 	return max(0, mark), confirmed(cn, opts)
 }
 
-// confirmed reads the answer to WAIT, if it was asked for.
+// confirmed reads and checks the reply to WAIT, if one was sent.
 func confirmed(cn *conn, opts PutOptions) error {
 	if opts.Replicas == 0 {
 		return nil

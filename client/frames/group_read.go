@@ -16,9 +16,9 @@ type Marked struct {
 	Mark  Mark
 }
 
-// GetMarked reads keys as Get does, one of each frame, and reports for each whether
-// its key still belonged to that frame afterwards: a writer that begins anew uses its
-// keys again.
+// GetMarked reads one key per frame, like [Cluster.Get]. It also reports whether each key
+// still belonged to the marked frame after the read, because a restarted writer may reuse
+// keys.
 func (c *Cluster) GetMarked(ctx context.Context, keys []string, of []Marked) (*Batch, []bool, error) {
 	if len(keys) == 1 {
 		return c.getOneMarked(ctx, keys[0], of[0])
@@ -32,7 +32,7 @@ func (c *Cluster) GetMarked(ctx context.Context, keys []string, of []Marked) (*B
 		end := cn.Within(ctx, stall)
 		err := readMarks(cn, of, current)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		return err
 	})
@@ -43,8 +43,8 @@ func (c *Cluster) GetMarked(ctx context.Context, keys []string, of []Marked) (*B
 	return batch, current, nil
 }
 
-// getOneMarked asks for the value and the mark in one round trip: most consumers take
-// frame after frame, and wait for each.
+// getOneMarked reads the value and the mark in one round trip. This lowers latency for the
+// common consumer that takes one frame at a time.
 func (c *Cluster) getOneMarked(ctx context.Context, key string, of Marked) (*Batch, []bool, error) {
 	var b *Batch
 	current := make([]bool, 1)
@@ -53,7 +53,7 @@ func (c *Cluster) getOneMarked(ctx context.Context, key string, of Marked) (*Bat
 		end := cn.Within(ctx, stall+wire.MaxFrame/slowest*time.Second)
 		current[0], err = b.readMarked(cn, key, of)
 		if !end() || err != nil && resp.CodeOf(err) == "" {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		return err
 	})
@@ -73,7 +73,7 @@ func (b *Batch) readMarked(cn *conn, key string, of Marked) (current bool, err e
 		return false, err
 	}
 	if n, err := cn.Array(); err != nil || n != 1 {
-		cn.spoiled = true // the other answer is still to come
+		cn.broken = true // the second reply is still unread
 		return false, cmp.Or(err, resp.ErrProtocol)
 	}
 	size, err := cn.Bulk()
@@ -81,7 +81,7 @@ func (b *Batch) readMarked(cn *conn, key string, of Marked) (current bool, err e
 		err = b.read(cn, 0, key, size)
 	}
 	if err != nil {
-		cn.spoiled = true
+		cn.broken = true
 		return false, err
 	}
 	at, err := cn.Reply(0)

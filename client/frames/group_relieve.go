@@ -8,22 +8,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// fullAt is the part of max_memory from which on waiting frames are dropped, so that
-// Redis need not refuse writes.
+// fullAt is the fraction of max_memory at which waiting frames are dropped, so that Redis
+// keeps accepting writes.
 const fullAt = 0.9
 
 // relieveAtOnce bounds the frames that one Relieve drops.
 const relieveAtOnce = 5000
 
-// Relieved is what Relieve dropped.
+// Relieved reports the frames that Relieve dropped.
 type Relieved struct {
 	Group  wire.GroupName // empty for the histories
-	Source wire.SourceID  // the one with the most bytes
+	Source wire.SourceID  // the source with the most waiting bytes
 	Frames int
 }
 
-// Relieve drops some of the oldest frames that wait for the group with the most bytes, when
-// the cluster's memory is nearly full. It returns none when there is room, or no frame waits.
+// Relieve frees memory in a nearly full cluster. It drops some of the oldest frames of the
+// group with the most waiting bytes. It does nothing if there is enough memory or no frame
+// is waiting.
 func (c *Cluster) Relieve(ctx context.Context) (Relieved, error) {
 	full := false
 	err := c.do(ctx, true, func(cn *conn) error {

@@ -9,14 +9,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// leastMark is below every mark, and above every real time; see group.lua.
+// leastMark separates real expiry times (below) from marks (above); see group.lua.
 const leastMark = 1e15
 
-// Unannounced finds frames that were never announced, of the sources of which of
-// reports true, in the order in which their writers count. It looks at every key of the
-// cluster: a million take the master about a second, in small steps.
-//
-// Errors: as for any call.
+// Unannounced returns the frames that were never announced, in write order, for the
+// sources selected by of. It scans all keys in small steps, which costs the master about a
+// second per million keys.
 func (c *Cluster) Unannounced(ctx context.Context, of func(wire.SourceID) bool) ([]Announcement, error) {
 	s := search{of: of}
 	err := c.do(ctx, true, func(cn *conn) error {
@@ -27,11 +25,11 @@ func (c *Cluster) Unannounced(ctx context.Context, of func(wire.SourceID) bool) 
 	return s.found, err
 }
 
-// search is one Unannounced.
+// search holds the state of one Unannounced call.
 type search struct {
 	of     func(wire.SourceID) bool
 	counts []wire.FrameKey
-	sizes  map[wire.SourceID]map[string]bool // that frames of the source have
+	sizes  map[wire.SourceID]map[string]bool // sizes seen for each source
 	found  []Announcement
 }
 
@@ -60,12 +58,12 @@ func (s *search) run(ctx context.Context, cn *conn) error {
 	return nil
 }
 
-// within bounds what op does with the connection.
+// within runs op with a timeout and interrupts it when ctx ends.
 func (cn *conn) within(ctx context.Context, op func() error) error {
 	end := cn.Within(ctx, stall)
 	err := op()
 	if !end() {
-		cn.spoiled = true
+		cn.broken = true
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -99,8 +97,8 @@ func (s *search) step(cn *conn, cursor string) (next string, err error) {
 	return next, nil
 }
 
-// look asks which frames have no mark, and which sizes they have. A writer sets all keys
-// of a frame at once, so who sees the count sees all of it.
+// look finds the unmarked frames and their sizes. Writers set all keys of a frame
+// atomically, so a frame with a count is complete.
 func (s *search) look(cn *conn, some []wire.FrameKey) error {
 	n := 0
 	for _, f := range some {

@@ -13,7 +13,7 @@ import (
 //go:embed group_source.lua
 var groupSourceScript string
 
-// SourceState is what a cluster knows of a source that is mapped for consumer groups.
+// SourceState describes a source that is mapped for consumer groups.
 type SourceState struct {
 	Source  wire.SourceID
 	History int       // how many frames are kept for groups that start later
@@ -55,8 +55,9 @@ func (c *Cluster) ForgetSource(ctx context.Context, source wire.SourceID) error 
 	return c.SetHistory(ctx, source, 0)
 }
 
-// CopyGroups makes the groups of a source collect its frames on another cluster, too. They
-// are held back there until SourceArrived, so that the frames of this cluster come first.
+// CopyGroups prepares a source's move by creating its groups on another cluster. They
+// collect frames there but deliver none until SourceArrived, so that the frames on this
+// cluster come first.
 //
 // Errors: those of JoinGroup.
 func (c *Cluster) CopyGroups(ctx context.Context, source wire.SourceID, to *Cluster) error {
@@ -75,8 +76,8 @@ func (c *Cluster) SourceArrived(ctx context.Context, g wire.GroupName, source wi
 	return err
 }
 
-// RetireSource takes a source out of a group. It does nothing while frames of the source
-// wait or are pending.
+// RetireSource removes a source from a group. It does nothing while the source has waiting
+// or pending frames.
 func (c *Cluster) RetireSource(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
 	_, err := c.number(ctx, fnGroupRetire, []string{string(g), string(source)})
 	return err

@@ -4,7 +4,7 @@
 
 local arrive_ms = 60000 -- how long a group without a name waits for its consumer after a move
 
--- group_sources answers, for each source with a history: its name, the history's length,
+-- group_sources returns, for each source with a history: its name, the history's length,
 -- its newest entry, and how many frames writers and agents announced.
 local function group_sources()
   local all, answer = redis.call('HGETALL', 'framedb:histories'), {}
@@ -29,7 +29,7 @@ local function group_history(keys, args)
   return redis.call('HDEL', 'framedb:histories', source)
 end
 
--- group_export answers name, keep_last and spread of each group of source ARGV[1].
+-- group_export returns name, keep_last and spread of each group of source ARGV[1].
 local function group_export(keys, args)
   local answer = {}
   for _, g in ipairs(redis.call('HKEYS', 'framedb:groups:' .. args[1])) do
@@ -39,7 +39,7 @@ local function group_export(keys, args)
   return answer
 end
 
--- group_import has a group collect the frames of a source that is about to move here.
+-- group_import makes a group collect the frames of a source that is about to move here.
 -- ARGV: S, G, keep_last, spread.
 local function group_import(keys, args)
   local source, g, keep, spread = unpack(args)
@@ -93,7 +93,7 @@ local function weigh(g, sources, spare)
 end
 
 -- group_relieve drops up to ARGV[1] frames of the group that holds the most bytes: the
--- oldest tenth of each of its largest sources. Answers G, the largest source, and how many
+-- oldest tenth of each of its largest sources. Returns G, the largest source, and how many
 -- frames; nothing when none waits.
 local function group_relieve(keys, args)
   local most = weigh('', redis.call('HKEYS', 'framedb:histories'), 1)

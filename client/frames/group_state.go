@@ -12,37 +12,39 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// GroupEnd is a group of a cluster and when it ends.
+// GroupEnd is a group and its remaining lifetime.
 type GroupEnd struct {
 	Group wire.GroupName
-	// In is the time until the group ends because it has no consumer; negative
-	// while it has one.
+	// In is the time until a group without consumers is removed. It is negative while the
+	// group has consumers.
 	In time.Duration
 }
 
-// GroupState is what a cluster knows of one group.
+// GroupState is the state of one group on a cluster.
 type GroupState struct {
 	KeepLast int
 	Spread   bool
 	// Generation changes with the consumers and the sources; see AssignSources.
 	Generation string
 	Consumers  map[string]json.RawMessage // by ID, with Join.Info
-	Sources    []GroupSource              // by name
+	Sources    []GroupSource              // sorted by name
 }
 
-// GroupSource is what a group has of one source. The counters begin with the group.
+// GroupSource is a group's state for one source. The counters start when the group is
+// created.
 type GroupSource struct {
 	Source  wire.SourceID
 	Owner   string // the consumer that gets its frames; empty when there is none
 	Next    string // the consumer that becomes Owner when nothing is pending
 	Waiting int64
-	Oldest  time.Time // when the first waiting frame was taken
+	Oldest  time.Time // capture time of the first waiting frame
 	Pending int64
 	// PendingSince is when the oldest pending frame was delivered.
 	PendingSince time.Time
 	// Newest is when the source's newest frame was announced; zero without one.
 	Newest time.Time
-	// Moved is when the source moved here, as long as it is held back; see CopyGroups.
+	// Moved is when the source moved here. It is set only while deliveries are held back; see
+	// CopyGroups.
 	Moved time.Time
 
 	Acknowledged, Dropped, Failed, Lost, Redelivered, WithoutSize int64
@@ -60,7 +62,7 @@ func (c *Cluster) Groups(ctx context.Context) ([]GroupEnd, error) {
 	return groups, err
 }
 
-// GroupState returns what is known of a group; nothing of one that is not there.
+// GroupState returns the state of a group. The state of an unknown group is empty.
 func (c *Cluster) GroupState(ctx context.Context, g wire.GroupName) (GroupState, error) {
 	reply, err := c.run(ctx, fnGroupList, true, nil, []string{string(g)})
 	answer, _ := reply.([]any)
@@ -150,7 +152,7 @@ func (c *Cluster) readGroupKey(ctx context.Context, command ...string) (reply an
 	return reply, err
 }
 
-// texts are the strings and integers of an answer, as text.
+// texts converts an array reply of strings and integers to strings.
 func texts(reply any) []string {
 	list, _ := reply.([]any)
 	all := make([]string, len(list))
@@ -173,9 +175,9 @@ func pairsOf(list []string) map[string]string {
 	return m
 }
 
-// AssignSources makes consumers the owners of sources, each as soon as no frame of
-// the source is pending; an empty ID is nobody. It reports false, and does nothing,
-// when the group has changed since the generation.
+// AssignSources assigns sources to consumers. Each assignment takes effect once the source
+// has no pending frames. An empty ID unassigns the source. If the group's generation has
+// changed, it does nothing and returns false.
 func (c *Cluster) AssignSources(ctx context.Context, g wire.GroupName, generation string, owners map[wire.SourceID]string) (bool, error) {
 	args := []string{string(g), generation}
 	for _, source := range slices.Sorted(maps.Keys(owners)) {

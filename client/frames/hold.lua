@@ -1,11 +1,11 @@
--- Uses that are added for late consumers, and leases: uses that are given back
--- when their consumer is not heard of for too long.
+-- Additional references and leases. A lease holds references and releases them if its
+-- consumer stops renewing it.
 --
---    framedb:leases      sorted set: a lease's ID by when it lapses, in
+--    framedb:leases      sorted set: lease IDs by expiry time, in
 --                        milliseconds by the master's clock
---    framedb:lease:<ID>  hash: how many uses it holds of each count key
+--    framedb:lease:<ID>  hash: references held, by count key
 --
--- Whatever holds uses stands in both; both are gone with the last use.
+-- Both entries are removed with the lease's last reference.
 
 local leases, lease = 'framedb:leases', 'framedb:lease:'
 
@@ -14,14 +14,14 @@ local function now()
   return t[1] * 1000 + math.floor(t[2] / 1000)
 end
 
--- living is the count if it is above zero.
+-- living returns the count if it is above zero.
 local function living(key)
   local n = redis.call('GET', key)
   if n and (tonumber(n) or 1) > 0 then return n end
 end
 
--- each calls hold(key, by) for each key until one fails: then it calls undo for
--- those before it, and returns the failure. hold returns a result.
+-- each stores the result of hold(key, by) for each key. On a failure it calls undo for the
+-- earlier keys and returns an error reply.
 local function each(keys, groups, results, hold, undo)
   for _, g in ipairs(groups) do
     for i = g.first, g.last do
@@ -45,8 +45,8 @@ end
 
 local function take_off(key, by) redis.call('DECRBY', key, by) end
 
--- retain adds uses to counts above zero. KEYS, ARGV and answer are those of
--- decrement, without sizes; -1 stands for a frame that is gone or going.
+-- retain adds references to positive counts. KEYS, ARGV and the reply are as for
+-- decrement, without sizes. The result for a released frame is -1.
 local function retain(keys, args)
   return once(keys, function(keys)
     local results = {}
@@ -55,16 +55,15 @@ local function retain(keys, args)
   end)
 end
 
--- take has a lease hold uses, and makes it if need be. ARGV: its ID, for how
--- many milliseconds from now, whether uses are added ("1") or, of those that
--- the count has, claimed ("0"), and how many keys a lease may hold; then as
--- retain. -1 also stands for a claim of more than there are.
+-- take adds references to a lease, creating it if necessary. ARGV: the ID, the TTL in
+-- milliseconds, "1" to add references or "0" to claim existing ones, the maximum number of
+-- keys, then as for retain. A claim that exceeds the count yields -1.
 local function take(keys, args)
   return once(keys, function(keys)
     local id, hash, at = args[1], lease .. args[1], now()
     local ends = redis.call('ZSCORE', leases, id)
-    if ends and tonumber(ends) <= at then return redis.error_reply('LAPSED it gives back what it holds') end
-    if redis.call('HLEN', hash) + #keys > tonumber(args[4]) then return redis.error_reply('FULL it holds too many') end
+    if ends and tonumber(ends) <= at then return redis.error_reply('LAPSED lease has expired') end
+    if redis.call('HLEN', hash) + #keys > tonumber(args[4]) then return redis.error_reply('FULL lease holds too many frames') end
     local function claim(key, by)
       local n, held = living(key), redis.call('HGET', hash, key) or 0
       if not n or held + by > n + 0 then return -1 end
@@ -95,8 +94,8 @@ local function take(keys, args)
   end)
 end
 
--- renew has a lease that has not lapsed last for ARGV[2] milliseconds from now.
--- Answers 0 when there is none.
+-- renew sets lease ARGV[1] to expire in ARGV[2] milliseconds. Returns 0 if the lease is
+-- unknown or has expired.
 local function renew(keys, args)
   local ends, at = redis.call('ZSCORE', leases, args[1]), now()
   if not ends or tonumber(ends) <= at then return 0 end
@@ -104,14 +103,14 @@ local function renew(keys, args)
   return 1
 end
 
--- forget takes a lease away that holds nothing.
+-- forget removes a lease if it is empty.
 local function forget(id)
   if redis.call('EXISTS', lease .. id) == 0 then redis.call('ZREM', leases, id) end
 end
 
--- put_back counts down what a lease holds: by as much as is asked for, but no
--- more than it holds. ARGV: its ID, then as decrement, whose answer it gives;
--- -1 also stands for a key of which it holds nothing.
+-- put_back releases references of a lease, never more than it holds. ARGV: the ID, then as
+-- for decrement. The reply is as for decrement, with -1 for keys that the lease does not
+-- hold.
 local function put_back(keys, args)
   return once(keys, function(keys)
     local hash, asked, held, groups, at = lease .. args[1], parse(args, 2), {}, {}, {}
@@ -142,9 +141,8 @@ local function put_back(keys, args)
   end)
 end
 
--- give_back counts down up to max keys of what a lease holds, each once: they
--- leave it in the same step. Returns keys given back, data keys unlinked, and
--- keys still held.
+-- give_back releases up to max count keys and removes them from the lease. Returns the ID,
+-- those keys, their reply as for decrement, and the number of keys still held.
 local function give_back(id, max)
   local hash = lease .. id
   local held, keys, groups, results, gone = redis.call('HRANDFIELD', hash, max, 'WITHVALUES'), {}, {}, {}, 0
@@ -162,23 +160,23 @@ local function give_back(id, max)
   return #keys, gone, redis.call('HLEN', hash)
 end
 
--- release ends a lease: ARGV its ID and for how many keys at once. Answers as
--- give_back; when keys are still held, ask again.
+-- release expires lease ARGV[1] and calls give_back for up to ARGV[2] keys. Call it again
+-- while keys are still held.
 local function release(keys, args)
   redis.call('ZADD', leases, 'XX', 0, args[1])
   return {give_back(args[1], args[2])}
 end
 
--- lapse gives back what leases held that have lapsed, up to ARGV[1] keys of one.
--- Answers its ID, and as give_back; an empty ID when none has.
+-- lapse calls give_back for up to ARGV[1] keys of one expired lease. Returns nil if no
+-- lease has expired.
 local function lapse(keys, args)
   local id = redis.call('ZRANGEBYSCORE', leases, '-inf', now(), 'LIMIT', 0, 1)[1]
   if not id then return {'', 0, 0, 0} end
   return {id, give_back(id, args[1])}
 end
 
--- list answers, for each of up to ARGV[1] leases, its ID, how many milliseconds
--- it lasts, and how many keys it holds; the first to lapse first.
+-- list returns the ID, remaining milliseconds and number of keys of up to ARGV[1] leases,
+-- sorted by expiry.
 local function list(keys, args)
   local all, answer, at = redis.call('ZRANGE', leases, 0, args[1] - 1, 'WITHSCORES'), {}, now()
   for i = 1, #all, 2 do

@@ -10,37 +10,36 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Keys of StoreOnce: what remembers a frame's token, with the key that it was
-// stored under as value, and what remembers how far a lane has come.
+// Prefixes of the Redis keys that StoreOnce uses for deduplication. A token key holds the
+// name of the stored frame. A lane key holds the lane's last position.
 const (
 	FrameTokenPrefix = "framedb:frame:"
 	LanePrefix       = "framedb:lane:"
 )
 
-// Lives of these keys.
+// Lifetimes of the deduplication keys.
 const (
-	// rememberToken is the longest retry of a producer, as for decrements.
+	// rememberToken is how long a producer may retry. It is the same for decrements.
 	rememberToken = 10 * time.Minute
-	// rememberLane is the longest time from a try to store a frame to the next
-	// one by the same lane: frames wait on a disk meanwhile.
+	// rememberLane is how long a lane may retry while its frames wait on disk.
 	rememberLane = 30 * 24 * time.Hour
 )
 
-// maxConflicts is how often a transaction is begun again because somebody else
-// stored one of its frames at the same moment.
+// maxConflicts bounds the attempts of a transaction that conflicts with other writers of
+// the same frames.
 const maxConflicts = 20
 
-// StoreOnce stores the frames of some lanes in one atomic step, each of them
-// once: one whose token was stored in the last ten minutes, or whose place its
-// lane has passed, changes nothing, also when it was read and counted down
-// meanwhile. So it may be, and is, repeated. At most 10,000 pairs and 512 MiB in
-// all. The values are not copied: leave them alone until it returns.
+// StoreOnce atomically stores the frames of several lanes and skips duplicates. A frame is
+// a duplicate if its token was stored in the last ten minutes or its lane has passed its
+// position, even if the frame has since been deleted. The call is therefore idempotent and
+// retries automatically. The limit is 10,000 pairs and 512 MiB. Do not modify the values
+// until it returns.
 //
-// What it costs beside Put is a round trip, and 140 bytes of the master's memory
-// for each frame for ten minutes.
+// Compared with Put, it costs one more round trip, and 140 bytes of Redis memory per frame
+// for ten minutes.
 //
-// Errors: as those of Put; ErrOutcomeUnknown (repeat it), ErrConflict (others
-// store the same frames all the time).
+// Errors: those of Put; ErrOutcomeUnknown (safe to retry), ErrConflict (repeated conflicts
+// with other writers of the same frames).
 func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) ([][]Stored, error) {
 	s, err := newStoring(lanes, opts)
 	if err != nil || len(s.watched) == 0 {
@@ -53,7 +52,7 @@ func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) 
 		s.sent = false
 		err := s.run(cn)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		if err != nil && resp.CodeOf(err) == "" && s.sent {
 			maybe = true
@@ -61,17 +60,17 @@ func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) 
 		return err
 	})
 	if maybe && (errors.Is(err, wire.ErrUnavailable) || ctx.Err() != nil) {
-		err = withCode(wire.CodeOutcomeUnknown, "it may or may not have been done", err)
+		err = withCode(wire.CodeOutcomeUnknown, "the operation may or may not have been applied", err)
 	}
 	return s.results, err
 }
 
-// storing is one StoreOnce.
+// storing holds the state of one StoreOnce call.
 type storing struct {
 	lanes   []Lane
 	opts    PutOptions
 	bytes   int
-	watched []string // lanes' and tokens' keys, lane by lane
+	watched []string // for each lane, its key and then its token keys
 	sent    bool     // the transaction may have been executed
 	results [][]Stored
 }
@@ -84,7 +83,7 @@ func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
 	var all []Pair
 	for i, l := range lanes {
 		if len(l.ID) > 200 {
-			return s, wire.InField("lane", wire.Errorf(wire.CodeInvalidArgument, "its ID has %d bytes: at most 200", len(l.ID)))
+			return s, wire.InField("lane", wire.Errorf(wire.CodeInvalidArgument, "ID of %d bytes exceeds the limit of 200", len(l.ID)))
 		}
 		if len(l.Frames) == 0 {
 			continue
@@ -103,8 +102,7 @@ func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
 	return s, err
 }
 
-// run looks which frames are new and stores those, unless somebody stored one
-// of them in between; then it looks again.
+// run stores the new frames in an optimistic transaction and retries on conflicts.
 func (s *storing) run(cn *conn) error {
 	for range maxConflicts {
 		known, err := s.look(cn)
@@ -116,7 +114,7 @@ func (s *storing) run(cn *conn) error {
 			return err
 		}
 	}
-	return final{wire.Errorf(wire.CodeConflict, "others store the same frames at the same time, again and again")}
+	return final{wire.Errorf(wire.CodeConflict, "too many conflicts with other writers of the same frames; retry later")}
 }
 
 // look watches the keys and reads them.
@@ -141,11 +139,11 @@ func (s *storing) look(cn *conn) ([]any, error) {
 	return known, err
 }
 
-// writes are what one transaction changes.
+// writes collects the changes of one transaction.
 type writes struct {
-	plain  []Pair      // to stay for ever
-	frames []LaneFrame // new ones
-	lanes  []laneWrite // those that move on
+	plain  []Pair      // pairs without a TTL
+	frames []LaneFrame // new frames
+	lanes  []laneWrite // new lane positions
 	known  []knownFrame
 }
 
@@ -154,17 +152,16 @@ type laneWrite struct {
 	seq LaneSeq
 }
 
-// knownFrame is one of no lane that was stored before: its token is remembered
-// anew.
+// knownFrame is a duplicate in a lane without an ID. Its token's expiry is renewed.
 type knownFrame struct {
 	token FrameToken
 	frame string
 }
 
-// plan fills results from what is known, and returns what is to be written.
+// plan fills s.results from the values of the watched keys and returns the writes.
 func (s *storing) plan(known []any) writes {
 	var w writes
-	first := map[FrameToken]string{} // of this transaction
+	first := map[FrameToken]string{} // tokens seen in this transaction
 	for i, l := range s.lanes {
 		if len(l.Frames) == 0 {
 			continue
@@ -213,11 +210,11 @@ func (w *writes) add(f LaneFrame) {
 	}
 }
 
-// store executes the writes as one transaction; done is false when a key that
-// was watched has changed, and nothing was stored.
+// store executes the writes as one transaction. If a watched key has changed, nothing is
+// stored and done is false.
 //
-// It always writes something: WAIT is promised to speak of what its connection
-// wrote (Redis 7.0 counts all writes before it), and has to for duplicates, too.
+// It writes something even if all frames are duplicates, because WAIT is only guaranteed
+// to cover writes of its own connection (Redis 7.0 covers all earlier writes).
 func (s *storing) store(cn *conn, w writes) (done bool, err error) {
 	queued := w.send(cn)
 	s.sent = true
@@ -241,7 +238,7 @@ func (s *storing) store(cn *conn, w writes) (done bool, err error) {
 			return false, err
 		}
 		if n, _ := n.(int64); done && refused == nil && n < int64(s.opts.Replicas) {
-			s.sent = false // it is known
+			s.sent = false // the outcome is known
 			return false, tooFewReplicas(n, s.opts)
 		}
 	}
@@ -290,7 +287,7 @@ func (w *writes) send(cn *conn) (queued int) {
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// executed reads the answers to a transaction of so many commands.
+// executed reads the replies to a transaction of queued commands.
 func executed(cn *conn, queued int) (done bool, err error) {
 	var refused error
 	for range 1 + queued {
@@ -312,7 +309,7 @@ func executed(cn *conn, queued int) (done bool, err error) {
 	answers, _ := reply.([]any)
 	for _, a := range answers {
 		if e, failed := a.(resp.Error); failed {
-			return false, final{withCode(wire.CodeInternal, "Redis refuses a part", e)}
+			return false, final{withCode(wire.CodeInternal, "Redis rejected part of the transaction", e)}
 		}
 	}
 	return reply != nil, nil

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// FrameToken names a frame and its bytes, so that it is stored once.
+// FrameToken is an idempotency key that identifies a frame and its data.
 type FrameToken [16]byte
 
 func (t FrameToken) key() string {
 	return FrameTokenPrefix + base64.RawURLEncoding.EncodeToString(t[:])
 }
 
-// LaneSeq is a place in the order of a lane: epochs first. Each frame of a lane
-// has a greater one than those before it; a place is never used for another.
+// LaneSeq is a position in a lane, ordered by Epoch and then by N. Positions must increase
+// from frame to frame and must never be reused.
 type LaneSeq struct{ Epoch, N uint64 }
 
 // After reports whether s comes after o.
@@ -27,7 +27,7 @@ func (s LaneSeq) String() string {
 	return strconv.FormatUint(s.Epoch, 10) + "." + strconv.FormatUint(s.N, 10)
 }
 
-// parseLaneSeq reads what String gives; anything else is the zero place.
+// parseLaneSeq is the inverse of String. It returns zero for invalid text.
 func parseLaneSeq(text string) LaneSeq {
 	a, b, _ := strings.Cut(text, ".")
 	epoch, err := strconv.ParseUint(a, 10, 64)
@@ -38,27 +38,26 @@ func parseLaneSeq(text string) LaneSeq {
 	return LaneSeq{epoch, n}
 }
 
-// Lane is frames that one writer stores in order. A lane has one writer, which
-// waits for one StoreOnce before the next. One without an ID is no such order:
-// anybody's frames, which only their tokens keep from being stored twice.
+// Lane is an ordered sequence of frames from a single writer, whose StoreOnce calls must
+// not overlap. A lane without an ID is unordered, and only tokens deduplicate its frames.
 type Lane struct {
-	ID     string // of the writer; at most 200 bytes
+	ID     string // identifies the writer; at most 200 bytes
 	Frames []LaneFrame
 }
 
 // LaneFrame is one frame of a lane.
 type LaneFrame struct {
-	Seq   LaneSeq // of no use without Lane.ID
+	Seq   LaneSeq // ignored without Lane.ID
 	Frame string  // P__n
 	Token FrameToken
-	// Pairs are the data and the count; they appear in one step.
+	// Pairs holds the data keys and the count key, which are stored atomically.
 	Pairs []Pair
-	TTL   time.Duration // 0 is for ever
+	TTL   time.Duration // 0 means no expiry
 }
 
-// Stored is what became of a LaneFrame.
+// Stored is the result for one [LaneFrame].
 type Stored struct {
-	// Frame is the key that it was stored under; of a duplicate, the first one's.
+	// Frame is the name of the stored frame. For a duplicate, it names the original.
 	Frame     string
 	Duplicate bool
 }

@@ -8,19 +8,18 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// LeaseID names a lease: one consumer's, for as long as it lives. It is unique
-// among the consumers of a cluster. 1 to 128 printable ASCII characters.
+// LeaseID names a consumer's lease: 1 to 128 printable ASCII characters, unique within the
+// cluster.
 type LeaseID string
 
-// Bounds of leases.
+// Limits of leases.
 const (
 	MinLease = time.Second
 	MaxLease = 24 * time.Hour
-	// maxLeased bounds the frames that one lease holds: it is given back in
-	// pieces, and costs the master some 100 bytes a frame.
+	// maxLeased bounds the frames of one lease. Each costs the master about 100 bytes.
 	maxLeased = 100_000
-	// lapseAtOnce bounds what one step gives back: about a millisecond.
-	lapseAtOnce = 500
+	// releaseAtOnce bounds the frames that one step releases.
+	releaseAtOnce = 500
 )
 
 // Validate returns an ErrInvalidArgument when the ID is empty, too long or not
@@ -32,29 +31,27 @@ func (id LeaseID) Validate() error {
 	return nil
 }
 
-// Take is what a lease takes.
+// Take holds the arguments of [Cluster.TakeLease].
 type Take struct {
 	Lease LeaseID
-	// For is how long the lease lasts from now on (MinLease to MaxLease).
+	// For is the time until the lease expires (MinLease to MaxLease).
 	For  time.Duration
 	Uses []Use
-	// Add adds the uses to the counts, as Retain does. Without it they are
-	// claimed: the writer counted them for this consumer when it wrote the
-	// frame. Claim no others: they would be given back, too.
+	// Add increases the reference counts, as Retain does. By default, the lease claims
+	// references that the writer already counted for this consumer. Do not claim those of
+	// other consumers, because the lease would release them too.
 	Add bool
 }
 
-// TakeLease has a lease hold uses, in one atomic step; the lease is made at its
-// first one, and lasts For from now on. What it holds is counted down by
-// PutBack, or by itself when it lapses or is released: each use once. A use
-// that is counted down by Decrement as well counts twice.
+// TakeLease atomically adds references to a lease, creating it if necessary, and sets it
+// to expire after t.For. Each reference is released exactly once: by PutBack, by
+// ReleaseLease or on expiry. Do not also call Decrement for it.
 //
-// A lease is state of the master's Redis beside the counts, replicated as they
-// are: what a failover takes back of one, it takes back of the other.
+// Leases are stored and replicated with the counts, so the two stay consistent across a
+// failover.
 //
-// Errors: those of Retain; ErrConflict (it has lapsed and gives back what it
-// holds, which takes a moment), ErrTooLarge (it would hold more than 100,000
-// frames); Field is "lease".
+// Errors: those of Retain; ErrConflict (the lease has expired and is still being released)
+// and ErrTooLarge (it would hold more than 100,000 frames), both with Field "lease".
 func (c *Cluster) TakeLease(ctx context.Context, token wire.RequestID, t Take) ([]Used, error) {
 	if err := checkLease(t.Lease, t.For); err != nil {
 		return nil, err
@@ -63,29 +60,28 @@ func (c *Cluster) TakeLease(ctx context.Context, token wire.RequestID, t Take) (
 	if t.Add {
 		add = "1"
 	}
-	args := []string{string(t.Lease), inMilliseconds(t.For), add, strconv.Itoa(maxLeased)}
+	args := []string{string(t.Lease), milliseconds(t.For), add, strconv.Itoa(maxLeased)}
 	return c.use(ctx, fnTake, token, t.Uses, args)
 }
 
-// RenewLease has a lease last d from now on. It may be repeated.
+// RenewLease sets a lease to expire d from now. It is safe to retry.
 //
-// Errors: ErrNotFound (there is none that holds something: it was never taken,
-// all was put back, or it has lapsed), ErrInvalidArgument, ErrUnavailable, ctx's.
+// Errors: ErrNotFound (the lease does not exist, is empty or has expired),
+// ErrInvalidArgument.
 func (c *Cluster) RenewLease(ctx context.Context, id LeaseID, d time.Duration) error {
 	if err := checkLease(id, d); err != nil {
 		return err
 	}
-	reply, err := c.run(ctx, fnRenew, true, nil, []string{string(id), inMilliseconds(d)})
+	reply, err := c.run(ctx, fnRenew, true, nil, []string{string(id), milliseconds(d)})
 	if err == nil && reply != int64(1) {
-		err = wire.InField("lease", wire.Errorf(wire.CodeNotFound, "%q holds nothing: it lapsed, or all was put back", id))
+		err = wire.InField("lease", wire.Errorf(wire.CodeNotFound, "%q holds nothing: it has expired or all its frames were released", id))
 	}
 	return err
 }
 
-// PutBack counts frames down that a lease holds, in one atomic step, by no more
-// than it holds of each. Results, token, sizes and bounds are as in Decrement;
-// a frame of which it holds nothing is missing, also when there is one: its
-// uses were given back when the lease lapsed, and nothing is counted twice.
+// PutBack atomically releases references of a lease, never more than it holds. Results,
+// token, sizes and limits are as for [Cluster.Decrement]. A frame that the lease does not
+// hold, for example after expiry, is left unchanged and reported as missing.
 //
 // Errors: those of Decrement.
 func (c *Cluster) PutBack(ctx context.Context, token wire.RequestID, id LeaseID, batch []wire.Decrement) ([]wire.Decremented, error) {
@@ -95,26 +91,26 @@ func (c *Cluster) PutBack(ctx context.Context, token wire.RequestID, id LeaseID,
 	return c.batch(ctx, fnPutBack, "decrements", token, batch, []string{string(id)})
 }
 
-// GivenBack is what leases gave back.
+// GivenBack reports what a lease released.
 type GivenBack struct {
-	Lease   LeaseID // "" when none has lapsed
-	Frames  int64   // whose uses were counted down, or that were gone
-	Deleted int64   // data keys that were unlinked with counts that came to zero
-	Held    int64   // frames that it still holds
+	Lease   LeaseID // "" if no lease has expired
+	Frames  int64   // frames that were released or were already gone
+	Deleted int64   // data keys deleted because their count reached zero
+	Held    int64   // frames that the lease still holds
 }
 
-// ReleaseLease gives back all that a lease holds and ends it; it may be
-// repeated. When it fails in the middle, the rest is given back as that of a
-// lease that lapsed. One that there is not holds nothing.
+// ReleaseLease releases all references of a lease and removes it. It is idempotent and
+// accepts unknown leases. If it fails midway, the lease counts as expired and the
+// cluster's owner releases the rest.
 //
-// Errors: as for any call, and ErrInvalidArgument, ErrOutcomeUnknown.
+// Errors: ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Cluster) ReleaseLease(ctx context.Context, id LeaseID) (GivenBack, error) {
 	all := GivenBack{Lease: id}
 	if err := id.Validate(); err != nil {
 		return all, wire.InField("lease", err)
 	}
 	for {
-		reply, err := c.run(ctx, fnRelease, true, nil, []string{string(id), strconv.Itoa(lapseAtOnce)})
+		reply, err := c.run(ctx, fnRelease, true, nil, []string{string(id), strconv.Itoa(releaseAtOnce)})
 		if err != nil {
 			return all, err
 		}
@@ -127,13 +123,12 @@ func (c *Cluster) ReleaseLease(ctx context.Context, id LeaseID) (GivenBack, erro
 	}
 }
 
-// LapseLease gives back a part, up to 500 frames, of what one lease holds that
-// has lapsed. Call it until Lease is empty. Any number of callers may: each use
-// is given back once.
+// LapseLease releases up to 500 frames of one expired lease. Call it until the result's
+// Lease is empty. Concurrent callers are safe: each reference is released once.
 //
-// Errors: as for any call, and ErrOutcomeUnknown.
+// Errors: ErrOutcomeUnknown.
 func (c *Cluster) LapseLease(ctx context.Context) (GivenBack, error) {
-	reply, err := c.run(ctx, fnLapse, true, nil, []string{strconv.Itoa(lapseAtOnce)})
+	reply, err := c.run(ctx, fnLapse, true, nil, []string{strconv.Itoa(releaseAtOnce)})
 	if err != nil {
 		return GivenBack{}, err
 	}
@@ -146,18 +141,17 @@ func (c *Cluster) LapseLease(ctx context.Context) (GivenBack, error) {
 	return GivenBack{Lease: LeaseID(id), Frames: some[0], Deleted: some[1], Held: some[2]}, nil
 }
 
-// Lease is one that holds something.
+// Lease describes a lease that holds references.
 type Lease struct {
 	ID LeaseID `json:"id"`
-	// Left is how long it lasts; 0 has lapsed.
+	// Left is the time until expiry. It is 0 for an expired lease.
 	Left   time.Duration `json:"left"`
-	Frames int64         `json:"frames"` // of which it holds uses
+	Frames int64         `json:"frames"` // number of frames held
 }
 
-// Leases returns up to limit leases (1 to wire.MaxPage), the first to lapse
-// first.
+// Leases returns up to limit leases (1 to wire.MaxPage), sorted by expiry.
 //
-// Errors: as for any call, and ErrInvalidArgument.
+// Errors: ErrInvalidArgument.
 func (c *Cluster) Leases(ctx context.Context, limit int) ([]Lease, error) {
 	if limit < 1 || limit > wire.MaxPage {
 		return nil, wire.InField("limit", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", limit, wire.MaxPage))
@@ -186,9 +180,8 @@ func checkLease(id LeaseID, d time.Duration) error {
 	return nil
 }
 
-func inMilliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-
-// numbers are the first n integers of a reply; what is none is 0.
+// numbers returns the first n elements of an array reply. Missing and non-integer elements
+// are 0.
 func numbers(reply any, n int) []int64 {
 	list, _ := reply.([]any)
 	all := make([]int64, n)

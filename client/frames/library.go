@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// library is a set of functions that one server has. Its name has its version
-// in it, and so have its functions: agents and clients of two versions must not
-// replace each other's. Raise it with every change of one of its .lua files.
+// library is a Redis function library. The names of the library and its functions include
+// the version, so that clients of different versions can share a server. Raise the version
+// whenever the behavior of its Lua code changes.
 type library struct {
 	name, version string
 	script        func() string
@@ -39,7 +39,7 @@ var queueScript string
 //go:embed sweep.lua
 var sweepScript string
 
-// function is one of the library, by its name in Lua.
+// function is the Lua name of a library function.
 type function string
 
 const (
@@ -63,11 +63,11 @@ func functions() []function {
 		fnLapse, fnLeases, fnWaiting, fnSettle, fnReject, fnDelete, fnBury}
 }
 
-// whenFull reports whether it may run when memory is full. What takes something
-// away may: then most of all.
+// whenFull reports whether f may run when Redis is out of memory. Functions that free
+// memory must.
 func (f function) whenFull() bool { return f != fnRetain && f != fnTake }
 
-// library is the one that has the function.
+// library returns the library that contains f.
 func (f function) library() *library {
 	if strings.HasPrefix(string(f), "group_") {
 		return groupLibrary
@@ -75,10 +75,10 @@ func (f function) library() *library {
 	return countLibrary
 }
 
-// registered is the name by which FCALL knows it.
+// registered returns the name of f for FCALL.
 func (f function) registered() string { return "framedb_" + string(f) + "_" + f.library().version }
 
-// registration registers it, in Lua.
+// registration returns the Lua statement that registers f.
 func (f function) registration() string {
 	flags := ""
 	switch {
@@ -92,7 +92,7 @@ func (f function) registration() string {
 
 func script() string { return countScript + holdScript + queueScript + sweepScript }
 
-// code is what Redis loads.
+// code returns the source for FUNCTION LOAD.
 func (l *library) code() string {
 	var b strings.Builder
 	b.WriteString("#!lua name=" + l.registered() + "\n" + l.script())
@@ -102,19 +102,19 @@ func (l *library) code() string {
 	return b.String()
 }
 
-// evalCode is the function for EVAL, for a server that is too full to load it.
+// evalCode returns f as an EVAL script, for a server that is too full to load the library.
 func (f function) evalCode() string {
 	return "#!lua flags=allow-oom\n" + f.library().script() + "return " + string(f) + "(KEYS, ARGV)\n"
 }
 
-// invoke calls the function by do, which gets FCALL or EVAL and what to call,
-// and loads the library where the server does not have it.
+// invoke calls f and loads its library if necessary. do sends the command: FCALL with a
+// name, or EVAL with a script.
 func invoke[T any](cn *conn, f function, do func(command, what string) (T, error)) (T, error) {
 	answer, err := do("FCALL", f.registered())
 	if resp.CodeOf(err) != "ERR" {
 		return answer, refused(err)
 	}
-	// It is not there, or was not a moment ago: another client may load it now.
+	// The function was missing, though another client may have loaded it since.
 	switch err := load(cn, f.library()); {
 	case resp.CodeOf(err) == "OOM" && f.whenFull():
 		answer, err := do("EVAL", f.evalCode())
@@ -126,7 +126,7 @@ func invoke[T any](cn *conn, f function, do func(command, what string) (T, error
 	return answer, refused(err)
 }
 
-// load loads the library where the server does not have it.
+// load loads the library unless the server already has it.
 func load(cn *conn, l *library) error {
 	there, err := cn.Do("FUNCTION", "LIST", "LIBRARYNAME", l.registered())
 	if list, _ := there.([]any); err != nil || len(list) > 0 {
@@ -136,25 +136,24 @@ func load(cn *conn, l *library) error {
 	return err
 }
 
-// refused gives the functions' own refusals their codes.
+// refused converts the error replies of the Lua functions to wire errors.
 func refused(err error) error {
 	switch resp.CodeOf(err) {
 	case "BADCOUNT":
 		key := strings.TrimPrefix(err.Error(), "BADCOUNT ")
-		return final{wire.InField(key, wire.Errorf(wire.CodeInvalidArgument, "the count is no integer; nothing was changed"))}
+		return final{wire.InField(key, wire.Errorf(wire.CodeInvalidArgument, "the count is not an integer; nothing was changed"))}
 	case "LAPSED":
-		return final{wire.InField("lease", wire.Errorf(wire.CodeConflict, "it has lapsed and still gives back what it holds: take another one, or try again"))}
+		return final{wire.InField("lease", wire.Errorf(wire.CodeConflict, "lease has expired and its frames are still being released; retry or use another lease"))}
 	case "FULL":
-		return final{wire.InField("lease", wire.Errorf(wire.CodeTooLarge, "it would hold more than %d frames: put some back, or take another one", maxLeased))}
+		return final{wire.InField("lease", wire.Errorf(wire.CodeTooLarge, "lease would hold more than %d frames; release some or use another lease", maxLeased))}
 	}
 	return refusedByGroup(err)
 }
 
-// maxReply bounds a string in an answer: an entry of a queue.
+// maxReply bounds a string in a reply. The longest strings are queue entries.
 const maxReply = 64 << 20
 
-// run calls a function whose answer is read as it comes. With repeatable
-// it is called again when an answer is lost.
+// run calls f and returns its reply. If repeatable is set, it retries after a lost reply.
 func (c *Cluster) run(ctx context.Context, f function, repeatable bool, keys, args []string) (any, error) {
 	var reply any
 	err := c.counted(ctx, repeatable, func(cn *conn) (err error) {
@@ -179,15 +178,15 @@ func (c *Cluster) run(ctx context.Context, f function, repeatable bool, keys, ar
 	return reply, err
 }
 
-// counted is do for what must be known to have been done or not: when an
-// attempt was sent and not answered, a failure says so.
+// counted is like do, but fails with ErrOutcomeUnknown if any attempt was sent and got no
+// reply.
 func (c *Cluster) counted(ctx context.Context, repeatable bool, op func(*conn) error) error {
 	maybe := false
 	err := c.do(ctx, repeatable, func(cn *conn) error {
 		end := cn.Within(ctx, stall)
 		err := op(cn)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		if err != nil && resp.CodeOf(err) == "" && cn.Sent() && !isFinal(err) {
 			maybe = true
@@ -195,7 +194,7 @@ func (c *Cluster) counted(ctx context.Context, repeatable bool, op func(*conn) e
 		return err
 	})
 	if maybe && (errors.Is(err, wire.ErrUnavailable) || ctx.Err() != nil) {
-		err = withCode(wire.CodeOutcomeUnknown, "it may or may not have been done", err)
+		err = withCode(wire.CodeOutcomeUnknown, "the operation may or may not have been applied", err)
 	}
 	return err
 }

@@ -20,32 +20,32 @@ import (
 
 const (
 	dialTimeout = time.Second
-	// stall bounds the time in which nothing comes from the master.
+	// stall is how long the master may be silent during a command.
 	stall = 5 * time.Second
 )
 
-// errNotMaster is returned when a new connection leads to another server than
-// the one that was resolved, or to one that is no master any more.
+// errNotMaster is returned when a new connection reaches a different process than the
+// resolved master, or one that was demoted.
 var errNotMaster = errors.New("the Redis master has restarted or changed; retry to reach the current one")
 
-// errClosed is returned by a link that was given up.
-var errClosed = errors.New("the connection to the master was given up")
+// errClosed is returned by a closed link.
+var errClosed = errors.New("the connection to the master was closed")
 
-// link is the way to one master: a bounded pool of connections, each of which
-// was checked to lead to the same running server.
+// link is a bounded pool of connections to one master. All of them are verified to reach
+// the same server process.
 type link struct {
 	master   wire.Endpoint
 	socket   string // the unix socket that is used; "" is TCP
-	runID    string // of the server process; "" accepts any
+	runID    string // identifies the server process
 	password string
 	slots    chan struct{} // one element for each connection that is in use
 
-	// lost is set when the plain client cannot reach the master anew: another
-	// process answers at its address, or none. The Cluster then looks for it.
+	// lost is set when the go-redis client fails to open a connection to this process. The
+	// Cluster then resolves the master again.
 	lost atomic.Bool
 
 	mu     sync.Mutex
-	idle   []*conn // last used last
+	idle   []*conn // most recently used last
 	inUse  map[*conn]struct{}
 	closed bool
 	rdb    *redis.Client
@@ -54,7 +54,7 @@ type link struct {
 // conn is a pooled connection.
 type conn struct {
 	*resp.Conn
-	spoiled bool // replies are outstanding: not to be used again
+	broken bool // has unread replies and must not be reused
 }
 
 func newLink(master wire.Endpoint, socket, password string, size int) *link {
@@ -129,11 +129,11 @@ func (l *link) use(cn *conn) error {
 	return nil
 }
 
-// put gives a connection back; one that is not good is closed.
+// put returns a connection to the pool, or closes it if it cannot be reused.
 func (l *link) put(cn *conn, good bool) {
 	l.mu.Lock()
 	delete(l.inUse, cn)
-	if good && !cn.spoiled && !l.closed {
+	if good && !cn.broken && !l.closed {
 		cn.Rest()
 		l.idle = append(l.idle, cn)
 	} else {
@@ -143,8 +143,8 @@ func (l *link) put(cn *conn, good bool) {
 	<-l.slots
 }
 
-// close gives the link up. Connections in use are closed when they come back,
-// or at once with now.
+// close closes the link. Connections in use are closed when they are returned, or
+// immediately if now is set.
 func (l *link) close(now bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -164,8 +164,7 @@ func (l *link) close(now bool) {
 	}
 }
 
-// dial connects, and asks the server whether it is a master and which process
-// it is.
+// dial connects, verifies that the server is a master and returns its run ID.
 func (l *link) dial(ctx context.Context) (*conn, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -200,9 +199,8 @@ func infoField(info, name string) string {
 	return ""
 }
 
-// client makes the plain client at first use. It has connections of its own,
-// at most four, checked like the others. When one cannot be made, the link is
-// lost.
+// client returns the go-redis client, creating it on first use. It has its own pool of
+// four connections, verified like the others.
 func (l *link) client() (*redis.Client, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,30 +222,29 @@ func (l *link) client() (*redis.Client, error) {
 			WriteTimeout:             stall,
 			ContextTimeoutEnabled:    true,
 			PoolSize:                 4,
-			PipelinePoolSize:         -1, // pipelines have no connections beside them
-			MaxActiveConns:           64, // beside the pool: one for each subscription
-			OnConnect:                func(ctx context.Context, cn *redis.Conn) error { return l.judge(ctx, l.check(ctx, cn)) },
+			PipelinePoolSize:         -1, // no separate pool for pipelines
+			MaxActiveConns:           64, // each subscription needs one outside the pool
+			OnConnect:                func(ctx context.Context, cn *redis.Conn) error { return l.noteDial(ctx, l.check(ctx, cn)) },
 		}
 		dial := redis.NewDialer(opts)
 		opts.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, network, addr)
-			return conn, l.judge(ctx, err)
+			return conn, l.noteDial(ctx, err)
 		}
 		l.rdb = redis.NewClient(opts)
 	}
 	return l.rdb, nil
 }
 
-// judge gives back the error of a new connection, and takes the link for lost
-// unless the caller's time was over.
-func (l *link) judge(ctx context.Context, err error) error {
+// noteDial marks the link as lost if connecting failed while ctx was live. It returns err.
+func (l *link) noteDial(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() == nil {
 		l.lost.Store(true)
 	}
 	return err
 }
 
-// check is what dial asks, for the plain client.
+// check verifies the role and run ID of a new go-redis connection.
 func (l *link) check(ctx context.Context, cn *redis.Conn) error {
 	role, err := cn.Do(ctx, "ROLE").Slice()
 	if err != nil {

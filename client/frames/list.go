@@ -16,7 +16,7 @@ import (
 // time.
 const scanCount = "1000"
 
-// defaultList is the limit of a List that asks for none.
+// defaultList is the default limit of List.
 const defaultList = 1000
 
 // List returns frames of a source in the order of their keys, at most limit
@@ -25,7 +25,7 @@ const defaultList = 1000
 // once. The first, second and last page scan every key of the cluster, in small
 // steps; the pages between them reuse the second scan.
 //
-// Errors: ErrInvalidArgument (source, cursor or limit), ErrUnavailable, ctx's.
+// Errors: ErrInvalidArgument (source, cursor or limit), ErrUnavailable.
 func (c *Cluster) List(ctx context.Context, source wire.SourceID, cursor string, limit int) ([]wire.FrameInfo, string, error) {
 	after, err := checkList(source, cursor, limit)
 	if err != nil {
@@ -112,7 +112,7 @@ func (l *listing) scan(ctx context.Context, cn *conn) error {
 		end := cn.Within(ctx, stall)
 		reply, err := cn.Do("SCAN", at, "MATCH", pattern, "COUNT", scanCount)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 			if err == nil {
 				err = ctx.Err()
 			}
@@ -137,15 +137,14 @@ func (l *listing) scan(ctx context.Context, cn *conn) error {
 	}
 }
 
-// describe asks for the counts and the lengths. Frames that have gone in the
-// meantime are left out.
+// describe reads the counts and lengths. It omits frames that were deleted since the scan.
 func (p *page) describe(ctx context.Context, cn *conn) ([]wire.FrameInfo, error) {
 	infos := []wire.FrameInfo{}
 	for part := range slices.Chunk(p.frames, 256) {
 		end := cn.Within(ctx, stall)
 		some, err := p.describePart(cn, part)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 			if err == nil {
 				err = ctx.Err()
 			}
@@ -201,7 +200,7 @@ func (p *page) describePart(cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, e
 	return infos, nil
 }
 
-// shortReply reads an integer or a short text; an error reply is nil.
+// shortReply reads an integer or a short string. It returns nil for an error reply.
 func shortReply(cn *conn) (any, error) {
 	reply, err := cn.Reply(64)
 	if resp.CodeOf(err) != "" {

@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// decodeCounts reads a MessagePack array of want integers. Lua's numbers become
-// integers of any width; from 2^53 on framedb.lua gives text.
+// decodeCounts decodes a MessagePack array of want integers of any width. framedb.lua
+// encodes values of 2^53 and above as strings.
 func decodeCounts(b []byte, want int) ([]int64, error) {
 	n, b, err := arrayLength(b)
 	if err != nil {
@@ -31,7 +31,7 @@ func decodeCounts(b []byte, want int) ([]int64, error) {
 }
 
 func badAnswer(format string, args ...any) error {
-	return final{wire.Errorf(wire.CodeInternal, "the decrement function answers "+format, args...)}
+	return final{wire.Errorf(wire.CodeInternal, "invalid reply from the Redis function: "+format, args...)}
 }
 
 func arrayLength(b []byte) (int, []byte, error) {
@@ -49,7 +49,7 @@ func arrayLength(b []byte) (int, []byte, error) {
 // text reads an integer of n characters.
 func text(b []byte, n int) (int64, []byte, error) {
 	if len(b) < n {
-		return 0, nil, badAnswer("half a count")
+		return 0, nil, badAnswer("truncated count")
 	}
 	count, err := strconv.ParseInt(string(b[:n]), 10, 64)
 	if err != nil {
@@ -58,7 +58,7 @@ func text(b []byte, n int) (int64, []byte, error) {
 	return count, b[n:], nil
 }
 
-// integer reads the one at the head of b and returns what follows.
+// integer decodes the first integer in b and returns the remaining bytes.
 func integer(b []byte) (int64, []byte, error) {
 	if len(b) == 0 {
 		return 0, nil, badAnswer("too few counts")
@@ -74,7 +74,7 @@ func integer(b []byte) (int64, []byte, error) {
 	}
 	width := 1 << (kind & 3)
 	if len(rest) < width {
-		return 0, nil, badAnswer("half a count")
+		return 0, nil, badAnswer("truncated count")
 	}
 	var u uint64
 	for _, c := range rest[:width] {

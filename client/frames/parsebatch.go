@@ -11,16 +11,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// ParseBatch reads a batch as it stands in a queue, in JSON, in one of
+// ParseBatch parses a queued batch of decrements in one of these JSON forms:
 //
 //	{"token": "…", "decrements": [{"key": "ref__P__n", "by": 1, "sizes": ["8x8"]}, …]}
 //	{"ref__P__n": [1, ["8x8"]], …}
 //	{"keys": {"ref__P__n": [1, ["8x8"]], …}}
 //
-// The token may be absent, and so may sizes: then all go. The others are what
-// decr_batch_keys of the first FrameDB's client takes, and what it hands on.
+// The token is optional. Omitting the sizes deletes all sizes. The last two forms are the
+// input and output of decr_batch_keys in the original FrameDB client.
 //
-// Errors: ErrInvalidArgument, ErrMalformed, ErrTooLarge; Field names the place.
+// Errors: ErrInvalidArgument, ErrTooLarge, or an error with CodeMalformed. Field names the
+// invalid part.
 func ParseBatch(text string) (wire.RequestID, []wire.Decrement, error) {
 	var fields map[string]json.RawMessage
 	if err := decodeJSON(text, &fields); err != nil {
@@ -49,7 +50,7 @@ func ParseBatch(text string) (wire.RequestID, []wire.Decrement, error) {
 		err = checkDecrements("decrements", token, batch)
 	}
 	if err == nil && len(batch) == 0 {
-		err = wire.InField("decrements", wire.Errorf(wire.CodeInvalidArgument, "there are none: give 1 to %d", wire.MaxDecrements))
+		err = wire.InField("decrements", wire.Errorf(wire.CodeInvalidArgument, "the batch is empty: give 1 to %d", wire.MaxDecrements))
 	}
 	if err != nil {
 		return "", nil, err
@@ -57,7 +58,7 @@ func ParseBatch(text string) (wire.RequestID, []wire.Decrement, error) {
 	return token, batch, nil
 }
 
-// pairs reads {"key": [by, [sizes]]}, in the order of the keys.
+// pairs parses {"key": [by, [sizes]]} and sorts the result by key.
 func pairs(fields map[string]json.RawMessage) ([]wire.Decrement, error) {
 	batch := make([]wire.Decrement, 0, len(fields))
 	for key, raw := range fields {
@@ -85,11 +86,11 @@ func decodeJSON(text string, into any) error {
 	err := d.Decode(into)
 	if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("there is something behind it")
+			err = errors.New("unexpected data after the value")
 		}
 	}
 	if err != nil {
-		return wire.Errorf(wire.CodeMalformed, "it is not the JSON that is due: %v", err)
+		return wire.Errorf(wire.CodeMalformed, "invalid JSON for a batch: %v", err)
 	}
 	return nil
 }

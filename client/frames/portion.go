@@ -9,21 +9,21 @@ import (
 	"github.com/framedb/framedb/client/internal/resp"
 )
 
-// bytesAtOnce bounds the answer to one MGET, unless it is one value. Redis makes
-// the whole answer before it sends it, and counts it as used memory: when that
-// exceeds maxmemory, Redis refuses writes or evicts frames.
+// bytesAtOnce bounds the reply to an MGET of several keys. Redis builds the whole reply
+// before sending it and counts it as used memory. Above maxmemory, it would refuse writes
+// or evict frames.
 const bytesAtOnce = 1 << 20
 
-// maxKinds bounds what lengths remembers, some 100 KB.
+// maxKinds limits the cache of lengths to about 100 KB.
 const maxKinds = 1000
 
-// lengths remembers how long the values of a source and size are.
+// lengths estimates the value length for each source and size.
 type lengths struct {
 	mu    sync.RWMutex
 	kinds map[kind]*atomic.Int64
 }
 
-// kind is what frames of about one length have in common.
+// kind identifies frames that usually have similar lengths.
 type kind struct{ source, size string }
 
 func kindOf(key string) kind {
@@ -34,7 +34,7 @@ func kindOf(key string) kind {
 	return kind{source, rest[strings.LastIndexByte(rest, '_')+1:]}
 }
 
-// of gives the estimate for a kind, 0 when there is none.
+// of returns the estimate for a kind, which is 0 if unknown.
 func (l *lengths) of(k kind) *atomic.Int64 {
 	l.mu.RLock()
 	n := l.kinds[k]
@@ -69,7 +69,7 @@ func (l *lengths) walk(keys []string, f func(i int, estimate *atomic.Int64) bool
 	}
 }
 
-// learn follows longer values at once, and shorter ones slowly.
+// learn updates the estimates. They rise immediately and fall slowly.
 func (l *lengths) learn(keys []string, frames []Frame) {
 	l.walk(keys, func(i int, estimate *atomic.Int64) bool {
 		if n, was := int64(len(frames[i].Data)), estimate.Load(); n > was {
@@ -93,9 +93,9 @@ func (l *lengths) small(keys []string) bool {
 	return known
 }
 
-// portions divides the next keys among MGETs, each of which has an answer of
-// bytesAtOnce or of one value, and returns how many keys each has. It asks for the
-// lengths first, unless the values are known to be small.
+// portions splits the next keys into MGETs of at most bytesAtOnce, or of one larger value,
+// and returns the number of keys in each. It queries the lengths unless the values are
+// known to be small.
 func (c *Cluster) portions(ctx context.Context, cn *conn, keys []string) ([]int, error) {
 	keys = keys[:min(len(keys), keysAtOnce)]
 	if len(keys) == 1 || c.lengths.small(keys) {
@@ -107,12 +107,12 @@ func (c *Cluster) portions(ctx context.Context, cn *conn, keys []string) ([]int,
 	end := cn.Within(ctx, stall)
 	replies, err := cn.replies(len(keys))
 	if !end() {
-		cn.spoiled = true
+		cn.broken = true
 		if err == nil {
 			err = ctx.Err()
 		}
 	}
-	if err != nil && resp.CodeOf(err) != "WRONGTYPE" { // no string: MGET has it missing
+	if err != nil && resp.CodeOf(err) != "WRONGTYPE" { // MGET reports other types as missing
 		return nil, err
 	}
 	portions, sum := []int{0}, int64(0)

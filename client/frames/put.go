@@ -8,40 +8,39 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of one Put.
+// Limits of one Put.
 const (
 	maxPutBytes = 512 << 20
 	maxPutPairs = 10_000
 	maxKey      = 1 << 10
 )
 
-// slowest is the rate below which a write is given up, in bytes a second.
+// slowest is the transfer rate that write timeouts assume, in bytes per second.
 const slowest = 10 << 20
 
 const defaultReplicaTimeout = time.Second
 
-// PutOptions says how values are stored.
+// PutOptions holds the options of a write.
 type PutOptions struct {
-	// Replicas is how many replicas must have the write before Put returns
-	// (WAIT); 0 asks the master alone.
+	// Replicas is the number of replicas that must confirm the write (Redis WAIT). With 0, Put
+	// waits only for the master.
 	Replicas int
-	// ReplicaTimeout bounds the wait for them. Default 1 s.
+	// ReplicaTimeout bounds the wait for replicas. The default is 1 s.
 	ReplicaTimeout time.Duration
-	// Share makes FrameDB.PutFrame also put the frame into the shared memory of this
-	// machine's agent, so that readers here have it as soon as Redis acknowledges it.
-	// It pays from about 100 KiB on. Without an agent on the machine, and in other
-	// calls, it has no effect.
+	// Share makes FrameDB.PutFrame also copy the frame to the local agent's shared memory, so
+	// that local readers have it as soon as Redis acknowledges it. This helps for frames above
+	// about 100 KiB. It has no effect on other calls or without a local agent.
 	Share bool
 
-	// What the consumers of a frame are told of it (client.Frame), where its source has
-	// consumer groups. Put itself leaves it out.
+	// The remaining fields are delivered to consumers (see client.Frame) if the source has
+	// consumer groups. Put ignores them.
 
-	// Time is when the frame was taken. Default: when it is stored.
+	// Time is the capture time. It defaults to the time the frame is stored.
 	Time time.Time
-	// Format is that of the data, where its first bytes do not tell: one of ffmpeg's
-	// names, such as bgr24.
+	// Format is ffmpeg's name for the data's format, such as bgr24. Set it if the format
+	// cannot be detected from the first bytes.
 	Format string
-	// Meta is the writer's own data: JSON of at most 4 KiB.
+	// Meta is user metadata: at most 4 KiB of JSON.
 	Meta string
 }
 
@@ -51,15 +50,15 @@ type Pair struct {
 	Value []byte
 }
 
-// Put stores the pairs in one MSET: all or none. At most 10,000 pairs and
-// 512 MiB in all. The values are not copied: leave them alone until Put
-// returns.
+// Put atomically stores up to 10,000 pairs and 512 MiB with one MSET. Do not modify the
+// values until it returns.
 //
-// Errors: ErrUnavailable (not stored), ErrOutcomeUnknown (sent, no answer; it
-// is not repeated, because the readers may have counted the frame down
-// meanwhile), ErrOverloaded (maxmemory is reached), ErrTooLarge,
-// ErrInvalidArgument (a key); ErrUnavailable with "replicas" in Field when it
-// is stored on the master and too few replicas confirmed in time; ctx's.
+// If the reply is lost, Put returns ErrOutcomeUnknown and does not retry: that could
+// recreate a frame that readers have already released.
+//
+// Other errors: ErrOverloaded (maxmemory is reached), ErrTooLarge, ErrInvalidArgument
+// (invalid key), ErrUnavailable (not stored). ErrUnavailable with Field "replicas" means
+// that the master has the write but too few replicas confirmed it in time.
 func (c *Cluster) Put(ctx context.Context, pairs []Pair, opts PutOptions) error {
 	if len(pairs) == 0 {
 		return nil
@@ -79,7 +78,7 @@ func (c *Cluster) Put(ctx context.Context, pairs []Pair, opts PutOptions) error 
 		end := cn.Within(ctx, timeout)
 		err := put(cn, pairs, opts)
 		if !end() {
-			cn.spoiled = true
+			cn.broken = true
 		}
 		return err
 	})
@@ -87,19 +86,19 @@ func (c *Cluster) Put(ctx context.Context, pairs []Pair, opts PutOptions) error 
 
 func checkPairs(pairs []Pair) (total int, err error) {
 	if len(pairs) > maxPutPairs {
-		return 0, wire.Errorf(wire.CodeTooLarge, "%d values at once: at most %d", len(pairs), maxPutPairs)
+		return 0, wire.Errorf(wire.CodeTooLarge, "%d values exceed the limit of %d per write", len(pairs), maxPutPairs)
 	}
 	for _, p := range pairs {
 		switch {
 		case p.Key == "" || len(p.Key) > maxKey:
-			return 0, wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "it has %d bytes: give 1 to %d", len(p.Key), maxKey))
+			return 0, wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "length %d is out of range: give 1 to %d", len(p.Key), maxKey))
 		case len(p.Value) > wire.MaxFrame:
-			return 0, wire.InField(p.Key, wire.Errorf(wire.CodeTooLarge, "it has %d bytes, a frame has at most %d", len(p.Value), wire.MaxFrame))
+			return 0, wire.InField(p.Key, wire.Errorf(wire.CodeTooLarge, "value of %d bytes exceeds the frame limit of %d", len(p.Value), wire.MaxFrame))
 		}
 		total += len(p.Value)
 	}
 	if total > maxPutBytes {
-		return 0, wire.Errorf(wire.CodeTooLarge, "%d bytes at once: at most %d", total, maxPutBytes)
+		return 0, wire.Errorf(wire.CodeTooLarge, "%d bytes exceed the limit of %d per write", total, maxPutBytes)
 	}
 	return total, nil
 }
@@ -115,14 +114,14 @@ func put(cn *conn, pairs []Pair, opts PutOptions) error {
 		return err
 	}
 	if opts.Replicas > 0 {
-		// Flushed by itself: Sent tells of whole commands only then.
+		// Flush WAIT separately, so that Sent is accurate for the write.
 		cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
 		if err := cn.Flush(); err != nil {
 			return err
 		}
 	}
 	if err := cn.Status(); err != nil {
-		cn.spoiled = opts.Replicas > 0 // the answer to WAIT is still to come
+		cn.broken = opts.Replicas > 0 // the reply to WAIT is still unread
 		return err
 	}
 	return confirmed(cn, opts)

@@ -11,47 +11,45 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// PoisonKey is the list of what was set aside, the newest 10,000: JSON objects
-// with from, entry, reason and at (milliseconds since 1970).
+// PoisonKey is the dead-letter list. It holds the latest 10,000 rejected entries as JSON
+// objects with the fields from, entry, reason and at (Unix milliseconds).
 const PoisonKey = "framedb:poison"
 
-// A queue of decrement batches lies in the Redis whose counts it lowers.
+// Queue is a list or stream of decrement batches, in the same Redis as the counts.
 type Queue struct {
-	// DB is the database; that of a stream is 0.
+	// DB is the Redis database number. It must be 0 for a stream.
 	DB  int
 	Key string
-	// Group is the consumer group of a stream; empty says that it is a list.
+	// Group is the consumer group of a stream. It is empty for a list.
 	Group string
 }
 
-// Entry is one of a queue.
+// Entry is one element of a [Queue].
 type Entry struct {
-	id  string // of a stream's entry, or all of a list's
-	raw string // as it is set aside
+	id  string // the stream ID, or the whole list element
+	raw string // the text for the dead-letter list
 
-	// Token makes a batch that was written twice count once, within ten
-	// minutes. One entry counts once without.
+	// Token deduplicates a batch that was enqueued twice within ten minutes. A single entry is
+	// applied once even without a token.
 	Token wire.RequestID
 	Batch []wire.Decrement
-	// Err says why it is of no use; nil when it is.
+	// Err is set if the entry is invalid.
 	Err error
 }
 
 const (
-	// stolenAfter is how long an entry of a stream may be with another agent.
-	stolenAfter = 10 * time.Second
-	// consumer is that of every agent: none is left behind when agents go.
+	// reclaimAfter is how long a stream entry may be pending before it is read again.
+	reclaimAfter = 10 * time.Second
+	// consumer is shared by all agents, so that removed agents leave no consumers behind.
 	consumer = "framedb"
-	// makeGroup works when Redis is full, too: the queue may be what fills it.
+	// makeGroup also works when Redis is full, because the queue itself may have filled it.
 	makeGroup = "#!lua flags=allow-oom\nreturn redis.call('XGROUP', 'CREATE', ARGV[1], ARGV[2], '0')"
 )
 
-// Waiting returns up to limit entries of the queue and leaves them in it. Each
-// goes to Settle or SetAside. Of a stream these are new ones and those that
-// were read and not settled for 10 s.
+// Waiting returns up to limit entries without removing them. Pass each to Settle or
+// SetAside. For a stream, it returns new entries and those pending for at least 10 s.
 //
-// Errors: as for any call, and ErrInvalidArgument (the key is of another kind,
-// the database is not there), ErrOutcomeUnknown.
+// Errors: ErrInvalidArgument (wrong key type or unknown database), ErrOutcomeUnknown.
 func (c *Cluster) Waiting(ctx context.Context, q Queue, limit int) ([]Entry, error) {
 	if q.Group != "" {
 		return c.waitingInStream(ctx, q, limit)
@@ -80,7 +78,7 @@ func (c *Cluster) waitingInStream(ctx context.Context, q Queue, limit int) ([]En
 			return err
 		}
 		n := strconv.Itoa(limit)
-		cn.Command("XAUTOCLAIM", q.Key, q.Group, consumer, inMilliseconds(stolenAfter), "0", "COUNT", n)
+		cn.Command("XAUTOCLAIM", q.Key, q.Group, consumer, milliseconds(reclaimAfter), "0", "COUNT", n)
 		cn.Command("XREADGROUP", "GROUP", q.Group, consumer, "COUNT", n, "STREAMS", q.Key, ">")
 		replies, err := cn.replies(2)
 		if resp.CodeOf(err) == "NOGROUP" {
@@ -88,7 +86,7 @@ func (c *Cluster) waitingInStream(ctx context.Context, q Queue, limit int) ([]En
 			if resp.CodeOf(err) == "BUSYGROUP" { // another agent was faster
 				err = nil
 			}
-			return err // the next call reads
+			return err // the next call reads the entries
 		}
 		if err != nil {
 			return err
@@ -106,8 +104,8 @@ func (c *Cluster) waitingInStream(ctx context.Context, q Queue, limit int) ([]En
 	return entries, err
 }
 
-// streamEntries appends entries as XREADGROUP gives them: the batch is in the
-// field "batch", its token, if any, in "token".
+// streamEntries parses and appends the entries of an XREADGROUP reply. Each has a "batch"
+// field and an optional "token" field.
 func streamEntries(entries []Entry, reply any) []Entry {
 	list, _ := reply.([]any)
 	for _, one := range list {
@@ -141,22 +139,22 @@ func streamEntries(entries []Entry, reply any) []Entry {
 	return entries
 }
 
-// Settled is what became of an entry.
+// Settled is the result of [Cluster.Settle].
 type Settled struct {
-	// Done is false when another agent did it, or an attempt of this call whose
-	// answer was lost.
+	// Done is false if the entry was already applied, by another agent or by an attempt whose
+	// reply was lost.
 	Done bool
-	// Results are as those of Decrement, in no order. A count that was no
-	// integer is missing; the entry was set aside for it, and the other counts
-	// are lowered.
+	// Results are as for Decrement, in no particular order. A count that is not an integer is
+	// reported as missing; the other counts are lowered and the entry is copied to the
+	// dead-letter list.
 	Results []wire.Decremented
 }
 
-// Settle counts an entry's batch down and takes it out of the queue, in one
-// step: it is applied once, whoever else reads it, and whenever. Sizes are as
-// for DecrementIn.
+// Settle atomically applies an entry's batch and removes the entry from the queue. It is
+// applied exactly once, even with concurrent readers. For sizes, see
+// [Cluster.DecrementIn].
 //
-// Errors: as for any call, and ErrOutcomeUnknown, ErrInvalidArgument (e.Err).
+// Errors: ErrOutcomeUnknown, ErrInvalidArgument (e.Err).
 func (c *Cluster) Settle(ctx context.Context, q Queue, e Entry, sizes []string) (Settled, error) {
 	if e.Err != nil {
 		return Settled{}, e.Err
@@ -176,7 +174,7 @@ func (c *Cluster) Settle(ctx context.Context, q Queue, e Entry, sizes []string) 
 	return Settled{Done: true, Results: results}, err
 }
 
-// entry is how queue.lua knows an entry.
+// entry returns the arguments that identify e to queue.lua.
 func (q Queue) entry(e Entry) []string {
 	kind := "list"
 	if q.Group != "" {
@@ -185,41 +183,40 @@ func (q Queue) entry(e Entry) []string {
 	return []string{kind, strconv.Itoa(q.DB), q.Key, q.Group, e.id, e.raw}
 }
 
-// SetAside moves an entry that is of no use to PoisonKey, with the reason;
-// false says that it was not there.
+// SetAside moves an entry to the dead-letter list, [PoisonKey], with the reason. It
+// reports whether the entry was still queued.
 //
-// Errors: as for any call, and ErrOutcomeUnknown.
+// Errors: ErrOutcomeUnknown.
 func (c *Cluster) SetAside(ctx context.Context, q Queue, e Entry, reason error) (bool, error) {
 	reply, err := c.run(ctx, fnReject, true, nil, append(q.entry(e), reason.Error()))
 	return reply == int64(1), err
 }
 
-// The queue of the first FrameDB's clients: names of keys that they have
-// counted down to zero and leave to be unlinked (LPUSH).
+// Clients of the original FrameDB LPUSH key names to this list to request deletion after a
+// count has reached zero.
 const (
 	DeleteQueue   = "del_queue"
 	DeleteQueueDB = 5
 )
 
-// Deletes is what became of some names in DeleteQueue.
+// Deletes is the result of [Cluster.DeleteWaiting].
 type Deletes struct {
-	Taken    int64 // names that were in it
-	Unlinked int64 // keys that were there
-	SetAside int64 // names that are none of a frame's, or whose frame has uses left
+	Taken    int64 // names removed from the queue
+	Unlinked int64 // keys deleted
+	SetAside int64 // names that are not frame keys, or whose frame is still referenced
 }
 
-// DeleteWaiting unlinks the keys that up to limit names in DeleteQueue stand
-// for, in one step: those of frames whose count is gone, or at zero or below.
-// Any number of callers may.
+// DeleteWaiting atomically processes up to limit names from DeleteQueue. It deletes a key
+// only if the frame's count is missing or not positive. Concurrent callers are safe.
 //
-// Errors: as for any call, and ErrOutcomeUnknown.
+// Errors: ErrOutcomeUnknown.
 func (c *Cluster) DeleteWaiting(ctx context.Context, limit int) (Deletes, error) {
 	reply, err := c.run(ctx, fnDelete, true, nil, []string{strconv.Itoa(DeleteQueueDB), DeleteQueue, strconv.Itoa(limit)})
 	n := numbers(reply, 3)
 	return Deletes{Taken: n[0], Unlinked: n[1], SetAside: n[2]}, err
 }
 
-// isReply reports whether err is the server's answer: the connection is good.
+// isReply reports whether err is an error reply, which leaves the connection usable.
 func isReply(err error) bool {
 	var e resp.Error
 	return errors.As(err, &e)

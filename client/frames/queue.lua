@@ -1,8 +1,7 @@
--- Decrements and deletes that wait in a queue of this Redis. An entry leaves
--- its queue in the same step in which it is done: so each is done once, however
--- many agents read it, and however often.
+-- Queues of decrements and deletions. An entry is applied and removed atomically, so it
+-- takes effect once, no matter how many agents read it.
 --
---    framedb:poison  list: {from, entry, reason, at} of what could not be done,
+--    framedb:poison  dead-letter list of {from, entry, reason, at},
 --                    the newest 10,000
 
 local poison, keep = 'framedb:poison', 10000
@@ -12,8 +11,7 @@ local function set_aside(from, entry, reason)
   redis.call('LTRIM', poison, -keep, -1)
 end
 
--- waiting answers up to ARGV[3] entries of a list, the last of which is the next
--- one. ARGV: the list's database and key, and how many.
+-- waiting returns the oldest entries of a list, oldest last. ARGV: database, key, limit.
 local function waiting(keys, args)
   redis.call('SELECT', args[1])
   local entries = redis.call('LRANGE', args[2], '-' .. args[3], -1)
@@ -21,9 +19,9 @@ local function waiting(keys, args)
   return entries
 end
 
--- claim takes an entry out of its queue and tells whether it was there. ARGV 1
--- to 5: "list" or "stream", its database, its key, the stream's group, and the
--- entry of a list or its ID in a stream.
+-- claim removes an entry from its queue and reports whether it was there. ARGV 1 to 5:
+-- "list" or "stream", database, key, the stream's group, and the list element or stream
+-- ID.
 local function claim(args)
   local there
   redis.call('SELECT', args[2])
@@ -37,11 +35,10 @@ local function claim(args)
   return there == 1
 end
 
--- settle claims an entry and counts its batch down. ARGV: 1 to 5 as claim, 6
--- the entry as it is set aside when one of its counts is no integer (the others
--- are counted down); then, and KEYS, as decrement. Answers as decrement, or nil
--- when it was not there. The claim comes first: a token that is known (the
--- producer wrote the batch twice) settles the second entry, too.
+-- settle claims an entry and applies its batch. ARGV: 1 to 5 as for claim; 6 is the text
+-- for the dead-letter list, used if a count is not an integer. The other arguments, KEYS
+-- and the reply are as for decrement. Returns nil if the entry is gone. The claim precedes
+-- the token check, so that a duplicate entry is removed too.
 local function settle(keys, args)
   if not claim(args) then return false end
   return once(keys, function(keys)
@@ -50,37 +47,36 @@ local function settle(keys, args)
       raise(keys, groups, results)
       results = {}
       local bad = lower_good(keys, groups, results)
-      set_aside(args[3], args[6], 'the count ' .. bad .. ' is no integer; the others were counted down')
+      set_aside(args[3], args[6], 'the count ' .. bad .. ' is not an integer; the other counts were decremented')
     end
     unlink(keys, groups, results)
     return pack(keys, results)
   end)
 end
 
--- reject claims an entry and sets it aside. ARGV: 1 to 6 as settle, and why.
--- Answers 1, or 0 when it was not there.
+-- reject moves an entry to the dead-letter list. ARGV: 1 to 6 as for settle, then the
+-- reason. Returns 1, or 0 if the entry is gone.
 local function reject(keys, args)
   if not claim(args) then return 0 end
   set_aside(args[3], args[6], args[7])
   return 1
 end
 
--- dead returns nil if the key may be unlinked: the count key of a frame that
--- has no uses left, or one of its data keys. Else it says why not.
+-- dead returns nil if key belongs to a frame without references. Otherwise it returns the
+-- reason why the key must not be deleted.
 local function dead(key)
   local frame = key:match('^ref__(.+%?%d+%?%d+__%d+)$') or key:match('^([^?]+%?%d+%?%d+__%d+)__%w[%w%.%-_]*$')
-  if not frame or frame:match('^(.-)%?'):find('__', 1, true) then return 'it is no key of a frame' end
+  if not frame or frame:match('^(.-)%?'):find('__', 1, true) then return 'not a frame key' end
   local kind = redis.call('TYPE', 'ref__' .. frame).ok
   if kind == 'none' then return end
   local n = kind == 'string' and tonumber(redis.call('GET', 'ref__' .. frame))
-  if not n then return 'the count of its frame is no integer' end
-  if n > 0 then return 'its frame has uses left' end
+  if not n then return 'the count of its frame is not an integer' end
+  if n > 0 then return 'the frame is still referenced' end
 end
 
--- delete unlinks keys that wait in a list, in the way of the first FrameDB's
--- clients: they have counted the frame down themselves. ARGV: the list's
--- database and key, and for how many at once. Answers entries taken, keys
--- unlinked, and entries set aside.
+-- delete deletes the keys named in a list. Clients of the original FrameDB queue them
+-- after lowering the count themselves. ARGV: database, key, limit. Returns the numbers of
+-- entries taken, keys deleted and entries rejected.
 local function delete(keys, args)
   redis.call('SELECT', args[1])
   local entries = redis.call('RPOP', args[2], args[3]) or {}

@@ -8,17 +8,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// resolveTimeout bounds one search for the master: the Sentinels may take two
-// seconds when they disagree, then come two dials.
+// resolveTimeout bounds one lookup of the master: two seconds for Sentinels that disagree,
+// plus two dials.
 const resolveTimeout = 4 * time.Second
 
-// lastWords is the time that a former master has to answer what it was asked: a
-// refusal is worth more than not to know. One that hangs holds up its callers
-// for that long.
-const lastWords = 500 * time.Millisecond
+// drainTime is how long a former master may finish pending commands. A definite refusal is
+// better than an unknown outcome, but a hung master blocks its callers this long.
+const drainTime = 500 * time.Millisecond
 
-// master returns the link to the master, looking for it when it is not known.
-// One caller looks, the others wait for what it finds.
+// master returns the link to the master and resolves it if necessary. Concurrent callers
+// share one lookup.
 func (c *Cluster) master(ctx context.Context) (*link, error) {
 	if l, err := c.known(); l != nil || err != nil {
 		return l, err
@@ -40,7 +39,7 @@ func (c *Cluster) master(ctx context.Context) (*link, error) {
 	return l, c.adopt(l)
 }
 
-// known returns the link there is, or nil. One that was lost is given up.
+// known returns the current link, or nil. It discards a lost link.
 func (c *Cluster) known() (*link, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +65,7 @@ func (c *Cluster) adopt(l *link) error {
 	return nil
 }
 
-// drop gives a link up, if it is still the one in use. Calls that use it go on.
+// drop discards a link. Calls that are using it continue.
 func (c *Cluster) drop(l *link) {
 	c.mu.Lock()
 	if c.link == l {
@@ -76,8 +75,8 @@ func (c *Cluster) drop(l *link) {
 	l.close(false)
 }
 
-// find asks the Sentinels, connects over TCP to learn which process the master
-// is, and changes to the unix socket when that leads to the same one.
+// find gets the master from the Sentinels and reads its run ID over TCP. It switches to
+// the unix socket if that reaches the same process.
 func (c *Cluster) find(ctx context.Context) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
@@ -128,8 +127,8 @@ func (c *Cluster) local(ctx context.Context, master wire.Endpoint, runID string,
 	return nil
 }
 
-// watch follows the Sentinels, so that calls move to a new master before the
-// old one fails them.
+// watch subscribes to the Sentinels, so that calls switch to a new master before they fail
+// on the old one.
 type watch struct {
 	sentinels []wire.Endpoint
 	stop      context.CancelFunc
@@ -163,8 +162,8 @@ func (c *Cluster) startWatchLocked() {
 	})
 }
 
-// verify gives the link up when the Sentinels name another master. When they
-// cannot be asked, nothing is known to be wrong.
+// verify drops the link if the Sentinels report a different master. It keeps the link if
+// they are unreachable.
 func (c *Cluster) verify(ctx context.Context, sentinels []wire.Endpoint) {
 	pause := newPause()
 	for deadline := time.Now().Add(c.cfg.RetryFor); ; {
@@ -172,7 +171,7 @@ func (c *Cluster) verify(ctx context.Context, sentinels []wire.Endpoint) {
 		if l, _ := c.known(); err == nil && l != nil && l.master != master {
 			c.log.Info("the master has changed", "from", l.master, "to", master)
 			c.drop(l)
-			sleep(ctx, lastWords)
+			sleep(ctx, drainTime)
 			l.close(true)
 		}
 		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {

@@ -7,23 +7,22 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What Retain adds, or a lease takes, and what became of it.
+// Arguments and results of Retain and TakeLease.
 type (
 	Use  = wire.Use
 	Used = wire.Used
 )
 
-// Retain adds uses to frames for a consumer that came late, in one atomic step:
-// only to counts above zero, so a frame that is gone or going does not come
-// back. Token, order and bounds are as in Decrement. It is refused when memory
-// is full.
+// Retain atomically adds references to frames, for example for a consumer that started
+// late. It changes only positive counts, so it never revives a released frame. Token,
+// order and limits are as for [Cluster.Decrement].
 //
-// Errors: those of Decrement, and ErrOverloaded.
+// Errors: those of Decrement; ErrOverloaded (maxmemory is reached).
 func (c *Cluster) Retain(ctx context.Context, token wire.RequestID, uses []Use) ([]Used, error) {
 	return c.use(ctx, fnRetain, token, uses, nil)
 }
 
-// use calls a function that takes uses, behind args, and answers with counts.
+// use calls f with args followed by uses, and returns the new counts.
 func (c *Cluster) use(ctx context.Context, f function, token wire.RequestID, uses []Use, args []string) ([]Used, error) {
 	done, err := c.batch(ctx, f, "uses", token, asDecrements(uses), args)
 	if err != nil {
@@ -44,8 +43,8 @@ func asDecrements(uses []Use) []wire.Decrement {
 	return batch
 }
 
-// batch calls another function than decrement, with args before its groups. The
-// caller gave the batch in field.
+// batch validates a batch and calls f with args followed by the batch's groups. Errors
+// refer to the batch as field.
 func (c *Cluster) batch(ctx context.Context, f function, field string, token wire.RequestID, batch []wire.Decrement, args []string) ([]wire.Decremented, error) {
 	if err := checkDecrements(field, token, batch); err != nil {
 		return nil, err
@@ -62,7 +61,7 @@ func (c *Cluster) batch(ctx context.Context, f function, field string, token wir
 	return p.decode(batch, reply)
 }
 
-// arguments are the count keys and, behind args, the groups.
+// arguments returns the count keys, and args with the groups appended.
 func (p *plan) arguments(batch []wire.Decrement, args []string) (keys, all []string) {
 	keys = make([]string, len(batch), len(batch)+1)
 	for i := range batch {

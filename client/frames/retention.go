@@ -12,50 +12,51 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Retention bounds the frames of a source on one cluster; zero bounds nothing.
-// The oldest go first, whatever their counts and leases. Frames have no time
-// in them, so their age is how long a Sweeper has seen them, at most one round
-// less than it is; it begins anew with another Sweeper. Among those that it saw
-// first in the same round, the writer's counters and numbers tell.
+// Retention limits the frames of a source on one cluster. A zero field means no limit. The
+// oldest frames are deleted first, regardless of counts and leases.
+//
+// Frames have no timestamp, so age is measured from when the Sweeper first saw a frame. It
+// can be one round too low and restarts with a new Sweeper. Frames first seen in the same
+// round are ordered by the counters and numbers in their keys.
 type Retention struct {
 	Age    time.Duration
 	Bytes  int64
 	Frames int64
 }
 
-// Kept is what a source has after a round.
+// Kept reports a source's frames after a round.
 type Kept struct {
 	Frames, Bytes int64
-	// Retired frames were unlinked by this round.
+	// Retired and RetiredBytes count the frames that this round deleted.
 	Retired, RetiredBytes int64
-	// Untracked frames were too many to be remembered, and wait for others to
-	// go: a Sweeper remembers 250,000. Their bytes count.
+	// Untracked counts the frames beyond the Sweeper's limit of 250,000. They are included in
+	// Bytes, but are not deleted until there is room to track them.
 	Untracked int64
 }
 
-// maxTracked bounds what a Sweeper remembers of frames, some 20 MB.
+// maxTracked limits a Sweeper's frame records to about 20 MB.
 const maxTracked = 250_000
 
-// retireAtOnce are the frames that go in one step.
+// retireAtOnce bounds the frames deleted in one step.
 const retireAtOnce = 64
 
-// sourceFrames is what is known of the frames of a source with a retention.
+// sourceFrames tracks the frames of a source that has a retention limit.
 type sourceFrames struct {
 	keep Retention
 	seen map[wire.FrameKey]*seenFrame
-	bits map[string]int // of each size in seenFrame.sizes
+	bits map[string]int // bit position of each size in seenFrame.sizes
 	kept Kept           // of this round
 }
 
 type seenFrame struct {
-	since time.Time // when the round ended that saw it first
+	since time.Time // end of the round that first saw the frame
 	// In this round:
 	round bool
 	bytes int64
-	sizes uint64 // a scan may show a key twice
+	sizes uint64 // bit set, because SCAN may return a key twice
 }
 
-// beginKept begins a round of those sources that have a retention now.
+// beginKept resets the tracking for a new round and applies the current rules.
 func (r *round) beginKept() {
 	r.tracked = 0
 	for source := range r.kept {
@@ -107,7 +108,7 @@ func (r *round) noteData(frame wire.FrameKey, size string, bytes int64) {
 	}
 }
 
-// note remembers a frame; nil when there are too many.
+// note tracks a frame. It returns nil if maxTracked is reached.
 func (r *round) note(sf *sourceFrames, frame wire.FrameKey) *seenFrame {
 	f := sf.seen[frame]
 	if f == nil {
@@ -125,8 +126,8 @@ func (r *round) note(sf *sourceFrames, frame wire.FrameKey) *seenFrame {
 	return f
 }
 
-// retire unlinks the frames that are too old, or too many, and reports what
-// each source with a retention has.
+// retire deletes the frames that exceed a retention limit and records each source's
+// totals.
 func (r *round) retire(ctx context.Context) error {
 	for source, sf := range r.kept {
 		err := r.retireOf(ctx, sf)
@@ -173,7 +174,7 @@ func (r *round) retireOf(ctx context.Context, sf *sourceFrames) error {
 	return nil
 }
 
-// excess are the frames that have to go, the oldest first.
+// excess returns the frames to delete, oldest first.
 func (sf *sourceFrames) excess(now time.Time) []wire.FrameKey {
 	frames := make([]wire.FrameKey, 0, len(sf.seen))
 	for frame := range sf.seen {
@@ -196,7 +197,7 @@ func (sf *sourceFrames) excess(now time.Time) []wire.FrameKey {
 	return frames[:n]
 }
 
-// compareWritten orders the frames of one source as a writer counts.
+// compareWritten orders the frames of one source by their counters and numbers.
 func compareWritten(a, b wire.FrameKey) int {
 	return cmp.Or(compareCounters(a.Prefix, b.Prefix), cmp.Compare(a.Number, b.Number))
 }
@@ -216,7 +217,7 @@ func compareCounters(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// unlink unlinks keys, in one step.
+// unlink deletes keys atomically.
 func (c *Cluster) unlink(ctx context.Context, keys []string) error {
 	return c.counted(ctx, true, func(cn *conn) error {
 		reply, err := cn.Do(append([]string{"UNLINK"}, keys...)...)

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Pauses between attempts: the first is about what a lost connection needs, the
-// last bounds what 1,000 clients do to a cluster without a master.
+// Backoff between attempts. The first pause is enough to reconnect. The longest limits the
+// load that 1,000 clients put on a cluster without a master.
 const (
 	firstPause = 10 * time.Millisecond
 	maxPause   = 500 * time.Millisecond
@@ -36,8 +36,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// final is an error that ends a call: another attempt would not end better, or
-// might do harm.
+// final marks an error that must not be retried.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
@@ -47,8 +46,8 @@ func isFinal(err error) bool {
 	return ok
 }
 
-// retry calls f until it succeeds, fails for good, or RetryFor has passed since
-// its first failure.
+// retry calls f until it succeeds, returns a final error, or RetryFor has passed since its
+// first failure.
 func (c *Cluster) retry(ctx context.Context, f func() error) error {
 	var pause *backoff.ExponentialBackOff
 	var deadline time.Time
@@ -68,43 +67,43 @@ func (c *Cluster) retry(ctx context.Context, f func() error) error {
 		}
 		wait := pause.NextBackOff()
 		if _, closed := c.known(); closed != nil || time.Now().Add(wait).After(deadline) {
-			return fmt.Errorf("cluster %q: %w", c.name, withCode(wire.CodeUnavailable, "its master cannot be used", err))
+			return fmt.Errorf("cluster %q: %w", c.name, withCode(wire.CodeUnavailable, "the master is unavailable", err))
 		}
-		c.log.Debug("trying again", "after", wait, "err", err)
+		c.log.Debug("retrying", "after", wait, "err", err)
 		if err := sleep(ctx, wait); err != nil {
 			return err
 		}
 	}
 }
 
-// withCode gives err a code that its chain had not, or had another one.
+// withCode wraps err with a code, which takes precedence over any code in its chain.
 func withCode(code wire.Code, what string, err error) error {
 	return fmt.Errorf("%w: %w", wire.Errorf(code, "%s", what), err)
 }
 
-// do runs op on a connection to the master and tries again where that is safe:
-// always when op certainly was not executed, and with repeatable also when it
-// may have been.
+// do runs op on a connection to the master. It retries if op was certainly not executed
+// and, if repeatable is set, also if it may have been.
 func (c *Cluster) do(ctx context.Context, repeatable bool, op func(*conn) error) error {
 	return c.retry(ctx, func() error {
 		l, err := c.master(ctx)
 		if err != nil {
-			return notAdmitted(err)
+			return classifyAuth(err)
 		}
 		cn, err := l.get(ctx)
 		if err != nil {
 			if ctx.Err() == nil {
 				c.drop(l)
 			}
-			return notAdmitted(err)
+			return classifyAuth(err)
 		}
 		err = op(cn)
-		return c.judge(ctx, l, cn, repeatable, err)
+		return c.endAttempt(ctx, l, cn, repeatable, err)
 	})
 }
 
-// judge gives the connection back and decides what err means for the call.
-func (c *Cluster) judge(ctx context.Context, l *link, cn *conn, repeatable bool, err error) error {
+// endAttempt returns the connection to the pool and marks err as final unless a retry is
+// safe.
+func (c *Cluster) endAttempt(ctx context.Context, l *link, cn *conn, repeatable bool, err error) error {
 	if err == nil {
 		l.put(cn, true)
 		return nil
@@ -114,7 +113,7 @@ func (c *Cluster) judge(ctx context.Context, l *link, cn *conn, repeatable bool,
 		if moved(err) {
 			c.drop(l)
 		}
-		return forGood(err)
+		return classifyReply(err)
 	}
 	sent := cn.Sent()
 	l.put(cn, false)
@@ -124,12 +123,12 @@ func (c *Cluster) judge(ctx context.Context, l *link, cn *conn, repeatable bool,
 		c.drop(l)
 	}
 	if sent && !repeatable {
-		return final{withCode(wire.CodeOutcomeUnknown, "it may or may not have been done", err)}
+		return final{withCode(wire.CodeOutcomeUnknown, "the operation may or may not have been applied", err)}
 	}
 	return err
 }
 
-// moved reports whether the server says that it is of no use as a master.
+// moved reports whether the server replied that it cannot act as master.
 func moved(err error) bool {
 	switch resp.CodeOf(err) {
 	case "READONLY", "MASTERDOWN", "LOADING":
@@ -138,27 +137,25 @@ func moved(err error) bool {
 	return false
 }
 
-// forGood is the one place that decides which error replies are worth another
-// attempt; none of them was executed. It marks the others final, with the code
-// that fits.
-func forGood(err error) error {
+// classifyReply returns retryable error replies unchanged; their commands were not
+// executed. It marks all others as final and gives them a code.
+func classifyReply(err error) error {
 	switch code := resp.CodeOf(err); code {
 	case "":
 		return err
 	case "READONLY", "MASTERDOWN", "LOADING", "NOREPLICAS", "BUSY", "TRYAGAIN", "MISCONF":
 		return err
 	case "OOM":
-		return final{withCode(wire.CodeOverloaded, "the FrameDB is full", err)}
+		return final{withCode(wire.CodeOverloaded, "the cluster is full", err)}
 	}
-	if err := notAdmitted(err); isFinal(err) {
+	if err := classifyAuth(err); isFinal(err) {
 		return err
 	}
-	return final{withCode(wire.CodeInternal, "Redis refuses", err)}
+	return final{withCode(wire.CodeInternal, "Redis rejected the command", err)}
 }
 
-// notAdmitted marks a wrong password final: asking again does not help. What
-// else a server says while it is connected to passes.
-func notAdmitted(err error) error {
+// classifyAuth marks authentication errors as final and returns other errors unchanged.
+func classifyAuth(err error) error {
 	switch resp.CodeOf(err) {
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		return final{withCode(wire.CodeForbidden, "the password is not accepted", err)}

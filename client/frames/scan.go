@@ -9,12 +9,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// sweepCount is how many keys one step looks at: about 0.3 ms of the master's
-// time for SCAN, MGET and EXISTS each.
+// sweepCount is the number of keys per step. SCAN, MGET and EXISTS each take the master
+// about 0.3 ms for them.
 const sweepCount = "300"
 
-// scan looks at all keys, over one connection: a cursor means nothing to another
-// server, so a scan that cannot end there begins anew.
+// scan examines all keys over one connection. It starts over after a failure, because a
+// cursor is valid on only one server.
 func (r *round) scan(ctx context.Context) error {
 	return r.c.do(ctx, true, func(cn *conn) error {
 		r.begin()
@@ -22,7 +22,7 @@ func (r *round) scan(ctx context.Context) error {
 			end := cn.Within(ctx, stall)
 			next, err := r.step(cn, cursor)
 			if !end() {
-				cn.spoiled = true
+				cn.broken = true
 				if err == nil {
 					err = ctx.Err()
 				}
@@ -40,7 +40,7 @@ func (r *round) scan(ctx context.Context) error {
 	})
 }
 
-// step looks at the keys of one SCAN and returns the cursor of the next.
+// step examines the keys of one SCAN and returns the next cursor.
 func (r *round) step(cn *conn, cursor string) (next string, err error) {
 	reply, err := cn.Do("SCAN", cursor, "COUNT", sweepCount, "TYPE", "string")
 	if err != nil {
@@ -65,7 +65,7 @@ func (r *round) step(cn *conn, cursor string) (next string, err error) {
 	return next, r.look(cn, &some)
 }
 
-// keysOfFrames are those of one step.
+// keysOfFrames collects the frame keys of one step.
 type keysOfFrames struct {
 	data   []dataKey
 	counts []wire.FrameKey
@@ -84,8 +84,8 @@ func (k *keysOfFrames) add(key string) {
 	}
 }
 
-// numbered reports whether the two counters in a frame's prefix are numbers, as
-// those of each writer are. Who unlinks looks closer than who reads.
+// numbered reports whether both counters in a frame's prefix are numbers. The sweep
+// deletes keys, so it checks them more strictly than readers do.
 func numbered(frame wire.FrameKey) bool {
 	_, counters, _ := strings.Cut(frame.Prefix, "?")
 	updates, restarts, _ := strings.Cut(counters, "?")
@@ -94,8 +94,8 @@ func numbered(frame wire.FrameKey) bool {
 	return one && two
 }
 
-// look asks for the counts of the step's frames, for the data of its counts,
-// and for what retention wants to know, in one round trip.
+// look reads in one round trip the counts, whether each count has data, and the lengths
+// that retention needs.
 func (r *round) look(cn *conn, some *keysOfFrames) error {
 	for _, d := range some.data {
 		r.learn(d.frame.Source(), d.size)
@@ -115,7 +115,7 @@ func (r *round) look(cn *conn, some *keysOfFrames) error {
 		cn.Arg(f.Count())
 	}
 	for _, f := range some.counts {
-		cn.Command(append([]string{"EXISTS"}, r.orItself(f)...)...)
+		cn.Command(append([]string{"EXISTS"}, r.probeKeys(f)...)...)
 	}
 	for _, d := range some.data {
 		if r.kept[d.frame.Source()] != nil {
@@ -124,35 +124,35 @@ func (r *round) look(cn *conn, some *keysOfFrames) error {
 		}
 	}
 	replies, err := cn.replies(n)
-	if err != nil && resp.CodeOf(err) != "WRONGTYPE" { // a key that changed its kind since
+	if err != nil && resp.CodeOf(err) != "WRONGTYPE" { // a key changed its type since the scan
 		return err
 	}
 	values, _ := replies[0].([]any)
 	if len(values) != len(frames) {
 		return resp.ErrProtocol
 	}
-	doubts := r.judgeCounts(some.counts, values, replies[1:])
-	doubts = append(doubts, r.judgeData(some.data, values[len(some.counts):], replies[1+len(some.counts):])...)
-	return r.settle(cn, doubts)
+	partial := r.checkCounts(some.counts, values, replies[1:])
+	partial = append(partial, r.checkData(some.data, values[len(some.counts):], replies[1+len(some.counts):])...)
+	return r.notePartial(cn, partial)
 }
 
-// orItself are the frame's data keys, or, when no size is known, one that there
-// cannot be.
-func (r *round) orItself(frame wire.FrameKey) []string {
+// probeKeys returns the frame's data keys. If no size is known, it returns an impossible
+// key, because EXISTS needs an argument.
+func (r *round) probeKeys(frame wire.FrameKey) []string {
 	if keys := r.dataKeys(frame); len(keys) > 0 {
 		return keys
 	}
 	return []string{frame.Data(allSizes)}
 }
 
-// doubt is half a frame: the other half is missing, or of no use. It may be an
-// object that has such a key.
-type doubt struct {
+// partialFrame is a key whose count or data is missing or invalid. It may instead be an
+// object whose key looks like a frame's.
+type partialFrame struct {
 	key  string
-	note func() // takes it for a frame
+	note func() // records the key as a frame's
 }
 
-func (r *round) judgeCounts(counts []wire.FrameKey, values, exist []any) (doubts []doubt) {
+func (r *round) checkCounts(counts []wire.FrameKey, values, exist []any) (partial []partialFrame) {
 	for i, frame := range counts {
 		value, there := values[i].(string)
 		n, err := strconv.ParseInt(value, 10, 64)
@@ -160,7 +160,7 @@ func (r *round) judgeCounts(counts []wire.FrameKey, values, exist []any) (doubts
 		note := func() {
 			r.noteCount(frame)
 			switch {
-			case !there || err != nil: // it is gone, or nobody can count it down
+			case !there || err != nil: // deleted meanwhile, or not an integer
 			case n <= 0:
 				r.suspect(frame.Count(), LeftSpent, frame, value)
 			case bare:
@@ -168,15 +168,15 @@ func (r *round) judgeCounts(counts []wire.FrameKey, values, exist []any) (doubts
 			}
 		}
 		if bare || err != nil || n <= 0 {
-			doubts = append(doubts, doubt{frame.Count(), note})
+			partial = append(partial, partialFrame{frame.Count(), note})
 		} else {
 			note()
 		}
 	}
-	return doubts
+	return partial
 }
 
-func (r *round) judgeData(data []dataKey, counts, lengths []any) (doubts []doubt) {
+func (r *round) checkData(data []dataKey, counts, lengths []any) (partial []partialFrame) {
 	for i, d := range data {
 		var bytes int64
 		if r.kept[d.frame.Source()] != nil {
@@ -184,7 +184,7 @@ func (r *round) judgeData(data []dataKey, counts, lengths []any) (doubts []doubt
 			lengths = lengths[1:]
 		}
 		if counts[i] == nil {
-			doubts = append(doubts, doubt{d.frame.Data(d.size), func() {
+			partial = append(partial, partialFrame{d.frame.Data(d.size), func() {
 				r.noteData(d.frame, d.size, bytes)
 				r.suspect(d.frame.Data(d.size), LeftData, d.frame, "")
 			}})
@@ -196,22 +196,22 @@ func (r *round) judgeData(data []dataKey, counts, lengths []any) (doubts []doubt
 			r.alive[d.frame.Count()] = true
 		}
 	}
-	return doubts
+	return partial
 }
 
-// settle passes over what is an object, and takes the rest for frames.
-func (r *round) settle(cn *conn, doubts []doubt) error {
-	if len(doubts) == 0 {
+// notePartial records the keys that are not objects.
+func (r *round) notePartial(cn *conn, partial []partialFrame) error {
+	if len(partial) == 0 {
 		return nil
 	}
-	for _, d := range doubts {
+	for _, d := range partial {
 		cn.Command("EXISTS", wire.ObjectPrefix+d.key)
 	}
-	objects, err := cn.replies(len(doubts))
+	objects, err := cn.replies(len(partial))
 	if err != nil {
 		return err
 	}
-	for i, d := range doubts {
+	for i, d := range partial {
 		if objects[i] == int64(0) {
 			d.note()
 		}

@@ -2,16 +2,16 @@ package frames
 
 import "github.com/framedb/framedb/client/wire"
 
-// Bounds of the sizes of one frame.
+// Limits on the sizes of one frame.
 const (
 	maxSizes     = 64
 	maxSizeBytes = 64
 )
 
-// CheckSizes reports whether these may be the sizes of one frame, "<W>x<H>": at
-// most 64, each of 1 to 64 letters, digits, ".", "-" and "_", beginning with a
-// letter or a digit and without "__". Whoever writes frames asks it too, so that
-// nothing is written that cannot be counted down.
+// CheckSizes validates the size names of one frame, usually "<W>x<H>". A frame has at most
+// 64 sizes. Each name has 1 to 64 letters, digits, ".", "-" and "_", starts with a letter
+// or digit, and does not contain "__". Writes and decrements share this rule, so every
+// stored frame can be released.
 //
 // Errors: ErrInvalidArgument.
 func CheckSizes(sizes ...string) error {

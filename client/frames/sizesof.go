@@ -11,32 +11,29 @@ import (
 )
 
 const (
-	// sizesPrefix begins the key of the set of sizes that a source's frames may
-	// have: "framedb:sizes:<source>". A count that comes to zero takes the data
-	// of all of them along when its decrement names none.
+	// sizesPrefix followed by a source is the key of the set of its known sizes. Decrements
+	// that name no sizes use this set.
 	sizesPrefix = "framedb:sizes:"
-	// sizesLast is how long the set outlives the last that was learned of it.
-	sizesLast = 7 * 24 * time.Hour
-	// frameSizesPrefix begins the key of the set of sizes that one frame has.
+	// sizesTTL is the lifetime of that set after its last update.
+	sizesTTL = 7 * 24 * time.Hour
+	// frameSizesPrefix followed by P__n is the key of the set of one frame's sizes.
 	frameSizesPrefix = "framedb:framesizes:"
-	// frameSizesLast is when that set expires, unless a decrement removes it first.
-	frameSizesLast = 10 * time.Minute
+	// frameSizesTTL is the lifetime of that set, unless a decrement removes it first.
+	frameSizesTTL = 10 * time.Minute
 )
 
 // FewSizes is how many sizes of a source a decrement tries for every frame. Writers
 // of a source with more sizes should call LearnFrames.
 const FewSizes = 8
 
-// learnAtOnce is how many sources' sizes go in one round trip.
+// learnAtOnce bounds the sources of one round trip.
 const learnAtOnce = 512
 
-// Learn has the master know that frames of each source may have these sizes, for
-// a week: for decrements that name none. Who writes frames learns from
-// the mapping's metadata, the sweep from the frames that there are; so frames
-// of a writer that tells nobody are known after the first sweep that saw them.
+// Learn adds to the known sizes of each source, which Redis keeps for a week. A decrement
+// that names no sizes deletes the known ones. Writers and agents record the sizes in a
+// mapping's metadata, and each sweep records the sizes that it finds.
 //
-// Errors: as for any call, and ErrInvalidArgument, ErrOverloaded. A part of the
-// sources may be known then.
+// Errors: ErrInvalidArgument, ErrOverloaded. Some sources may have been updated.
 func (c *Cluster) Learn(ctx context.Context, sizes map[wire.SourceID][]string) error {
 	var sources []wire.SourceID
 	for source, of := range sizes {
@@ -60,7 +57,7 @@ func (c *Cluster) Learn(ctx context.Context, sizes map[wire.SourceID][]string) e
 }
 
 func (c *Cluster) learn(ctx context.Context, sources []wire.SourceID, sizes map[wire.SourceID][]string) error {
-	last := strconv.Itoa(int(sizesLast.Seconds()))
+	last := strconv.Itoa(int(sizesTTL.Seconds()))
 	return c.counted(ctx, true, func(cn *conn) error {
 		for _, source := range sources {
 			key := sizesPrefix + string(source)
@@ -75,9 +72,9 @@ func (c *Cluster) learn(ctx context.Context, sources []wire.SourceID, sizes map[
 // LearnFrames records the sizes of each frame of a lane for ten minutes, so that a
 // decrement that names no sizes need not search for them.
 //
-// Errors: as for any call, and ErrOverloaded.
+// Errors: ErrOverloaded.
 func (c *Cluster) LearnFrames(ctx context.Context, lane Lane) error {
-	last := strconv.Itoa(int(frameSizesLast.Seconds()))
+	last := strconv.Itoa(int(frameSizesTTL.Seconds()))
 	return c.counted(ctx, true, func(cn *conn) error {
 		commands := 0
 		for _, f := range lane.Frames {
@@ -94,8 +91,8 @@ func (c *Cluster) LearnFrames(ctx context.Context, lane Lane) error {
 	})
 }
 
-// replies sends what was appended and reads n replies; the first error reply is
-// the error.
+// replies flushes the buffered commands and reads n replies. It returns the first error
+// reply as its error.
 func (cn *conn) replies(n int) ([]any, error) {
 	if err := cn.Flush(); err != nil {
 		return nil, err

@@ -15,28 +15,27 @@ const (
 	DefaultGrace = 2 * time.Minute
 	// defaultPause leaves the master four fifths of its time.
 	defaultPause = 2 * time.Millisecond
-	// maxSuspects bounds what a Sweeper remembers, some 15 MB; what is beyond
-	// waits for another round.
+	// maxSuspects limits a Sweeper's suspects to about 15 MB. The rest wait for a later round.
 	maxSuspects = 100_000
-	// buryAtOnce bounds one step: about a millisecond.
+	// buryAtOnce bounds the orphans deleted in one step, to about a millisecond of work.
 	buryAtOnce = 100
 )
 
-// SweepConfig says how a Sweeper works.
+// SweepConfig configures a [Sweeper].
 type SweepConfig struct {
-	// Grace is how long something must have been seen to be left over. It has to
-	// exceed the time that a client takes between what it does of one frame in
-	// several commands: an old one's DECR and UNLINK, say. Default 2 min.
+	// Grace is how long a key must stay orphaned before it is deleted. It must exceed the time
+	// between a client's separate commands for one frame, such as DECR and UNLINK. The default
+	// is 2 minutes.
 	Grace time.Duration
-	// Pause is between two looks at some 300 keys. Default 2 ms.
+	// Pause is the delay between steps of about 300 keys. The default is 2 ms.
 	Pause time.Duration
-	// DryRun reports and unlinks nothing.
+	// DryRun reports the findings without deleting anything.
 	DryRun bool
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 }
 
-// Leftover tells what is wrong with what is left over.
+// Leftover is a kind of orphaned key.
 type Leftover string
 
 const (
@@ -44,37 +43,33 @@ const (
 	LeftData Leftover = "data"
 	// LeftCount is a count above zero whose data is gone.
 	LeftCount Leftover = "count"
-	// LeftSpent is a frame whose count is at zero or below: who counted it down
-	// did not come to unlink it.
+	// LeftSpent is a frame whose count is zero or below, but which its client did not delete.
 	LeftSpent Leftover = "spent"
 )
 
-// SourceRule is what a sweep should know of a source.
+// SourceRule holds the sweep settings of a source.
 type SourceRule struct {
-	// Sizes are those that its frames may have, beside those that are seen.
+	// Sizes lists sizes to check in addition to those that the scan finds.
 	Sizes []string
 	Keep  Retention
 }
 
-// Swept is what one round found and did.
+// Swept is the result of one round.
 type Swept struct {
-	Keys int64 // that were looked at, frames' or not
-	// Suspects are left over since less than the grace time, Found for longer:
-	// those were unlinked, unless they changed in the last moment or the round
-	// was dry.
+	Keys int64 // keys scanned, including those that are not frames
+	// Suspects counts the orphans within the grace period. Found counts the older ones, which
+	// were deleted unless they changed meanwhile or DryRun is set.
 	Suspects, Found map[Leftover]int64
-	Unlinked        int64 // keys that were left over
-	// More is true when there was more than one round can remember.
+	Unlinked        int64 // orphaned keys deleted
+	// More reports that there were more suspects than one round can track.
 	More    bool
-	Sources map[wire.SourceID]Kept // with a Retention
+	Sources map[wire.SourceID]Kept // sources that have a Retention
 }
 
-// Sweeper finds what is left over of frames, and the frames that their sources'
-// retention ends, round by round. It touches nothing but strings whose keys are
-// those of frames; see wire.ParseDataKey. A leftover is unlinked when it was
-// seen in two rounds with the grace time between, and is still one in the step
-// that unlinks it; so any number of Sweepers may work on one cluster. It is for
-// one goroutine.
+// Sweeper deletes orphaned frame keys and enforces retention limits. It touches only
+// strings with frame keys (see [wire.ParseDataKey]). It deletes an orphan after seeing it
+// in two rounds a grace period apart, and checks it again atomically, so several Sweepers
+// may work on one cluster. A Sweeper is not safe for concurrent use.
 type Sweeper struct {
 	c        *Cluster
 	cfg      SweepConfig
@@ -82,15 +77,15 @@ type Sweeper struct {
 	kept     map[wire.SourceID]*sourceFrames
 }
 
-// suspect is what seems to be left over.
+// suspect is a key that looks orphaned.
 type suspect struct {
 	kind  Leftover
 	frame wire.FrameKey
 	value string    // of the count
-	since time.Time // when it was first seen so
+	since time.Time // when it was first seen in this state
 }
 
-// NewSweeper makes one; it remembers between its rounds.
+// NewSweeper returns a Sweeper for c. Reuse it, because it keeps state between rounds.
 func NewSweeper(c *Cluster, cfg SweepConfig) *Sweeper {
 	if cfg.Grace <= 0 {
 		cfg.Grace = DefaultGrace
@@ -104,11 +99,10 @@ func NewSweeper(c *Cluster, cfg SweepConfig) *Sweeper {
 	return &Sweeper{c: c, cfg: cfg, suspects: map[string]suspect{}, kept: map[wire.SourceID]*sourceFrames{}}
 }
 
-// Round looks at all keys once, in small steps, and unlinks in small steps what
-// is due. What a source's frames were seen to have is learned for decrements
-// that name no sizes. When it fails, what was found so far is forgotten or done.
+// Round scans all keys and deletes those that are due, in small steps. It also records the
+// sizes it finds (see [Cluster.Learn]). A failed round may have done part of its work.
 //
-// Errors: as for any call, and ErrOutcomeUnknown.
+// Errors: ErrOutcomeUnknown.
 func (s *Sweeper) Round(ctx context.Context, rules map[wire.SourceID]SourceRule) (Swept, error) {
 	r := s.newRound(rules)
 	if err := r.scan(ctx); err != nil {
@@ -124,21 +118,21 @@ func (s *Sweeper) Round(ctx context.Context, rules map[wire.SourceID]SourceRule)
 		return r.done, err
 	}
 	if !s.cfg.DryRun {
-		if err := r.bury(ctx, due); err != nil {
+		if err := r.deleteOrphans(ctx, due); err != nil {
 			return r.done, err
 		}
 	}
 	return r.done, r.retire(ctx)
 }
 
-// round is one look at all keys.
+// round holds the state of one scan.
 type round struct {
 	*Sweeper
 	rules    map[wire.SourceID]SourceRule
-	suspects map[string]suspect // of this round, with what is known of earlier ones
-	alive    map[string]bool    // suspects of this round and the one before that turn out to have data
+	suspects map[string]suspect // found in this round, with their times from earlier rounds
+	alive    map[string]bool    // suspect counts for which data was found
 	tracked  int                // frames in kept
-	// sizes are those of the sources that were seen.
+	// sizes holds the sizes of each source found so far.
 	sizes map[wire.SourceID]map[string]bool
 	done  Swept
 }
@@ -149,7 +143,7 @@ func (s *Sweeper) newRound(rules map[wire.SourceID]SourceRule) *round {
 	return r
 }
 
-// begin forgets what was seen.
+// begin resets the round.
 func (r *round) begin() {
 	r.suspects, r.alive = map[string]suspect{}, map[string]bool{}
 	r.sizes = map[wire.SourceID]map[string]bool{}
@@ -159,8 +153,7 @@ func (r *round) begin() {
 
 func (r *round) learn(source wire.SourceID, size string) { r.sizesOf(source)[size] = true }
 
-// sizesOf are the sizes that a source's frames may have: those of its rule and
-// those that were seen.
+// sizesOf returns a source's configured and observed sizes.
 func (r *round) sizesOf(source wire.SourceID) map[string]bool {
 	sizes := r.sizes[source]
 	if sizes == nil {
@@ -173,14 +166,14 @@ func (r *round) sizesOf(source wire.SourceID) map[string]bool {
 	return sizes
 }
 
-// bounded are as many sizes as a frame may have.
+// bounded returns the first maxSizes sizes in sorted order.
 func bounded(sizes map[string]bool) []string {
 	all := slices.Sorted(maps.Keys(sizes))
 	return all[:min(len(all), maxSizes)]
 }
 
-// suspect notes what seems to be left over; what was already seen so keeps its
-// time, unless its count has changed.
+// suspect records a key that looks orphaned. A known suspect keeps its time unless its
+// count has changed.
 func (r *round) suspect(key string, kind Leftover, frame wire.FrameKey, value string) {
 	if len(r.suspects) >= maxSuspects {
 		r.done.More = true
@@ -193,8 +186,8 @@ func (r *round) suspect(key string, kind Leftover, frame wire.FrameKey, value st
 	r.suspects[key] = now
 }
 
-// due are the keys that were left over for the grace time, and were so in the
-// round before. A count is so only if no data of any size was seen in this one.
+// due returns the suspects that the previous round also found and whose grace period is
+// over. It clears counts for which this round found data of any size.
 func (r *round) due() []string {
 	var due []string
 	for key, s := range r.suspects {
@@ -213,8 +206,8 @@ func (r *round) due() []string {
 	return due
 }
 
-// bury unlinks what is due.
-func (r *round) bury(ctx context.Context, due []string) error {
+// deleteOrphans deletes the due keys in small steps.
+func (r *round) deleteOrphans(ctx context.Context, due []string) error {
 	for part := range slices.Chunk(due, buryAtOnce) {
 		var args []string
 		for _, key := range part {
@@ -240,7 +233,7 @@ func (r *round) bury(ctx context.Context, due []string) error {
 	return nil
 }
 
-// dataKeys are those that a frame may have.
+// dataKeys returns the possible data keys of a frame.
 func (r *round) dataKeys(frame wire.FrameKey) []string {
 	var keys []string
 	for _, size := range bounded(r.sizesOf(frame.Source())) {

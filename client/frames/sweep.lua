@@ -1,11 +1,10 @@
--- Unlinks what was twice seen to be left over, unless it has changed since, or
--- has become an object.
+-- bury deletes orphaned keys, unless they have changed or become objects since the scan.
 --
--- ARGV: for each leftover "data", a data key and its count key; "count", a
--- count key, what it held and how many keys of data, which are then gone when
--- the count was above zero; or "spent", the same, and its data goes, too.
+-- ARGV has one record per orphan. "data" is followed by a data key and its count key.
+-- "count" is followed by a count key, its expected value, n, and n data keys that must not
+-- exist. "spent" has the same fields, but its data keys are deleted too.
 --
--- Answers how many leftovers were still that, and how many keys were unlinked.
+-- Returns the numbers of deleted orphans and keys.
 local function bury(keys, args)
   local arg, found, gone = 1, 0, 0
   while arg <= #args do

@@ -11,19 +11,18 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TokenLife is for how long a token is remembered, as the .lua files have it: the
-// longest time in which a call may be repeated.
+// TokenLife is how long Redis remembers a token, and so how long a retry is safe.
 const TokenLife = 10 * time.Minute
 
-// TokenPrefix begins the Redis key that remembers the answer to a batch for ten
-// minutes: "framedb:token:<hash>", with the hash of the token and the batch. The
-// value is the answer as framedb.lua describes it.
+// TokenPrefix is the prefix of the Redis keys that cache the result of a batch for
+// [TokenLife]. A hash of the token and the batch follows it. framedb.lua describes the
+// value.
 const TokenPrefix = "framedb:token:"
 
-// tokenKey is the Redis key that remembers the answer to a batch: these groups,
-// with their sizes as the caller named them, and keys as they are sent. It is ""
-// without a token. The hash (XXH3, 128 bits: against accidents) keeps apart what
-// different callers, or one by mistake, ask under the same token.
+// tokenKey returns the Redis key for the result of a decrement, or "" without a token. It
+// hashes the token, the groups with their named sizes, and the encoded keys, so that
+// different batches with the same token stay distinct. The hash (XXH3-128) is not
+// cryptographic.
 func tokenKey(token wire.RequestID, groups []batchGroup, keys []byte) string {
 	if token == "" {
 		return ""
@@ -40,8 +39,7 @@ func tokenKey(token wire.RequestID, groups []batchGroup, keys []byte) string {
 	return TokenPrefix + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// tokenKeyOf is the same for what another function than decrement is asked,
-// which all of its keys and arguments say.
+// tokenKeyOf is tokenKey for the other functions. It hashes all keys and arguments.
 func tokenKeyOf(token wire.RequestID, f function, keys, args []string) string {
 	if token == "" {
 		return ""
@@ -55,8 +53,7 @@ func tokenKeyOf(token wire.RequestID, f function, keys, args []string) string {
 	return TokenPrefix + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// appendKind appends what the members of a group have in common: no two kinds
-// give the same bytes.
+// appendKind appends an unambiguous encoding of a group's amount and sizes.
 func appendKind(b []byte, by int64, sizes []string) []byte {
 	b = binary.AppendVarint(b, by)
 	b = binary.AppendUvarint(b, uint64(len(sizes)))
