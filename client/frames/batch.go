@@ -43,10 +43,7 @@ func CheckUses(source wire.SourceID, uses []Use) error {
 }
 
 // countsOf returns the prefix of a source's count keys.
-func countsOf(source wire.SourceID) string {
-	prefix := wire.FrameKey{Prefix: string(source) + "?"}.Count()
-	return prefix[:len(prefix)-len("__0")]
-}
+func countsOf(source wire.SourceID) string { return wire.CountPrefix + string(source) + "?" }
 
 func notOf(source wire.SourceID, field string, i int, key string) error {
 	return wire.InField(field+"["+strconv.Itoa(i)+"]",
@@ -95,7 +92,7 @@ type checker struct {
 func (c *checker) check(d *wire.Decrement) error {
 	switch {
 	case !c.key(d.Key):
-		return wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is not a count key: give ref__<source>?<updates>?<restarts>__<number>", d.Key)
+		return wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is not a count key: give %s<source>?<updates>?<restarts>__<number>", d.Key, wire.CountPrefix)
 	case d.By < 1 || d.By > wire.MaxDecrementBy:
 		return wire.Errorf(wire.CodeInvalidArgument, "by: %d is out of range: give 1 to %d", d.By, int64(wire.MaxDecrementBy))
 	case slices.Equal(d.Sizes, c.sizes):

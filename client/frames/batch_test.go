@@ -30,8 +30,7 @@ func TestSizesThatAKeyCanHold(t *testing.T) {
 	}
 }
 
-// TestKindsOfDecrementsAreNotMixedUp: each of a group's keys loses the group's
-// sizes.
+// Each key is sent with the sizes of its own group.
 func TestKindsOfDecrementsAreNotMixedUp(t *testing.T) {
 	t.Parallel()
 	var batch []wire.Decrement

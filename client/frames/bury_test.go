@@ -8,8 +8,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestWhatChangedInTheLastMomentIsNotBuried has the step that unlinks come after
-// a writer, a retain and an old client were there: what the round saw is past.
+// Keys that changed between the scan and the deletion are kept.
 func TestWhatChangedInTheLastMomentIsNotBuried(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)

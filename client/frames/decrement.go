@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -43,23 +42,26 @@ func (c *Cluster) DecrementIn(ctx context.Context, token wire.RequestID, batch [
 		return []wire.Decremented{}, nil
 	}
 	plan := planOf(batch, sizes)
-	var counts []int64
-	err := c.counted(ctx, token != "", func(cn *conn) error {
-		answer, err := invoke(cn, fnDecrement, func(command, what string) ([]byte, error) {
-			return call(cn, command, what, token, batch, plan)
+	var reply any
+	var key string
+	err := c.counted(ctx, token != "", func(cn *conn) (err error) {
+		reply, err = invoke(cn, fnDecrement, func(command, what string) (any, error) {
+			key = appendDecrement(cn, command, what, token, batch, plan)
+			if err := cn.Flush(); err != nil {
+				return nil, err
+			}
+			return cn.Reply(maxAnswer)
 		})
-		if err == nil {
-			counts, err = decodeCounts(answer, len(batch))
-		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return results(batch, plan, counts), nil
+	return c.results(ctx, reply, key, batch, plan)
 }
 
-func call(cn *conn, command, what string, token wire.RequestID, batch []wire.Decrement, p plan) ([]byte, error) {
+// appendDecrement buffers the command for a batch and returns the token's key.
+func appendDecrement(cn *conn, command, what string, token wire.RequestID, batch []wire.Decrement, p plan) string {
 	n := 4 + len(batch)
 	for i := range p.groups {
 		n += 3 + p.sizes(i).args()
@@ -72,7 +74,8 @@ func call(cn *conn, command, what string, token wire.RequestID, batch []wire.Dec
 	for i := range batch {
 		cn.Arg(batch[p.at(i)].Key)
 	}
-	cn.Arg(tokenKey(token, p.groups, cn.Unsent()[start:]))
+	key := tokenKey(token, p.groups, cn.Unsent()[start:])
+	cn.Arg(key)
 	for i, g := range p.groups {
 		cn.Arg(strconv.Itoa(g.n))
 		cn.Arg(strconv.FormatInt(g.by, 10))
@@ -85,21 +88,15 @@ func call(cn *conn, command, what string, token wire.RequestID, batch []wire.Dec
 			cn.Arg(allSizes)
 		}
 	}
-	if err := cn.Flush(); err != nil {
-		return nil, err
-	}
-	size, err := cn.Bulk()
-	if err != nil {
-		return nil, err
-	}
-	if size < 0 || size > maxAnswer {
-		return nil, resp.ErrProtocol
-	}
-	answer := make([]byte, size)
-	return answer, cn.Read(answer)
+	return key
 }
 
-func results(batch []wire.Decrement, p plan, counts []int64) []wire.Decremented {
+// results completes a function's reply and returns the results in batch order.
+func (c *Cluster) results(ctx context.Context, reply any, tokenKey string, batch []wire.Decrement, p plan) ([]wire.Decremented, error) {
+	counts, err := c.complete(ctx, reply, tokenKey, len(batch), func(i int) string { return batch[p.at(i)].Key })
+	if err != nil {
+		return nil, wire.AsError(err)
+	}
 	out := make([]wire.Decremented, len(batch))
 	for i, n := range counts {
 		m := p.at(i)
@@ -114,5 +111,5 @@ func results(batch []wire.Decrement, p plan, counts []int64) []wire.Decremented 
 			d.Deleted = -2 - n
 		}
 	}
-	return out
+	return out, nil
 }

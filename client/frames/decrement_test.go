@@ -95,8 +95,7 @@ func TestDecrementKeepsAnExpiryAndLargeCounts(t *testing.T) {
 	}
 }
 
-// TestAnExpiredCountIsMissing: Redis keeps a key whose expiry has passed until
-// somebody looks at it, and counts it until then.
+// Redis includes an expired key in DBSIZE until it is accessed.
 func TestAnExpiredCountIsMissing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -171,8 +170,7 @@ func tokenKeys(t testing.TB, rdb *redis.Client) []string {
 	return keys
 }
 
-// TestAnotherBatchUnderTheSameTokenCountsToo: programs that know nothing of each
-// other chose the same token, or one made a mistake.
+// Unrelated programs may choose the same token, or one may reuse it by mistake.
 func TestAnotherBatchUnderTheSameTokenCountsToo(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -235,8 +233,8 @@ func TestARetryMayComeWithOtherUsualSizes(t *testing.T) {
 	}
 }
 
-// TestCountsAreToldExactly: as text where Lua's numbers round, and where a byte
-// of another count only looks like that.
+// Counts are exact above 2^53, and when a small count contains the byte that marks a large
+// one.
 func TestCountsAreToldExactly(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -41,8 +43,8 @@ func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
 	load.moreThan(t, load.count()+100)
 	stop()
 	load.work.Wait()
-	// On a machine that is busy enough the Sentinels fail over once more, and a
-	// demoted master still answers reads: ask the one that counts.
+	// A busy machine may fail over again, and a demoted master still serves reads. Query the
+	// current master.
 	redistest.Eventually(t, "calls go to the master", func() error {
 		ep, _, err := c.Master(t.Context())
 		want := cluster.Master().Endpoint
@@ -132,8 +134,8 @@ func (l *load) countDown(ctx context.Context) {
 		}
 		l.mu.Lock()
 		l.dropped++
-		// A batch that died with the old master is gone with its token; one
-		// that was acknowledged may be, too: it did not wait for a replica.
+		// The old master may have lost a batch along with its token, even an acknowledged one,
+		// because decrements do not wait for replicas.
 		if got[0].Remaining < 1000000-l.dropped || got[0] != (wire.Decremented{Key: key(0).Count(), Remaining: got[4].Remaining}) {
 			l.errs = append(l.errs, fmt.Errorf("after %d batches: %+v", l.dropped, got))
 		}
@@ -184,8 +186,7 @@ func TestAPlannedFailoverIsFollowed(t *testing.T) {
 	}
 }
 
-// TestAHungMasterIsLeftWhenSentinelSaysSo: nothing comes back from it, and no
-// connection breaks.
+// The master stops responding, but its connections stay open.
 func TestAHungMasterIsLeftWhenSentinelSaysSo(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
@@ -211,7 +212,9 @@ func TestMembersThatMoveAreFound(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	dead := cluster.Members("c1")
-	dead[0].SentinelPort = 1
+	closed := proctest.Listen(t)
+	closed.Close()
+	dead[0].SentinelPort = closed.Addr().(*net.TCPAddr).Port
 	c := open(t, frames.Config{}, dead)
 	time.AfterFunc(100*time.Millisecond, func() { c.SetMembers(cluster.Members("c1")) })
 	put(t, c, "k", "v")
@@ -219,8 +222,7 @@ func TestMembersThatMoveAreFound(t *testing.T) {
 	put(t, c, "k", "v")
 }
 
-// TestAHungMasterBreaksOffWhatWaitsForIt: WAIT may last a minute, the failover
-// does not.
+// A failover interrupts a WAIT that could last a minute.
 func TestAHungMasterBreaksOffWhatWaitsForIt(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
@@ -255,8 +257,7 @@ func TestADemotedMasterIsLeft(t *testing.T) {
 	}
 }
 
-// TestASocketThatChangesHandsIsLeft: the path leads to another master all of a
-// sudden, while the connections to the first are being replaced.
+// The socket path switches to another master while the client reconnects.
 func TestASocketThatChangesHandsIsLeft(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)

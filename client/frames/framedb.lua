@@ -10,6 +10,9 @@
 --    -1       there was no count; nothing was created
 --    -2 - d   the count reached zero or below and was deleted with d data keys
 -- A count that is not an integer returns BADCOUNT and its key, and changes nothing.
+--
+-- If data remains to be deleted, the reply is a pair: that array, and a MessagePack
+-- array with the indexes of the affected keys. The caller continues with purge.
 
 local remember_ms = 600000
 
@@ -93,96 +96,69 @@ end
 -- missing keys caused, in commands; a bulk lookup counts as a quarter.
 local function drop(keys, spent, from, to, size, results)
   local data = {}
-  for j = from, to do data[#data + 1] = keys[spent[j]]:sub(6) .. '__' .. size end
+  for j = from, to do data[#data + 1] = keys[spent[j]]:sub(#count_prefix + 1) .. '__' .. size end
   local there = redis.call('EXISTS', unpack(data))
-  if there == 0 then return end
+  if there == 0 then return #data / 4 end
   if there == #data then redis.call('UNLINK', unpack(data)) end
   for j = from, to do
     local gone = there == #data and 1 or redis.call('UNLINK', data[j - from + 1])
     results[spent[j]] = results[spent[j]] - gone
   end
+  return there == #data and 0 or #data
 end
 
--- A source with up to few_sizes sizes has each of them tried for each frame. For
--- other sources a call tries search_keys keys, plus few_sizes for each frame.
-local few_sizes, search_keys = 8, 2000
+-- A call tries up to few_sizes unnamed sizes per frame, until missing keys have cost
+-- it search_budget commands. A group names at most max_sizes sizes.
+local few_sizes, max_sizes, search_budget = 8, 64, 500
 
--- known_of returns what this call knows about the sizes of a source.
-local function known_of(search, source)
-  local known = search.sources[source]
-  if not known then
-    known = {key = 'framedb:sizes:' .. source, last = {}}
-    known.sizes = redis.call('SRANDMEMBER', known.key, few_sizes + 1)
-    search.sources[source] = known
+-- unnamed_sizes returns the source's known sizes that g does not name, or nil if there
+-- are more than few_sizes.
+local function unnamed_sizes(search, source, g)
+  local known = search.sources[source] or redis.call('SRANDMEMBER', 'framedb:sizes:' .. source, max_sizes + few_sizes + 1)
+  search.sources[source] = known
+  local named, unnamed = {}, {}
+  for _, size in ipairs(g.sizes) do named[size] = true end
+  for _, size in ipairs(known) do
+    if not named[size] then unnamed[#unnamed + 1] = size end
+    if #unnamed > few_sizes then return end
   end
-  return known
+  return unnamed
 end
 
--- sizes_of_frame returns the sizes of a frame whose source has many: those that its
--- writer recorded, or else those that a search finds. When the search budget is
--- spent, it returns the last result; the sweep removes any other data.
-local function sizes_of_frame(search, known, frame)
-  local record = 'framedb:framesizes:' .. frame
-  local sizes = redis.call('SMEMBERS', record)
-  if #sizes > 0 then
-    redis.call('UNLINK', record)
-    return sizes
-  end
-  search.budget = search.budget + few_sizes
-  if search.budget <= 0 then return known.last end
-  known.all = known.all or redis.call('SRANDMEMBER', known.key, search_keys)
-  for from = 1, #known.all, 16 do
-    local data = {}
-    for i = from, math.min(from + 15, #known.all) do data[#data + 1] = frame .. '__' .. known.all[i] end
-    if redis.call('EXISTS', unpack(data)) > 0 then
-      for i, key in ipairs(data) do
-        if redis.call('EXISTS', key) == 1 then sizes[#sizes + 1] = known.all[from + i - 1] end
-      end
-    end
-  end
-  search.budget = search.budget - #known.all + #sizes
-  if #sizes > 0 then known.last = sizes end
-  return sizes
-end
-
--- drop_known unlinks the sizes of g.spent[from] to g.spent[to] that g does not name.
+-- drop_known deletes the unnamed sizes of g.spent[from] to g.spent[to]. It returns
+-- false if it stopped early because of the cost.
 local function drop_known(search, source, keys, g, from, to, results)
-  local known, named = known_of(search, source), {}
-  if #known.sizes <= few_sizes then
-    for _, size in ipairs(g.sizes) do named[size] = true end
-    for _, size in ipairs(known.sizes) do
-      if not named[size] then drop(keys, g.spent, from, to, size, results) end
-    end
-    return
+  local sizes = unnamed_sizes(search, source, g)
+  if not sizes then return false end
+  for _, size in ipairs(sizes) do
+    if search.budget <= 0 then return false end
+    search.budget = search.budget - drop(keys, g.spent, from, to, size, results)
   end
-  for j = from, to do
-    local i = g.spent[j]
-    local frame = keys[i]:sub(6)
-    for _, size in ipairs(sizes_of_frame(search, known, frame)) do
-      results[i] = results[i] - redis.call('UNLINK', frame .. '__' .. size)
-    end
-  end
+  return true
 end
 
--- unlink removes the counts that came to zero, with the data of their sizes: up
--- to a hundred frames of one source at once.
+-- unlink deletes the counts that reached zero and their data, up to a hundred frames of
+-- one source at a time. It returns the indexes of the frames that it defers to purge.
 local function unlink(keys, groups, results)
-  local search = {budget = search_keys, sources = {}}
+  local search, deferred = {budget = search_budget, sources = {}}, {}
   for _, g in ipairs(groups) do
     local spent, from = g.spent, 1
     while from <= #spent do
-      local source, to = keys[spent[from]]:match('^ref__(.-)%?'), from
-      local counts, start = {keys[spent[from]]}, 'ref__' .. source .. '?'
+      local source, to = keys[spent[from]]:match('^(.-)%?', #count_prefix + 1), from
+      local counts, start = {keys[spent[from]]}, count_prefix .. source .. '?'
       while to < #spent and #counts < 100 and keys[spent[to + 1]]:sub(1, #start) == start do
         to = to + 1
         counts[#counts + 1] = keys[spent[to]]
       end
       redis.call('UNLINK', unpack(counts))
       for _, size in ipairs(g.sizes) do drop(keys, spent, from, to, size, results) end
-      if g.all then drop_known(search, source, keys, g, from, to, results) end
+      if g.all and not drop_known(search, source, keys, g, from, to, results) then
+        for j = from, to do deferred[#deferred + 1] = spent[j] end
+      end
       from = to + 1
     end
   end
+  return deferred
 end
 
 -- exact replaces counts that Lua's numbers would round with their text.
@@ -203,16 +179,56 @@ local function pack(keys, results)
   return answer
 end
 
--- once gives the answer that the token's key, the last one, has; else it asks
--- for one, with the count keys alone, and remembers it. An error is not kept.
+-- reply_of builds the reply that the top of this file describes.
+local function reply_of(answer, deferred)
+  return deferred and #deferred > 0 and {answer, cmsgpack.pack(deferred)} or answer
+end
+
+-- deferred_key holds a token's deferred indexes until purge has finished. It is a separate
+-- key because older versions of this library read the token's key too.
+local function deferred_key(token) return token .. ':deferred' end
+
+-- once returns the reply cached under the token's key, the last of keys. If there is
+-- none, it calls work with the count keys and caches the packed results and deferred
+-- indexes that it returns. Errors are not cached.
 local function once(keys, work)
   local token = table.remove(keys)
-  if token ~= '' then
-    local before = redis.call('GET', token)
-    if before then return before end
+  if token == '' then return reply_of(work(keys)) end
+  local cached = redis.call('GET', token)
+  if cached then
+    local deferred = redis.call('GET', deferred_key(token))
+    return deferred and {cached, deferred} or cached
   end
-  local answer = work(keys)
-  if token ~= '' and type(answer) == 'string' then redis.call('SET', token, answer, 'PX', remember_ms) end
+  local answer, deferred = work(keys)
+  if type(answer) ~= 'string' then return answer end
+  local reply = reply_of(answer, deferred)
+  redis.call('SET', token, answer, 'PX', remember_ms)
+  if reply ~= answer then redis.call('SET', deferred_key(token), reply[2], 'PX', remember_ms) end
+  return reply
+end
+
+-- purge deletes deferred data keys and returns the updated results. It also updates the
+-- cached results, so a retry reports each deleted key once. It skips objects, and frames
+-- that were written again.
+--
+-- KEYS  the token's key, or ""
+-- ARGV  the packed results (used if none are cached), "1" in the last step, then for
+--       each key: its index in the results, the count key and the data key
+local function purge(keys, args)
+  local token = keys[1]
+  local cached = token ~= '' and redis.call('GET', token)
+  local results = cmsgpack.unpack(cached or args[1])
+  for arg = 3, #args, 3 do
+    local i, count, data = tonumber(args[arg]), args[arg + 1], args[arg + 2]
+    if redis.call('EXISTS', count, 'framedb:object:' .. data) == 0 then
+      results[i] = results[i] - redis.call('UNLINK', data)
+    end
+  end
+  local answer = cmsgpack.pack(results)
+  if cached then
+    redis.call('SET', token, answer, 'KEEPTTL')
+    if args[2] == '1' then redis.call('UNLINK', deferred_key(token)) end
+  end
   return answer
 end
 
@@ -223,7 +239,7 @@ local function decrement(keys, args)
       raise(keys, groups, results)
       return redis.error_reply('BADCOUNT ' .. keys[#results + 1])
     end
-    unlink(keys, groups, results)
-    return pack(keys, results)
+    local deferred = unlink(keys, groups, results)
+    return pack(keys, results), deferred
   end)
 end

@@ -142,6 +142,9 @@ func (c *Cluster) Redis(ctx context.Context) (*redis.Client, error) {
 	err := c.retry(ctx, func() error {
 		link, err := c.master(ctx)
 		if err == nil {
+			err = link.probe(ctx)
+		}
+		if err == nil {
 			rdb, err = link.client()
 		}
 		return err

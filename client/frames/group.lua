@@ -69,18 +69,18 @@ local function next_mark()
 end
 
 local function is_marked(frame, mark)
-  return redis.call('PEXPIRETIME', 'ref__' .. frame) == tonumber(mark)
+  return redis.call('PEXPIRETIME', count_prefix .. frame) == tonumber(mark)
 end
 
 local function unlink(frame, sizes)
-  local keys = {'ref__' .. frame}
+  local keys = {count_prefix .. frame}
   for size in sizes:gmatch('[^,]+') do keys[#keys + 1] = frame .. '__' .. size end
   redis.call('UNLINK', unpack(keys))
 end
 
 -- finish releases one group's reference to a frame.
 local function finish(mark, frame, sizes)
-  if is_marked(frame, mark) and redis.call('DECR', 'ref__' .. frame) <= 0 then unlink(frame, sizes) end
+  if is_marked(frame, mark) and redis.call('DECR', count_prefix .. frame) <= 0 then unlink(frame, sizes) end
 end
 
 local function note(g, letter, source)
@@ -148,7 +148,7 @@ end
 -- for all groups together, unless it is below least. Returns 1, 0 if there is nothing to
 -- announce, or -1 if the count is not an integer.
 local function announce(by, least, frame, time, sizes, rest)
-  local count = 'ref__' .. frame
+  local count = count_prefix .. frame
   local expires = redis.call('PEXPIRETIME', count)
   if expires == -2 or expires > least_mark then return 0 end
   sizes = present(frame, sizes)
@@ -258,7 +258,7 @@ local function begin(g, source, keep, last)
   for _, entry in ipairs(last > 0 and redis.call('LRANGE', 'framedb:waiting::' .. source, -last, -1) or {}) do
     local mark, _, _, _, frame = parse(entry)
     if is_marked(frame, mark) then
-      redis.call('INCR', 'ref__' .. frame)
+      redis.call('INCR', count_prefix .. frame)
       redis.call('RPUSH', 'framedb:waiting:' .. g .. ':' .. source, entry)
       n = n + 1
     end

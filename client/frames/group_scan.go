@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // leastMark separates real expiry times (below) from marks (above); see group.lua.
@@ -45,8 +46,8 @@ func (s *search) run(ctx context.Context, cn *conn) error {
 		if cursor == "0" {
 			break
 		}
-		if err := sleep(ctx, defaultPause); err != nil {
-			return err
+		if !retry.Sleep(ctx, defaultPause) {
+			return ctx.Err()
 		}
 	}
 	s.found = nil

@@ -36,8 +36,7 @@ func assign(t testing.TB, c *frames.Cluster, group wire.GroupName, id string) {
 	}
 }
 
-// announce writes frames with one use for the groups and own uses, and announces
-// them.
+// announce writes and announces frames with one reference for the groups, plus own more.
 func announce(t testing.TB, c *frames.Cluster, own int, numbers ...int) {
 	t.Helper()
 	for _, n := range numbers {
@@ -93,7 +92,7 @@ func TestEachGroupGetsEachFrameAndTheLastOneEndsIt(t *testing.T) {
 	acknowledge(t, c, a, []frames.Mark{one[0].Mark})
 	acknowledge(t, c, a, wantTaken(t, c, a, 2, 3))
 	acknowledge(t, c, b, wantTaken(t, c, b, 1, 2, 3))
-	wantCount(t, rdb, 1, "1") // for who counts down by himself
+	wantCount(t, rdb, 1, "1") // for the reader that decrements directly
 	wantCount(t, rdb, 3, "2") // and the history
 	mustDecrement(t, c, "t", drop(1, 1, "8x8", "4x4"), drop(2, 1, "8x8", "4x4"))
 	wantKeys(t, rdb, 0, key(1).Count(), key(2).Count(), key(1).Data("8x8"), key(2).Data("4x4"))
@@ -139,7 +138,7 @@ func TestWhatADeadConsumerHeldGoesToAnother(t *testing.T) {
 	if held, err := c.LeaveGroup(t.Context(), a); held != 3 || err != nil {
 		t.Errorf("LeaveGroup: %d, %v", held, err)
 	}
-	for n := range 3 { // what comes again comes alone
+	for n := range 3 { // a redelivered frame comes alone
 		got := take(t, c, b, 10)
 		if len(got) != 1 || got[0].Frame.Number != uint64(n+1) || got[0].Deliveries != 2 {
 			t.Fatalf("got %+v, want frame %d alone, for the second time", got, n+1)
@@ -178,7 +177,7 @@ func TestAFrameThatWasWrittenAnewIsAnotherOne(t *testing.T) {
 	m := join(t, c, "g", "A", 100)
 	announce(t, c, 0, 1, 2)
 	first := take(t, c, m, 1)
-	announce(t, c, 0, 1, 2) // a writer that began anew
+	announce(t, c, 0, 1, 2) // a restarted writer
 	acknowledge(t, c, m, []frames.Mark{first[0].Mark})
 	wantKeys(t, rdb, 2, key(1).Count(), key(2).Count())
 	got := take(t, c, m, 5)

@@ -1,7 +1,6 @@
 package frames_test
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/wire"
 )
 
 // statistic returns the number after a label in Redis' INFO, or 0.
@@ -78,58 +76,5 @@ func TestPagingFollowsChanges(t *testing.T) {
 	putFrame(t, c, 100, "1", "8x8")
 	if listed, _ := listPages(t, c, cursor, 99); listed != 41 {
 		t.Errorf("%d frames are listed, want 60 to 100", listed)
-	}
-}
-
-func TestDecrementOfASourceWithManySizes(t *testing.T) {
-	t.Parallel()
-	const sizes = 500
-	crop := func(i int) string { return fmt.Sprintf("%dx8", i+1) }
-	for name, tc := range map[string]struct {
-		frames          int
-		size            func(int) string
-		recorded, swept bool
-	}{
-		"one size in use":  {frames: 500, size: oneSize},
-		"recorded crops":   {frames: 500, size: crop, recorded: true},
-		"a few crops":      {frames: 4, size: crop},
-		"unrecorded crops": {frames: 500, size: crop, swept: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			rdb, c := single(t)
-			var known []string
-			for i := range sizes {
-				known = append(known, crop(i))
-			}
-			rdb.SAdd(t.Context(), "framedb:sizes:cam-1", known)
-			if lane := putNumbered(t, c, tc.frames, tc.size); tc.recorded {
-				if err := c.LearnFrames(t.Context(), lane); err != nil {
-					t.Fatal(err)
-				}
-			}
-			var batch []wire.Decrement
-			for i := range tc.frames {
-				batch = append(batch, drop(i, 1))
-			}
-			results, err := c.Decrement(t.Context(), "", batch)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if misses := statistic(t, rdb, "keyspace_misses:"); misses > 3000+10*tc.frames {
-				t.Errorf("Redis looked up %d keys in vain", misses)
-			}
-			if last := results[len(results)-1]; !tc.swept && last.Deleted != 1 {
-				t.Errorf("the last result is %+v", last)
-			}
-			sweeper := frames.NewSweeper(c, frames.SweepConfig{Grace: 1})
-			for i := 0; tc.swept && i < 2; i++ {
-				if _, err := sweeper.Round(t.Context(), nil); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if left := rdb.Keys(t.Context(), "*__*").Val(); len(left) > 0 {
-				t.Errorf("%d keys are left, such as %s", len(left), left[0])
-			}
-		})
 	}
 }

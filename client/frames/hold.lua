@@ -129,7 +129,7 @@ local function put_back(keys, args)
       raise(held, groups, results)
       return redis.error_reply('BADCOUNT ' .. held[#results + 1])
     end
-    unlink(held, groups, results)
+    local deferred = unlink(held, groups, results)
     for j, g in ipairs(groups) do
       if redis.call('HINCRBY', hash, held[j], '-' .. g.by) == 0 then redis.call('HDEL', hash, held[j]) end
     end
@@ -137,7 +137,8 @@ local function put_back(keys, args)
     exact(held, results)
     for i = 1, #keys do all[i] = -1 end
     for j, i in ipairs(at) do all[i] = results[j] end
-    return cmsgpack.pack(all)
+    for n, j in ipairs(deferred) do deferred[n] = at[j] end
+    return cmsgpack.pack(all), deferred
   end)
 end
 
@@ -145,34 +146,30 @@ end
 -- those keys, their reply as for decrement, and the number of keys still held.
 local function give_back(id, max)
   local hash = lease .. id
-  local held, keys, groups, results, gone = redis.call('HRANDFIELD', hash, max, 'WITHVALUES'), {}, {}, {}, 0
+  local held, keys, groups, results = redis.call('HRANDFIELD', hash, max, 'WITHVALUES'), {}, {}, {}
   for i = 1, #held, 2 do
     keys[#keys + 1] = held[i]
     groups[#groups + 1] = {first = #keys, last = #keys, by = held[i + 1], sizes = {}, all = true}
   end
   lower_good(keys, groups, results)
-  unlink(keys, groups, results)
-  for i, n in ipairs(results) do
-    if n <= -2 then gone = gone - 2 - n end
-    redis.call('HDEL', hash, keys[i])
-  end
+  local deferred = unlink(keys, groups, results)
+  for _, key in ipairs(keys) do redis.call('HDEL', hash, key) end
   forget(id)
-  return #keys, gone, redis.call('HLEN', hash)
+  return {id, keys, reply_of(pack(keys, results), deferred), redis.call('HLEN', hash)}
 end
 
 -- release expires lease ARGV[1] and calls give_back for up to ARGV[2] keys. Call it again
 -- while keys are still held.
 local function release(keys, args)
   redis.call('ZADD', leases, 'XX', 0, args[1])
-  return {give_back(args[1], args[2])}
+  return give_back(args[1], args[2])
 end
 
 -- lapse calls give_back for up to ARGV[1] keys of one expired lease. Returns nil if no
 -- lease has expired.
 local function lapse(keys, args)
   local id = redis.call('ZRANGEBYSCORE', leases, '-inf', now(), 'LIMIT', 0, 1)[1]
-  if not id then return {'', 0, 0, 0} end
-  return {id, give_back(id, args[1])}
+  return id and give_back(id, args[1])
 end
 
 -- list returns the ID, remaining milliseconds and number of keys of up to ARGV[1] leases,

@@ -115,7 +115,7 @@ func TestALeaseGivesBackOnceWhatItHolds(t *testing.T) {
 	}
 	wantCount(t, rdb, 1, "3")
 	wantCount(t, rdb, 3, "7")
-	// One use of frame 1 is done, and more than it holds of frame 3.
+	// Release one reference to frame 1, and more of frame 3 than the lease holds.
 	back := []wire.Decrement{drop(1, 1, "8x8"), drop(3, 9, "8x8"), drop(4, 1)}
 	for range 2 {
 		got, err := c.PutBack(t.Context(), "p", "late", back)
@@ -172,7 +172,7 @@ func TestALargeLeaseIsGivenBackInPieces(t *testing.T) {
 	if err != nil || first.Frames != 500 || first.Held != 700 {
 		t.Errorf("the first piece is %+v, %v", first, err)
 	}
-	// What a failing release leaves is the same as what lapses.
+	// An interrupted release leaves an expired lease.
 	all, err := c.ReleaseLease(t.Context(), "l")
 	if err != nil || all.Frames != 700 {
 		t.Errorf("the rest is %+v, %v", all, err)

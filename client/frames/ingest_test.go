@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// laneFrame is frame n, at place n of its lane, with a token of its own.
+// laneFrame returns frame n at position n, with a unique token.
 func laneFrame(n uint64, value string) frames.LaneFrame {
 	k := wire.NewFrameKey(source, 1, 1, n)
 	return frames.LaneFrame{
@@ -82,8 +82,7 @@ func TestAFrameIsStoredOnce(t *testing.T) {
 			t.Errorf("%s lives for %v", all[0], ttl)
 		}
 	}
-	// All of them are read and counted down; neither their lane nor another
-	// one brings them back.
+	// After the frames are released, no lane can store them again.
 	for _, n := range []uint64{1, 2} {
 		d := wire.Decrement{Key: laneFrame(n, "").Pairs[0].Key, By: 1, Sizes: []string{"1x1", "2x2"}}
 		if _, err := c.Decrement(t.Context(), "", []wire.Decrement{d}); err != nil {
@@ -101,7 +100,7 @@ func TestAFrameIsStoredOnce(t *testing.T) {
 	}
 }
 
-// TestFramesOfNoLane are known by their tokens alone, whatever their places.
+// Without a lane ID, only tokens identify duplicates.
 func TestFramesOfNoLane(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
@@ -251,8 +250,7 @@ func TestStoreOnceWaitsForReplicas(t *testing.T) {
 	}
 	cluster.Servers[1].Pause()
 	opts.ReplicaTimeout = 50 * time.Millisecond
-	// The second time, on a connection that wrote nothing, it is a duplicate,
-	// which no replica has either.
+	// The retry is a duplicate on a new connection, and must still wait for the replica.
 	for _, c := range []*frames.Cluster{c, open(t, frames.Config{}, cluster.Members("c1"))} {
 		_, err := c.StoreOnce(t.Context(), lane("a", laneFrame(2, "x")), opts)
 		if e := wire.AsError(err); e == nil || e.Code != wire.CodeUnavailable || e.Field != "replicas" {

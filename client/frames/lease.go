@@ -110,15 +110,11 @@ func (c *Cluster) ReleaseLease(ctx context.Context, id LeaseID) (GivenBack, erro
 		return all, wire.InField("lease", err)
 	}
 	for {
-		reply, err := c.run(ctx, fnRelease, true, nil, []string{string(id), strconv.Itoa(releaseAtOnce)})
-		if err != nil {
+		some, err := c.releaseStep(ctx, fnRelease, string(id))
+		all.Frames += some.Frames
+		all.Deleted += some.Deleted
+		if err != nil || some.Held == 0 {
 			return all, err
-		}
-		some := numbers(reply, 3)
-		all.Frames += some[0]
-		all.Deleted += some[1]
-		if some[2] == 0 {
-			return all, nil
 		}
 	}
 }
@@ -128,17 +124,30 @@ func (c *Cluster) ReleaseLease(ctx context.Context, id LeaseID) (GivenBack, erro
 //
 // Errors: ErrOutcomeUnknown.
 func (c *Cluster) LapseLease(ctx context.Context) (GivenBack, error) {
-	reply, err := c.run(ctx, fnLapse, true, nil, []string{strconv.Itoa(releaseAtOnce)})
-	if err != nil {
+	return c.releaseStep(ctx, fnLapse)
+}
+
+// releaseStep calls a function that releases part of a lease; see give_back in hold.lua.
+func (c *Cluster) releaseStep(ctx context.Context, f function, args ...string) (GivenBack, error) {
+	reply, err := c.run(ctx, f, true, nil, append(args, strconv.Itoa(releaseAtOnce)))
+	if err != nil || reply == nil {
 		return GivenBack{}, err
 	}
 	parts, _ := reply.([]any)
 	if len(parts) != 4 {
-		return GivenBack{}, badAnswer("%d parts of a lease", len(parts))
+		return GivenBack{}, badAnswer("%d parts instead of 4", len(parts))
 	}
 	id, _ := parts[0].(string)
-	some := numbers(parts[1:], 3)
-	return GivenBack{Lease: LeaseID(id), Frames: some[0], Deleted: some[1], Held: some[2]}, nil
+	keys := texts(parts[1])
+	held, _ := parts[3].(int64)
+	back := GivenBack{Lease: LeaseID(id), Frames: int64(len(keys)), Held: held}
+	counts, err := c.complete(ctx, parts[2], "", len(keys), func(i int) string { return keys[i] })
+	for _, n := range counts {
+		if n < -2 {
+			back.Deleted += -2 - n
+		}
+	}
+	return back, err
 }
 
 // Lease describes a lease that holds references.

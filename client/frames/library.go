@@ -21,11 +21,14 @@ type library struct {
 }
 
 var (
-	countLibrary = &library{name: "framedb", version: "6", script: script, functions: functions}
-	groupLibrary = &library{name: "framedb_groups", version: "6", script: func() string { return groupScript + groupSourceScript }, functions: groupFunctions}
+	countLibrary = &library{name: "framedb", version: "7", script: script, functions: functions}
+	groupLibrary = &library{name: "framedb_groups", version: "6", script: func() string { return keysScript + groupScript + groupSourceScript }, functions: groupFunctions}
 )
 
 func (l *library) registered() string { return l.name + "_" + l.version }
+
+//go:embed keys.lua
+var keysScript string
 
 //go:embed framedb.lua
 var countScript string
@@ -44,6 +47,7 @@ type function string
 
 const (
 	fnDecrement function = "decrement"
+	fnPurge     function = "purge"
 	fnRetain    function = "retain"
 	fnTake      function = "take"
 	fnRenew     function = "renew"
@@ -59,7 +63,7 @@ const (
 )
 
 func functions() []function {
-	return []function{fnDecrement, fnRetain, fnTake, fnRenew, fnPutBack, fnRelease,
+	return []function{fnDecrement, fnPurge, fnRetain, fnTake, fnRenew, fnPutBack, fnRelease,
 		fnLapse, fnLeases, fnWaiting, fnSettle, fnReject, fnDelete, fnBury}
 }
 
@@ -90,7 +94,7 @@ func (f function) registration() string {
 	return "redis.register_function{function_name='" + f.registered() + "', callback=" + string(f) + ", flags={" + flags + "}}\n"
 }
 
-func script() string { return countScript + holdScript + queueScript + sweepScript }
+func script() string { return keysScript + countScript + holdScript + queueScript + sweepScript }
 
 // code returns the source for FUNCTION LOAD.
 func (l *library) code() string {

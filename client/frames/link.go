@@ -40,7 +40,7 @@ type link struct {
 	password string
 	slots    chan struct{} // one element for each connection that is in use
 
-	// lost is set when the go-redis client fails to open a connection to this process. The
+	// lost is set when probe or the go-redis client cannot connect to this process. The
 	// Cluster then resolves the master again.
 	lost atomic.Bool
 
@@ -99,6 +99,20 @@ func (l *link) get(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 	return cn, nil
+}
+
+// probe marks the link as lost if its server process is gone. An open idle connection
+// is proof enough, so it usually needs no round trip. It does not wait for a busy pool,
+// whose calls notice a restart themselves.
+func (l *link) probe(ctx context.Context) error {
+	if len(l.slots) == cap(l.slots) {
+		return nil
+	}
+	cn, err := l.get(ctx)
+	if err == nil {
+		l.put(cn, true)
+	}
+	return l.noteDial(ctx, err)
 }
 
 // takeIdle returns an idle connection that is still open, or nil.

@@ -107,16 +107,19 @@ type page struct {
 }
 
 func (l *listing) scan(ctx context.Context, cn *conn) error {
-	pattern := "*" + escapeGlob(string(l.source)) + "\\?*"
-	for at := "0"; ; {
-		end := cn.Within(ctx, stall)
-		reply, err := cn.Do("SCAN", at, "MATCH", pattern, "COUNT", scanCount)
-		if !end() {
-			cn.broken = true
-			if err == nil {
-				err = ctx.Err()
-			}
-		}
+	defer l.trim()
+	return cn.scan(ctx, []string{"SCAN"}, "*"+escapeGlob(string(l.source)+"?")+"*", l.add)
+}
+
+// scan runs a SCAN or SSCAN command to its end and calls found for each match,
+// possibly more than once.
+func (cn *conn) scan(ctx context.Context, command []string, pattern string, found func(string)) error {
+	for cursor := "0"; ; {
+		var reply any
+		err := cn.within(ctx, func() (err error) {
+			reply, err = cn.Do(append(slices.Clip(command), cursor, "MATCH", pattern, "COUNT", scanCount)...)
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -124,14 +127,10 @@ func (l *listing) scan(ctx context.Context, cn *conn) error {
 		if len(parts) != 2 {
 			return resp.ErrProtocol
 		}
-		keys, _ := parts[1].([]any)
-		for _, key := range keys {
-			if key, ok := key.(string); ok {
-				l.add(key)
-			}
+		for _, element := range texts(parts[1]) {
+			found(element)
 		}
-		if at, _ = parts[0].(string); at == "0" || at == "" {
-			l.trim()
+		if cursor, _ = parts[0].(string); cursor == "0" || cursor == "" {
 			return nil
 		}
 	}

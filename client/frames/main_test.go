@@ -15,7 +15,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(quiet{}) // it tells of each failed dial
+	redis.SetLogger(quiet{}) // go-redis logs every failed dial
 	leaktest.Main(m)
 }
 
@@ -36,7 +36,7 @@ func open(t testing.TB, cfg frames.Config, members []wire.Instance) *frames.Clus
 	return c
 }
 
-// single is a Redis without replicas, by a client of its own, and a Cluster on it.
+// single starts a Redis without replicas and returns a plain client and a Cluster for it.
 func single(t testing.TB) (*redis.Client, *frames.Cluster) {
 	t.Helper()
 	servers := redistest.StartCluster(t, 1)
@@ -55,7 +55,7 @@ func proxied(t *testing.T) (*redistest.Server, *redistest.Proxy, []wire.Instance
 	t.Helper()
 	server := redistest.Start(t)
 	proxy := redistest.NewProxy(t, server.Endpoint)
-	// With a wrong password it only ever repeats what it was told.
+	// A Sentinel with a wrong password always reports its configured master.
 	sentry := redistest.StartSentinel(t, proxy.Endpoint, 1, "wrong")
 	return server, proxy, []wire.Instance{{
 		ID: "c1-redis-node-0", Cluster: "c1", Host: proxy.Host, Port: proxy.Port, SentinelPort: sentry.Port,

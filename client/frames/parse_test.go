@@ -106,7 +106,7 @@ func TestBuffersAreOfTheRightSize(t *testing.T) {
 
 func TestTheScriptIsWhatItsVersionSays(t *testing.T) {
 	// Clients of two versions share a server: a change needs a new version.
-	if !strings.Contains(countLibrary.code(), "name=framedb_6\n") || !strings.Contains(countLibrary.code(), "'framedb_decrement_6'") {
+	if !strings.Contains(countLibrary.code(), "name=framedb_7\n") || !strings.Contains(countLibrary.code(), "'framedb_decrement_7'") {
 		t.Error("the names of the library and the function have no version")
 	}
 	if !strings.Contains(script(), fmt.Sprintf("remember_ms = %d\n", TokenLife.Milliseconds())) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/internal/resp"
+	"github.com/framedb/framedb/client/wire"
 )
 
 // bytesAtOnce bounds the reply to an MGET of several keys. Redis builds the whole reply
@@ -28,7 +29,7 @@ type kind struct{ source, size string }
 
 func kindOf(key string) kind {
 	source, rest, _ := strings.Cut(key, "?")
-	if strings.HasPrefix(source, "ref__") {
+	if strings.HasPrefix(source, wire.CountPrefix) {
 		return kind{size: "ref"} // a count
 	}
 	return kind{source, rest[strings.LastIndexByte(rest, '_')+1:]}

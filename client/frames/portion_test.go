@@ -9,9 +9,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestQuickReadersLeaveRoomForWriters: Redis counts the answers that it has not
-// sent yet as used memory, and refuses writes, or evicts frames, when there is
-// too much of that.
+// Redis counts unsent replies as used memory, so large reads could make it refuse writes.
 func TestQuickReadersLeaveRoomForWriters(t *testing.T) {
 	t.Parallel()
 	servers := redistest.StartCluster(t, 1, "--maxmemory", "40mb")
@@ -30,7 +28,7 @@ func TestQuickReadersLeaveRoomForWriters(t *testing.T) {
 	defer stop()
 	reads := make(chan struct{})
 	for range 2 {
-		r := open(t, frames.Config{}, servers.Members("c1")) // it knows nothing yet
+		r := open(t, frames.Config{}, servers.Members("c1")) // no length estimates yet
 		readers.Go(func() {
 			for ctx.Err() == nil {
 				batch, err := r.Get(ctx, keys...)

@@ -170,7 +170,7 @@ func (c *Cluster) Settle(ctx context.Context, q Queue, e Entry, sizes []string) 
 	if err != nil || reply == nil {
 		return Settled{}, err
 	}
-	results, err := p.decode(e.Batch, reply)
+	results, err := c.results(ctx, reply, token, e.Batch, p)
 	return Settled{Done: true, Results: results}, err
 }
 

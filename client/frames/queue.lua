@@ -49,8 +49,8 @@ local function settle(keys, args)
       local bad = lower_good(keys, groups, results)
       set_aside(args[3], args[6], 'the count ' .. bad .. ' is not an integer; the other counts were decremented')
     end
-    unlink(keys, groups, results)
-    return pack(keys, results)
+    local deferred = unlink(keys, groups, results)
+    return pack(keys, results), deferred
   end)
 end
 
@@ -65,11 +65,11 @@ end
 -- dead returns nil if key belongs to a frame without references. Otherwise it returns the
 -- reason why the key must not be deleted.
 local function dead(key)
-  local frame = key:match('^ref__(.+%?%d+%?%d+__%d+)$') or key:match('^([^?]+%?%d+%?%d+__%d+)__%w[%w%.%-_]*$')
+  local frame = key:match('^' .. count_prefix .. '(.+%?%d+%?%d+__%d+)$') or key:match('^([^?]+%?%d+%?%d+__%d+)__%w[%w%.%-_]*$')
   if not frame or frame:match('^(.-)%?'):find('__', 1, true) then return 'not a frame key' end
-  local kind = redis.call('TYPE', 'ref__' .. frame).ok
+  local kind = redis.call('TYPE', count_prefix .. frame).ok
   if kind == 'none' then return end
-  local n = kind == 'string' and tonumber(redis.call('GET', 'ref__' .. frame))
+  local n = kind == 'string' and tonumber(redis.call('GET', count_prefix .. frame))
   if not n then return 'the count of its frame is not an integer' end
   if n > 0 then return 'the frame is still referenced' end
 end

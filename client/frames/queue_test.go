@@ -52,7 +52,7 @@ func TestBatchesAreReadAsClientsWriteThem(t *testing.T) {
 	}
 }
 
-// TestAFullRedisSettlesItsQueues: to count down is what makes room.
+// Decrements must work on a full Redis, because they free memory.
 func TestAFullRedisSettlesItsQueues(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -86,7 +86,7 @@ func TestWhatIsOfNoUseInAQueueIsSetAside(t *testing.T) {
 	putFrame(t, c, 2, "many", "8x8")
 	rdb.LPush(t.Context(), listQueue.Key, "nonsense\xff")
 	rdb.LPush(t.Context(), listQueue.Key, `{"`+key(1).Count()+`":[1],"`+key(2).Count()+`":[1]}`)
-	rdb.XAdd(t.Context(), &redis.XAddArgs{Stream: streamQueue.Key, Values: []any{"bitch", "x"}})
+	rdb.XAdd(t.Context(), &redis.XAddArgs{Stream: streamQueue.Key, Values: []any{"botch", "x"}})
 	for _, q := range []frames.Queue{listQueue, streamQueue} {
 		for range 2 { // the first look at a stream makes its group
 			entries, err := c.Waiting(t.Context(), q, 10)
@@ -108,7 +108,7 @@ func TestWhatIsOfNoUseInAQueueIsSetAside(t *testing.T) {
 	wantCount(t, rdb, 1, "4")
 	wantCount(t, rdb, 2, "many")
 	poison := strings.Join(rdb.LRange(t.Context(), frames.PoisonKey, 0, -1).Val(), "\n")
-	for _, want := range []string{"nonsense\xff", "not the JSON", "no integer; the others were counted down", "bitch x", `"from":"stream"`} {
+	for _, want := range []string{"nonsense\xff", "invalid JSON", "not an integer; the other counts were decremented", "botch x", `"from":"stream"`} {
 		if !strings.Contains(poison, want) {
 			t.Errorf("%q is not in\n%s", want, poison)
 		}
@@ -119,7 +119,7 @@ func TestWhatIsOfNoUseInAQueueIsSetAside(t *testing.T) {
 	wantKeys(t, rdb, 0, listQueue.Key)
 }
 
-// TestAnEntryOfADeadAgentIsSettledByAnother: it was read, and settled or not.
+// An agent reads an entry and dies before or after applying it.
 func TestAnEntryOfADeadAgentIsSettledByAnother(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -188,7 +188,7 @@ func TestNamesInTheOldDeleteQueueAreUnlinked(t *testing.T) {
 	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"), key(1).Data("4x4"), key(2).Count(), key(2).Data("8x8"), key(4).Data("8x8"))
 	wantKeys(t, rdb, 7, key(3).Count(), key(3).Data("8x8"), key(2).Data("4x4"), "framedb:leases", "mine", "ref__a__b?1?1__1__8x8", "ref__cam?1?1")
 	poison := strings.Join(rdb.LRange(t.Context(), frames.PoisonKey, 0, -1).Val(), "\n")
-	if !strings.Contains(poison, "uses left") || !strings.Contains(poison, "no key of a frame") {
+	if !strings.Contains(poison, "still referenced") || !strings.Contains(poison, "not a frame key") {
 		t.Errorf("the reasons are\n%s", poison)
 	}
 }

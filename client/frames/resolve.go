@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // resolveTimeout bounds one lookup of the master: two seconds for Sentinels that disagree,
@@ -165,19 +166,16 @@ func (c *Cluster) startWatchLocked() {
 // verify drops the link if the Sentinels report a different master. It keeps the link if
 // they are unreachable.
 func (c *Cluster) verify(ctx context.Context, sentinels []wire.Endpoint) {
-	pause := newPause()
+	pause := retry.NewBackoff(firstPause, maxPause)
 	for deadline := time.Now().Add(c.cfg.RetryFor); ; {
 		master, err := c.cfg.Sentinels.Master(ctx, sentinels)
 		if l, _ := c.known(); err == nil && l != nil && l.master != master {
 			c.log.Info("the master has changed", "from", l.master, "to", master)
 			c.drop(l)
-			sleep(ctx, drainTime)
+			retry.Sleep(ctx, drainTime)
 			l.close(true)
 		}
-		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return
-		}
-		if sleep(ctx, pause.NextBackOff()) != nil {
+		if err == nil || ctx.Err() != nil || time.Now().After(deadline) || !pause.Sleep(ctx) {
 			return
 		}
 	}

@@ -7,8 +7,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestThePlainClientFollowsARestart: Redis comes back at its address as another
-// process. Nobody tells, since the Sentinels name the master that they did.
+// Redis restarts at the same address, so the Sentinels report no change of master.
 func TestThePlainClientFollowsARestart(t *testing.T) {
 	t.Parallel()
 	for name, socket := range map[string]bool{"unix socket": true, "TCP": false} {
@@ -32,7 +31,9 @@ func TestThePlainClientFollowsARestart(t *testing.T) {
 			}
 			cluster.Servers[0].Kill()
 			cluster.Servers[0].Restart()
-			redistest.Eventually(t, "the plain client works again", ping)
+			if err := ping(); err != nil {
+				t.Errorf("first command after the restart: %v", err)
+			}
 		})
 	}
 }

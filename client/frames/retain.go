@@ -54,11 +54,12 @@ func (c *Cluster) batch(ctx context.Context, f function, field string, token wir
 	}
 	p := planOf(batch, nil)
 	keys, args := p.arguments(batch, args)
-	reply, err := c.run(ctx, f, token != "", append(keys, tokenKeyOf(token, f, keys, args)), args)
+	key := tokenKeyOf(token, f, keys, args)
+	reply, err := c.run(ctx, f, token != "", append(keys, key), args)
 	if err != nil {
 		return nil, err
 	}
-	return p.decode(batch, reply)
+	return c.results(ctx, reply, key, batch, p)
 }
 
 // arguments returns the count keys, and args with the groups appended.
@@ -76,14 +77,4 @@ func (p *plan) arguments(batch []wire.Decrement, args []string) (keys, all []str
 		}
 	}
 	return keys, args
-}
-
-// decode reads a function's packed answer.
-func (p *plan) decode(batch []wire.Decrement, reply any) ([]wire.Decremented, error) {
-	answer, _ := reply.(string)
-	counts, err := decodeCounts([]byte(answer), len(batch))
-	if err != nil {
-		return nil, wire.AsError(err)
-	}
-	return results(batch, *p, counts), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Retention limits the frames of a source on one cluster. A zero field means no limit. The
@@ -167,8 +168,8 @@ func (r *round) retireOf(ctx context.Context, sf *sourceFrames) error {
 			sf.kept.Bytes -= sf.seen[frame].bytes
 			delete(sf.seen, frame)
 		}
-		if err := sleep(ctx, r.cfg.Pause); err != nil {
-			return err
+		if !retry.Sleep(ctx, r.cfg.Pause) {
+			return ctx.Err()
 		}
 	}
 	return nil

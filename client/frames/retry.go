@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Backoff between attempts. The first pause is enough to reconnect. The longest limits the
@@ -18,23 +17,6 @@ const (
 	firstPause = 10 * time.Millisecond
 	maxPause   = 500 * time.Millisecond
 )
-
-func newPause() *backoff.ExponentialBackOff {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = firstPause, maxPause
-	return pause
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
 
 // final marks an error that must not be retried.
 type final struct{ error }
@@ -49,7 +31,7 @@ func isFinal(err error) bool {
 // retry calls f until it succeeds, returns a final error, or RetryFor has passed since its
 // first failure.
 func (c *Cluster) retry(ctx context.Context, f func() error) error {
-	var pause *backoff.ExponentialBackOff
+	var pause retry.Backoff
 	var deadline time.Time
 	for {
 		err := f()
@@ -62,16 +44,16 @@ func (c *Cluster) retry(ctx context.Context, f func() error) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if pause == nil {
-			pause, deadline = newPause(), time.Now().Add(c.cfg.RetryFor)
+		if deadline.IsZero() {
+			pause, deadline = retry.NewBackoff(firstPause, maxPause), time.Now().Add(c.cfg.RetryFor)
 		}
 		wait := pause.NextBackOff()
 		if _, closed := c.known(); closed != nil || time.Now().Add(wait).After(deadline) {
 			return fmt.Errorf("cluster %q: %w", c.name, withCode(wire.CodeUnavailable, "the master is unavailable", err))
 		}
 		c.log.Debug("retrying", "after", wait, "err", err)
-		if err := sleep(ctx, wait); err != nil {
-			return err
+		if !retry.Sleep(ctx, wait) {
+			return ctx.Err()
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // sweepCount is the number of keys per step. SCAN, MGET and EXISTS each take the master
@@ -33,8 +34,8 @@ func (r *round) scan(ctx context.Context) error {
 			if cursor = next; cursor == "0" {
 				return nil
 			}
-			if err := sleep(ctx, r.cfg.Pause); err != nil {
-				return err
+			if !retry.Sleep(ctx, r.cfg.Pause) {
+				return ctx.Err()
 			}
 		}
 	})

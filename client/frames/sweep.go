@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Defaults and bounds of SweepConfig.
@@ -226,8 +227,8 @@ func (r *round) deleteOrphans(ctx context.Context, due []string) error {
 			return err
 		}
 		r.done.Unlinked += numbers(reply, 2)[1]
-		if err := sleep(ctx, r.cfg.Pause); err != nil {
-			return err
+		if !retry.Sleep(ctx, r.cfg.Pause) {
+			return ctx.Err()
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// clock is one that a test moves; it ticks, so that no two looks are at once.
+// clock is a fake clock. It also advances on every reading.
 type clock struct{ at time.Time }
 
 func (c *clock) now() time.Time {
@@ -46,7 +46,7 @@ func TestASweepEndsWhatIsLeftOverAfterTheGraceTime(t *testing.T) {
 	putFrame(t, c, 1, "1", "8x8", "4x4")  // alive
 	putFrame(t, c, 2, "0", "8x8", "4x4")  // an old client counted it down and died
 	putFrame(t, c, 3, "5")                // evicted data
-	putFrame(t, c, 4, "many")             // nobody can count it down: not for us
+	putFrame(t, c, 4, "many")             // not an integer, so it is left alone
 	putFrame(t, c, 5, "-1")               // DECR of what was not there
 	put(t, c, key(6).Data("8x8"), "data") // its count is gone
 	putFrame(t, c, 7, "0", "8x8")         // will change within the grace time
@@ -77,7 +77,7 @@ func TestASweepEndsWhatIsLeftOverAfterTheGraceTime(t *testing.T) {
 	wantKeys(t, rdb, 0, key(2).Count(), key(2).Data("8x8"), key(2).Data("4x4"), key(3).Count(), key(5).Count(), key(6).Data("8x8"))
 	wantKeys(t, rdb, 3, key(4).Count(), key(7).Count(), key(7).Data("8x8"))
 	wantKeys(t, rdb, int64(len(foreign)+2), append(foreign, "list?1?1__1__8x8", "ref__hash?1?1__1")...)
-	// What it saw is known now to decrements that name no sizes.
+	// The sweep has recorded the sizes that it found.
 	wantResults(t, mustDecrement(t, c, "t", drop(1, 1)), wire.Decremented{Key: key(1).Count(), Deleted: 2})
 }
 
@@ -111,8 +111,8 @@ func TestWhatWasSeenOnceIsNotSweptHoweverShortTheGrace(t *testing.T) {
 	}
 }
 
-// TestWhatCameBackIsNotSwept: the writer wrote the frame again, or its data has
-// a size that nobody knew, or the key was taken by another kind.
+// The sweep keeps a frame that was rewritten, has an unknown size, or whose key changed
+// type.
 func TestWhatCameBackIsNotSwept(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -132,8 +132,7 @@ func TestWhatCameBackIsNotSwept(t *testing.T) {
 	wantKeys(t, rdb, 6, key(1).Count(), key(1).Data("8x8"), key(2).Count(), key(2).Data("odd"), key(3).Count(), key(3).Data("8x8"))
 }
 
-// TestACountIsNotLeftOverForASizeThatNobodyKnew: a scan may come to the count
-// before it comes to the data that tells of the size.
+// A scan may reach a count before the data key that reveals its size.
 func TestACountIsNotLeftOverForASizeThatNobodyKnew(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
@@ -162,8 +161,7 @@ func TestACountIsNotLeftOverForASizeThatNobodyKnew(t *testing.T) {
 	}
 }
 
-// TestTheFirstRoundSuspectsNobodyWhoseDataComeLater in its scan, when it does
-// not know yet which sizes the source has.
+// The first round knows no sizes, and may reach a frame's data after its count.
 func TestTheFirstRoundSuspectsNobodyWhoseDataComeLater(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
@@ -278,7 +276,7 @@ func TestRetentionEndsTheOldestFrames(t *testing.T) {
 	}
 }
 
-// TestASweepThatLosesItsMasterLeavesTheLivingAlone: it begins anew, or fails.
+// A sweep that loses its master restarts or fails, but deletes no live frame.
 func TestASweepThatLosesItsMasterLeavesTheLivingAlone(t *testing.T) {
 	t.Parallel()
 	_, proxy, members := proxied(t)
@@ -299,8 +297,7 @@ func TestASweepThatLosesItsMasterLeavesTheLivingAlone(t *testing.T) {
 	}
 }
 
-// TestAFailoverTakesALeaseAndItsCountsTogether kills the master after a replica
-// has the uses that were taken, and those that came after it has not.
+// The master dies after a replica has received only the earlier changes to a lease.
 func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)

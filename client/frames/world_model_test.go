@@ -21,12 +21,11 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// modelSteps are those of one run; rapid makes a hundred.
+// modelSteps is the length of one run. rapid makes a hundred runs.
 const modelSteps = 110
 
-// TestCountsLeasesQueuesAndSweepsAreAsTheModelSays does what clients, old ones
-// and agents do, in any order, with answers that are lost and calls that are
-// repeated, and compares all that Redis then holds.
+// This test runs random operations of clients, old clients and agents, with lost replies
+// and retries, and compares Redis with a model.
 func TestCountsLeasesQueuesAndSweepsAreAsTheModelSays(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
@@ -48,7 +47,7 @@ func TestCountsLeasesQueuesAndSweepsAreAsTheModelSays(t *testing.T) {
 	t.Logf("%d steps, %d answers lost", steps, proxy.Lost())
 }
 
-// machine runs the same on Redis and on the model.
+// machine applies each operation to Redis and to the model.
 type machine struct {
 	t     *testing.T
 	rt    *rapid.T
@@ -64,7 +63,7 @@ type machine struct {
 	did     []call // with a token, for repetition
 }
 
-// call is one that has a token.
+// call is a past operation with a token.
 type call struct {
 	again func() (any, error)
 	want  any
@@ -143,7 +142,7 @@ func (m *machine) put() {
 	m.frames++
 }
 
-// some are numbers of frames, of which one may never have been.
+// some picks frame numbers, one of which may not exist.
 func (m *machine) some() []int {
 	lowest := max(0, m.frames-8)
 	return rapid.SliceOfNDistinct(rapid.IntRange(lowest, m.frames), 1, 4, rapid.ID).Draw(m.rt, "frames")
@@ -211,7 +210,7 @@ func (m *machine) renew() {
 	}
 }
 
-// lapse lets time pass for a lease, and has two agents see it, or none yet.
+// lapse expires a lease, and may let two agents release it.
 func (m *machine) lapse() {
 	id := m.lease()
 	if l := m.w.leases[id]; l != nil {
@@ -231,7 +230,7 @@ func (m *machine) lapse() {
 	m.w.lapse()
 }
 
-// agents has two agents do the same at once.
+// agents runs the same operation as two concurrent agents.
 func (m *machine) agents(do func() error) {
 	var work sync.WaitGroup
 	errs := make([]error, 2)
@@ -242,7 +241,7 @@ func (m *machine) agents(do func() error) {
 	m.must(errors.Join(errs...))
 }
 
-// oldClient counts down by itself, and unlinks, leaves that to others, or dies.
+// oldClient decrements directly, and then deletes the frame, queues its deletion or dies.
 func (m *machine) oldClient() {
 	ctx, n, by := m.t.Context(), m.some()[0], int64(1+m.pick(3))
 	left := m.rdb.DecrBy(ctx, key(n).Count(), by).Val()
@@ -277,7 +276,7 @@ func (m *machine) enqueue() {
 	}
 	body := map[string]any{"decrements": batch}
 	times := 1
-	if m.pick(2) == 0 { // a producer that did not hear that it was written
+	if m.pick(2) == 0 { // a producer retries after a lost reply
 		body["token"] = fmt.Sprint("q", m.rdb.DBSize(m.t.Context()).Val(), "-", len(m.w.queued), "-", m.frames)
 		times = 2
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// worldSizes are those that its frames may have, and that Redis was told.
+// worldSizes are the source's known sizes.
 var worldSizes = []string{"8x8", "4x4"}
 
 // world is what Redis should hold: the model of counts, leases and queues.
@@ -22,7 +22,7 @@ type world struct {
 
 type modelLease struct {
 	held   map[int]int64
-	lapsed bool // and not all is given back
+	lapsed bool // expired, but not yet fully released
 }
 
 func newWorld() *world {
@@ -91,7 +91,7 @@ func (w *world) retain(uses []frames.Use) []frames.Used {
 	return out
 }
 
-// take is what TakeLease of a lease that has not lapsed does.
+// take models TakeLease on an unexpired lease.
 func (w *world) take(id frames.LeaseID, uses []frames.Use, add bool) []frames.Used {
 	l := w.leases[id]
 	if l == nil {
@@ -160,7 +160,7 @@ func (w *world) drain() {
 	w.queued = nil
 }
 
-// deleteNames is what becomes of del_queue: nothing while uses are left.
+// deleteNames models del_queue, which never deletes a referenced frame.
 func (w *world) deleteNames() {
 	for i := len(w.names) - 1; i >= 0; i-- {
 		name := w.names[i]
@@ -175,7 +175,7 @@ func (w *world) deleteNames() {
 	w.names = nil
 }
 
-// sweep ends what is left over.
+// sweep deletes the orphans.
 func (w *world) sweep() {
 	for n, count := range maps.Clone(w.counts) {
 		if has := w.has(n); count <= 0 || !has {
@@ -194,7 +194,7 @@ func (w *world) has(n int) bool {
 	return slices.ContainsFunc(worldSizes, func(s string) bool { return w.data[key(n).Data(s)] })
 }
 
-// keys are all that should be there of frames, with the counts.
+// keys returns the expected frame keys and counts.
 func (w *world) keys() map[string]int64 {
 	all := map[string]int64{}
 	for n, count := range w.counts {
