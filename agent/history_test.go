@@ -251,7 +251,7 @@ func (f *follower) check(t *testing.T, all map[string]bool) {
 	case <-time.After(time.Minute):
 		t.Fatal("a watch did not see the last change")
 	}
-	if !strings.Contains(f.log.String(), "watch broke off") {
+	if !strings.Contains(f.log.String(), "watch interrupted") {
 		t.Error("a watch never had to go on at another agent")
 	}
 	if len(f.wrong) > 0 {

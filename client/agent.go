@@ -12,73 +12,63 @@ import (
 	"strings"
 	"time"
 
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// statusPath asks an agent who it is and which agents it knows, without the
-// lists of what FrameDB runs.
+// statusPath returns an agent's identity and the member list, without the instances.
 const statusPath = "/v1/status?brief=true"
 
-// agent is one way to an agent. Its address, its socket and what other agents
-// tell of it are several ways to one.
+// agent is one address of an agent. Several addresses may lead to the same node.
 type agent struct {
-	addr   string // as the user wrote it
-	base   string // what request paths are appended to
-	socket string // the unix socket path, or ""
-	given  bool   // by configuration
-	// deployment is which FrameDB's agent it was when another agent told of it;
-	// who listens there now may be another's. "" for an address that was given:
-	// what is there is what the user means.
+	addr       string // for messages
+	base       string // URL prefix of requests
+	socket     string // the unix socket path, or ""
+	configured bool   // not discovered
+	local      bool   // a TCP address of this machine
+	// deployment is set for discovered addresses, which another deployment may reuse.
+	// Configured addresses are trusted.
 	deployment string
-	near       bool // a TCP address of this machine
 	http       *http.Client
 
-	// What follows belongs to agents, whose lock guards it.
+	// The lock of agents guards the remaining fields.
 
-	node   wire.NodeName // who answers there; "" if nobody was asked yet
-	told   time.Time     // when a list of members named it last
-	gone   bool          // the newest list did not, or called it dead
-	heard  time.Time     // when it last answered a probe
-	silent time.Time     // when it last answered none while another agent did
-	failed time.Time     // when it was last left, or found dead
+	node      wire.NodeName // "" until known
+	listed    time.Time     // last appearance in a member list
+	gone      bool          // missing or dead in the latest member list
+	responded time.Time     // last response to a probe
+	silent    time.Time     // last time a guard found it unresponsive
+	failed    time.Time     // last failed call or probe
 }
 
-// newAgent parses an address. Plain host:port is read as scheme://host:port.
-func newAgent(addr, scheme string, shared *http.Client, shows *token.File) (*agent, error) {
-	if path, ok := strings.CutPrefix(addr, "unix://"); ok {
-		if !strings.HasPrefix(path, "/") {
-			return nil, badAddr(addr)
-		}
-		return socketAgent(path, shows), nil
+// sameNode reports whether both addresses are known to lead to the same agent.
+func (w *agent) sameNode(other *agent) bool {
+	return w == other || w.node != "" && w.node == other.node
+}
+
+// parse returns the agent for a URL, a unix:///path or a plain host:port.
+func (a *agents) parse(addr string) (*agent, error) {
+	if strings.HasPrefix(addr, "unix:///") {
+		return a.socketAgent(strings.TrimPrefix(addr, "unix://")), nil
 	}
 	full := addr
 	if !strings.Contains(addr, "://") {
-		full = scheme + "://" + addr
+		full = a.scheme + "://" + addr
 	}
 	u, err := url.Parse(full)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" {
-		return nil, badAddr(addr)
+		return nil, wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument,
+			"%q is not a valid agent address: give http://host:port or unix:///path", addr))
 	}
-	return &agent{addr: full, base: strings.TrimSuffix(full, "/"), near: isHere(u.Hostname()), http: shared}, nil
+	return &agent{addr: full, base: strings.TrimSuffix(full, "/"), local: isLocal(u.Hostname()), http: a.http}, nil
 }
 
-func badAddr(addr string) error {
-	return wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument,
-		"%q is no address of an agent: give http://host:port or unix:///path", addr))
+func (a *agents) socketAgent(path string) *agent {
+	transport := newTransport(func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, path) })
+	return &agent{addr: "unix://" + path, base: "http://agent", socket: path, http: a.token.Client(&http.Client{Transport: transport})}
 }
 
-func socketAgent(path string, shows *token.File) *agent {
-	return &agent{
-		addr:   "unix://" + path,
-		base:   "http://agent", // nobody looks at the host on a socket
-		socket: path,
-		http: shows.Client(&http.Client{Transport: &http.Transport{
-			DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, path) },
-			MaxIdleConnsPerHost: 16,
-			IdleConnTimeout:     time.Minute,
-		}}),
-	}
+func newTransport(dial func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Transport {
+	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute}
 }
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -86,8 +76,8 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, network, addr)
 }
 
-// isHere reports whether the host is an address of this machine.
-func isHere(host string) bool {
+// isLocal reports whether the host is an address of this machine.
+func isLocal(host string) bool {
 	ip := net.ParseIP(host)
 	if ip == nil {
 		return host == "localhost"
@@ -102,11 +92,10 @@ func isHere(host string) bool {
 	})
 }
 
-// ready asks the agent, once, whether it may be asked. A *wire.Error says that
-// it is there but not ready. A 4xx at an address that the user gave is an
-// answer of something that will say better itself what is wrong; at one that
-// other agents told of, it is somebody else's: seen from here, the network is
-// another one.
+// ready probes the agent. An error that is not a transportError means that it is
+// running but not ready. A 4xx from an unidentified address counts as ready, so that
+// the real request reports the problem. At a known agent's address, it means that the
+// address leads to another server on this network.
 func (w *agent) ready(ctx context.Context) error {
 	res, err := w.get(ctx, "/readyz")
 	if err != nil {
@@ -117,13 +106,13 @@ func (w *agent) ready(ctx context.Context) error {
 	case res.StatusCode >= http.StatusInternalServerError:
 		return refusal(w, res)
 	case res.StatusCode >= http.StatusBadRequest && w.node != "":
-		return &transportError{addr: w.addr, err: fmt.Errorf("%s, which no agent says here", res.Status)}
+		return &transportError{addr: w.addr, err: fmt.Errorf("unexpected status %s; the server is not an agent", res.Status)}
 	}
-	io.Copy(io.Discard, io.LimitReader(res.Body, maxErrorBody)) // the connection serves on
+	io.Copy(io.Discard, io.LimitReader(res.Body, maxErrorBody)) // allows reuse of the connection
 	return nil
 }
 
-// status asks, once, who answers and which agents it knows.
+// status fetches statusPath without retries.
 func (w *agent) status(ctx context.Context) (wire.Status, error) {
 	var s wire.Status
 	res, err := w.get(ctx, statusPath)
@@ -159,22 +148,4 @@ func (w *agent) do(req *http.Request) (*http.Response, error) {
 		req.Header.Set(wire.HeaderDeployment, w.deployment)
 	}
 	return w.http.Do(req)
-}
-
-// ownSocket returns the unix socket of the agent at an address of this machine,
-// which says so in its status; nil when it cannot be used here, or another
-// agent answers on it.
-func ownSocket(ctx context.Context, there wire.Status, shows *token.File) *agent {
-	if there.Socket == "" {
-		return nil
-	}
-	local := socketAgent(there.Socket, shows)
-	local.deployment = there.Deployment
-	here, err := local.status(ctx)
-	if err == nil && here.Node == there.Node && here.StartedAt.Equal(there.StartedAt) {
-		local.node = here.Node
-		return local
-	}
-	local.http.CloseIdleConnections()
-	return nil
 }

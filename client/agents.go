@@ -17,365 +17,279 @@ import (
 )
 
 const (
-	// refreshEvery is how old the list of agents may become while it is used.
-	// It is also how long a failure is remembered: as the best way is looked for
-	// anew at the same time, a client is back at its own agent that long after
-	// the agent's restart.
+	// refreshEvery is how often a client in use chooses its agent and fetches the member
+	// list. Failures are remembered for the same time, so a client returns to its local
+	// agent this long after a restart.
 	refreshEvery = 30 * time.Second
-	// refreshSoon is when the next try follows one that failed.
+	// refreshSoon replaces refreshEvery after a failed refresh.
 	refreshSoon = 5 * time.Second
-	// keepFor is how long an agent is remembered that is on no list any more:
-	// an agent that has just started knows nobody.
+	// keepFor is how long an unlisted member is remembered, because the list of an
+	// agent that has just started is incomplete.
 	keepFor = 10 * time.Minute
-	// maxHops bounds how many agents are asked in a row without a pause.
+	// maxHops bounds the agents that a call tries without a pause.
 	maxHops = 3
 )
 
-// agents is the list of ways to FrameDB and which one is in use.
+// agents tracks the known agents and chooses the one that calls use.
 type agents struct {
-	shared  *http.Client
-	scheme  string // of an address that has none
-	owned   bool   // shared is ours to close
-	shows   *token.File
-	timeout time.Duration
-	fixed   bool     // no others than given
-	given   []*agent // by configuration, else where the agent of this machine may be
+	http       *http.Client // for all TCP addresses
+	ownHTTP    bool         // http is not the user's client
+	scheme     string       // for addresses without one
+	token      *token.File
+	timeout    time.Duration
+	discover   bool
+	configured []*agent
 
-	// lock holds a token for the one who may use the fields below. It is no
-	// Mutex because looking for an agent may take a second, and whoever waits
-	// meanwhile must hear its own context.
-	lock    chan struct{}
-	local   *agent   // the socket of an agent on this machine that was found by its address
-	learned []*agent // as agents told
-	leader  wire.NodeName
-	use     *agent    // nil when one must be looked for
-	due     time.Time // when use and the list are looked at anew
+	// mu guards the remaining fields. It is a channel because a probe may hold it for a
+	// second, and waiting callers must be able to cancel.
+	mu        chan struct{}
+	socket    *agent   // the unix socket of a local agent that was reached over TCP
+	members   []*agent // discovered addresses
+	leader    wire.NodeName
+	active    *agent // nil if the next call must choose
+	refreshAt time.Time
 }
 
-func newAgents(cfg Config) (*agents, error) {
-	a := &agents{shared: cfg.HTTPClient, scheme: "http", timeout: cfg.Timeout, fixed: cfg.AddrsOnly, lock: make(chan struct{}, 1)}
-	if a.shared == nil {
-		transport := &http.Transport{
-			DialContext:         dial,
-			MaxIdleConnsPerHost: 16,
-			IdleConnTimeout:     time.Minute,
+func newAgents(cfg Config) (a *agents, err error) {
+	a = &agents{http: cfg.HTTPClient, scheme: "http", timeout: cfg.Timeout, discover: !cfg.AddrsOnly, mu: make(chan struct{}, 1)}
+	if a.http == nil {
+		transport := newTransport(dial)
+		if ca := cmp.Or(cfg.CAFile, os.Getenv(EnvCACert)); ca != "" {
+			a.scheme = "https"
+			if transport.DialTLSContext, err = certs.DialTLS(ca, contactTimeout, cfg.Logger); err != nil {
+				return nil, err
+			}
 		}
-		if err := a.secure(transport, cfg); err != nil {
-			return nil, err
-		}
-		a.owned, a.shared = true, &http.Client{Transport: transport}
+		a.ownHTTP, a.http = true, &http.Client{Transport: transport}
 	}
-	var err error
-	if a.shows, err = token.Open(cmp.Or(cfg.TokenFile, os.Getenv(EnvTokenFile))); err != nil {
+	if a.token, err = token.Open(cmp.Or(cfg.TokenFile, os.Getenv(EnvTokenFile))); err != nil {
 		return nil, wire.InField(EnvTokenFile, err)
 	}
-	a.shared = a.shows.Client(a.shared)
-	for _, addr := range addresses(cfg) {
-		way, err := newAgent(strings.TrimSpace(addr), a.scheme, a.shared, a.shows)
+	a.http = a.token.Client(a.http)
+	for _, addr := range cfg.addresses() {
+		c, err := a.parse(strings.TrimSpace(addr))
 		if err != nil {
 			return nil, err
 		}
-		way.given = true
-		a.given = append(a.given, way)
+		c.configured = true
+		a.configured = append(a.configured, c)
 	}
 	return a, nil
 }
 
-// secure has the transport know agents by the authority, if there is one.
-func (a *agents) secure(transport *http.Transport, cfg Config) (err error) {
-	if path := cmp.Or(cfg.CAFile, os.Getenv(EnvCACert)); path != "" {
-		a.scheme = "https"
-		transport.DialTLSContext, err = certs.DialTLS(path, contactTimeout, cfg.Logger)
-	}
-	return err
-}
-
-// addresses are those of the configuration, else the places where the agent of
-// this machine may be, best first.
-func addresses(cfg Config) []string {
-	if len(cfg.Addrs) > 0 {
-		return cfg.Addrs
-	}
-	if env := os.Getenv(EnvAddr); env != "" {
-		return strings.Split(env, ",")
-	}
-	addrs := []string{strings.TrimPrefix(DefaultAddr, "http://")} // or https
-	for _, path := range slices.Backward(sockets()) {
-		addrs = append([]string{"unix://" + path}, addrs...)
-	}
-	return addrs
-}
-
-func (a *agents) take(ctx context.Context) error {
+func (a *agents) lock(ctx context.Context) error {
 	select {
-	case a.lock <- struct{}{}:
+	case a.mu <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (a *agents) unlock() { <-a.lock }
+func (a *agents) unlock() { <-a.mu }
 
 func (a *agents) close() {
-	a.lock <- struct{}{}
+	a.mu <- struct{}{}
 	defer a.unlock()
-	for _, w := range a.ways() {
-		if w.socket != "" || a.owned {
-			w.http.CloseIdleConnections()
+	for _, c := range a.rankedLocked() {
+		if c.socket != "" || a.ownHTTP {
+			c.http.CloseIdleConnections()
 		}
 	}
 }
 
-// current returns the agent to ask. It fails when none answers, as one request
-// without an answer does, and when ctx ends first.
+// current returns the agent for the next call, or a transportError if none responds.
+// If no agent is ready, it prefers one that can say why, and then the active one.
 func (a *agents) current(ctx context.Context) (*agent, error) {
-	if err := a.take(ctx); err != nil {
+	if err := a.lock(ctx); err != nil {
 		return nil, err
 	}
 	defer a.unlock()
-	if a.use == nil || !time.Now().Before(a.due) {
-		if err := a.choose(ctx); err != nil {
-			return nil, err
-		}
+	if a.active != nil && time.Now().Before(a.refreshAt) {
+		return a.active, nil
 	}
-	return a.use, nil
-}
-
-// choose looks for the best agent that is ready and asks it for all the others;
-// once more if that told of a better one. When no agent is ready, one that
-// answers will say why, and one that is in use stays so.
-func (a *agents) choose(ctx context.Context) error {
-	for range 2 {
-		found := a.contact(ctx, a.ways())
-		if err := ctx.Err(); err != nil {
-			return err
+	for range 2 { // the member list may reveal a better agent
+		found, err := a.probeLocked(ctx, a.rankedLocked())
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
-		switch {
-		case found.ready != nil:
-			a.use = found.ready
-			a.use.failed = time.Time{}
-		case len(found.alive) > 0:
-			a.use = found.alive[0]
-		case a.use == nil:
-			return nobody(found.err, a.given)
+		if a.active = cmp.Or(found, a.active); a.active == nil {
+			return nil, a.withAddresses(err)
 		}
-		a.learn(ctx)
-		if found.ready == nil || a.ways()[0] == a.use {
+		if err == nil {
+			a.active.failed = time.Time{}
+		}
+		a.refreshLocked(ctx)
+		if err != nil || a.rankedLocked()[0] == a.active {
 			break
 		}
 	}
-	return nil
+	return a.active, nil
 }
 
-// nobody names all places in which no agent was found.
-func nobody(err error, given []*agent) error {
-	var t *transportError
-	if errors.As(err, &t) {
-		for _, w := range given {
-			if w.addr != t.addr {
-				t.others = append(t.others, w.addr)
+// withAddresses makes a transportError name all configured addresses.
+func (a *agents) withAddresses(err error) error {
+	if t, ok := errors.AsType[*transportError](err); ok {
+		for _, c := range a.configured {
+			if c.addr != t.addr {
+				t.others = append(t.others, c.addr)
 			}
 		}
 	}
 	return err
 }
 
-// contact searches the ways and remembers what it found.
-func (a *agents) contact(ctx context.Context, ways []*agent) *contact {
-	bound := a.timeout // one agent alone may take its time
-	if countNodes(ways) > 1 {
-		bound = contactTimeout
-	}
-	limited, cancel := context.WithTimeout(ctx, bound)
-	defer cancel()
-	found := search(limited, ways)
-	now := time.Now()
-	for _, w := range found.alive {
-		w.heard = now
-	}
-	for _, w := range found.dead {
-		if ctx.Err() == nil {
-			w.failed = now
-		}
-	}
-	return found
-}
-
-// learn asks the agent in use for all agents. If it was found by an address of
-// this machine, its socket takes its place, which is quicker and the only way
-// to credentials.
-func (a *agents) learn(ctx context.Context) {
+// refreshLocked fetches the member list from the active agent. If that agent is local,
+// it switches to its unix socket, which is faster and serves credentials.
+func (a *agents) refreshLocked(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
-	s, err := a.use.status(ctx)
+	s, err := a.active.status(ctx)
 	if err != nil {
-		a.due = time.Now().Add(refreshSoon)
+		a.refreshAt = time.Now().Add(refreshSoon)
 		return
 	}
-	a.due = time.Now().Add(refreshEvery)
-	a.use.node, a.leader = s.Node, s.Leader
-	if !a.fixed {
-		a.remember(s.Deployment, s.Members)
+	a.refreshAt, a.active.node, a.leader = time.Now().Add(refreshEvery), s.Node, s.Leader
+	if a.discover {
+		a.mergeMembersLocked(s)
 	}
-	if !a.use.near {
+	if !a.active.local || s.Socket == "" {
 		return
 	}
-	if local := ownSocket(ctx, s, a.shows); local != nil {
-		if a.local != nil {
-			a.local.http.CloseIdleConnections()
-		}
-		a.local, a.use = local, local
+	socket := a.socketAgent(s.Socket)
+	socket.node, socket.deployment = s.Node, s.Deployment
+	unused := socket
+	if same, err := socket.status(ctx); err == nil && same.Node == s.Node && same.StartedAt.Equal(s.StartedAt) {
+		unused, a.socket, a.active = a.socket, socket, socket
+	}
+	if unused != nil {
+		unused.http.CloseIdleConnections()
 	}
 }
 
-// remember takes a list of the members of a deployment. They are shuffled, so
-// that the clients of an agent that died do not all go to the same one.
-func (a *agents) remember(deployment string, members []wire.Member) {
-	now := time.Now()
-	for _, w := range a.learned {
-		w.gone = true
+// mergeMembersLocked updates the discovered addresses. It shuffles them, so that the
+// clients of a dead agent spread over the others.
+func (a *agents) mergeMembersLocked(s wire.Status) {
+	now, scheme := time.Now(), a.scheme
+	if strings.HasPrefix(a.active.base, "https:") {
+		scheme = "https"
 	}
-	for _, m := range members {
-		w := a.at(m.Address, deployment)
-		if w == nil {
-			continue // it does not say where it listens
+	for _, c := range a.members {
+		c.gone = true
+	}
+	for _, m := range s.Members {
+		if c, err := a.memberLocked(scheme+"://"+m.Address, s.Deployment); err == nil {
+			c.node, c.gone, c.listed = m.Name, !m.Alive, now
 		}
-		w.node, w.gone, w.told = m.Name, !m.Alive, now
 	}
-	a.learned = slices.DeleteFunc(a.learned, func(w *agent) bool {
-		return now.Sub(w.told) > keepFor || deployment != "" && w.deployment != deployment
+	a.members = slices.DeleteFunc(a.members, func(c *agent) bool {
+		return now.Sub(c.listed) > keepFor || s.Deployment != "" && c.deployment != s.Deployment
 	})
-	rand.Shuffle(len(a.learned), func(i, j int) { a.learned[i], a.learned[j] = a.learned[j], a.learned[i] })
+	rand.Shuffle(len(a.members), func(i, j int) { a.members[i], a.members[j] = a.members[j], a.members[i] })
 }
 
-// at returns the way to host:port of a deployment's agent, a new one if need be,
-// or nil. It is taken to speak TLS if an authority was given, or if the agent that
-// told of it was reached so.
-func (a *agents) at(address, deployment string) *agent {
-	scheme, _, _ := strings.Cut(a.use.base, "://")
-	if a.scheme == "https" {
-		scheme = a.scheme
-	}
-	addr := scheme + "://" + address
-	for _, w := range slices.Concat(a.given, a.learned) {
-		if w.base == addr && (w.given || w.deployment == deployment) {
-			return w
+// memberLocked finds or adds the deployment's agent at a URL.
+func (a *agents) memberLocked(base, deployment string) (*agent, error) {
+	for _, c := range slices.Concat(a.configured, a.members) {
+		if c.base == base && (c.configured || c.deployment == deployment) {
+			return c, nil
 		}
 	}
-	w, err := newAgent(addr, scheme, a.shared, a.shows)
-	if err != nil {
-		return nil
+	c, err := a.parse(base)
+	if err == nil {
+		c.deployment = deployment
+		a.members = append(a.members, c)
 	}
-	w.deployment = deployment
-	a.learned = append(a.learned, w)
-	return w
+	return c, err
 }
 
-// ways are all ways in the order in which they are asked: those that failed of
-// late last, the one that did so longest ago first.
-func (a *agents) ways() []*agent {
-	ways := slices.Concat(a.given, a.learned)
-	if a.local != nil {
-		ways = append([]*agent{a.local}, ways...)
+// rankedLocked returns all addresses, best first. Those that failed recently come last,
+// oldest failure first.
+func (a *agents) rankedLocked() []*agent {
+	all := slices.Concat(a.configured, a.members)
+	if a.socket != nil {
+		all = slices.Insert(all, 0, a.socket)
 	}
 	now := time.Now()
-	failed := func(w *agent) int64 {
-		if now.Sub(w.failed) < refreshEvery {
-			return w.failed.UnixNano()
-		}
-		return 0
-	}
-	slices.SortStableFunc(ways, func(v, w *agent) int {
-		return cmp.Or(cmp.Compare(failed(v), failed(w)), cmp.Compare(a.rank(v), a.rank(w)))
+	sinceFailure := func(c *agent) time.Duration { return min(now.Sub(c.failed), refreshEvery) }
+	slices.SortStableFunc(all, func(x, y *agent) int {
+		return cmp.Or(cmp.Compare(sinceFailure(y), sinceFailure(x)), cmp.Compare(a.rankLocked(x), a.rankLocked(y)))
 	})
-	return ways
+	return all
 }
 
-// rank says how good a way is, the lower the better: on this machine, the one
-// that works, the one that changes go to in the end, those that the user named,
-// and those that were heard of.
-func (a *agents) rank(w *agent) int {
-	const socket, near, works, leader, given, member, gone = 0, 2, 4, 6, 8, 10, 12
-	rank := member
-	switch {
-	case w.socket != "":
-		rank = socket
-	case w.near:
-		rank = near
-	case w.gone:
-		rank = gone
-	case w.node != "" && w.node == a.leader:
-		rank = leader
-	case w.given:
-		rank = given
-	}
-	if w == a.use {
-		return min(rank, works) - 1 // no change among equals
-	}
-	return rank
+// rankLocked returns the position of the first preference that c meets.
+func (a *agents) rankLocked(c *agent) int {
+	active := c == a.active
+	return slices.Index([]bool{
+		c.socket != "" && active,
+		c.socket != "",
+		c.local && active,
+		c.local,
+		active,
+		!c.gone && c.node != "" && c.node == a.leader,
+		!c.gone && c.configured,
+		!c.gone,
+		true,
+	}, true)
 }
 
-// leave makes the next call look for an agent: another one, after one that
-// failed in a way that another one may not; the same one if it is still there,
-// when err is nil. It returns how many tries may follow each other without a
-// pause.
+// leave records that a call failed at an agent, so that the next call chooses another.
+// With a nil err, it only forces a refresh. It returns how many attempts may follow
+// each other without a pause.
 func (a *agents) leave(ctx context.Context, from *agent, err error) (tries int) {
-	if a.take(ctx) != nil {
+	if a.lock(ctx) != nil {
 		return 1
 	}
 	defer a.unlock()
 	if err == nil {
-		a.due = time.Time{}
+		a.refreshAt = time.Time{}
 		return 1
 	}
-	ways := a.ways()
-	if a.use == from {
-		a.use = nil
+	if a.active == from {
+		a.active = nil
 	}
 	from.failed = time.Now()
 	switch {
 	case errors.Is(err, wire.ErrOverloaded):
-		return 1 // asking elsewhere at once makes it worse
+		return 1 // an immediate retry elsewhere would add to the load
 	case isTransport(err):
-		return min(len(ways), maxHops) // the same agent may answer another way
+		return min(len(a.rankedLocked()), maxHops) // another address of the same agent may work
 	}
-	a.markNode(from)
-	return min(countNodes(ways), maxHops)
+	a.failNodeLocked(from)
+	return min(countNodes(a.rankedLocked()), maxHops)
 }
 
-// markNode remembers a failure that is the agent's, whichever way it is asked.
-func (a *agents) markNode(from *agent) {
-	for _, w := range a.ways() {
-		if w == from || w.node != "" && w.node == from.node {
-			w.failed = time.Now()
+// failNodeLocked records a failure for all addresses of an agent.
+func (a *agents) failNodeLocked(failed *agent) {
+	for _, c := range a.rankedLocked() {
+		if c.sameNode(failed) {
+			c.failed = time.Now()
 		}
 	}
 }
 
-// countNodes takes a way of which it is not known where it leads for another
-// agent.
-func countNodes(ways []*agent) int {
-	nodes, n := map[wire.NodeName]bool{}, 0
-	for _, w := range ways {
-		if w.node == "" || !nodes[w.node] {
+// countNodes counts distinct agents. Each unidentified address counts as one.
+func countNodes(all []*agent) (n int) {
+	seen := map[wire.NodeName]bool{}
+	for _, c := range all {
+		if c.node == "" || !seen[c.node] {
 			n++
 		}
-		nodes[w.node] = true
+		seen[c.node] = true
 	}
 	return n
 }
 
-// here is the node of this machine's agent, or "" unless calls go through its
-// socket.
-func (a *agents) here(ctx context.Context) (wire.NodeName, error) {
-	w, err := a.current(ctx)
-	if err != nil || w.socket == "" {
+// localNode returns the active agent's node if calls use its unix socket, or else "".
+func (a *agents) localNode(ctx context.Context) (wire.NodeName, error) {
+	c, err := a.current(ctx)
+	if err != nil || c.socket == "" {
 		return "", err
 	}
-	if err := a.take(ctx); err != nil {
+	if err := a.lock(ctx); err != nil {
 		return "", err
 	}
 	defer a.unlock()
-	return w.node, nil
+	return c.node, nil
 }

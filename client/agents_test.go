@@ -16,8 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// listenToo makes the fake agent answer on a unix socket as well, where it
-// gives out the password, and say so in its status.
+// listenToo adds a unix socket that serves the password, and announces it in the status.
 func (f *fakeAgent) listenToo(t *testing.T) (socket string, stop func()) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "f")
@@ -94,12 +93,12 @@ func TestTheSocketOfTheEnvironmentIsFound(t *testing.T) {
 	socket, _ := f.listenToo(t)
 	t.Setenv(client.EnvAddr, "")
 	t.Setenv(client.EnvSocket, socket)
-	c := newClient(t, client.Config{})
-	if p, err := c.Credentials(t.Context()); p != "secret" || err != nil {
-		t.Errorf("credentials: %q, %v", p, err)
-	}
+	// Do not connect: a slow probe would move on to a real agent of this machine.
+	want(t, "the addresses", client.Config{}.Addresses(), []string{
+		"unix://" + socket, "unix:///run/framedb/agent.sock", "unix:///var/lib/framedb/agent.sock", "127.0.0.1:5000",
+	})
 	t.Setenv(client.EnvAddr, deadAddr(t)+", unix://"+socket)
-	c = newClient(t, client.Config{})
+	c := newClient(t, client.Config{})
 	if p, err := c.Credentials(t.Context()); p != "secret" || err != nil {
 		t.Errorf("by %s: %q, %v", client.EnvAddr, p, err)
 	}
@@ -142,7 +141,7 @@ func TestWaitingForTheSearchEndsWithTheContext(t *testing.T) {
 	}
 }
 
-// An address at which an agent was may be another FrameDB's by now.
+// Another deployment may have taken over an agent's address.
 func TestAnotherDeploymentIsNotAsked(t *testing.T) {
 	t.Parallel()
 	for now, answer := range map[string]http.HandlerFunc{

@@ -20,7 +20,7 @@ func saying(text string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, text) }
 }
 
-// TestWorkGoesOn at another try when an answer is cut off, under one name.
+// A truncated response is retried with the same backup name.
 func TestWorkGoesOn(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()

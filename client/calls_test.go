@@ -366,7 +366,7 @@ func TestRetryAfterIsKept(t *testing.T) {
 	}
 }
 
-// What an agent says of a frame keeps its code and its time.
+// A frame's error keeps its code and retry delay.
 func TestAFullDiskOfTheAgentIsToldOfTheFrame(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, saying(`{"error":{"code":"disk_full","message":"m"},"retry_after_ms":5000}`+"\n"+`{"end":{"frames":1,"failed":1}}`+"\n"))

@@ -9,21 +9,20 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Client talks to the v1 API of the agents. It is safe for concurrent use. What
-// it starts ends with the call that needs it, but for the connections of
-// Objects, which Close ends.
+// Client calls the agents' v1 API. It is safe for concurrent use. It does no work between
+// calls, except to maintain the connections of [Client.Objects].
 type Client struct {
-	cfg    Config
-	log    *slog.Logger
-	agents *agents
-	made   changes
-	places *places
-	opened *pool.Pool // of Objects
-	// silence is maxSilence, but for tests.
+	cfg     Config
+	log     *slog.Logger
+	agents  *agents
+	written writeIndex
+	places  *places
+	opened  *pool.Pool // connections of Objects
+	// silence is maxSilence, except in tests.
 	silence time.Duration
 }
 
-// New checks cfg and makes a client. It does not dial: the first call does.
+// New validates cfg and returns a client. It connects on first use.
 //
 // Errors: ErrInvalidArgument (an address that is neither http(s)://host:port
 // nor unix:///path).
@@ -39,29 +38,28 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Close closes idle connections. Calls under way go on.
+// Close closes idle connections. Calls in progress continue.
 func (c *Client) Close() {
 	c.opened.Close()
 	c.agents.close()
 }
 
-// Addr is the address that the next call will try first.
+// Addr returns the address of the agent that the next call will try first.
 //
-// Errors: ErrUnavailable (no agent answers), and ctx's when it ends while one
-// is being looked for.
+// Errors: ErrUnavailable (no agent is reachable).
 func (c *Client) Addr(ctx context.Context) (string, error) {
 	agent, err := c.agents.current(ctx)
 	if err != nil {
-		return "", coded(ctx, err, false)
+		return "", callError(ctx, err, false)
 	}
 	return agent.addr, nil
 }
 
 type requestIDKey struct{}
 
-// WithRequestID makes the next mutation called with the context carry this ID
-// instead of a fresh one, so that a program can repeat a change of which it
-// does not know the outcome. Use one context for one mutation.
+// WithRequestID returns a context that sets the idempotency key of a mutation. Repeating a
+// call with the same ID applies it only once, which makes it safe to retry after
+// ErrOutcomeUnknown. Use a new ID for each mutation.
 func WithRequestID(ctx context.Context, id wire.RequestID) context.Context {
 	return context.WithValue(ctx, requestIDKey{}, id)
 }

@@ -10,21 +10,21 @@ import (
 
 const clustersPath = "/v1/clusters"
 
-// Clusters returns all in-memory clusters by name.
+// Clusters returns all clusters, sorted by name.
 func (c *Client) Clusters(ctx context.Context) ([]wire.Cluster, error) {
 	return ask[[]wire.Cluster](ctx, c, newRequest(http.MethodGet, clustersPath))
 }
 
 // Cluster returns one cluster.
 //
-// Errors: ErrNotFound, ErrInvalidArgument (no cluster can have this name).
+// Errors: ErrNotFound, ErrInvalidArgument (invalid name).
 func (c *Client) Cluster(ctx context.Context, name wire.ClusterName) (wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, newRequest(http.MethodGet, clustersPath).at(name))
 }
 
-// CreateCluster creates a cluster and waits up to wait (at most 10 minutes, 0
-// not at all) until all its members are ready. When that takes longer it
-// returns the cluster with PhaseCreating and no error: creating goes on.
+// CreateCluster creates a cluster and waits up to wait (0 to 10 minutes) for all members
+// to be ready. If that takes longer, it returns the cluster in PhaseCreating without an
+// error, and creation continues.
 //
 // Errors: ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
 // ErrInvalidArgument with the field named, ErrOutcomeUnknown.
@@ -33,9 +33,8 @@ func (c *Client) CreateCluster(ctx context.Context, spec wire.CreateCluster, wai
 	return ask[wire.Cluster](ctx, c, r)
 }
 
-// UpdateCluster changes what is set in the update, and waits like
-// CreateCluster until it is brought about. Setting what is set already
-// succeeds and changes nothing.
+// UpdateCluster applies the fields that are set in update and waits like
+// [Client.CreateCluster]. An update that changes nothing succeeds.
 //
 // Errors: ErrNotFound, ErrConflict (it is being removed), ErrInvalidArgument
 // with the field named, ErrOutcomeUnknown.
@@ -44,48 +43,47 @@ func (c *Client) UpdateCluster(ctx context.Context, name wire.ClusterName, updat
 	return ask[wire.Cluster](ctx, c, r)
 }
 
-// RemoveCluster removes a cluster with its data and waits up to wait until
-// nothing of it runs; removing goes on when that takes longer. Its sources
-// move to the least loaded other cluster on the node tag.
+// RemoveCluster removes a cluster and its data. It waits up to wait for the members to
+// stop; after that, removal continues in the background. The cluster's sources move to the
+// least loaded remaining cluster on the node tag.
 //
 // Errors: ErrNotFound, ErrOutcomeUnknown.
 func (c *Client) RemoveCluster(ctx context.Context, name wire.ClusterName, wait time.Duration) (wire.RemovedCluster, error) {
 	return ask[wire.RemovedCluster](ctx, c, newRequest(http.MethodDelete, clustersPath).at(name).waiting(wait))
 }
 
-// Topology returns the master and the replicas that Sentinel names now.
+// Topology returns the master and replicas as Sentinel currently reports them.
 //
-// Errors: ErrNotFound, ErrUnavailable (no Sentinel of the cluster answers, or
-// the master does not confirm that it is one).
+// Errors: ErrNotFound, ErrUnavailable (no Sentinel is reachable, or the master does not
+// confirm its role).
 func (c *Client) Topology(ctx context.Context, name wire.ClusterName) (wire.Topology, error) {
 	return ask[wire.Topology](ctx, c, newRequest(http.MethodGet, clustersPath).at(name).sub("topology"))
 }
 
-// SyncCluster brings the stored state of a cluster in line with what runs.
+// SyncCluster updates the stored state of a cluster from its running members.
 //
-// Errors: ErrNotFound, ErrUnavailable (its owner cannot see what runs).
+// Errors: ErrNotFound, ErrUnavailable (the owner cannot observe the members).
 func (c *Client) SyncCluster(ctx context.Context, name wire.ClusterName) (wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, newRequest(http.MethodPost, clustersPath).at(name).sub("sync"))
 }
 
-// SweepCluster looks for what is left over of frames, and unlinks it, as the
-// cluster's owner does by itself all the time. With DryRun it looks once and
-// unlinks nothing; else it takes two minutes, and what it takes to look twice, if
-// there is something.
+// SweepCluster deletes orphaned frame keys now; the cluster's owner also does so
+// periodically. If there are orphans, the call takes two scans plus two minutes. With
+// DryRun it scans once and deletes nothing.
 //
-// Errors: ErrNotFound, ErrConflict (it is being removed), ErrUnavailable,
-// ErrOverloaded (others wait for sweeps), ErrOutcomeUnknown.
+// Errors: ErrNotFound, ErrConflict (the cluster is being removed), ErrUnavailable,
+// ErrOverloaded (too many sweeps are queued), ErrOutcomeUnknown.
 func (c *Client) SweepCluster(ctx context.Context, name wire.ClusterName, in wire.SweepCluster) (wire.Swept, error) {
 	r := newRequest(http.MethodPost, clustersPath).at(name).sub("sweep").json(in)
-	r.wait = sweepTakes
+	r.wait = sweepTimeout
 	return ask[wire.Swept](ctx, c, r)
 }
 
-// sweepTakes is how long a sweep may take: two looks and the grace time.
-const sweepTakes = 10 * time.Minute
+// sweepTimeout allows for two scans and the grace period.
+const sweepTimeout = 10 * time.Minute
 
-// Synchronize returns the clusters found in the deployment. With adopt it also
-// brings the stored state in line with what runs.
+// Synchronize returns the clusters that are running in the deployment. If adopt is true,
+// it also updates the stored state to match them.
 func (c *Client) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error) {
 	body := struct {
 		Adopt bool `json:"adopt"`

@@ -4,15 +4,15 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Environment variables that fill what Config leaves open.
+// Environment variables that provide defaults for [Config].
 const (
-	// EnvAddr names the agent: http://host:port or unix:///path, several
-	// separated by commas.
+	// EnvAddr is a comma-separated list of agents: http://host:port or unix:///path.
 	EnvAddr = "FRAMEDB_ADDR"
 	// EnvSocket is the path of the agent's unix socket.
 	EnvSocket = "FRAMEDB_SOCKET"
@@ -24,65 +24,58 @@ const (
 	EnvTokenFile = "FRAMEDB_TOKEN_FILE"
 )
 
-// Where an agent listens unless told otherwise.
+// Default addresses of an agent.
 const (
 	DefaultAddr       = "http://127.0.0.1:5000"
 	defaultSocket     = "/run/framedb/agent.sock"
 	defaultDataSocket = "/var/lib/framedb/agent.sock"
 )
 
-// Config says how to reach FrameDB. The zero value finds the agent of this
-// machine.
+// Config configures a client. The zero value uses the agent on this machine.
 type Config struct {
-	// Addrs are agents, http://host:port or unix:///path. Any agent answers
-	// for all of FrameDB and tells of all others, so one that lives is enough:
-	// the others are asked when it fails, over TLS if it was. One on this
-	// machine is preferred, over its unix socket if it can be reached here.
-	// Empty: FRAMEDB_ADDR, else the first that answers among the unix sockets
-	// FRAMEDB_SOCKET, /run/framedb/agent.sock and /var/lib/framedb/agent.sock
-	// and http://127.0.0.1:5000.
+	// Addrs lists agents as http://host:port or unix:///path. One reachable agent is enough:
+	// the client discovers the others and fails over to them, using TLS if the first one did.
+	// It prefers a local agent and its unix socket.
+	//
+	// The default is $FRAMEDB_ADDR. Without that, the client tries $FRAMEDB_SOCKET,
+	// /run/framedb/agent.sock, /var/lib/framedb/agent.sock and http://127.0.0.1:5000.
 	Addrs []string
-	// AddrsOnly asks no agent but those of Addrs, for example to hear what one
-	// agent knows. It gives up what the others could do when those fail.
+	// AddrsOnly disables discovery, for example to inspect one agent. The client then fails
+	// over only within Addrs.
 	AddrsOnly bool
-	// CAFile has the authority that signs the agents' certificates, in PEM form,
-	// where they speak TLS (tls_cert_file); empty: FRAMEDB_CACERT. Agents are asked
-	// over TLS then, unless their address begins with http://, and known by their
-	// certificate's name framedb-agent, at whatever address. A file that is
-	// replaced counts within seconds.
+	// CAFile is a PEM file with the authority that signs the agents' certificates
+	// (tls_cert_file). The default is $FRAMEDB_CACERT. It enables TLS for all TCP addresses
+	// that do not start with http://. Certificates must have the name framedb-agent, whatever
+	// the address. A replaced file takes effect within seconds.
 	CAFile string
-	// TokenFile holds the API token, and nothing else, where agents ask for one
-	// (api_tokens_file); empty: FRAMEDB_TOKEN_FILE. It is read again when an agent
-	// does not know the token. Whoever may not do what was asked gets
-	// ErrUnauthorized (no token, or none that is known) or ErrForbidden (its role
-	// is too low), and no other agent is asked. Redirects are not followed then.
+	// TokenFile is a file that contains only the API token, for agents that require one
+	// (api_tokens_file). The default is $FRAMEDB_TOKEN_FILE. The file is read again when an
+	// agent rejects the token. A missing or unknown token causes ErrUnauthorized, and an
+	// insufficient role ErrForbidden; neither is retried at another agent. A client with a
+	// token does not follow redirects.
 	TokenFile string
-	// HTTPClient serves http:// and https:// addresses, for TLS settings and
-	// tests. Its Timeout should be zero: calls may wait long on purpose. Nil
-	// makes one with its own connections, which Close closes, and which CAFile
-	// is for.
+	// HTTPClient replaces the built-in client for http:// and https:// addresses. CAFile does
+	// not apply to it, and Close leaves its connections open. Its Timeout should be zero,
+	// because some calls wait for minutes.
 	HTTPClient *http.Client
-	// NodeTags are the tags of the node that this program runs on, best first:
-	// they choose among a source's mappings. Empty: those of the agent, when
-	// it runs on this machine.
+	// NodeTags selects among a source's mappings, in order of preference. The default is the
+	// tags of the local agent, if there is one.
 	NodeTags []wire.NodeTag
-	// Password is the deployment's Redis password, for Open. Empty: the file
-	// named by FRAMEDB_PASSWORD_FILE, else it is asked of the agent over its
-	// unix socket, which answers root and its own user only.
+	// Password is the deployment's Redis password. The default is the content of
+	// $FRAMEDB_PASSWORD_FILE. Without that, the client asks the agent over its unix socket,
+	// which works only for root and the agent's own user.
 	//
 	// The value "framedb-app <password>" selects the restricted user wire.AppUser.
 	Password string
-	// Logger hears of retries and reconnects; nil is silent.
+	// Logger receives messages about retries and reconnects. Nil disables logging.
 	Logger *slog.Logger
-	// Timeout bounds one attempt, beyond the time that the agent was asked to
-	// wait. An agent that is dead or frozen is left within a second when another
-	// one answers, whatever this says; it is for an agent that lives and does
-	// not come to an end. Too short gives up on large bodies. Default 30 s.
+	// Timeout bounds one attempt, in addition to any requested wait. It applies to agents that
+	// are alive but slow: the client leaves a dead or frozen agent within a second if another
+	// one responds. A low value can cut off large transfers. The default is 30 s.
 	Timeout time.Duration
-	// RetryFor is how long after its first failure a call is tried again.
-	// Long rides out an election or a restart of the agent; short tells the
-	// caller sooner. Default 10 s; negative means never, but for the next
-	// agent when one cannot be reached.
+	// RetryFor is how long a call is retried after its first failure. A high value outlasts
+	// elections and agent restarts; a low one reports failures sooner. The default is 10 s. A
+	// negative value disables retries, except for immediate failover to another agent.
 	RetryFor time.Duration
 }
 
@@ -99,11 +92,17 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// sockets are the places where the agent's unix socket may be, best first.
-func sockets() []string {
-	paths := []string{defaultSocket, defaultDataSocket}
-	if s := os.Getenv(EnvSocket); s != "" {
-		paths = append([]string{s}, paths...)
+// addresses returns Addrs or its default, best first.
+func (c Config) addresses() (addrs []string) {
+	if len(c.Addrs) > 0 {
+		return c.Addrs
 	}
-	return paths
+	if env := os.Getenv(EnvAddr); env != "" {
+		return strings.Split(env, ",")
+	}
+	if socket := os.Getenv(EnvSocket); socket != "" {
+		addrs = append(addrs, "unix://"+socket)
+	}
+	// The TCP address has no scheme, so that CAFile applies to it.
+	return append(addrs, "unix://"+defaultSocket, "unix://"+defaultDataSocket, strings.TrimPrefix(DefaultAddr, "http://"))
 }

@@ -17,76 +17,74 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Consume says which frames a consumer gets, and how.
+// Consume configures a [Consumer].
 type Consume struct {
-	// Sources are names, or patterns with * ? and [a-z]. Sources that are mapped
-	// later join by themselves.
+	// Sources are names, or patterns with * ? and [a-z]. Matching sources that are mapped
+	// later are added automatically.
 	Sources []string
-	// Group is the consumer group: each group gets every frame, and its consumers
-	// share them. Without one the consumer gets every frame, and what waits for it
-	// ends with it.
+	// Group names the consumer group. Each group receives every frame and divides the frames
+	// among its consumers. If Group is empty, the consumer gets a private group that ends when
+	// the consumer leaves.
 	Group wire.GroupName
-	// Size is the one that is read, "<W>x<H>"; empty is the largest.
+	// Size is the size to read, "<W>x<H>". The default is the largest.
 	Size string
-	// KeepLast is how many frames of a source may wait for the group; then the oldest
-	// are dropped, and Frame.Dropped tells. Default 1: always the newest frame. All
-	// consumers of a group give the same.
+	// KeepLast bounds the frames of a source that wait for the group. Older ones are dropped
+	// and counted in Frame.Dropped. The default, 1, always delivers the newest frame. All
+	// consumers of a group must use the same value.
 	KeepLast int
-	// Last is how many frames that were written before a new group begins with, as far
-	// as the source's history has them (framedb source map --history; default 1).
+	// Last is the number of already written frames that a new group starts with. The source's
+	// history limits it (framedb source map --history; one frame by default).
 	Last int
-	// Spread lets several consumers have frames of one source at the same time. Without
-	// it each source belongs to one consumer of the group, which gets its frames in
-	// their order.
+	// Spread lets several consumers process frames of one source concurrently. By default,
+	// each source is assigned to one consumer, which receives its frames in order.
 	Spread bool
-	// NodeTag chooses among the node tags that a source is written on. Default: that
-	// of the agent's node, else the first.
+	// NodeTag selects among a source's mappings. The default is the mapping on the agent's
+	// node, or else the first.
 	NodeTag wire.NodeTag
-	// AckWithin is how long the program may work on a frame. Then its frames and sources go
-	// to others of the group, until it asks for frames again. Default: for ever, while it
-	// is connected. A bound that is too short makes others repeat the work of slow ones.
+	// AckWithin is how long the program may work on a frame. After that, its frames and
+	// sources are reassigned within the group until it requests frames again. A value that is
+	// too low causes duplicate work. The default is no limit.
 	AckWithin time.Duration
-	// ManualAck leaves acknowledging to Frame.Ack. Without it, asking for the next
-	// frame or batch acknowledges the last one.
+	// ManualAck requires a call to [Frame.Ack] for each frame. By default, requesting the next
+	// frame or batch acknowledges the previous one.
 	ManualAck bool
 }
 
-// Frame is a frame that a consumer was given.
+// Frame is a frame delivered to a consumer.
 type Frame struct {
 	wire.ConsumedFrame
-	// Data is valid until the frame is acknowledged or given back, or the consumer is
-	// closed: copy what must stay. A write into it ends the program where the frame lies
-	// in the node's shared memory, which many programs see.
+	// Data is valid until the frame is acknowledged or returned, or the consumer is closed.
+	// Copy it to keep it longer. Do not modify it: it may be in read-only shared memory, where
+	// a write crashes the program.
 	Data []byte
 
 	from *Consumer
-	view sharedmem.View // of Data; empty if that was copied
+	view sharedmem.View // backs Data; empty if Data is a copy
 	in   *consumerMemory
 }
 
-// Age is how long ago the frame was taken.
+// Age returns the time since the frame was captured.
 func (f *Frame) Age() time.Duration { return time.Since(f.Time) }
 
-// Ack says that the group is done with the frame. It is for Consume.ManualAck.
+// Ack acknowledges the frame for the group. Use it with Consume.ManualAck.
 //
 // Errors: those of Consumer.Take.
 func (f *Frame) Ack(ctx context.Context) error {
 	return f.from.end(ctx, wire.ConsumeRequest{Ack: []string{f.ID}})
 }
 
-// Nack gives the frame back: a consumer of the group gets it again, at most three
-// times in all.
+// Nack returns the frame to the group for redelivery. A frame is delivered at most three
+// times.
 func (f *Frame) Nack(ctx context.Context) error {
 	return f.from.end(ctx, wire.ConsumeRequest{Nack: []string{f.ID}})
 }
 
-// Consumer gets the frames of a group. Any request for frames acknowledges what the
-// former one returned, unless Consume.ManualAck is set; Close, or the end of the
-// program, hands back what was not acknowledged. Requests for frames are for one
-// goroutine; Ack and Nack for any.
+// Consumer receives the frames of a group. Each request for frames acknowledges the
+// previous ones, unless Consume.ManualAck is set. Unacknowledged frames return to the
+// group on Close or when the program exits. Only one goroutine may request frames, but any
+// may call Ack and Nack.
 //
-// Each frame is delivered at least once: after a failure one may come again, with the
-// same ID.
+// Delivery is at least once: after a failure, a frame may arrive again with the same ID.
 type Consumer struct {
 	client *Client
 	spec   wire.Consume
@@ -95,25 +93,24 @@ type Consumer struct {
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 
-	staying    sync.WaitGroup
-	connecting chan struct{} // a lock for connect, whose callers can stop waiting
+	reconnector sync.WaitGroup
+	connecting  chan struct{} // a cancelable lock for connect
 
 	mu      sync.Mutex
-	line    *consumerLine     // guarded by mu; nil when there is none
-	held    map[string]*Frame // guarded by mu; not acknowledged as far as is known
+	conn    *consumerConn     // guarded by mu; nil when there is none
+	held    map[string]*Frame // guarded by mu; frames without a confirmed acknowledgement
 	notes   []string          // guarded by mu
 	resumed bool              // guarded by mu; there was a connection before
 	last    []string          // guarded by mu: to be acknowledged by the next request
 }
 
-// Consume connects a consumer to its group, which gets every frame that is written
-// from when it returns. The consumer lasts until ctx ends or Close; it finds another
-// agent when its own goes away, and keeps its frames if that takes less than ten
-// seconds.
+// Consume joins a consumer group, which receives every frame written after the call
+// returns. The consumer runs until ctx ends or it is closed. If its agent fails, it
+// connects to another one, and keeps its frames if that takes less than ten seconds.
 //
-// Errors: ErrNotFound (a source has no mapping), ErrConflict (a source is not mapped
-// for groups: the message has the command; or the group is in use with another
-// KeepLast), ErrInvalidArgument, ErrUnavailable.
+// Errors: ErrNotFound (a source has no mapping), ErrConflict (a source does not have
+// groups enabled, or the group uses a different KeepLast), ErrInvalidArgument,
+// ErrUnavailable.
 func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	spec := wire.Consume{
 		Consumer: rand.Text(), Sources: in.Sources, Group: in.Group, Size: in.Size, KeepLast: in.KeepLast, Last: in.Last,
@@ -128,28 +125,28 @@ func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 		consumer.stop()
 		return nil, err
 	}
-	consumer.staying.Go(consumer.stay)
+	consumer.reconnector.Go(consumer.keepConnected)
 	return consumer, nil
 }
 
-// stay connects again when the connection breaks, also while nothing is asked for: the
-// frames that the consumer holds would go to others.
-func (c *Consumer) stay() {
+// keepConnected reconnects even while the program requests nothing. Otherwise the
+// consumer's frames would be reassigned.
+func (c *Consumer) keepConnected() {
 	for {
-		line, err := c.connect(c.ctx, forEver)
+		conn, err := c.connect(c.ctx, forever)
 		if err != nil {
-			return // the next request finds out why
+			return // the next request reports the error
 		}
 		select {
-		case <-line.broken:
-			c.drop(line, line.err)
+		case <-conn.broken:
+			c.drop(conn, conn.err)
 		case <-c.ctx.Done():
 			return
 		}
 	}
 }
 
-// Consume is [Client.Consume].
+// Consume calls [Client.Consume].
 func (db *FrameDB) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	if err := db.live(); err != nil {
 		return nil, err
@@ -157,31 +154,32 @@ func (db *FrameDB) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	return db.client.Consume(ctx, in)
 }
 
-// Notes say what may surprise, such as a pattern that matches no source yet.
+// Notes returns the agent's warnings, for example about a pattern that matches no source
+// yet.
 func (c *Consumer) Notes() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.notes
 }
 
-// closeTimeout bounds the time in which a consumer without an agent finds one to tell that
-// it ends. If it does not, its frames go to others when it expires.
+// closeTimeout bounds how long Close looks for an agent to notify. Without one, the
+// consumer's frames are reassigned when it expires.
 const closeTimeout = 2 * time.Second
 
-// Close ends the consumer. What it did not acknowledge goes to others of its group.
+// Close leaves the group and returns all unacknowledged frames to it.
 func (c *Consumer) Close() error {
 	ctx, cancel := context.WithTimeout(c.ctx, closeTimeout)
-	c.connect(ctx, forEver)
+	c.connect(ctx, forever)
 	cancel()
 	c.stop()
-	c.staying.Wait()
+	c.reconnector.Wait()
 	c.connecting <- struct{}{}
 	defer func() { <-c.connecting }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.line != nil {
-		c.line.close()
-		c.line = nil
+	if c.conn != nil {
+		c.conn.close()
+		c.conn = nil
 	}
 	for id, f := range c.held {
 		f.forget()
@@ -190,8 +188,9 @@ func (c *Consumer) Close() error {
 	return nil
 }
 
-// All yields frame after frame, for as long as the consumer lasts. What ends the loop
-// otherwise gives the last frame back. The last pair holds the error that ended it.
+// All returns an iterator over the consumer's frames. If the consumer ends or fails, it
+// yields one error and stops. Breaking out of the loop returns the current frame to the
+// group, unless ManualAck is set.
 func (c *Consumer) All() iter.Seq2[*Frame, error] {
 	return func(yield func(*Frame, error) bool) {
 		for batch, err := range c.Batches(1, 0) {
@@ -206,8 +205,8 @@ func (c *Consumer) All() iter.Seq2[*Frame, error] {
 	}
 }
 
-// Batches yields up to n frames at once, of several sources in turn: as soon as it has
-// n, or linger after the first one. See All.
+// Batches is like [Consumer.All], but yields up to n frames at a time, taken round-robin
+// from the sources. It yields a batch when it is full, or linger after its first frame.
 func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, error] {
 	return func(yield func([]*Frame, error) bool) {
 		for {
@@ -231,19 +230,19 @@ func (c *Consumer) giveBack() {
 	c.last = nil
 	c.mu.Unlock()
 	if len(last) > 0 && c.ctx.Err() == nil {
-		c.end(c.ctx, wire.ConsumeRequest{Nack: last}) // without an agent they go back by themselves
+		c.end(c.ctx, wire.ConsumeRequest{Nack: last}) // on failure, they return when the consumer expires
 	}
 }
 
-// Take returns 1 to n frames: those that wait, else the next one.
+// Take returns up to n waiting frames. It blocks until there is at least one.
 //
-// Errors: ctx's, when there was none in time; ErrTooLarge (with ManualAck: the consumer
-// holds 64 frames, or four times n: acknowledge some); ErrConflict (others use the group
-// with other settings now); ErrUnavailable (closed).
+// Errors: the context's error if no frame arrives in time; ErrTooLarge (with ManualAck:
+// more than max(64, 4n) frames would be unacknowledged); ErrConflict (the group now has
+// different settings); ErrUnavailable (the consumer is closed).
 func (c *Consumer) Take(ctx context.Context, n int) ([]*Frame, error) { return c.take(ctx, n, 0) }
 
-// longestWait is how long an agent may wait for a frame before it says that there is
-// none: so a silent agent is told from a silent camera.
+// longestWait is how long an agent waits before it reports that there is no frame. This
+// distinguishes an idle camera from a dead agent.
 const longestWait = 10 * time.Second
 
 func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Frame, error) {
@@ -267,24 +266,24 @@ func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Fr
 	}
 }
 
-// end acknowledges frames, or gives them back.
+// end acknowledges or returns frames.
 func (c *Consumer) end(ctx context.Context, r wire.ConsumeRequest) error {
 	_, err := c.request(ctx, r)
 	return err
 }
 
-// request sends a request until an agent has answered it, and Redis has followed it. It is
-// harmless to repeat: what was acknowledged is not held any more.
+// request retries r until it is applied. Retries are safe because a repeated
+// acknowledgement has no effect.
 func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
-	pauses, ending := newPauses(forEver, maxPause), c.ending(r)
+	pauses, ending := newPauses(forever, maxPause), c.ending(r)
 	for {
-		line, err := c.connect(ctx, forEver)
+		conn, err := c.connect(ctx, forever)
 		if err != nil {
 			return nil, err
 		}
-		got, err := line.ask(ctx, r)
+		got, err := conn.ask(ctx, r)
 		if _, broken := errors.AsType[*transportError](err); broken {
-			c.drop(line, err)
+			c.drop(conn, err)
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
@@ -294,18 +293,18 @@ func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 			c.note(ending, got)
 			return got, nil
 		}
-		if !passes(wire.AsError(err)) {
+		if !temporary(wire.AsError(err)) {
 			return nil, err
 		}
-		c.client.log.Info("the consumer gets no frames for now", "group", c.spec.Group, "err", err)
+		c.client.log.Info("consumer request failed; retrying", "group", c.spec.Group, "err", err)
 		if !pauses.next(ctx, 1, 0) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// ending returns the frames that a request ends. By the time of its answer, another
-// goroutine may have received one of them again, under the same ID.
+// ending returns the frames that r acknowledges or returns. Call it before sending r,
+// because another goroutine may receive the same ID again before the response.
 func (c *Consumer) ending(r wire.ConsumeRequest) (list []*Frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -317,7 +316,7 @@ func (c *Consumer) ending(r wire.ConsumeRequest) (list []*Frame) {
 	return list
 }
 
-// note remembers what the consumer holds after a request.
+// note updates the set of held frames after a request.
 func (c *Consumer) note(ended, got []*Frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -336,13 +335,13 @@ func (c *Consumer) note(ended, got []*Frame) {
 	}
 }
 
-// connect returns the connection, or makes one, trying as long as limit says.
-func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerLine, error) {
+// connect returns the current connection or opens one, retrying for up to limit.
+func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerConn, error) {
 	c.mu.Lock()
-	line := c.line
+	conn := c.conn
 	c.mu.Unlock()
-	if line != nil {
-		return line, nil
+	if conn != nil {
+		return conn, nil
 	}
 	select {
 	case c.connecting <- struct{}{}:
@@ -351,12 +350,12 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerL
 		return nil, ctx.Err()
 	}
 	c.mu.Lock()
-	line, hello := c.line, c.spec
+	conn, hello := c.conn, c.spec
 	hello.Resumed = c.resumed
 	hello.Held = slices.Sorted(maps.Keys(c.held))
 	c.mu.Unlock()
-	if line != nil {
-		return line, nil
+	if conn != nil {
+		return conn, nil
 	}
 	pauses := newPauses(limit, maxPause)
 	for {
@@ -367,35 +366,35 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerL
 		agent, err := c.client.agents.current(ctx)
 		if err == nil {
 			var answer wire.Consuming
-			if line, answer, err = dialConsumer(c.ctx, c.client, agent, hello); err == nil {
+			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello); err == nil {
 				c.mu.Lock()
-				c.line, c.notes, c.resumed = line, answer.Notes, true
+				c.conn, c.notes, c.resumed = conn, answer.Notes, true
 				c.mu.Unlock()
-				return line, nil
+				return conn, nil
 			}
 			var again bool
-			if again, after = retryable(err); !again && !passes(wire.AsError(err)) && ctx.Err() == nil {
+			if again, after = retryable(err); !again && !temporary(wire.AsError(err)) && ctx.Err() == nil {
 				return nil, err
 			}
 			tries = c.client.agents.leave(ctx, agent, err)
 		}
-		c.client.log.Info("the consumer has no agent", "group", c.spec.Group, "err", err)
+		c.client.log.Info("the consumer cannot connect to an agent", "group", c.spec.Group, "err", err)
 		if !pauses.next(ctx, tries, after) {
-			return nil, coded(ctx, err, false)
+			return nil, callError(ctx, err, false)
 		}
 	}
 }
 
 // drop forgets a connection that broke.
-func (c *Consumer) drop(line *consumerLine, err error) {
-	line.close()
+func (c *Consumer) drop(conn *consumerConn, err error) {
+	conn.close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.line == line {
-		c.line = nil
-		c.client.log.Info("the consumer lost its agent and looks for another", "group", c.spec.Group, "err", err)
+	if c.conn == conn {
+		c.conn = nil
+		c.client.log.Info("the consumer lost its agent; reconnecting", "group", c.spec.Group, "err", err)
 	}
 }
 
-// MarshalJSON leaves the data out.
+// MarshalJSON encodes the frame without its data.
 func (f *Frame) MarshalJSON() ([]byte, error) { return json.Marshal(f.ConsumedFrame) }

@@ -8,25 +8,25 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// consumerMemory is the shared memory of the agent that a consumer is connected to. It
-// is closed when the line and all frames that came by it have released it: until then
-// the agent leaves them as they are, also when the line has broken.
+// consumerMemory is a reference-counted handle to an agent's shared memory. The connection
+// and each of its frames hold a reference, so frames stay valid after the connection
+// breaks.
 type consumerMemory struct {
 	client *sharedmem.Client
 	users  atomic.Int64
 }
 
-// openConsumerMemory returns the number for wire.Consume.Memory as well, or nil and 0
-// where there is none: the agent sends the data then.
+// openConsumerMemory returns the handle and the ID for wire.Consume.Memory. It returns nil
+// and 0 if shared memory is unavailable; the agent then sends the data.
 func openConsumerMemory(ctx context.Context, c *Client, a *agent) (*consumerMemory, uint64) {
 	if a.socket == "" || !sharedmem.Supported {
 		return nil, 0
 	}
-	m := &consumerMemory{client: sharedmem.New(a.socket, c.agents.shows.Now)}
+	m := &consumerMemory{client: sharedmem.New(a.socket, c.agents.token.Now)}
 	m.users.Store(1)
 	number, err := m.client.Hold(ctx)
 	if err != nil {
-		c.log.Debug("the agent sends frames, and does not share them", "agent", a.addr, "err", err)
+		c.log.Debug("shared memory is unavailable; frames will be copied", "agent", a.addr, "err", err)
 		m.client.Close()
 		return nil, 0
 	}
@@ -36,7 +36,7 @@ func openConsumerMemory(ctx context.Context, c *Client, a *agent) (*consumerMemo
 func (m *consumerMemory) frame(f wire.ConsumedFrame) (*Frame, error) {
 	at := sharedmem.Location{Segment: sharedmem.SegmentID(f.Memory.Segment), Offset: f.Memory.Offset, Length: uint64(f.Length)}
 	if m == nil {
-		return nil, wire.Errorf(wire.CodeInternal, "a frame in shared memory, which was not asked for")
+		return nil, wire.Errorf(wire.CodeInternal, "unexpected frame in shared memory")
 	}
 	view, err := m.client.At(context.Background(), at)
 	if err != nil {
@@ -53,7 +53,7 @@ func (m *consumerMemory) release() {
 	}
 }
 
-// forget ends the use of a frame's data.
+// forget releases the frame's shared memory.
 func (f *Frame) forget() {
 	if f.in == nil {
 		return

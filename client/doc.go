@@ -1,16 +1,15 @@
-// Package client is how a Go program uses FrameDB.
+// Package client is the Go client for FrameDB.
 //
-// [Client] is the control plane: clusters, FrameDB IDs, source mappings, nodes
-// and the stream of their changes, over any agent's v1 API. [FrameDB] is the
-// data path: it resolves a source to its Redis master and then reads, writes
-// and counts down frames there directly. [Open] makes both:
+// [Client] is the control plane. It manages and watches clusters, instances, mappings and
+// nodes through the v1 API of any agent. [FrameDB] is the data path. It finds a source's
+// Redis master and reads, writes and releases frames there directly. [Open] creates both:
 //
 //	db, err := client.Open(ctx, client.Config{})
 //
-// # New frames
+// # Consuming frames
 //
-// [FrameDB.Consume] gives a program each new frame of its sources. Programs in one consumer
-// group share them, and a frame that one of them did not finish goes to another:
+// [FrameDB.Consume] delivers each new frame of the given sources. Programs in one consumer
+// group share the frames. If one program does not finish a frame, another receives it:
 //
 //	consumer, err := db.Consume(ctx, client.Consume{Sources: []string{"camera-*"}, Group: "detector"})
 //	…
@@ -21,25 +20,24 @@
 //
 // # Agents
 //
-// Any agent answers for all of FrameDB. A client that is given one address that
-// lives finds the others and the leader, goes through the agent of its own
-// machine where there is one, and through another when that fails: dead and
-// frozen agents cost a call a second at most. It reads what it has written,
-// whichever agent answers; watches go on elsewhere where they were.
+// Every agent serves the whole deployment. Given one reachable address, the client
+// discovers the other agents. It prefers the local agent and fails over within a second if
+// an agent dies or freezes. A client always reads its own writes, and watches resume at
+// the new agent without gaps.
 //
 // # Errors
 //
-// Every error that an agent answered is a *wire.Error with the agent's code;
-// compare with errors.Is(err, wire.ErrNotFound). Besides the ones that a
-// method documents, any call may return:
+// Errors from an agent are of type [*wire.Error]. Test for them with errors.Is, as in
+// errors.Is(err, wire.ErrNotFound). Besides the errors that it documents, any method may
+// return the context's error or one of these:
 //
 //   - ErrUnavailable: no agent could be reached, or it is still starting;
 //     nothing was changed.
 //   - ErrNoLeader: there was no Raft leader for as long as Config.RetryFor;
 //     nothing was changed.
-//   - ErrOutcomeUnknown: a change was sent and no answer came back. Repeat it
-//     under the same ID (see [WithRequestID]) or look before doing it again.
-//   - ErrOverloaded: the agents asked for patience for longer than RetryFor.
+//   - ErrOutcomeUnknown: a change was sent but not confirmed. Retry with the
+//     same ID (see [WithRequestID]), or check the state first.
+//   - ErrOverloaded: the agents were overloaded for longer than Config.RetryFor.
 //   - ErrTimeout, which wraps context.DeadlineExceeded: ctx's deadline passed;
 //     a change that was being made may have happened.
 //

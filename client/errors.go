@@ -16,12 +16,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxErrorBody bounds what is read of a failed response, in bytes.
+// maxErrorBody bounds the bytes read from an error response.
 const maxErrorBody = 64 << 10
 
-// responseError is the one place that maps a failed response to an error. The
-// code is the agent's; a body that is no FrameDB envelope (a proxy's page) is
-// not ours and gets the code that fits the status best.
+// responseError converts an error response. If the body is not from an agent (a proxy's
+// error page, for example), ours is false and the code is derived from the status.
 func responseError(res *http.Response) (e *wire.Error, ours bool) {
 	body, _ := io.ReadAll(io.LimitReader(res.Body, maxErrorBody))
 	var f wire.Failure
@@ -35,7 +34,7 @@ func responseError(res *http.Response) (e *wire.Error, ours bool) {
 	return e, ours
 }
 
-// codeOfStatus is for answers without a code, which no agent gives.
+// codeOfStatus chooses a code for a response that did not come from an agent.
 func codeOfStatus(status int) wire.Code {
 	switch status {
 	case http.StatusUnauthorized:
@@ -59,8 +58,8 @@ func codeOfStatus(status int) wire.Code {
 	}
 }
 
-// retryAfter reads whole seconds; anything else is no advice. Agents never
-// send dates.
+// retryAfter parses a Retry-After header in seconds and returns 0 for anything else.
+// Agents never send dates.
 func retryAfter(header string) time.Duration {
 	s, err := strconv.Atoi(header)
 	if err != nil || s < 0 {
@@ -69,11 +68,11 @@ func retryAfter(header string) time.Duration {
 	return time.Duration(s) * time.Second
 }
 
-// transportError is a request that got no answer.
+// transportError reports that a request got no response from an agent.
 type transportError struct {
 	addr string
 	err  error
-	// others were asked, too, and gave none either.
+	// others lists further addresses that did not respond.
 	others []string
 	// sent is true when the request may have reached the agent.
 	sent bool
@@ -97,7 +96,7 @@ func newTransportError(addr string, err error) *transportError {
 	return &transportError{addr: addr, err: err, sent: !dialing}
 }
 
-// cause is err, or why the request was given up.
+// cause returns errSilent if guard canceled the request, and err otherwise.
 func cause(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), errSilent) {
 		return errSilent
@@ -105,15 +104,15 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// isTransport reports whether no agent's answer came back.
+// isTransport reports whether err is a transportError.
 func isTransport(err error) bool {
 	var t *transportError
 	return errors.As(err, &t)
 }
 
-// retryable reports whether another try may end better, and after how long the
-// server wants it. A backend that does not answer is worth another try only
-// when the agent says so, as it does while it starts.
+// retryable reports whether a retry may succeed, and the delay that the server requested.
+// ErrUnavailable is retried only if it has such a delay, as it does while the agent
+// starts.
 func retryable(err error) (again bool, after time.Duration) {
 	var e *wire.Error
 	if errors.As(err, &e) {
@@ -134,16 +133,15 @@ func retryable(err error) (again bool, after time.Duration) {
 	return false, 0
 }
 
-// unsure reports whether the change that was tried may have happened although
-// err came back.
-func unsure(err error) bool {
+// mayHaveApplied reports whether a mutation may have taken effect despite err.
+func mayHaveApplied(err error) bool {
 	var t *transportError
 	return errors.As(err, &t) && t.sent || errors.Is(err, wire.ErrOutcomeUnknown)
 }
 
-// coded gives err the code that tells the caller what it means for the call as
-// a whole: unknown says that a change may have happened.
-func coded(ctx context.Context, err error, unknown bool) error {
+// callError converts the error of the last attempt to the error of the whole call. unknown
+// means that some attempt may have taken effect.
+func callError(ctx context.Context, err error, unknown bool) error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -153,8 +151,8 @@ func coded(ctx context.Context, err error, unknown bool) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case unknown:
-		// The last failure's own code may say that nothing was changed, which
-		// holds for that try only: it is told, not wrapped.
+		// Do not wrap err: its code may promise that nothing changed, which is true only of the
+		// last attempt.
 		return fmt.Errorf("%w: %v", wire.Errorf(wire.CodeOutcomeUnknown, "the change may or may not have happened"), err)
 	case isTransport(err):
 		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "cannot reach FrameDB (is the agent running?)"), err)

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A source writes a frame; a reader on the same node reads it and counts it down.
+// This example writes a frame, reads it on the same node and releases it.
 func Example() {
 	ctx := context.Background()
 	db, err := client.Open(ctx, client.Config{}) // finds the agent of this machine
@@ -19,13 +19,13 @@ func Example() {
 	}
 	defer db.Close()
 
-	// To Redis directly, with a count of its readers.
+	// Write directly to Redis, with a reference count.
 	frame := wire.NewFrameKey("camera-001", 0, 0, 7) // source, its two counters, number of the frame
 	if _, err = db.PutFrame(ctx, frame, map[string][]byte{"608x608": []byte("a JPEG")}, frames.PutOptions{}); err != nil {
 		log.Fatal(err)
 	}
 
-	// From Redis directly, through its unix socket where it is on this machine.
+	// Read directly from Redis, through its unix socket if it is local.
 	batch, err := db.GetFramesFrom(ctx, "camera-001", []string{frame.Data("608x608")})
 	if err != nil {
 		log.Fatal(err)
@@ -33,7 +33,7 @@ func Example() {
 	fmt.Println(len(batch.Frames[0].Data))
 	batch.Release()
 
-	// At zero the frame is gone.
+	// The frame is deleted when its count reaches zero.
 	if _, err = db.DecrBatchKeys(ctx, "camera-001", []wire.Decrement{{Key: frame.Count(), By: 1}}); err != nil {
 		log.Fatal(err)
 	}

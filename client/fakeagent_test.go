@@ -21,12 +21,11 @@ type call struct {
 	id                string
 }
 
-// fakeAgent answers each request with the next answer of its script, and with
-// the last one when it is through. Real agents cannot be made to fail in all
-// these ways.
+// fakeAgent serves its script in order and then repeats the last response. It simulates
+// failures that real agents cannot be made to show.
 type fakeAgent struct {
 	*httptest.Server
-	status wire.Status // answered outside of the script, as is /readyz: the client looks for agents so
+	status wire.Status // served outside the script, like /readyz
 	// unready answers /readyz, if not nil.
 	unready http.HandlerFunc
 
@@ -93,7 +92,7 @@ func refuse(code wire.Code, retryAfter int) http.HandlerFunc {
 	}
 }
 
-// page is an answer of something that is no agent.
+// page responds like a server that is not an agent.
 func page(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)

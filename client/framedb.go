@@ -15,38 +15,36 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// FrameDB is the data path: the first FrameDB's class in Go form. It resolves a
-// source to the cluster that serves it on this node and then talks to that
-// cluster's Redis master directly; no agent stands between a program and its
-// frames. Safe for concurrent use.
+// FrameDB reads and writes frames directly in Redis. It asks an agent only for the cluster
+// that serves a source on this node. Its methods correspond to those of the original
+// FrameDB client class. It is safe for concurrent use.
 //
-// # What it follows
+// # Routing
 //
-// Routes are resolved once and then kept: a stream of changes from the agent
-// tells when one must be resolved again, and so does a master that cannot be
-// reached. When no agent answers, the routes that are known serve on. Within a
-// cluster every call follows failovers, see package frames. When a source moves
-// to another cluster, calls go there from the next one on; frames that it left
-// behind are still found and counted down for ten minutes, as long as their
-// cluster can be reached.
+// Routes are cached. They are refreshed when the agent reports a change or a master is
+// unreachable, and stay in use while no agent responds. Every call follows failovers (see
+// package frames). When a source moves to another cluster, the next call uses the new one.
+// Reads and decrements also check the previous cluster for ten minutes, if it is
+// reachable.
 //
-// # What is promised
+// # Guarantees
 //
-// A write that returned nil is in the master's memory, and with
-// PutOptions.Replicas also in that many replicas. A call never turns an
-// uncertain write into a second one: that is ErrOutcomeUnknown. Each read
-// handed to GetFramesAsync is called back exactly once. Each decrement that was
-// taken is applied exactly once, or Close says that it was not.
+// A successful write is in the master's memory and in PutOptions.Replicas replicas. A
+// write with an uncertain outcome returns ErrOutcomeUnknown and is never applied twice.
+// GetFramesAsync calls back exactly once for each accepted read. Each accepted decrement
+// is applied exactly once, or Close reports that it was not.
 //
 // # Goroutines
 //
-// One follows the agent's changes; each cluster in use has two for its
-// Sentinels and one for each of them; each frames channel has two and each
-// delete channel one. Close ends them all and waits.
+// One goroutine watches the agent for changes. Each cluster in use has two, plus one per
+// Sentinel. Each frames channel has two, and each delete channel has one. Close stops them
+// and waits for them.
 //
-// Besides the errors that a method documents, each may return ErrNotFound (the
-// source has no mapping), ErrUnavailable (neither an agent nor a known route,
-// or no master for as long as Config.RetryFor) and ctx's.
+// # Errors
+//
+// Besides the errors that it documents, any method may return ErrNotFound (the source has
+// no mapping), ErrUnavailable (no agent and no cached route, or no master within
+// Config.RetryFor) or the context's error.
 type FrameDB struct {
 	client    *Client
 	cfg       Config
@@ -65,7 +63,7 @@ type FrameDB struct {
 	work    sync.WaitGroup
 
 	mu         sync.Mutex
-	closed     bool // no call is taken any more
+	closed     bool // new calls are rejected
 	routes     map[wire.SourceID]*sourceRoute
 	clusters   map[wire.ClusterName]*frames.Cluster // nil at the end of Close
 	readers    map[wire.SourceID]*framesChannel
@@ -74,13 +72,11 @@ type FrameDB struct {
 	serializer OutputSerializer
 }
 
-// Open makes the control plane client and the data path over it. It asks the
-// agent who it is and, unless Config has them, for the password and for the
-// node tags of this machine.
+// Open connects to an agent and returns a FrameDB. It fetches the Redis password and the
+// local node tags unless cfg provides them.
 //
-// Errors: ErrUnavailable (no agent), ErrForbidden (the agent does not give the
-// password to this user, or is not asked over its unix socket: set
-// Config.Password or FRAMEDB_PASSWORD_FILE), ErrInvalidArgument.
+// Errors: ErrUnavailable (no agent), ErrForbidden (the agent does not give this caller the
+// password; set Config.Password or FRAMEDB_PASSWORD_FILE), ErrInvalidArgument.
 func Open(ctx context.Context, cfg Config) (*FrameDB, error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -136,13 +132,13 @@ func findPassword(ctx context.Context, c *Client, cfg Config) (string, error) {
 	return strings.TrimRight(string(b), "\r\n"), nil
 }
 
-// findTags returns the tags of the node whose agent answers over its unix
-// socket: only that is this node.
+// findTags returns the configured node tags, or else those of the local agent. Only an
+// agent reached through its unix socket counts as local.
 func findTags(ctx context.Context, c *Client, cfg Config) ([]wire.NodeTag, error) {
 	if len(cfg.NodeTags) > 0 {
 		return cfg.NodeTags, nil
 	}
-	node, err := c.agents.here(ctx)
+	node, err := c.agents.localNode(ctx)
 	if err != nil || node == "" {
 		return nil, err
 	}
@@ -160,13 +156,12 @@ func findTags(ctx context.Context, c *Client, cfg Config) ([]wire.NodeTag, error
 	return nil, nil
 }
 
-// Client is the control plane that db uses. It is closed with db.
+// Client returns the control plane client of db. Closing db closes it too.
 func (db *FrameDB) Client() *Client { return db.client }
 
-// Close ends the background work and closes all connections. Reads that wait
-// in a frames channel are called back with ErrUnavailable. Decrements that wait
-// in a delete channel are sent first, for as long as Config.RetryFor; if some
-// could not be, the error says how many.
+// Close stops all goroutines and closes all connections. Queued reads are called back with
+// ErrUnavailable. Queued decrements get up to Config.RetryFor to be applied; the error
+// reports how many were not.
 func (db *FrameDB) Close() error {
 	db.mu.Lock()
 	if db.closed {
@@ -181,7 +176,7 @@ func (db *FrameDB) Close() error {
 	for _, r := range db.readers {
 		r.requests.close()
 	}
-	// Reads end now, decrements have their time.
+	// Cancel reads now, but give decrements time to finish.
 	db.stop()
 	late := time.AfterFunc(db.cfg.RetryFor, db.giveUp)
 	db.work.Wait()
@@ -219,10 +214,9 @@ func (db *FrameDB) live() error {
 
 func errDBClosed() error { return wire.Errorf(wire.CodeUnavailable, "this FrameDB is closed") }
 
-// Cluster is the data path to the cluster that the source writes to on this
-// node's tag, else on its first tag, and the mapping that says so. It follows
-// failovers, not re-routing: ask again to follow that. It is closed when the
-// cluster is removed, and with db.
+// Cluster returns the source's cluster and mapping on this node's tag, or else on the
+// source's first tag. The result follows failovers but not moves of the source; call
+// Cluster again for those. It is closed when the cluster is removed or db is closed.
 func (db *FrameDB) Cluster(ctx context.Context, source wire.SourceID) (*frames.Cluster, wire.Mapping, error) {
 	if err := db.live(); err != nil {
 		return nil, wire.Mapping{}, err

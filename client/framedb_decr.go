@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"slices"
 	"strconv"
@@ -14,9 +13,9 @@ import (
 // maxDecrCalls bounds the DecrBatchKeys calls that wait in a delete channel.
 const maxDecrCalls = 1024
 
-// RegisterFrameDeleteChannel makes DecrBatchKeys of the source return at once:
-// a goroutine gathers the decrements of some milliseconds, adds up those of one
-// key, and applies them together.
+// RegisterFrameDeleteChannel makes DecrBatchKeys asynchronous for the source. A goroutine
+// collects decrements for a few milliseconds, merges those with the same key and applies
+// them as one batch.
 //
 // Errors: ErrAlreadyExists, ErrInvalidArgument.
 func (db *FrameDB) RegisterFrameDeleteChannel(source wire.SourceID) error {
@@ -29,7 +28,7 @@ func (db *FrameDB) RegisterFrameDeleteChannel(source wire.SourceID) error {
 	case db.closed:
 		return errDBClosed()
 	case db.deleters[source] != nil:
-		return wire.Errorf(wire.CodeAlreadyExists, "source %q has a delete channel", source)
+		return wire.Errorf(wire.CodeAlreadyExists, "source %q already has a delete channel", source)
 	}
 	d := &deleteChannel{db: db, source: source, queue: newQueue[[]wire.Decrement](maxDecrCalls)}
 	db.deleters[source] = d
@@ -37,30 +36,26 @@ func (db *FrameDB) RegisterFrameDeleteChannel(source wire.SourceID) error {
 	return nil
 }
 
-// DecrBatchKeys counts frames of the source down. A decrement without sizes
-// takes all along that the cluster knows of the source (see
-// [frames.Cluster.Learn]), and the required sizes, else those of the mapping's
-// metadata.
+// DecrBatchKeys lowers the reference counts of a source's frames and deletes the frames
+// that reach zero. A decrement without sizes deletes all known sizes of the source (see
+// [frames.Cluster.Learn]), plus the required sizes or, if none are set, the sizes in the
+// mapping's metadata.
 //
-// With a delete channel it returns as soon as the decrements are queued, with
-// no results; they are then tried until they are applied, each exactly once.
-// Some cannot be, and are logged and left out: that of a count that is no
-// integer, one without sizes while the metadata's are of no use, and those whose
-// answer was lost and could not be had for nine minutes: the master remembers
-// for ten that it did them, and not to count down beats to do it twice. When 1,024
-// calls wait it waits for room; Close applies what waits.
+// By default it applies the batch immediately, in atomic steps of wire.MaxDecrements keys,
+// and returns the results in batch order. Automatic retries never count twice. To retry
+// the call yourself, pass the same batch and the same ID (see [WithRequestID]). A
+// different batch is always applied separately.
 //
-// Without one it applies them now and returns the results in their order, in
-// atomic steps of wire.MaxDecrements keys. A lost answer is asked for again
-// under the same token, so that they count once; [WithRequestID] gives the
-// token, for a program that repeats the call itself, with the same batch:
-// another batch counts by itself, whatever its token.
+// If the source has a delete channel, it queues the batch and returns no results. It
+// blocks while 1,024 calls are queued, and Close flushes the queue. Each decrement is
+// retried until it is applied exactly once. It is logged and dropped if its count is not
+// an integer, if it depends on invalid sizes in the metadata, or if its outcome stays
+// unknown for nine minutes. Redis forgets the token after ten, so a later retry could
+// count twice.
 //
-// Errors: ErrInvalidArgument (the field is named; nothing was changed, but by
-// full steps before), ErrConflict (the metadata's sizes are of no use; as
-// before), ErrOverloaded (the queue is full; what is queued of a batch above
-// wire.MaxDecrements stays), ErrOutcomeUnknown (no answer for as long as
-// RetryFor).
+// Errors: ErrInvalidArgument, ErrConflict (invalid sizes in the metadata), ErrOverloaded
+// (the queue is full), ErrOutcomeUnknown (no reply within RetryFor). For a batch above
+// wire.MaxDecrements, earlier steps stay applied or queued.
 func (db *FrameDB) DecrBatchKeys(ctx context.Context, source wire.SourceID, batch []wire.Decrement) ([]wire.Decremented, error) {
 	if err := db.live(); err != nil {
 		return nil, err
@@ -69,13 +64,13 @@ func (db *FrameDB) DecrBatchKeys(ctx context.Context, source wire.SourceID, batc
 	d := db.deleters[source]
 	db.mu.Unlock()
 	if d == nil {
-		return db.decrement(ctx, source, tokenOf(ctx), batch)
+		return db.decrement(ctx, source, requestID(ctx), batch)
 	}
-	batch = slices.Clone(batch) // the caller's ends with the call
+	batch = slices.Clone(batch) // the caller may reuse its slice
 	sizes := db.requiredSizes()
 	for i, d := range batch {
 		if unsized(d) {
-			d.Sizes = sizes // only to be checked: what is required may change
+			d.Sizes = sizes // for validation only; the required sizes may still change
 		}
 		if err := frames.CheckDecrement(d); err != nil {
 			return nil, wire.InField("decrements["+strconv.Itoa(i)+"]", err)
@@ -89,18 +84,8 @@ func (db *FrameDB) DecrBatchKeys(ctx context.Context, source wire.SourceID, batc
 	return nil, nil
 }
 
-// tokenOf is what WithRequestID gave, or a new one.
-func tokenOf(ctx context.Context) wire.RequestID {
-	if id, ok := ctx.Value(requestIDKey{}).(wire.RequestID); ok && id != "" {
-		return id
-	}
-	return newToken()
-}
-
-func newToken() wire.RequestID { return wire.RequestID(rand.Text()) }
-
-// decrement applies the batch step by step. The token of a step follows from
-// that of the batch, so a repeated call repeats each step.
+// decrement applies the batch in steps. Each step derives its token from the batch's, so
+// the whole call is idempotent.
 func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error) {
 	results := make([]wire.Decremented, 0, len(batch))
 	for part := range slices.Chunk(batch, wire.MaxDecrements) {
@@ -108,7 +93,7 @@ func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wi
 		if n := len(results); n > 0 {
 			step += wire.RequestID("/" + strconv.Itoa(n))
 		}
-		err := db.following(ctx, source, func(ts targets) error {
+		err := db.withRoute(ctx, source, func(ts targets) error {
 			some, err := db.decrementStep(ctx, source, ts.best(db.tags), step, part)
 			if err == nil {
 				results = append(results, some...)
@@ -122,10 +107,9 @@ func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wi
 	return results, nil
 }
 
-// decrementStep applies one step where the source writes now, and, when it did
-// not find all there, where it wrote before: the whole step with the same
-// token, so that it counts once on each cluster however often it is repeated
-// and whatever moves in between. A frame is on one of them only.
+// decrementStep applies a batch on the current cluster and, if frames are missing, on the
+// source's former clusters. Each cluster gets the whole batch with the same token, so
+// retries stay idempotent even if the source moves. A frame exists on only one cluster.
 func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t target, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error) {
 	sizes, err := db.usualSizes(t, batch)
 	if err != nil {
@@ -144,8 +128,8 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 		if errors.Is(err, wire.ErrOutcomeUnknown) {
 			return nil, err
 		} else if err != nil {
-			r.spare(cluster)
-			db.log.Info("cannot count down where the source was before", "source", source, "cluster", cluster.Name(), "err", err)
+			r.suspend(cluster)
+			db.log.Info("cannot decrement on the source's former cluster", "source", source, "cluster", cluster.Name(), "err", err)
 			continue
 		}
 		for i := range results {
@@ -157,8 +141,8 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 	return results, nil
 }
 
-// decrementFormer returns the results by key. It passes over a count that is no
-// integer: what was done where the source writes now stays done.
+// decrementFormer returns the results by key. It skips counts that are not integers,
+// because the batch is already applied on the current cluster.
 func (db *FrameDB) decrementFormer(ctx context.Context, c *frames.Cluster, token wire.RequestID, batch []wire.Decrement, sizes []string) (map[string]wire.Decremented, error) {
 	ctx, cancel := context.WithTimeout(ctx, formerTimeout)
 	defer cancel()
@@ -171,7 +155,7 @@ func (db *FrameDB) decrementFormer(ctx context.Context, c *frames.Cluster, token
 		if len(rest) == len(batch) {
 			return nil, err
 		}
-		db.log.Error("a frame that was left behind cannot be counted down", "cluster", c.Name(), "err", err)
+		db.log.Error("skipping an invalid count on the source's former cluster", "cluster", c.Name(), "err", err)
 		batch = rest
 	}
 }
@@ -184,7 +168,7 @@ func byKey(results []wire.Decremented) map[string]wire.Decremented {
 	return m
 }
 
-// usualSizes are those of the decrements that name none, if there are such.
+// usualSizes returns the default sizes, if any decrement in the batch needs them.
 func (db *FrameDB) usualSizes(t target, batch []wire.Decrement) ([]string, error) {
 	if !slices.ContainsFunc(batch, unsized) {
 		return nil, nil
@@ -195,5 +179,5 @@ func (db *FrameDB) usualSizes(t target, batch []wire.Decrement) ([]string, error
 	return sizesOf(t)
 }
 
-// unsized reports whether d is for the usual sizes.
+// unsized reports whether d names no sizes.
 func unsized(d wire.Decrement) bool { return len(d.Sizes) == 0 }

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// gatherKeys and gatherFor bound what a delete channel puts into one batch: more
-// keys gain nothing, and hold up the master for longer.
+// gatherKeys and gatherFor bound the batches of a delete channel. Larger batches are no
+// faster and block the master for longer.
 const (
 	gatherKeys = 1000
 	gatherFor  = 5 * time.Millisecond
@@ -22,7 +22,7 @@ type deleteChannel struct {
 	db     *FrameDB
 	source wire.SourceID
 	queue  *queue[[]wire.Decrement]
-	unsent int // after run: how many Close had to give up
+	unsent int // decrements abandoned by Close; valid after run returns
 }
 
 // run ends when the queue is closed and empty.
@@ -38,7 +38,7 @@ func (d *deleteChannel) run() {
 	}
 }
 
-// gather takes what follows first within a moment.
+// gather appends the decrements that arrive within gatherFor.
 func (d *deleteChannel) gather(first []wire.Decrement) []wire.Decrement {
 	enough := time.NewTimer(gatherFor)
 	defer enough.Stop()
@@ -57,9 +57,9 @@ func (d *deleteChannel) gather(first []wire.Decrement) []wire.Decrement {
 	return first
 }
 
-// mergeDecrements adds up the decrements of one key, and yields batches that
-// have each key once and are small enough. Those for the usual sizes are apart,
-// because these are not known yet and may turn out to be of no use.
+// mergeDecrements sums the decrements of each key and yields valid batches. Decrements
+// without sizes get separate batches, because their default sizes may turn out to be
+// invalid.
 func mergeDecrements(all []wire.Decrement) iter.Seq[[]wire.Decrement] {
 	return func(yield func([]wire.Decrement) bool) {
 		for len(all) > 0 {
@@ -91,7 +91,7 @@ func mergeDecrements(all []wire.Decrement) iter.Seq[[]wire.Decrement] {
 	}
 }
 
-// addUp is what a and b, of the same key, are together.
+// addUp merges two decrements of the same key.
 func addUp(a, b wire.Decrement) wire.Decrement {
 	sizes := slices.Clip(a.Sizes)
 	for _, s := range b.Sizes {
@@ -102,16 +102,16 @@ func addUp(a, b wire.Decrement) wire.Decrement {
 	return wire.Decrement{Key: a.Key, By: a.By + b.By, Sizes: sizes}
 }
 
-// unsureFor is how long a batch is repeated that may have been applied: a minute
-// less than the master remembers its token.
-const unsureFor = frames.TokenLife - time.Minute
+// unknownRetryFor bounds the retries of a batch with an unknown outcome. They must end
+// before Redis forgets the token.
+const unknownRetryFor = frames.TokenLife - time.Minute
 
-// apply tries one batch until it is applied, cannot be, or Close gives up. The
-// token stays as long as the batch may have been applied.
+// apply retries a batch until it is applied, fails permanently or Close gives up. It keeps
+// the token as long as the batch may have been applied.
 func (d *deleteChannel) apply(batch []wire.Decrement) {
-	token := newToken()
-	pauses := newPauses(forEver, maxWatchPause)
-	var unsure time.Time // since when the batch may have been applied
+	token := NewRequestID()
+	pauses := newPauses(forever, maxWatchPause)
+	var unknownSince time.Time // time of the first unknown outcome
 	for len(batch) > 0 {
 		if d.db.lastCtx.Err() != nil {
 			d.unsent += len(batch)
@@ -122,24 +122,24 @@ func (d *deleteChannel) apply(batch []wire.Decrement) {
 			return
 		}
 		if rest := without(batch, err); len(rest) < len(batch) {
-			d.db.log.Error("frames cannot be counted down", "source", d.source, "keys", len(batch)-len(rest), "err", err)
-			batch, token, unsure = rest, newToken(), time.Time{}
+			d.db.log.Error("dropping decrements that cannot be applied", "source", d.source, "keys", len(batch)-len(rest), "err", err)
+			batch, token, unknownSince = rest, NewRequestID(), time.Time{}
 			continue
 		}
-		if unsure.IsZero() && errors.Is(err, wire.ErrOutcomeUnknown) {
-			unsure = time.Now()
+		if unknownSince.IsZero() && errors.Is(err, wire.ErrOutcomeUnknown) {
+			unknownSince = time.Now()
 		}
-		if !unsure.IsZero() && time.Since(unsure) > unsureFor {
-			d.db.log.Error("it is not known whether frames were counted down, and will not be", "source", d.source, "keys", len(batch), "err", err)
+		if !unknownSince.IsZero() && time.Since(unknownSince) > unknownRetryFor {
+			d.db.log.Error("giving up on decrements with an unknown outcome", "source", d.source, "keys", len(batch), "err", err)
 			return
 		}
-		d.db.log.Warn("counting down is tried again", "source", d.source, "keys", len(batch), "err", err)
+		d.db.log.Warn("retrying decrements", "source", d.source, "keys", len(batch), "err", err)
 		pauses.next(d.db.lastCtx, 1, 0)
 	}
 }
 
-// without is the batch without what can never be applied for the reason that
-// err gives: a count that is no integer, or usual sizes of no use.
+// without removes the decrements that err rejects permanently: one whose count is not an
+// integer, or all that depend on invalid default sizes.
 func without(batch []wire.Decrement, err error) []wire.Decrement {
 	field := wire.AsError(err).Field
 	switch {

@@ -31,7 +31,7 @@ func queueDrops(t *testing.T, db *client.FrameDB, batch ...wire.Decrement) {
 	}
 }
 
-// wantCount waits until the count of frame n is as told, "" when it is gone.
+// wantCount waits until frame n has the given count; "" means deleted.
 func wantCount(t *testing.T, rdb *redis.Client, n int, count string) {
 	t.Helper()
 	redistest.Eventually(t, "the count", func() error {
@@ -42,8 +42,8 @@ func wantCount(t *testing.T, rdb *redis.Client, n int, count string) {
 	})
 }
 
-// deleter is a FrameDB with a delete channel on a source with these metadata,
-// and frames 0 to 2 that are used twice.
+// deleter returns a FrameDB with a delete channel. Its source has the given metadata, and
+// frames 0 to 2 with a count of 2.
 func deleter(t *testing.T, metadata string) (*client.FrameDB, *plane, *redis.Client) {
 	t.Helper()
 	p := newPlane(t)
@@ -73,7 +73,7 @@ func TestDropsThatHaveTooManySizesTogetherAreApplied(t *testing.T) {
 	}
 }
 
-// TestUsualSizesOfNoUseHoldUpNothingElse: a drop that needs them is left out.
+// Invalid default sizes drop only the decrements that need them.
 func TestUsualSizesOfNoUseHoldUpNothingElse(t *testing.T) {
 	t.Parallel()
 	tooMany := `{"sizes":["` + strings.Join(manySizes(1, 65), `","`) + `"]}`
@@ -83,7 +83,7 @@ func TestUsualSizesOfNoUseHoldUpNothingElse(t *testing.T) {
 		queueDrops(t, db, drop1(1, "8x8"))
 		wantCount(t, rdb, 1, "")
 		wantCount(t, rdb, 0, "1")
-		// What is not about sizes does not matter, and good ones are used.
+		// Valid sizes are used even if other metadata is invalid.
 		p.write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":-1}`)
 		redistest.Eventually(t, "the sizes are used", func() error {
 			queueDrops(t, db, wire.Decrement{Key: frame(2).Count(), By: 2})
@@ -113,8 +113,7 @@ func TestRequiredSizesOfNoUseAreRefused(t *testing.T) {
 	wantCount(t, rdb, 2, "")
 }
 
-// TestRequiredSizesThatTurnBadHoldUpNothingElse: they are set while a drop for
-// the usual sizes waits for its route.
+// The required sizes become invalid while a decrement waits for its route.
 func TestRequiredSizesThatTurnBadHoldUpNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, rdb := deleter(t, "")
@@ -127,8 +126,7 @@ func TestRequiredSizesThatTurnBadHoldUpNothingElse(t *testing.T) {
 	wantCount(t, rdb, 0, "2")
 }
 
-// TestABadCountThatWasLeftBehindHoldsUpNothingElse: nor does what is counted
-// down where the source writes now count twice.
+// An invalid count on a former cluster neither blocks nor repeats the other decrements.
 func TestABadCountThatWasLeftBehindHoldsUpNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, old := deleter(t, "")
@@ -152,8 +150,7 @@ func TestABadCountThatWasLeftBehindHoldsUpNothingElse(t *testing.T) {
 	wantCount(t, next, 3, "4")
 }
 
-// TestARepeatedCallCountsOnceWhateverChanges: the sizes that the caller leaves
-// to others are no part of what is repeated.
+// A retry is recognized even if the default sizes have changed.
 func TestARepeatedCallCountsOnceWhateverChanges(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)

@@ -17,38 +17,38 @@ func (db *FrameDB) follow(index uint64) {
 	for event, err := range db.client.Watch(db.ctx, index, wire.TableMappings, wire.TableInstances, wire.TableClusters) {
 		if err != nil {
 			if db.ctx.Err() == nil {
-				db.log.Error("changes are not followed any more; routes are resolved anew on failure only", "err", err)
+				db.log.Error("stopped watching for changes; routes are refreshed only after failures", "err", err)
 			}
 			return
 		}
-		db.hear(event)
+		db.applyEvent(event)
 	}
 }
 
-func (db *FrameDB) hear(e wire.Event) {
+func (db *FrameDB) applyEvent(e wire.Event) {
 	switch {
 	case e.Op == wire.OpReset:
-		db.doubtAll(func(*sourceRoute) bool { return true })
+		db.invalidateRoutes(func(*sourceRoute) bool { return true })
 	case e.Table == wire.TableMappings:
 		source, tag, _ := strings.Cut(e.Key, "/")
 		db.mu.Lock()
 		r := db.routes[wire.SourceID(source)]
 		db.mu.Unlock()
 		if r != nil {
-			r.hear(wire.NodeTag(tag), change{index: e.Index, deleted: e.Op == wire.OpDelete})
+			r.applyEvent(wire.NodeTag(tag), change{index: e.Index, deleted: e.Op == wire.OpDelete})
 		}
 	case e.Table == wire.TableInstances:
-		db.doubtAll(func(r *sourceRoute) bool { return r.uses(clusterOfInstance(e)) })
+		db.invalidateRoutes(func(r *sourceRoute) bool { return r.uses(clusterOfInstance(e)) })
 	case e.Table == wire.TableClusters && e.Op == wire.OpDelete:
 		db.forget(wire.ClusterName(e.Key))
 	}
 }
 
-func (r *sourceRoute) hear(tag wire.NodeTag, c change) {
+func (r *sourceRoute) applyEvent(tag wire.NodeTag, c change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t, ok := r.targets.on(tag); ok && t.ModifyIndex >= c.index {
-		return // the answer had it already
+		return // the cached route already includes this change
 	}
 	r.changes[tag] = c
 	r.fresh = false
@@ -72,20 +72,20 @@ func (r *sourceRoute) uses(name wire.ClusterName) bool {
 	return slices.ContainsFunc(r.targets, func(t target) bool { return t.Cluster == name })
 }
 
-func (db *FrameDB) doubtAll(which func(*sourceRoute) bool) {
+func (db *FrameDB) invalidateRoutes(which func(*sourceRoute) bool) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	for _, r := range db.routes {
 		if which(r) {
-			r.doubt()
+			r.invalidate()
 		}
 	}
 }
 
-// forget closes the data path to a cluster that was removed: calls that wait
-// for its master end and go where the source is now.
+// forget closes the client of a removed cluster. Calls that wait for its master then retry
+// on the source's new cluster.
 func (db *FrameDB) forget(name wire.ClusterName) {
-	db.doubtAll(func(r *sourceRoute) bool { return r.uses(name) })
+	db.invalidateRoutes(func(r *sourceRoute) bool { return r.uses(name) })
 	db.mu.Lock()
 	c := db.clusters[name]
 	delete(db.clusters, name)
@@ -103,10 +103,10 @@ func (db *FrameDB) forget(name wire.ClusterName) {
 // maxMoves bounds how often one call follows its source to another cluster.
 const maxMoves = 5
 
-// following runs f with the targets of the source, again when f failed for want
-// of a master and the source has moved meanwhile. f must be safe to repeat
-// after ErrUnavailable, as everything in package frames is.
-func (db *FrameDB) following(ctx context.Context, source wire.SourceID, f func(targets) error) error {
+// withRoute calls f with the source's targets. It calls f again if a master was
+// unavailable and the source has moved. f must be safe to retry after ErrUnavailable, as
+// all methods in package frames are.
+func (db *FrameDB) withRoute(ctx context.Context, source wire.SourceID, f func(targets) error) error {
 	for range maxMoves {
 		ts, err := db.route(ctx, source)
 		if err != nil {
@@ -116,25 +116,25 @@ func (db *FrameDB) following(ctx context.Context, source wire.SourceID, f func(t
 		if !unreachable(err) || ctx.Err() != nil {
 			return err
 		}
-		db.doubtOf(source)
+		db.invalidateSource(source)
 		next, routeErr := db.route(ctx, source)
 		if routeErr != nil || slices.EqualFunc(ts, next, sameTarget) {
 			return err
 		}
 	}
-	return wire.Errorf(wire.CodeUnavailable, "source %q moves faster than it can be followed", source)
+	return wire.Errorf(wire.CodeUnavailable, "source %q moved too often during the call; retry", source)
 }
 
 func sameTarget(a, b target) bool { return a.NodeTag == b.NodeTag && a.cluster == b.cluster }
 
-// unreachable reports whether err says that nothing was done for want of a
-// master.
+// unreachable reports whether an operation was not executed because no master was
+// available.
 func unreachable(err error) bool {
 	var e *wire.Error
 	return errors.As(err, &e) && e.Code == wire.CodeUnavailable && e.Field == ""
 }
 
-// onTarget says where it failed.
+// onTarget adds the cluster and node tag to err.
 func onTarget(t target, err error) error {
 	if err == nil {
 		return nil

@@ -11,8 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestALoanIsTheFrameThatWasMeant: a consumer sees the frame with the mark that it was
-// given, for as long as it likes, also when the key has another one long since.
+// A consumer keeps seeing the frame with its mark after the key is overwritten.
 func TestALoanIsTheFrameThatWasMeant(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)

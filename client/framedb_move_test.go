@@ -72,7 +72,7 @@ func TestAMoveIsHeardOfThroughAnotherAgent(t *testing.T) {
 	want(t, "the frame that was left behind", read(t, db, frame(1).Data("8x8")), []string{"one"})
 }
 
-// countDownTwice drops the frames' only use, and repeats that.
+// countDownTwice releases the frames' only reference and retries the call.
 func countDownTwice(t *testing.T, db *client.FrameDB, many int) {
 	t.Helper()
 	batch := make([]wire.Decrement, many)

@@ -11,24 +11,22 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// StoreOnce stores frames where their source writes to, as PutFrame does, each
-// of them once: one whose bytes came under its ID, default its key, in the last
-// ten minutes, this way or through an agent, changes nothing, also when it was
-// read and counted down meanwhile. So it may be repeated, with the same frames,
-// after any error and by another process.
+// StoreOnce is an idempotent batch form of [FrameDB.PutFrame]. It skips a frame if the
+// same data was stored with the same ID (by default, its key) in the last ten minutes,
+// directly or through an agent, even if that frame has since been deleted. Any process may
+// therefore repeat the call after any error.
 //
-// Every frame has a key. A count of its own goes before the metadata's. All
-// frames are on a node tag in one step; at most 10,000 values and 512 MiB in
-// all. What it costs beside PutFrame is in [frames.Cluster.StoreOnce].
+// Every frame needs a key. A frame's Count overrides the mapping's metadata. The write is
+// atomic on each node tag and limited to 10,000 values and 512 MiB. See
+// [frames.Cluster.StoreOnce] for its cost.
 //
-// The results are in the order of the frames. One bad frame does not keep the
-// others: its result has the error. When some node tags failed, the error tells
-// which; the others have the frames.
+// The results are in frame order. An invalid frame gets an error in its result and does
+// not affect the others. If only some node tags fail, the error names them.
 //
-// Errors: ErrConflict (the metadata are of no use; nothing was stored), ErrTooLarge;
-// else as [frames.Cluster.StoreOnce] for each tag. Of a frame: those of
-// [ingest.Frame.Check], ErrInvalidArgument (it has no key, or lacks a size that
-// the metadata ask for).
+// Errors: ErrConflict (invalid metadata; nothing was stored), ErrTooLarge, and those of
+// [frames.Cluster.StoreOnce] for each tag. Errors in results: those of
+// [ingest.Frame.Check], and ErrInvalidArgument (no key, or a size that the metadata
+// requires is missing).
 func (db *FrameDB) StoreOnce(ctx context.Context, source wire.SourceID, fs []ingest.Frame, opts frames.PutOptions) ([]ingest.Result, error) {
 	if err := db.live(); err != nil {
 		return nil, err
@@ -37,28 +35,28 @@ func (db *FrameDB) StoreOnce(ctx context.Context, source wire.SourceID, fs []ing
 		source: source, frames: fs, opts: opts, results: make([]ingest.Result, len(fs)),
 		done: map[wire.NodeTag]bool{}, failed: map[wire.NodeTag]error{},
 	}
-	err := db.following(ctx, source, func(ts targets) error { return s.run(ctx, ts) })
+	err := db.withRoute(ctx, source, func(ts targets) error { return s.run(ctx, ts) })
 	return s.results, errors.Join(append(slices.Collect(maps.Values(s.failed)), err)...)
 }
 
-// storeOnce is one StoreOnce, over as many attempts as its source moves.
+// storeOnce holds the state of one StoreOnce call across moves of the source.
 type storeOnce struct {
 	source  wire.SourceID
 	frames  []ingest.Frame
 	opts    frames.PutOptions
 	results []ingest.Result
 	done    map[wire.NodeTag]bool
-	failed  map[wire.NodeTag]error // for good: they are not tried again
+	failed  map[wire.NodeTag]error // permanent failures, which are not retried
 }
 
-// part is what one node tag gets.
+// part holds the frames for one node tag.
 type part struct {
 	lane frames.Lane
-	of   []int // which frames these are
+	of   []int // their indexes in storeOnce.frames
 }
 
-// run stores on each tag that neither has the frames nor failed for good, and
-// returns the error of one that has no master now.
+// run writes to each tag that has neither succeeded nor failed permanently. It returns an
+// error if a master is unavailable.
 func (s *storeOnce) run(ctx context.Context, ts targets) error {
 	parts, err := s.plan(ts)
 	if err != nil {
@@ -88,7 +86,7 @@ func (s *storeOnce) run(ctx context.Context, ts targets) error {
 	return again
 }
 
-// plan is what each target gets. A bad frame goes to none.
+// plan returns the frames for each target, leaving out invalid ones.
 func (s *storeOnce) plan(ts targets) ([]part, error) {
 	metas := make([]frameMetadata, len(ts))
 	for i, t := range ts {
@@ -109,7 +107,7 @@ func (s *storeOnce) plan(ts targets) ([]part, error) {
 		}
 		s.results[i].Level = levelOf(s.opts)
 		for t := range ts {
-			if len(pairs[t]) == 0 { // it has no reader
+			if len(pairs[t]) == 0 { // the reference count is 0
 				continue
 			}
 			p := &parts[t]
@@ -122,10 +120,10 @@ func (s *storeOnce) plan(ts targets) ([]part, error) {
 	return parts, nil
 }
 
-// pairs are what of a frame goes to each target.
+// pairs returns a frame's keys and values for each target.
 func (s *storeOnce) pairs(f *ingest.Frame, ts targets, metas []frameMetadata) ([][]frames.Pair, error) {
 	if f.Key == (wire.FrameKey{}) {
-		return nil, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "it has no key: only agents name frames"))
+		return nil, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "the key is missing: set one, or use Ingest to have an agent assign it"))
 	}
 	if err := f.Check(s.source); err != nil {
 		return nil, err

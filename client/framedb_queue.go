@@ -8,11 +8,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// queue is a bounded queue whose writers wait for room. What was put before
-// close is still taken.
+// queue is a bounded blocking queue. Items added before close can still be taken.
 type queue[T any] struct {
 	room  chan struct{} // one element for each item
-	items chan T        // as long as room, so that a put never waits here
+	items chan T        // same capacity as room, so sends never block
 
 	mu     sync.Mutex
 	closed bool

@@ -10,19 +10,17 @@ import (
 )
 
 const (
-	// maxWaiting bounds the reads that wait in a frames channel: as handles,
-	// they are small.
+	// maxWaiting bounds the queued requests of a frames channel. They hold no frame data.
 	maxWaiting = 1024
-	// maxRead bounds the batches that are read and wait for the callback: they
-	// hold frames.
+	// maxRead bounds the batches that wait for their callback. They do hold frame data.
 	maxRead = 2
-	// formerTimeout bounds the look into a cluster that was left.
+	// formerTimeout bounds a call to a source's former cluster.
 	formerTimeout = time.Second
 )
 
-// SetRequiredSizes sets the sizes, "<W>x<H>", that this program handles. A
-// frame that is asked for without a size (P__n) is read in these, and a
-// decrement without sizes is for these. None means no preference.
+// SetRequiredSizes sets the sizes ("<W>x<H>") that this program uses. They are the default
+// for reads of a whole frame (P__n) and for decrements that name no sizes. Calling it
+// without arguments clears them.
 func (db *FrameDB) SetRequiredSizes(sizes ...string) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -35,17 +33,16 @@ func (db *FrameDB) requiredSizes() []string {
 	return db.sizes
 }
 
-// GetFramesFrom reads keys of a source. The batch has one frame for each key,
-// in order; a key that names a whole frame (P__n) gives one for each required
-// size. A key that is not there gives a frame with Missing set. Release the
-// batch when done.
+// GetFramesFrom reads keys of a source and returns one frame per key, in order. A key
+// without a size (P__n) yields one frame per required size. Frames that do not exist have
+// Missing set. Release the batch when done.
 func (db *FrameDB) GetFramesFrom(ctx context.Context, source wire.SourceID, keys []string) (*frames.Batch, error) {
 	if err := db.live(); err != nil {
 		return nil, err
 	}
 	keys = withSizes(keys, db.requiredSizes())
 	var batch *frames.Batch
-	err := db.following(ctx, source, func(ts targets) (err error) {
+	err := db.withRoute(ctx, source, func(ts targets) (err error) {
 		t := ts.best(db.tags)
 		batch, err = t.cluster.Get(ctx, keys...)
 		if err != nil {
@@ -57,7 +54,7 @@ func (db *FrameDB) GetFramesFrom(ctx context.Context, source wire.SourceID, keys
 	return batch, err
 }
 
-// withSizes replaces keys of whole frames by those of their sizes.
+// withSizes expands each key without a size to one key per size.
 func withSizes(keys, sizes []string) []string {
 	if len(sizes) == 0 {
 		return keys
@@ -76,7 +73,7 @@ func withSizes(keys, sizes []string) []string {
 	return all
 }
 
-// fillFromFormer looks for what is missing where the source wrote before.
+// fillFromFormer looks for missing frames on the source's former clusters.
 func (db *FrameDB) fillFromFormer(ctx context.Context, source wire.SourceID, now target, batch *frames.Batch) {
 	r := db.routeOf(source)
 	for _, cluster := range r.formers(now) {
@@ -94,35 +91,34 @@ func (db *FrameDB) fillFromFormer(ctx context.Context, source wire.SourceID, now
 		found, err := cluster.Get(ctx, keys...)
 		cancel()
 		if err != nil {
-			r.spare(cluster)
-			db.log.Info("cannot look for frames where the source was before", "source", source, "cluster", cluster.Name(), "err", err)
+			r.suspend(cluster)
+			db.log.Info("cannot read from the source's former cluster", "source", source, "cluster", cluster.Name(), "err", err)
 			continue
 		}
 		batch.Take(found, at)
 	}
 }
 
-// FramesResult is what came of one read.
+// FramesResult is the result of one [FrameDB.GetFramesAsync] call.
 type FramesResult struct {
 	Source wire.SourceID
-	// Keys are the ones that were asked for.
+	// Keys are the requested keys.
 	Keys []string
-	// Frames are as GetFramesFrom gives them. Their Data is valid until the
-	// callback returns: copy what must stay.
+	// Frames are as for GetFramesFrom. Their Data is valid only until the callback returns.
 	Frames []frames.Frame
-	// Err is why nothing was read; Frames is nil then.
+	// Err is set if the read failed. Frames is then nil.
 	Err error
-	// Extra is what was given to GetFramesAsync.
+	// Extra is the value passed to GetFramesAsync.
 	Extra any
 }
 
-// FramesCallback hears of one read. A channel calls its callbacks one after the
-// other, in the order of the requests; a slow one holds up those behind it. It
-// must not call Close, nor wait for room in its own channel.
+// FramesCallback receives the result of an asynchronous read. A channel runs its callbacks
+// one at a time in request order, so a slow one delays the rest. A callback must not call
+// Close or block on adding a read to its own channel.
 type FramesCallback func(FramesResult)
 
-// framesChannel reads for one source in the background: one goroutine reads,
-// one calls back, so that the next read is under way while a callback works.
+// framesChannel reads for one source in the background. One goroutine reads and another
+// runs the callbacks, so that the two overlap.
 type framesChannel struct {
 	callback FramesCallback
 	requests *queue[framesRequest]
@@ -141,8 +137,8 @@ type framesReady struct {
 	err   error
 }
 
-// RegisterFramesChannel starts reading for the source in the background;
-// callback hears of each read that names no callback of its own.
+// RegisterFramesChannel enables [FrameDB.GetFramesAsync] for the source and sets its
+// default callback.
 //
 // Errors: ErrAlreadyExists, ErrInvalidArgument.
 func (db *FrameDB) RegisterFramesChannel(source wire.SourceID, callback FramesCallback) error {
@@ -150,7 +146,7 @@ func (db *FrameDB) RegisterFramesChannel(source wire.SourceID, callback FramesCa
 		return wire.InField("source", err)
 	}
 	if callback == nil {
-		return wire.InField("callback", wire.Errorf(wire.CodeInvalidArgument, "it is nil"))
+		return wire.InField("callback", wire.Errorf(wire.CodeInvalidArgument, "must not be nil"))
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -158,7 +154,7 @@ func (db *FrameDB) RegisterFramesChannel(source wire.SourceID, callback FramesCa
 	case db.closed:
 		return errDBClosed()
 	case db.readers[source] != nil:
-		return wire.Errorf(wire.CodeAlreadyExists, "source %q has a frames channel", source)
+		return wire.Errorf(wire.CodeAlreadyExists, "source %q already has a frames channel", source)
 	}
 	ch := &framesChannel{callback: callback, requests: newQueue[framesRequest](maxWaiting)}
 	db.readers[source] = ch
@@ -168,13 +164,12 @@ func (db *FrameDB) RegisterFramesChannel(source wire.SourceID, callback FramesCa
 	return nil
 }
 
-// GetFramesAsync reads keys as GetFramesFrom does, in the background, and gives
-// the result to callback, or to the channel's when callback is nil: exactly
-// once for each call that returned nil, also when the read fails or db is
-// closed. With 1,024 reads waiting it waits for room.
+// GetFramesAsync queues a [FrameDB.GetFramesFrom] and passes its result to callback, or to
+// the channel's default if callback is nil. If it returns nil, the callback runs exactly
+// once, even if the read fails or db is closed. It blocks while 1,024 reads are queued.
 //
-// Errors: ErrConflict (the source has no frames channel), ErrOverloaded (there
-// was no room before ctx ended), ErrUnavailable (closed).
+// Errors: ErrConflict (the source has no frames channel), ErrOverloaded (ctx ended while
+// the queue was full), ErrUnavailable (db is closed).
 func (db *FrameDB) GetFramesAsync(ctx context.Context, source wire.SourceID, keys []string, extra any, callback FramesCallback) error {
 	db.mu.Lock()
 	ch := db.readers[source]
@@ -188,8 +183,8 @@ func (db *FrameDB) GetFramesAsync(ctx context.Context, source wire.SourceID, key
 	return ch.requests.put(ctx, framesRequest{keys: slices.Clone(keys), extra: extra, callback: callback})
 }
 
-// readAll ends when the queue is closed and empty. After Close reads fail at
-// once, so what waits is called back soon.
+// readAll runs until the queue is closed and empty. After Close, reads fail immediately,
+// so the queue drains quickly.
 func (db *FrameDB) readAll(source wire.SourceID, ch *framesChannel, ready chan<- framesReady) {
 	defer close(ready)
 	for {

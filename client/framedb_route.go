@@ -11,24 +11,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// leftBehind is how long frames are looked for where the source wrote before
-// it was moved: as long as tokens are remembered, and far longer than frames
-// live.
-const leftBehind = 10 * time.Minute
+// formerLifetime is how long a source's former cluster is still searched for frames. It
+// equals the lifetime of tokens and far exceeds that of most frames.
+const formerLifetime = 10 * time.Minute
 
-// spareFor is how long such a cluster is not asked after it failed.
-const spareFor = 30 * time.Second
+// suspendFor is how long a former cluster is skipped after a failure.
+const suspendFor = 30 * time.Second
 
-// target is one mapping of a source with the way to its cluster.
+// target is a mapping and the client of its cluster.
 type target struct {
 	wire.Mapping
 	cluster *frames.Cluster
 }
 
-// targets is where a source writes to, in the order of the agent's answer.
+// targets lists a source's mappings in the agent's order.
 type targets []target
 
-// best is the target on the first of the tags that there is, else the first.
+// best returns the target for the first matching tag, or else the first target.
 func (ts targets) best(tags []wire.NodeTag) target {
 	for _, tag := range tags {
 		for _, t := range ts {
@@ -48,19 +47,19 @@ func (ts targets) on(tag wire.NodeTag) (target, bool) {
 	return ts[i], true
 }
 
-// sourceRoute is what is known of one source.
+// sourceRoute is the cached route of one source.
 type sourceRoute struct {
-	turn chan struct{} // holds one token; who has it may resolve
+	turn chan struct{} // semaphore; its holder may resolve
 
 	mu      sync.Mutex
 	targets targets // nil when it was never resolved
 	fresh   bool
-	doubts  uint64                  // how often it was doubted
-	changes map[wire.NodeTag]change // newest that was heard of
+	version uint64                  // incremented by invalidate
+	changes map[wire.NodeTag]change // latest event for each tag
 	former  []former
 }
 
-// change is what an event said of a mapping.
+// change records an event for a mapping.
 type change struct {
 	index   uint64
 	deleted bool
@@ -71,11 +70,11 @@ type former struct {
 	tag     wire.NodeTag
 	cluster *frames.Cluster
 	until   time.Time
-	from    time.Time // not asked before, because it could not be reached
+	from    time.Time // skipped until this time after a failure
 }
 
-// route returns where the source writes to, asking the agent when that is not
-// known or may have changed.
+// route returns the source's targets from the cache, or from the agent if the cache is
+// stale.
 func (db *FrameDB) route(ctx context.Context, source wire.SourceID) (targets, error) {
 	if err := source.Validate(); err != nil {
 		return nil, wire.InField("source", err)
@@ -96,7 +95,7 @@ func (db *FrameDB) route(ctx context.Context, source wire.SourceID) (targets, er
 	return db.resolve(ctx, source, r)
 }
 
-// routeOf returns what is known of a source, if only that it is asked for.
+// routeOf returns the source's cache entry, creating it if necessary.
 func (db *FrameDB) routeOf(source wire.SourceID) *sourceRoute {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -118,21 +117,21 @@ func (r *sourceRoute) current() targets {
 	return r.targets
 }
 
-// resolve asks the agent. If it cannot be asked, what was known before serves
-// on and is asked for again by the next call.
+// resolve fetches the route from an agent. If that fails, it returns the stale route and
+// the next call tries again.
 func (db *FrameDB) resolve(ctx context.Context, source wire.SourceID, r *sourceRoute) (targets, error) {
-	doubts := r.doubtsNow()
+	version := r.currentVersion()
 	routes, err := db.client.Source(ctx, source)
 	if err == nil && len(routes.Routes) == 0 {
 		err = wire.Errorf(wire.CodeNotFound, "source %q has no mapping", source)
 	}
 	if errors.Is(err, wire.ErrNotFound) {
-		r.set(nil, doubts)
+		r.set(nil, version)
 		return nil, err
 	}
 	if err != nil {
 		if old := r.known(); old != nil && ctx.Err() == nil {
-			db.log.Warn("cannot resolve the source; its last known route serves on", "source", source, "err", err)
+			db.log.Warn("cannot resolve the source; using its last known route", "source", source, "err", err)
 			return old, nil
 		}
 		return nil, err
@@ -145,7 +144,7 @@ func (db *FrameDB) resolve(ctx context.Context, source wire.SourceID, r *sourceR
 		}
 		ts[i] = target{Mapping: route.Mapping, cluster: cluster}
 	}
-	r.set(ts, doubts)
+	r.set(ts, version)
 	return ts, nil
 }
 
@@ -173,21 +172,20 @@ func (r *sourceRoute) known() targets {
 	return r.targets
 }
 
-// set takes what the agent answered to a question that was asked after so many
-// doubts. An answer that is older than a doubt, or than an event that was heard
-// already (it may come from an agent that is behind), serves for now and is
-// asked for again.
-func (r *sourceRoute) set(ts targets, doubts uint64) {
+// set caches targets that were requested at the given version. They stay stale if the
+// route was invalidated meanwhile, or if they predate a known event because the agent
+// lags.
+func (r *sourceRoute) set(ts targets, version uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	r.former = slices.DeleteFunc(r.former, func(f former) bool { return now.After(f.until) })
 	for _, old := range r.targets {
 		if next, ok := ts.on(old.NodeTag); !ok || next.cluster != old.cluster {
-			r.former = append([]former{{tag: old.NodeTag, cluster: old.cluster, until: now.Add(leftBehind)}}, r.former...)
+			r.former = append([]former{{tag: old.NodeTag, cluster: old.cluster, until: now.Add(formerLifetime)}}, r.former...)
 		}
 	}
-	r.targets, r.fresh = ts, ts != nil && doubts == r.doubts
+	r.targets, r.fresh = ts, ts != nil && version == r.version
 	for tag, c := range r.changes {
 		if t, ok := ts.on(tag); ok && t.ModifyIndex < c.index || !ok && !c.deleted {
 			r.fresh = false
@@ -198,8 +196,8 @@ func (r *sourceRoute) set(ts targets, doubts uint64) {
 	}
 }
 
-// formers are the clusters, newest first, on which frames of the target's tag
-// may be left, without the one that serves it now.
+// formers returns the former clusters on the target's node tag that may still hold frames,
+// newest first.
 func (r *sourceRoute) formers(now target) []*frames.Cluster {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -213,14 +211,14 @@ func (r *sourceRoute) formers(now target) []*frames.Cluster {
 	return cs
 }
 
-// spare leaves a former cluster alone for a while, so that one that is dead
-// does not hold up every read that misses something.
-func (r *sourceRoute) spare(c *frames.Cluster) {
+// suspend skips a former cluster for a while, so that a dead one does not delay every read
+// of a missing frame.
+func (r *sourceRoute) suspend(c *frames.Cluster) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.former {
 		if r.former[i].cluster == c {
-			r.former[i].from = time.Now().Add(spareFor)
+			r.former[i].from = time.Now().Add(suspendFor)
 		}
 	}
 }
@@ -232,25 +230,25 @@ func (r *sourceRoute) leave(c *frames.Cluster) {
 	r.former = slices.DeleteFunc(r.former, func(f former) bool { return f.cluster == c })
 }
 
-func (r *sourceRoute) doubtsNow() uint64 {
+func (r *sourceRoute) currentVersion() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.doubts
+	return r.version
 }
 
-// doubt makes the next call resolve the source anew.
-func (r *sourceRoute) doubt() {
+// invalidate makes the next call resolve the source again.
+func (r *sourceRoute) invalidate() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.doubts++
+	r.version++
 	r.fresh = false
 }
 
-// doubtOf is for a route that failed a call.
-func (db *FrameDB) doubtOf(source wire.SourceID) {
+// invalidateSource invalidates the source's route, if it is cached.
+func (db *FrameDB) invalidateSource(source wire.SourceID) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if r := db.routes[source]; r != nil {
-		r.doubt()
+		r.invalidate()
 	}
 }

@@ -56,8 +56,8 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 		id, err = consumer.Hold(t.Context())
 		return err
 	})
-	// The second frame needs a larger outbox. A busy machine may miss the time in which
-	// a writer's copy is served, so each is tried until it was.
+	// The second frame needs a larger outbox. A writer's copy is served only briefly, so the
+	// test retries on a busy machine.
 	for _, large := range [][]byte{mib('a', 1), mib('b', 2)} {
 		redistest.Eventually(t, "a frame that comes from its writer", func() error {
 			n++

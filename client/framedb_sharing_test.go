@@ -36,7 +36,7 @@ type sharing struct {
 	refused  atomic.Bool
 	readOnly atomic.Bool
 	metrics  *prometheus.Registry
-	follows  atomic.Pointer[redistest.Server] // what the frame cache takes for the master
+	follows  atomic.Pointer[redistest.Server] // the master according to the frame cache
 	stop     func()                           // ends the frame cache
 }
 
@@ -64,7 +64,7 @@ func newSharing(t *testing.T, limit int64) *sharing {
 	return newSharingOf(t, limit, 1)
 }
 
-// newSharingOf has a cluster of so many members.
+// newSharingOf uses a cluster with the given number of members.
 func newSharingOf(t *testing.T, limit int64, members int) *sharing {
 	t.Helper()
 	s := &sharing{t: t, plane: newPlane(t), socket: filepath.Join(proctest.TempDir(t), "a")}
@@ -121,7 +121,7 @@ func (s *sharing) open() *client.FrameDB {
 	return db
 }
 
-// lender returns how a part of the agent gives frames to a program.
+// lender returns the agent-side interface for lending frames to a program.
 func (s *sharing) lender() func(key string) *framecache.Loan {
 	s.t.Helper()
 	program := sharedmem.New(s.socket, func() string { return "" })

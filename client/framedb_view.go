@@ -11,30 +11,28 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// ViewOptions says how frames are looked at.
+// ViewOptions holds the options of [FrameDB.ViewFrames].
 type ViewOptions struct {
-	// Fresh gives frames as they are after the call began. It costs one more round
-	// trip between the agent and Redis.
+	// Fresh guarantees that the frames reflect all writes before the call. It costs one more
+	// round trip between the agent and Redis.
 	Fresh bool
 }
 
-// View is what ViewFrames found, in the order of the keys.
+// View holds the result of ViewFrames, in key order.
 type View struct {
-	// Frames are as GetFramesFrom gives them, but their Data is read-only: a write
-	// to it ends the program ("unexpected fault address"), and append copies. It is
-	// valid until Release.
+	// Frames are as for GetFramesFrom, but their Data is read-only and valid until Release.
+	// Writing to it crashes the program ("unexpected fault address"); append makes a copy.
 	Frames []frames.Frame
-	// Shared is how many of the frames lie in the node's shared memory. The others
-	// were copied from Redis.
+	// Shared counts the frames in shared memory. The others were copied from Redis.
 	Shared int
 
 	shared []sharedmem.View
 	copied *frames.Batch
 }
 
-// Release gives the memory back; do not touch any Data after it. The agent keeps a
-// frame in memory until its last view is released, and gives copies to a program
-// that holds a quarter of the memory. A second Release does nothing.
+// Release frees the view and invalidates all Data. It is safe to call twice. The agent
+// keeps a frame until its last view is released. A program that holds a quarter of the
+// shared memory gets copies instead of views.
 func (v *View) Release() {
 	for i := range v.shared {
 		v.shared[i].Release()
@@ -45,23 +43,21 @@ func (v *View) Release() {
 	v.shared, v.copied, v.Frames = nil, nil, nil
 }
 
-// ViewFrames reads keys of a source as GetFramesFrom does, but without a copy where
-// it can: the agent of this node reads a frame from Redis once, into memory that all
-// programs on the node see. It pays for large frames, and for frames that several
-// programs read. Release the view when done.
+// ViewFrames is like [FrameDB.GetFramesFrom], but avoids copies. The local agent reads
+// each frame from Redis once, into memory that all programs on the node share. This helps
+// for large frames and for frames with several readers. Release the view when done.
 //
-// A frame may be up to 0.6 s old: it was in Redis at some moment that lies at most
-// so long before the call. With Fresh it is never older than the call.
+// A frame may be stale by up to 0.6 s, unless opts.Fresh is set.
 //
-// Where there is no agent on this machine, its memory is full, or anything else is
-// in the way, the same call reads from Redis.
+// ViewFrames falls back to Redis if there is no local agent, or if shared memory is full
+// or fails.
 func (db *FrameDB) ViewFrames(ctx context.Context, source wire.SourceID, keys []string, opts ViewOptions) (*View, error) {
 	if err := db.live(); err != nil {
 		return nil, err
 	}
 	keys = withSizes(keys, db.requiredSizes())
 	var view *View
-	err := db.following(ctx, source, func(ts targets) error {
+	err := db.withRoute(ctx, source, func(ts targets) error {
 		t := ts.best(db.tags)
 		v := &View{Frames: make([]frames.Frame, len(keys))}
 		db.viewShared(ctx, t, keys, opts, v)
@@ -75,8 +71,7 @@ func (db *FrameDB) ViewFrames(ctx context.Context, source wire.SourceID, keys []
 	return view, err
 }
 
-// viewShared looks at what is in shared memory. Whatever goes wrong, the frame is
-// copied.
+// viewShared requests the frames from shared memory. It leaves failures to viewCopied.
 func (db *FrameDB) viewShared(ctx context.Context, t target, keys []string, opts ViewOptions, v *View) {
 	agent := db.views.of(ctx, db.client.agents)
 	if agent == nil {
@@ -96,7 +91,7 @@ func (db *FrameDB) viewShared(ctx context.Context, t target, keys []string, opts
 	}
 }
 
-// viewCopied copies what is not in shared memory.
+// viewCopied reads the remaining frames from Redis.
 func (db *FrameDB) viewCopied(ctx context.Context, source wire.SourceID, t target, keys []string, v *View) error {
 	var rest []string
 	var at []int
@@ -123,11 +118,10 @@ func (db *FrameDB) viewCopied(ctx context.Context, source wire.SourceID, t targe
 	return nil
 }
 
-// lookAgain is after how long a program without an agent on its machine looks for
-// one.
-const lookAgain = 5 * time.Second
+// localAgentRetry is the interval between attempts to find a local agent.
+const localAgentRetry = 5 * time.Second
 
-// views is the way to this machine's shared memory.
+// views connects lazily to the local agent's shared memory.
 type views struct {
 	mu     sync.Mutex
 	agent  *sharedmem.Client // guarded by mu: nil where there is none
@@ -141,20 +135,20 @@ func (v *views) of(ctx context.Context, agents *agents) *sharedmem.Client {
 	known := v.agent
 	look := known == nil && !v.closed && sharedmem.Supported && !time.Now().Before(v.next)
 	if look {
-		v.next = time.Now().Add(lookAgain) // for the others: this may take a second
+		v.next = time.Now().Add(localAgentRetry) // concurrent callers skip the search, which may take a second
 	}
 	v.mu.Unlock()
 	if !look {
 		return known
 	}
-	way, err := agents.current(ctx)
-	if err != nil || way.socket == "" {
+	local, err := agents.current(ctx)
+	if err != nil || local.socket == "" {
 		return nil
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !v.closed {
-		v.agent = sharedmem.New(way.socket, agents.shows.Now)
+		v.agent = sharedmem.New(local.socket, agents.token.Now)
 	}
 	return v.agent
 }

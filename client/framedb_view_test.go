@@ -60,8 +60,7 @@ func TestFreshViewsAreNeverOld(t *testing.T) {
 	}
 }
 
-// TestViewsFollowChanges: a frame that was written again or deleted is seen so
-// soon, and a view of before stays as it was.
+// New views soon reflect overwrites and deletions. Existing views do not change.
 func TestViewsFollowChanges(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 256<<20)
@@ -95,8 +94,7 @@ func TestViewsFollowChanges(t *testing.T) {
 	}
 }
 
-// TestFullSharedMemoryGivesCopies: views that are held fill the memory; then and
-// afterwards each frame is right.
+// Frames stay correct while held views fill the shared memory, and afterwards.
 func TestFullSharedMemoryGivesCopies(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 8<<20)
@@ -135,8 +133,7 @@ func TestFullSharedMemoryGivesCopies(t *testing.T) {
 	}
 }
 
-// TestViewsOutliveTheAgent: they stay right when it ends, frames come from Redis
-// while it is away, and from shared memory when it is back.
+// Views stay valid when the agent stops. Reads use Redis until it is back.
 func TestViewsOutliveTheAgent(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)

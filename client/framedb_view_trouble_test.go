@@ -55,7 +55,8 @@ func TestViewsAfterAFailover(t *testing.T) {
 	}
 }
 
-// TestASilentMasterIsNotAnsweredFor: what the agent has may have changed.
+// The agent does not serve cached frames of an unresponsive master, because they may be
+// stale.
 func TestASilentMasterIsNotAnsweredFor(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
@@ -75,7 +76,7 @@ func TestASilentMasterIsNotAnsweredFor(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 }
 
-// TestConnectionsThatRedisCloses: it forgets what was read there.
+// Redis stops tracking the keys of a connection that it closes.
 func TestConnectionsThatRedisCloses(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
@@ -96,8 +97,8 @@ func TestConnectionsThatRedisCloses(t *testing.T) {
 	}
 }
 
-// TestAnAgentThatFollowsAnotherMaster, one that was cut off for instance, is not
-// believed.
+// The client ignores an agent that follows a different master, for example after a
+// partition.
 func TestAnAgentThatFollowsAnotherMaster(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
@@ -126,8 +127,7 @@ func TestAnAgentThatFollowsAnotherMaster(t *testing.T) {
 	}
 }
 
-// TestFramesThatExpire are gone for readers as soon as for Redis, which may remove
-// them later.
+// Expired frames disappear for readers even before Redis removes them.
 func TestFramesThatExpire(t *testing.T) {
 	t.Parallel()
 	const life = 50 * time.Millisecond
@@ -144,7 +144,7 @@ func TestFramesThatExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.look(db, client.ViewOptions{Fresh: true}, key)
-		// A look at the key itself would have Redis remove it.
+		// Accessing the key would make Redis remove it.
 		redistest.Eventually(t, "a later frame has expired", func() error {
 			if s.redis.Exists(t.Context(), later).Val() == 1 {
 				return errors.New("it is there")
@@ -157,7 +157,7 @@ func TestFramesThatExpire(t *testing.T) {
 	}
 }
 
-// TestWhoIsRefusedReadsFromRedis, and asks again later.
+// A refused client reads from Redis and tries shared memory again later.
 func TestWhoIsRefusedReadsFromRedis(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
@@ -173,8 +173,7 @@ func TestWhoIsRefusedReadsFromRedis(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 }
 
-// TestViewsStayAsTheyWere: programs look at frames that are written all the time, in
-// a memory that is too small, and hold some views for a while.
+// Held views do not change while frames are overwritten and shared memory is scarce.
 func TestViewsStayAsTheyWere(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 4<<20)

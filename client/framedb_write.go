@@ -14,23 +14,22 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// OutputSerializer turns outputs into what is stored. It must not change the
-// map that it is given.
+// OutputSerializer converts outputs to the values to store. It must not modify its
+// argument.
 type OutputSerializer func(outputs map[string][]byte) (map[string][]byte, error)
 
-// SetOutputSerializer sets what PushSync does to outputs before it stores them;
-// nil stores them as they are.
+// SetOutputSerializer sets the conversion that PushSync applies. With nil, outputs are
+// stored unchanged.
 func (db *FrameDB) SetOutputSerializer(f OutputSerializer) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.serializer = f
 }
 
-// PushSync stores outputs, by key, where the source writes to on this node: all
-// of them or none. Counts are the caller's to write; see PutFrame.
+// PushSync atomically stores outputs under their keys in the source's cluster for this
+// node. It adds no reference counts; see [FrameDB.PutFrame] for that.
 //
-// Errors: the serializer's, with nothing stored; else as
-// [frames.Cluster.Put].
+// Errors: those of the serializer (nothing was stored) and of [frames.Cluster.Put].
 func (db *FrameDB) PushSync(ctx context.Context, source wire.SourceID, outputs map[string][]byte) error {
 	if err := db.live(); err != nil {
 		return err
@@ -48,17 +47,17 @@ func (db *FrameDB) PushSync(ctx context.Context, source wire.SourceID, outputs m
 	for _, key := range slices.Sorted(maps.Keys(outputs)) {
 		pairs = append(pairs, frames.Pair{Key: key, Value: outputs[key]})
 	}
-	return db.following(ctx, source, func(ts targets) error {
+	return db.withRoute(ctx, source, func(ts targets) error {
 		t := ts.best(db.tags)
 		return onTarget(t, t.cluster.Put(ctx, pairs, frames.PutOptions{}))
 	})
 }
 
-// frameMetadata is what writers read from a mapping's metadata.
+// frameMetadata is the part of a mapping's metadata that writers use.
 type frameMetadata struct {
 	Sizes    []string `json:"sizes"`
 	RefCount *int64   `json:"ref_count"`
-	Groups   bool     `json:"groups"` // all consumer groups together have one use of ref_count
+	Groups   bool     `json:"groups"` // all consumer groups share one reference of ref_count
 }
 
 func metadataOf(t target) (frameMetadata, error) {
@@ -67,12 +66,12 @@ func metadataOf(t target) (frameMetadata, error) {
 		return m, err
 	}
 	if m.RefCount != nil && *m.RefCount < 0 {
-		return m, useless(t, fmt.Errorf("ref_count: %d is negative", *m.RefCount))
+		return m, invalidMetadata(t, fmt.Errorf("ref_count: %d is negative", *m.RefCount))
 	}
 	return m, checkSizes(t, m.Sizes)
 }
 
-// sizesOf reads no more of the metadata than who counts down needs.
+// sizesOf reads only the sizes, so that other invalid fields do not block decrements.
 func sizesOf(t target) ([]string, error) {
 	var m struct {
 		Sizes []string `json:"sizes"`
@@ -87,36 +86,35 @@ func readMetadata(t target, into any) error {
 	if len(t.Metadata) == 0 {
 		return nil
 	}
-	return useless(t, json.Unmarshal(t.Metadata, into))
+	return invalidMetadata(t, json.Unmarshal(t.Metadata, into))
 }
 
 func checkSizes(t target, sizes []string) error {
 	if err := frames.CheckSizes(sizes...); err != nil {
-		return useless(t, fmt.Errorf("sizes: %w", err))
+		return invalidMetadata(t, fmt.Errorf("sizes: %w", err))
 	}
 	return nil
 }
 
-// useless is the one error of metadata that do not say what they should.
-func useless(t target, err error) error {
+// invalidMetadata wraps a problem with a mapping's metadata. It returns nil for nil.
+func invalidMetadata(t target, err error) error {
 	if err == nil {
 		return nil
 	}
-	return wire.InField("metadata", wire.Errorf(wire.CodeConflict, "that of node tag %q is not as writers need it: %v", t.NodeTag, err))
+	return wire.InField("metadata", wire.Errorf(wire.CodeConflict, "cannot use the mapping on node tag %q: %v", t.NodeTag, err))
 }
 
-// PutFrame stores one frame, given by its sizes, on every node tag that its
-// source writes to: on each in one step, in the sizes and with the count that
-// the tag's metadata ask for ("sizes", default all that are given; "ref_count",
-// default 1). A tag with ref_count 0 has no reader and gets nothing.
+// PutFrame stores a frame on every node tag that its source is mapped to, atomically on
+// each. sizes maps each size to its data. A mapping's metadata selects the sizes to store
+// ("sizes", default all) and the reference count ("ref_count", default 1). Tags with
+// ref_count 0 are skipped.
 //
-// It returns the mappings of the tags that have the frame now. When only some
-// failed, the error tells which, and errors.Is finds each one's code.
+// It returns the mappings where the frame was stored. If some tags fail, the error names
+// them, and errors.Is matches each of their codes.
 //
-// Errors: ErrInvalidArgument (a size is not allowed, see [frames.CheckSizes], or
-// one that the metadata ask for is not given; nothing was stored), ErrConflict
-// (the metadata are of no use, or opts has Meta and the source has no consumer groups;
-// nothing was stored); else as [frames.Cluster.Put] for each tag.
+// Errors before anything is stored: ErrInvalidArgument (a required size is missing or
+// fails [frames.CheckSizes]), ErrConflict (the metadata is invalid, or opts.Meta is set
+// for a source without consumer groups). Other errors are those of [frames.Cluster.Put].
 func (db *FrameDB) PutFrame(ctx context.Context, frame wire.FrameKey, sizes map[string][]byte, opts frames.PutOptions) ([]wire.Mapping, error) {
 	if err := db.live(); err != nil {
 		return nil, err
@@ -125,22 +123,22 @@ func (db *FrameDB) PutFrame(ctx context.Context, frame wire.FrameKey, sizes map[
 		return nil, wire.InField("sizes", err)
 	}
 	put := &framePut{db: db, frame: frame, sizes: sizes, opts: opts, failed: map[wire.NodeTag]error{}}
-	err := db.following(ctx, frame.Source(), func(ts targets) error { return put.run(ctx, ts) })
+	err := db.withRoute(ctx, frame.Source(), func(ts targets) error { return put.run(ctx, ts) })
 	return put.done, errors.Join(append(slices.Collect(maps.Values(put.failed)), err)...)
 }
 
-// framePut is one PutFrame, over as many attempts as its source moves.
+// framePut holds the state of one PutFrame call across moves of the source.
 type framePut struct {
 	db     *FrameDB
 	frame  wire.FrameKey
 	sizes  map[string][]byte
 	opts   frames.PutOptions
 	done   []wire.Mapping
-	failed map[wire.NodeTag]error // for good: they are not tried again
+	failed map[wire.NodeTag]error // permanent failures, which are not retried
 }
 
-// run puts the frame on each tag that neither has it nor failed for good, and
-// returns the error of one that has no master now.
+// run writes to each tag that has neither succeeded nor failed permanently. It returns an
+// error if a master is unavailable.
 func (p *framePut) run(ctx context.Context, ts targets) error {
 	todo, grouped := make([][]frames.Pair, len(ts)), make([]bool, len(ts))
 	for i, t := range ts {
@@ -149,7 +147,7 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 			return err
 		}
 		if grouped[i] = meta.Groups; !meta.Groups && len(p.opts.Meta) > 0 {
-			return useless(t, errors.New("it has no consumer groups, so that nobody would see Meta: framedb source metadata --groups"))
+			return invalidMetadata(t, errors.New("it has no consumer groups to deliver Meta to; enable them with: framedb source metadata --groups"))
 		}
 		if todo[i], err = framePairs(t, meta, p.frame, p.sizes, nil); err != nil {
 			return err
@@ -205,8 +203,8 @@ func (p *framePut) settled(tag wire.NodeTag) bool {
 	return failed || slices.ContainsFunc(p.done, func(m wire.Mapping) bool { return m.NodeTag == tag })
 }
 
-// framePairs is what one node tag gets, the count first; nothing when it has no reader. A nil
-// count is what the metadata say.
+// framePairs returns the keys and values for one node tag, count first, or nil if the
+// count is 0. A nil count selects the count in the metadata.
 func framePairs(t target, meta frameMetadata, frame wire.FrameKey, sizes map[string][]byte, count *int64) ([]frames.Pair, error) {
 	n := int64(1)
 	if count != nil {
@@ -225,7 +223,7 @@ func framePairs(t target, meta frameMetadata, frame wire.FrameKey, sizes map[str
 	for _, size := range wanted {
 		data, given := sizes[size]
 		if !given {
-			return nil, wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "node tag %q wants %q, which is not given", t.NodeTag, size))
+			return nil, wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "node tag %q requires size %q, which is missing", t.NodeTag, size))
 		}
 		pairs = append(pairs, frames.Pair{Key: frame.Data(size), Value: data})
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// This file goes through an agent for frames, which costs a copy and a hop.
-// It is for where Redis cannot be reached directly; use FrameDB where it can.
+// The methods in this file access frames through an agent, which costs a copy and a hop.
+// Programs that can reach Redis directly should use FrameDB.
 
 const framesPath = "/v1/frames"
 
-// ListFrames returns frames of a source, at most about limit (1..MaxPage), and
-// the cursor to go on with, empty at the end. An empty tag takes the source's
-// first mapping.
+// ListFrames returns a page of up to limit (1..MaxPage) frames of a source. An empty tag
+// selects the source's first mapping. Pass the page's Next as cursor to continue; it is
+// empty on the last page.
 //
 // Errors: ErrNotFound (no such mapping), ErrUnavailable (Redis does not
 // answer), ErrInvalidArgument.
@@ -37,9 +37,9 @@ func (c *Client) ReadFrame(ctx context.Context, source wire.SourceID, tag wire.N
 	return c.send(ctx, r)
 }
 
-// WriteFrame stores one size of a frame and its count in one step. It is not
-// repeated after a try that may have been carried out: that might bring back a
-// frame which its readers have counted down meanwhile.
+// WriteFrame atomically stores one size of a frame and its reference count. It does not
+// retry after an unknown outcome, because that could recreate a frame that readers have
+// already released.
 //
 // Errors: ErrNotFound (no such mapping), ErrUnavailable (not stored),
 // ErrOutcomeUnknown, ErrTooLarge, ErrOverloaded (maxmemory is reached).
@@ -47,19 +47,20 @@ func (c *Client) WriteFrame(ctx context.Context, frame wire.FrameKey, size strin
 	return c.WriteFrameTelling(ctx, frame, size, tag, count, data, frames.PutOptions{})
 }
 
-// WriteFrameTelling is WriteFrame that tells consumers the Time, Format and Meta of opts.
+// WriteFrameTelling is like [Client.WriteFrame], but also passes the Time, Format and Meta
+// of opts to consumers.
 func (c *Client) WriteFrameTelling(ctx context.Context, frame wire.FrameKey, size string, tag wire.NodeTag, count int64, data []byte, opts frames.PutOptions) (wire.PutFrame, error) {
 	r := newRequest(http.MethodPut, framesPath).at(frame.Source()).key(frame.String()).key(size).
 		with("node_tag", string(tag)).withInt("count", count).with("format", opts.Format).raw(data)
 	if !opts.Time.IsZero() {
 		r = r.with("time", opts.Time.Format(time.RFC3339Nano))
 	}
-	r.about, r.once = wire.ASCII(opts.Meta), true
+	r.meta, r.once = wire.ASCII(opts.Meta), true
 	return ask[wire.PutFrame](ctx, c, r)
 }
 
-// DecrementFrames drops uses of a source's frames in one atomic step. Repeat
-// it WithRequestID to make sure of it after ErrOutcomeUnknown.
+// DecrementFrames atomically lowers the reference counts of a source's frames. Use
+// [WithRequestID] to retry safely after ErrOutcomeUnknown.
 //
 // Errors: ErrNotFound (no such mapping), ErrUnavailable (not applied),
 // ErrOutcomeUnknown, ErrInvalidArgument with the field named.
@@ -67,7 +68,7 @@ func (c *Client) DecrementFrames(ctx context.Context, source wire.SourceID, d wi
 	return c.decrement(ctx, newRequest(http.MethodPost, framesPath).at(source).sub("decr").text(d.AppendJSON(nil)))
 }
 
-// decrement asks what is answered with wire.DecrementResults.
+// decrement sends a request whose response is a wire.DecrementResults.
 func (c *Client) decrement(ctx context.Context, r request) ([]wire.Decremented, error) {
 	body, err := c.send(ctx, r)
 	if err != nil {
@@ -82,9 +83,9 @@ func (c *Client) decrement(ctx context.Context, r request) ([]wire.Decremented, 
 	return res.Results, nil
 }
 
-// RetainFrames adds uses to frames of a source in one atomic step, for a
-// consumer that came late: only to counts above zero. Repeat it WithRequestID
-// to make sure of it after ErrOutcomeUnknown.
+// RetainFrames atomically adds references to a source's frames, for example for a consumer
+// that started late. It changes only positive counts. Use [WithRequestID] to retry safely
+// after ErrOutcomeUnknown.
 //
 // Errors: those of DecrementFrames, ErrOverloaded (maxmemory is reached).
 func (c *Client) RetainFrames(ctx context.Context, source wire.SourceID, in wire.RetainFrames) ([]wire.Used, error) {
@@ -92,10 +93,10 @@ func (c *Client) RetainFrames(ctx context.Context, source wire.SourceID, in wire
 	return res.Results, err
 }
 
-// key appends a Redis key or a part of one, which follows no name's rule.
+// key appends a Redis key, or part of one, to the path.
 func (r request) key(key string) request {
 	if key == "" || strings.Trim(key, ".") == "" {
-		return r.fail(wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is no key of a frame", key)))
+		return r.fail(wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame key", key)))
 	}
 	return r.sub(key)
 }

@@ -16,24 +16,22 @@ import (
 
 const ingestPath = "/v1/ingest"
 
-// IngestOptions say how frames are taken in.
+// IngestOptions holds the options of [Client.Ingest].
 type IngestOptions struct {
-	// Level is what an acknowledgement means; the zero level is what the source
-	// is configured to.
+	// Level selects when a frame is acknowledged. The default is the source's configured
+	// level.
 	Level ingest.Level
 }
 
-// Ingest gives frames of a source to an agent, that of this machine before
-// others, and returns what became of each, in their order. It tries again, as
-// long as Config.RetryFor says, what failed for a reason that passes; all tries
-// of a frame have one ID, so that it is stored and counted once. A frame with
-// neither key nor ID gets an ID here.
+// Ingest sends frames of a source to an agent, preferably the local one, and returns their
+// results in order. It retries temporary failures for Config.RetryFor without storing a
+// frame twice. A frame with neither key nor ID gets a random ID.
 //
-// One bad frame does not keep the others: its Result has the error.
+// An invalid frame gets an error in its result and does not affect the others.
 //
 // Errors: ErrNotFound (Field "source"), ErrInvalidArgument, ErrUnavailable,
-// ErrOutcomeUnknown: what has no result then may have been stored, and may be
-// repeated with the same keys or IDs.
+// ErrOutcomeUnknown. After the last of these, frames without a result may have been
+// stored; it is safe to resend them with the same keys or IDs.
 func (c *Client) Ingest(ctx context.Context, source wire.SourceID, frames []ingest.Frame, opts IngestOptions) ([]ingest.Result, error) {
 	if err := opts.Level.Validate(); err != nil {
 		return nil, wire.InField("level", err)
@@ -62,23 +60,23 @@ func (c *Client) Ingest(ctx context.Context, source wire.SourceID, frames []inge
 			return call.results, err
 		}
 		if call.todo = again; len(again) > 0 && !pauses.next(ctx, 1, after) {
-			break // their results say why
+			break // the results hold the errors
 		}
 	}
 	return call.results, nil
 }
 
-// IngestStatus tells what the agent that answers has in hand of frames on their
-// way in: of one source, or of all.
+// IngestStatus returns the state of ingestion on the responding agent. An empty source
+// selects all sources.
 func (c *Client) IngestStatus(ctx context.Context, source wire.SourceID) (wire.IngestStatus, error) {
 	return ask[wire.IngestStatus](ctx, c, newRequest(http.MethodGet, ingestPath).with("source", string(source)))
 }
 
-// ingestCall is one Ingest.
+// ingestCall holds the state of one Ingest call.
 type ingestCall struct {
 	frames  []ingest.Frame
 	results []ingest.Result
-	todo    []int // of the frames, those that are to be sent
+	todo    []int // indexes of the frames to send
 }
 
 func newIngestCall(frames []ingest.Frame) *ingestCall {
@@ -92,7 +90,7 @@ func newIngestCall(frames []ingest.Frame) *ingestCall {
 	return call
 }
 
-// body is a stream of what is to be sent, and how many bytes it has.
+// body returns the encoded frames of todo and their length.
 func (call *ingestCall) body() (io.Reader, int64) {
 	body, n := &gathered{}, int64(0)
 	add := func(b []byte) {
@@ -109,9 +107,8 @@ func (call *ingestCall) body() (io.Reader, int64) {
 	return body, n
 }
 
-// take reads an answer, and returns what is to be sent again, and after how
-// long the agent wants it. An answer that was cut leaves the frames behind it
-// for another try.
+// take parses a response. It returns the frames to resend, including those that a
+// truncated response omits, and the delay that the agent requested.
 func (call *ingestCall) take(body []byte) (again []int, after time.Duration, err error) {
 	todo := call.todo
 	lines := bufio.NewScanner(bytes.NewReader(body))
@@ -119,37 +116,37 @@ func (call *ingestCall) take(body []byte) (again []int, after time.Duration, err
 	for lines.Scan() {
 		var l ingest.Line
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			return nil, 0, wire.Errorf(wire.CodeInternal, "cannot read the answer to the frames: %v", err)
+			return nil, 0, wire.Errorf(wire.CodeInternal, "cannot read the ingestion results: %v", err)
 		}
 		switch {
-		case l.End != nil && l.End.Error != nil && !passes(l.End.Error):
+		case l.End != nil && l.End.Error != nil && !temporary(l.End.Error):
 			return nil, 0, l.End.Error
 		case l.End != nil:
 		case len(todo) == 0:
-			return nil, 0, wire.Errorf(wire.CodeInternal, "the agent answered to more frames than were sent")
+			return nil, 0, wire.Errorf(wire.CodeInternal, "the agent returned more results than frames were sent")
 		default:
 			i := todo[0]
 			todo = todo[1:]
 			if l.Error != nil {
 				l.Error.RetryAfter = time.Duration(l.RetryAfterMS) * time.Millisecond
 			}
-			if call.results[i] = l.Result; l.Error != nil && passes(l.Error) {
+			if call.results[i] = l.Result; l.Error != nil && temporary(l.Error) {
 				again = append(again, i)
 				after = max(after, l.Error.RetryAfter)
 			}
 		}
 	}
 	for _, i := range todo {
-		call.results[i] = ingest.Result{Error: wire.Errorf(wire.CodeOutcomeUnknown, "the agent did not say what became of the frame: repeat it, nothing is stored twice")}
+		call.results[i] = ingest.Result{Error: wire.Errorf(wire.CodeOutcomeUnknown, "the agent returned no result for the frame; it is safe to send it again")}
 	}
 	return append(again, todo...), after, nil
 }
 
-// passes reports whether the reason of a failure may be over soon.
-func passes(err error) bool {
+// temporary reports whether a retry may succeed after err.
+func temporary(err error) bool {
 	return errors.Is(err, wire.ErrOverloaded) || errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrOutcomeUnknown) || errors.Is(err, wire.ErrDiskFull)
 }
 
-// sendTime is how much longer a call may take for each byte that it sends, when
-// the slowest sender that agents bear with is meant.
+// sendTime extends a call's timeout for each byte sent. It matches the slowest upload rate
+// that agents accept.
 const sendTime = time.Second / (64 << 10)

@@ -8,16 +8,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of what an IngestStream sends at once, and of what waits in it.
+// Limits of an IngestStream's batches and queue.
 const (
 	streamFrames  = 64
 	streamBytes   = 8 << 20
 	streamWaiting = 2 * streamBytes
 )
 
-// IngestStream gives frames of a source to an agent, in order, without waiting
-// for each: what is sent while a batch is on its way is the next batch. Its
-// methods may be called by several goroutines.
+// IngestStream sends the frames of a source to an agent asynchronously and in order.
+// Frames queued while one batch is in flight form the next batch. It is safe for
+// concurrent use.
 type IngestStream struct {
 	client *Client
 	source wire.SourceID
@@ -30,14 +30,14 @@ type IngestStream struct {
 	mu      sync.Mutex
 	changed *sync.Cond
 	waiting []ingest.Frame // guarded by mu
-	bytes   int            // guarded by mu: of those, and of what is on its way
+	bytes   int            // guarded by mu: queued and in flight
 	closed  bool           // guarded by mu
-	err     error          // guarded by mu: why nothing is sent any more
+	err     error          // guarded by mu: the error that ended the stream
 }
 
-// IngestStream begins a stream that ends with Close, or with ctx. Each is called
-// with the result of every frame, in order, by one goroutine; nil is allowed.
-// Retries and IDs are those of Ingest.
+// IngestStream starts a stream that runs until it is closed or ctx ends. One goroutine
+// calls each, which may be nil, with the result of every frame in order. Retries and IDs
+// are as for [Client.Ingest].
 func (c *Client) IngestStream(ctx context.Context, source wire.SourceID, opts IngestOptions, each func(ingest.Result)) *IngestStream {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &IngestStream{client: c, source: source, opts: opts, each: each, ctx: ctx, cancel: cancel, done: make(chan struct{})}
@@ -49,10 +49,10 @@ func (c *Client) IngestStream(ctx context.Context, source wire.SourceID, opts In
 	return s
 }
 
-// Send has a frame be sent. It waits while much is on its way. The data must not
-// be changed before the frame has its result.
+// Send queues a frame for sending. It blocks while the queue is full. Do not modify the
+// frame's data until its result arrives.
 //
-// Errors: those for which the stream has ended; ErrConflict after Close.
+// Errors: the error that ended the stream; ErrConflict after Close.
 func (s *IngestStream) Send(f ingest.Frame) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,8 +73,8 @@ func (s *IngestStream) Send(f ingest.Frame) error {
 
 // Close waits until all frames have their results and ends the stream.
 //
-// Errors: those of Ingest, ctx's: then the frames that have no result may have
-// been stored, and may be repeated with the same keys or IDs.
+// Errors: those of Ingest, or the context's error. Frames without a result may have been
+// stored; it is safe to resend them with the same keys or IDs.
 func (s *IngestStream) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -110,7 +110,7 @@ func (s *IngestStream) run() {
 	}
 }
 
-// next waits for what is to be sent; nothing ends the stream.
+// next waits for the next batch. An empty batch means that the stream has ended.
 func (s *IngestStream) next() (batch []ingest.Frame, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

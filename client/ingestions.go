@@ -9,30 +9,28 @@ import (
 
 const ingestionsPath = "/v1/ingestions"
 
-// Ingestions returns how sources are taken in, by source, where it was said.
+// Ingestions returns all stored ingestion configurations, sorted by source.
 func (c *Client) Ingestions(ctx context.Context) ([]wire.Ingestion, error) {
 	return ask[[]wire.Ingestion](ctx, c, newRequest(http.MethodGet, ingestionsPath))
 }
 
-// Ingestion returns how a source is taken in.
+// Ingestion returns the ingestion configuration of a source.
 //
-// Errors: ErrNotFound (it is taken in by the defaults), ErrInvalidArgument.
+// Errors: ErrNotFound (the source uses the defaults), ErrInvalidArgument.
 func (c *Client) Ingestion(ctx context.Context, source wire.SourceID) (wire.Ingestion, error) {
 	return ask[wire.Ingestion](ctx, c, newRequest(http.MethodGet, ingestionsPath).at(source))
 }
 
-// PutIngestion says how a source is taken in, anew or in place of what was
-// said; nothing of that stays.
+// PutIngestion creates or completely replaces the ingestion configuration of a source.
 //
-// Errors: ErrNotFound (with Field: the target or the queue's cluster is
-// unknown), ErrConflict (it is being removed), ErrInvalidArgument with the field
-// named, ErrOutcomeUnknown.
+// Errors: ErrNotFound or ErrConflict (the target or the queue's cluster is unknown or
+// being removed; see Field), ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) PutIngestion(ctx context.Context, source wire.SourceID, spec wire.IngestionSpec) (wire.Ingestion, error) {
 	return ask[wire.Ingestion](ctx, c, newRequest(http.MethodPut, ingestionsPath).at(source).json(spec))
 }
 
-// DeleteIngestion has a source be taken in by the defaults again. It returns
-// what was said.
+// DeleteIngestion resets a source's ingestion to the defaults and returns the deleted
+// configuration.
 //
 // Errors: ErrNotFound, ErrOutcomeUnknown.
 func (c *Client) DeleteIngestion(ctx context.Context, source wire.SourceID) (wire.Ingestion, error) {

@@ -9,24 +9,23 @@ import (
 
 const instancesPath = "/v1/instances"
 
-// Resolve answers FrameDB's first question: a FrameDB ID in, its URL, role and
-// health out, and the engine of a persistent one. The name of a cluster stands
-// for its master. The role is what Sentinel says now or, with a reason, the last
-// one seen.
+// Resolve returns the URL, role and health of an instance, and the engine of a persistent
+// one. A cluster's name resolves to its master. The role comes from Sentinel; if that
+// fails, it is the last known role and Reason says why.
 //
-// Errors: ErrNotFound, ErrInvalidArgument (no FrameDB can have this ID),
-// ErrUnavailable (no member of the cluster was started yet).
+// Errors: ErrNotFound, ErrInvalidArgument (invalid ID), ErrUnavailable (no member of the
+// cluster has started yet).
 func (c *Client) Resolve(ctx context.Context, id wire.FrameDBID) (wire.Resolved, error) {
 	return ask[wire.Resolved](ctx, c, newRequest(http.MethodGet, instancesPath).at(id))
 }
 
-// InstanceQuery chooses instances; the zero value chooses all.
+// InstanceQuery filters instances. The zero value matches all.
 type InstanceQuery struct {
 	Cluster wire.ClusterName // members of this cluster only
 	NodeTag wire.NodeTag     // those on this node tag only
 }
 
-// Instances returns the chosen FrameDB instances by ID.
+// Instances returns the matching instances, sorted by ID.
 func (c *Client) Instances(ctx context.Context, q InstanceQuery) ([]wire.Resolved, error) {
 	r := newRequest(http.MethodGet, instancesPath).with("cluster", string(q.Cluster)).with("node_tag", string(q.NodeTag))
 	return ask[[]wire.Resolved](ctx, c, r)

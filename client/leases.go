@@ -8,12 +8,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Leases go through an agent here; FrameDB's methods go to Redis directly.
+// The lease methods of Client go through an agent. Those of FrameDB use Redis directly.
 
 const leasesPath = "/v1/leases"
 
-// Leases returns the leases of a cluster that hold something, the first to lapse
-// first, at most limit (1..MaxPage).
+// Leases returns up to limit (1..MaxPage) leases of a cluster, sorted by expiry.
 //
 // Errors: ErrNotFound, ErrUnavailable (Redis does not answer), ErrInvalidArgument.
 func (c *Client) Leases(ctx context.Context, cluster wire.ClusterName, limit int) ([]wire.Lease, error) {
@@ -22,8 +21,8 @@ func (c *Client) Leases(ctx context.Context, cluster wire.ClusterName, limit int
 	return list.Leases, err
 }
 
-// TakeLease has a lease hold uses; see [frames.Cluster.TakeLease]. Repeat it
-// WithRequestID to make sure of it after ErrOutcomeUnknown.
+// TakeLease adds references to a lease; see [frames.Cluster.TakeLease]. Use
+// [WithRequestID] to retry safely after ErrOutcomeUnknown.
 //
 // Errors: ErrNotFound (no such mapping or cluster), ErrUnavailable (nothing was
 // taken), ErrOutcomeUnknown, ErrConflict, ErrTooLarge, ErrOverloaded (maxmemory
@@ -33,7 +32,7 @@ func (c *Client) TakeLease(ctx context.Context, id frames.LeaseID, in wire.TakeL
 	return res.Results, err
 }
 
-// RenewLease has a lease last on; see [frames.Cluster.RenewLease].
+// RenewLease extends a lease; see [frames.Cluster.RenewLease].
 //
 // Errors: ErrNotFound (Field is "lease" when it holds nothing), ErrUnavailable,
 // ErrInvalidArgument.
@@ -42,14 +41,14 @@ func (c *Client) RenewLease(ctx context.Context, id frames.LeaseID, in wire.Rene
 	return err
 }
 
-// PutBack counts frames down that a lease holds; see [frames.Cluster.PutBack].
+// PutBack releases some references of a lease; see [frames.Cluster.PutBack].
 //
 // Errors: those of DecrementFrames.
 func (c *Client) PutBack(ctx context.Context, id frames.LeaseID, in wire.PutBack) ([]wire.Decremented, error) {
 	return c.decrement(ctx, leaseRequest(id, "put-back").json(in))
 }
 
-// ReleaseLease gives back all that a lease holds. It may be repeated.
+// ReleaseLease releases all references of a lease. It is idempotent.
 //
 // Errors: ErrNotFound (no such mapping or cluster), ErrUnavailable,
 // ErrOutcomeUnknown, ErrInvalidArgument.
@@ -68,10 +67,9 @@ func leaseRequest(id frames.LeaseID, what string) request {
 	return r
 }
 
-// Retain adds uses to frames of a source where it writes now, for a consumer
-// that came late; see [frames.Cluster.Retain]. A frame that the source left on a
-// former cluster is missing. A lost answer is asked for again under the same
-// token, which [WithRequestID] gives.
+// Retain adds references to frames on the source's current cluster; see
+// [frames.Cluster.Retain]. Frames on a former cluster are reported as missing. Automatic
+// retries never count twice; use [WithRequestID] for your own.
 //
 // Errors: ErrInvalidArgument (the field is named), ErrTooLarge, ErrOverloaded
 // (memory is full), ErrOutcomeUnknown.
@@ -79,7 +77,7 @@ func (db *FrameDB) Retain(ctx context.Context, source wire.SourceID, uses []wire
 	if err := frames.CheckUses(source, uses); err != nil {
 		return nil, err
 	}
-	token := tokenOf(ctx)
+	token := requestID(ctx)
 	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
 		used, err = c.Retain(ctx, token, uses)
 		return err
@@ -87,16 +85,16 @@ func (db *FrameDB) Retain(ctx context.Context, source wire.SourceID, uses []wire
 	return used, err
 }
 
-// TakeLease has a lease hold uses of the source's frames where it writes now; see
-// [frames.Cluster.TakeLease]. A lease is on that cluster: when the source moves
-// it stays there, and lapses.
+// TakeLease adds references to a lease on the source's current cluster; see
+// [frames.Cluster.TakeLease]. If the source moves, the lease stays behind and expires.
 //
-// Errors: those of Retain, ErrConflict (it is just lapsing).
+// Errors: those of Retain; ErrConflict (the lease has expired and is still being
+// released).
 func (db *FrameDB) TakeLease(ctx context.Context, source wire.SourceID, take frames.Take) (used []wire.Used, err error) {
 	if err := frames.CheckUses(source, take.Uses); err != nil {
 		return nil, err
 	}
-	token := tokenOf(ctx)
+	token := requestID(ctx)
 	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
 		used, err = c.TakeLease(ctx, token, take)
 		return err
@@ -104,16 +102,15 @@ func (db *FrameDB) TakeLease(ctx context.Context, source wire.SourceID, take fra
 	return used, err
 }
 
-// PutBack counts frames of the source down that a lease holds; see
-// [frames.Cluster.PutBack]. A consumer with a lease uses it in place of
-// DecrBatchKeys.
+// PutBack releases some references of a lease; see [frames.Cluster.PutBack]. Use it
+// instead of DecrBatchKeys for leased frames.
 //
 // Errors: those of Retain.
 func (db *FrameDB) PutBack(ctx context.Context, source wire.SourceID, id frames.LeaseID, batch []wire.Decrement) (done []wire.Decremented, err error) {
 	if err := frames.CheckDecrements(source, batch); err != nil {
 		return nil, err
 	}
-	token := tokenOf(ctx)
+	token := requestID(ctx)
 	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
 		done, err = c.PutBack(ctx, token, id, batch)
 		return err
@@ -121,13 +118,12 @@ func (db *FrameDB) PutBack(ctx context.Context, source wire.SourceID, id frames.
 	return done, err
 }
 
-// onSource calls f with the cluster that the source writes to, again with
-// another one where it moved.
+// onSource calls f with the source's cluster, and again if the source has moved.
 func (db *FrameDB) onSource(ctx context.Context, source wire.SourceID, f func(*frames.Cluster) error) error {
 	if err := db.live(); err != nil {
 		return err
 	}
-	return db.following(ctx, source, func(ts targets) error {
+	return db.withRoute(ctx, source, func(ts targets) error {
 		t := ts.best(db.tags)
 		if err := f(t.cluster); err != nil {
 			return onTarget(t, err)

@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// network is agents that talk HTTP over pipes, so that synctest's clock runs;
-// each can be made to fail in the ways of a real machine.
+// network simulates agents over in-memory pipes, so that it works with synctest. Each host
+// can fail like a real machine.
 type network struct {
 	mu    sync.Mutex
 	hosts map[string]*host // guarded by mu
@@ -43,7 +43,7 @@ const (
 	up      reach = iota
 	refused       // nobody listens
 	lost          // packets vanish
-	frozen        // connections are taken, by the kernel, and then nothing comes
+	frozen        // the kernel accepts connections, but nothing responds
 )
 
 func newNetwork(t *testing.T) *network {
@@ -52,7 +52,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// add makes an agent at an address, by default of a machine that is not ours.
+// add creates an agent at an address, which is remote by default.
 func (n *network) add(addr string, script ...http.HandlerFunc) *host {
 	h := &host{
 		fakeAgent: &fakeAgent{script: script, status: wire.Status{Node: wire.NodeName(addr)}},
@@ -143,8 +143,8 @@ func (h *host) dialled() int {
 	return h.dials
 }
 
-// become changes how the host can be reached. What is refused loses its
-// connections, as an agent does that is killed.
+// become sets the host's reachability. The state refused also closes its connections, as
+// killing an agent would.
 func (h *host) become(s reach) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

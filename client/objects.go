@@ -13,20 +13,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Objects gives the objects of any FrameDB, in memory or persistent, given its
-// ID: that of a persistent one, that of any member of a cluster (its master is
-// meant, whichever it is), or the name of a cluster. The program connects to
-// Redis or the database directly, over their unix sockets on this machine;
-// agents are asked where they are and for the password, and again when a call
-// failed or half a minute has passed. Failovers are followed within a call.
+// Objects returns the object store of a persistent instance or a cluster. A cluster's name
+// and the ID of any member both select its current master. The store connects directly to
+// Redis or the database, through a unix socket if it is local, and follows failovers
+// within a call. It gets the address and password from an agent, and refreshes them after
+// a failure or 30 seconds.
 //
-// The Store may be kept, and need not be closed; connections that nobody uses
-// are closed after a minute, and all of them with the client.
+// The store may be kept and need not be closed. Connections close after a minute of
+// disuse, or with the client.
 //
-// Errors: ErrNotFound with Field "framedb_id", ErrUnavailable (no agent, or it
-// does not run yet), ErrConflict (it is being removed), ErrForbidden (no password
-// can be had: set Config.Password or FRAMEDB_PASSWORD_FILE, or ask the agent over
-// its unix socket), ErrInvalidArgument. Any call of the Store may return them too.
+// Errors, which the store's methods may also return: ErrNotFound with Field "framedb_id",
+// ErrUnavailable (no agent, or the instance has not started), ErrConflict (the instance is
+// being removed), ErrForbidden (no password; set Config.Password or FRAMEDB_PASSWORD_FILE,
+// or use the agent's unix socket), ErrInvalidArgument.
 func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
 	if _, err := c.places.Locate(ctx, id); err != nil {
 		return nil, err
@@ -35,13 +34,13 @@ func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store
 }
 
 const (
-	// placeFresh is how long a place is used before it is asked for again.
+	// placeFresh is how long a location is cached.
 	placeFresh = 30 * time.Second
-	// maxPlaces bounds the places that are remembered.
+	// maxPlaces bounds the cached locations.
 	maxPlaces = 10_000
 )
 
-// places remembers where FrameDBs are.
+// places caches the locations of instances.
 type places struct {
 	client *Client
 
@@ -49,14 +48,14 @@ type places struct {
 	known map[wire.FrameDBID]*place // guarded by mu
 }
 
-// place is one FrameDB. Whoever holds the token of turn may ask for it.
+// place is the cache entry of one instance. The holder of turn may refresh it.
 type place struct {
 	turn chan struct{}
 
 	mu       sync.Mutex
-	is       pool.Place // guarded by mu
-	asked    time.Time  // guarded by mu: when an agent was asked last; zero to ask again
-	answered bool       // guarded by mu: is is set
+	location pool.Place // guarded by mu
+	fetched  time.Time  // guarded by mu: time of the last refresh; zero forces one
+	valid    bool       // guarded by mu: location is valid
 }
 
 var (
@@ -66,49 +65,49 @@ var (
 
 func newPlaces(c *Client) *places { return &places{client: c, known: map[wire.FrameDBID]*place{}} }
 
-// Locate answers from memory while that is fresh. When no agent answers, what
-// was known serves on.
+// Locate returns the cached location or refreshes it. It returns a stale one if no agent
+// is reachable.
 func (p *places) Locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
 	if err := id.Validate(); err != nil {
 		return pool.Place{}, wire.InField("framedb_id", err)
 	}
 	at := p.of(id)
-	if is, fresh := at.fresh(); fresh {
-		return is, nil
+	if location, fresh := at.fresh(); fresh {
+		return location, nil
 	}
 	select {
 	case <-at.turn:
 		defer func() { at.turn <- struct{}{} }()
 	case <-ctx.Done():
-		return pool.Place{}, coded(ctx, ctx.Err(), false)
+		return pool.Place{}, callError(ctx, ctx.Err(), false)
 	}
-	if is, fresh := at.fresh(); fresh {
-		return is, nil
+	if location, fresh := at.fresh(); fresh {
+		return location, nil
 	}
-	is, err := p.client.locate(ctx, id)
+	location, err := p.client.locate(ctx, id)
 	at.mu.Lock()
 	defer at.mu.Unlock()
 	switch {
 	case err == nil:
-		at.is, at.asked, at.answered = is, time.Now(), true
-	case at.answered && ctx.Err() == nil && (errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrTimeout)):
-		p.client.log.Warn("cannot ask where the FrameDB is; its last known place serves on", "framedb", id, "err", err)
-		return at.is, nil
+		at.location, at.fetched, at.valid = location, time.Now(), true
+	case at.valid && ctx.Err() == nil && (errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrTimeout)):
+		p.client.log.Warn("cannot locate the instance; using its last known address", "framedb", id, "err", err)
+		return at.location, nil
 	default:
-		at.answered = false
+		at.valid = false
 		return pool.Place{}, err
 	}
-	return at.is, nil
+	return at.location, nil
 }
 
-// of returns what is known of a FrameDB, if only that it is asked for.
+// of returns the cache entry for id, creating it if necessary.
 func (p *places) of(id wire.FrameDBID) *place {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at := p.known[id]
 	if at == nil {
 		if len(p.known) >= maxPlaces {
-			clear(p.known) // they are asked for again
+			clear(p.known) // entries are fetched again on demand
 		}
 		at = &place{turn: make(chan struct{}, 1)}
 		at.turn <- struct{}{}
@@ -120,23 +119,23 @@ func (p *places) of(id wire.FrameDBID) *place {
 func (at *place) fresh() (pool.Place, bool) {
 	at.mu.Lock()
 	defer at.mu.Unlock()
-	return at.is, at.answered && time.Since(at.asked) < placeFresh
+	return at.location, at.valid && time.Since(at.fetched) < placeFresh
 }
 
-// Doubt has the next call ask an agent.
+// Doubt marks the cached location as stale.
 func (p *places) Doubt(id wire.FrameDBID) {
 	p.mu.Lock()
 	at := p.known[id]
 	p.mu.Unlock()
 	if at != nil {
 		at.mu.Lock()
-		at.asked = time.Time{}
+		at.fetched = time.Time{}
 		at.mu.Unlock()
 	}
 }
 
-// locate asks an agent. An ID is that of a member, of a persistent FrameDB, or
-// the name of a cluster, in this order, as the agents have it too.
+// locate asks an agent. Like the agents, it tries id as a member, a persistent instance
+// and a cluster name, in this order.
 func (c *Client) locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
 	if cluster, _, isMember := id.SplitMember(); isMember {
 		return c.locateCluster(ctx, id, cluster, true)
@@ -163,7 +162,7 @@ func (c *Client) locateCluster(ctx context.Context, id wire.FrameDBID, name wire
 		place.Members = append(place.Members, i.Instance)
 	}
 	if !known || len(found) == 0 {
-		return pool.Place{}, inFrameDB(wire.Errorf(wire.CodeNotFound, "FrameDB %q is unknown, or does not run yet", id))
+		return pool.Place{}, inFrameDB(wire.Errorf(wire.CodeNotFound, "FrameDB %q is unknown or not running yet", id))
 	}
 	password, err := findPassword(ctx, c, c.cfg)
 	place.Passwords = []string{password}
@@ -176,7 +175,7 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	case row.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, inFrameDB(wire.Errorf(wire.CodeConflict, "FrameDB %q is being removed", row.ID))
 	case err != nil || u.Host == "":
-		e := wire.Errorf(wire.CodeUnavailable, "FrameDB %q does not run yet: %s", row.ID, row.Status.Reason)
+		e := wire.Errorf(wire.CodeUnavailable, "FrameDB %q is not running yet: %s", row.ID, row.Status.Reason)
 		e.RetryAfter = time.Second
 		return pool.Place{}, e
 	}
@@ -187,17 +186,17 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	if row.External != nil {
 		place.User, place.Database, place.TLS = row.External.User, row.External.Database, row.External.TLS
 	}
-	// A path is a server's only on the node that it is of.
-	if here, err := c.agents.here(ctx); err == nil && here != "" && here == row.Status.Node {
+	// A socket path is valid only on the server's own node.
+	if localNode, err := c.agents.localNode(ctx); err == nil && localNode != "" && localNode == row.Status.Node {
 		place.Socket = row.Status.Socket
 	}
 	place.Passwords, err = c.passwordsOf(ctx, row.ID)
 	return place, err
 }
 
-// passwordsOf asks the agent, which knows the FrameDB's own, two while it is
-// changed. Where it does not tell, the deployment's is tried, which is that of
-// all FrameDBs that were given none.
+// passwordsOf returns the instance's password, and the previous one during a change. If
+// the agent refuses, it falls back to the configured deployment password, which is the
+// default for all instances.
 func (c *Client) passwordsOf(ctx context.Context, id wire.FrameDBID) ([]string, error) {
 	creds, err := c.CredentialsOf(ctx, id)
 	switch {
@@ -209,8 +208,7 @@ func (c *Client) passwordsOf(ctx context.Context, id wire.FrameDBID) ([]string, 
 	return []string{creds.Password}, err
 }
 
-// inFrameDB names the field, so that a FrameDB that is not there is told from
-// an object that is not.
+// inFrameDB sets Field, to distinguish a missing instance from a missing object.
 func inFrameDB(err error) error {
 	var e *wire.Error
 	if !errors.As(err, &e) || e.Code != wire.CodeNotFound && e.Code != wire.CodeConflict {

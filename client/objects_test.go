@@ -114,7 +114,7 @@ func TestObjectsOfNobody(t *testing.T) {
 	putString(t, objectsOf(t, near, "corpus"), "k", "v")
 }
 
-// A store follows its FrameDB: to another master, and to another server.
+// A store follows its instance to a new master or server.
 func TestObjectsFollow(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
@@ -145,7 +145,7 @@ func TestObjectsFollow(t *testing.T) {
 	wantString(t, corpus, "k", "two")
 }
 
-// Until the database has the new password, the former one leads in.
+// The previous password works until the database has the new one.
 func TestObjectsWhileAPasswordIsChanged(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
@@ -187,8 +187,7 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-// A client that is killed in the middle of a put leaves nothing visible, and
-// what was there stays.
+// A client killed during a put leaves the previous object intact and nothing else visible.
 func TestKilledClients(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
@@ -261,7 +260,7 @@ func killWhile(t *testing.T, a *apitest.API, id wire.FrameDBID, mib int) {
 	}
 }
 
-// Many at once, and the pool does not grow beyond what it may.
+// Concurrent calls stay within the pool's limit.
 func TestObjectsInParallel(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)

@@ -9,17 +9,16 @@ import (
 
 const raftPath = "/v1/raft"
 
-// Raft returns what the agent that answers knows of Raft.
+// Raft returns the responding agent's view of Raft.
 func (c *Client) Raft(ctx context.Context) (wire.RaftStatus, error) {
 	return ask[wire.RaftStatus](ctx, c, newRequest(http.MethodGet, raftPath))
 }
 
-// TransferLeadership has another voter lead, and returns once the agent knows
-// the new leader. With an empty name Raft chooses the voter that is most up to
-// date.
+// TransferLeadership makes another voter the leader and returns once the agent knows it.
+// If to is empty, Raft chooses the most up-to-date voter.
 //
-// Errors: ErrInvalidArgument (to does not vote), ErrConflict (there is no other
-// voter, or it does not keep up), ErrNoLeader, ErrOutcomeUnknown.
+// Errors: ErrInvalidArgument (to is not a voter), ErrConflict (there is no other voter, or
+// it lags behind), ErrNoLeader, ErrOutcomeUnknown.
 func (c *Client) TransferLeadership(ctx context.Context, to wire.NodeName) (wire.RaftStatus, error) {
 	r := newRequest(http.MethodPost, raftPath).sub("transfer").json(wire.TransferLeadership{To: to})
 	return ask[wire.RaftStatus](ctx, c, r)

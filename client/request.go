@@ -15,31 +15,30 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// request is one call of the v1 API, before it is tried anywhere. It is a
-// value: the builders below return a changed copy.
+// request describes one call of the v1 API. Its builder methods return modified copies.
 type request struct {
 	method string
 	path   string // escaped
 	query  url.Values
 	body   []byte // nil: none
 	media  string // content type of body
-	about  string // JSON for wire.HeaderFrameMeta
-	// open, unless nil, gives a large body anew for each try, and its length.
+	meta   string // JSON for wire.HeaderFrameMeta
+	// open, if set, returns a new reader and the length of the body for each attempt.
 	open func() (io.Reader, int64)
-	// ownIDs says that what is in the body makes a second try harmless.
+	// ownIDs means that the body carries its own idempotency keys.
 	ownIDs bool
 	// wait is how long the agent was asked to wait before it answers.
 	wait time.Duration
-	// once forbids a second try when the first may have been carried out.
+	// once forbids a retry after an unknown outcome.
 	once bool
-	// err is what is wrong with the request; it is not sent then.
+	// err is the first validation error. It prevents sending.
 	err error
 }
 
 func newRequest(method, path string) request { return request{method: method, path: path} }
 
-// at appends a name to the path. A name that breaks its rule is not sent: it
-// might lead to another route ("" and ".." do).
+// at validates a name and appends it to the path. Invalid names such as "" and ".." could
+// select another route.
 func (r request) at(name interface{ Validate() error }) request {
 	if err := name.Validate(); err != nil {
 		return r.fail(err)
@@ -47,7 +46,7 @@ func (r request) at(name interface{ Validate() error }) request {
 	return r.sub(fmt.Sprint(name))
 }
 
-// sub appends one path element as it is.
+// sub escapes and appends a path element.
 func (r request) sub(element string) request {
 	r.path += "/" + url.PathEscape(element)
 	return r
@@ -80,12 +79,12 @@ func (r request) waiting(d time.Duration) request {
 func (r request) json(v any) request {
 	body, err := json.Marshal(v)
 	if err != nil {
-		return r.fail(wire.Errorf(wire.CodeInvalidArgument, "the request is no JSON: %v", err))
+		return r.fail(wire.Errorf(wire.CodeInvalidArgument, "cannot encode the request as JSON: %v", err))
 	}
 	return r.text(body)
 }
 
-// text is json of what is JSON already.
+// text sets a body that is already JSON.
 func (r request) text(body []byte) request {
 	r.body, r.media = body, "application/json"
 	return r
@@ -103,7 +102,7 @@ func (r request) fail(err error) request {
 	return r
 }
 
-// payload is the body of one try, and its length.
+// payload returns the body for one attempt and its length.
 func (r request) payload() (io.Reader, int64) {
 	if r.open != nil {
 		return r.open()
@@ -121,7 +120,7 @@ func (r request) url(base string) string {
 	return base + r.path + "?" + r.query.Encode()
 }
 
-// requestID is the ID that the caller chose, else a fresh one.
+// requestID returns the ID set by WithRequestID, or a new one.
 func requestID(ctx context.Context) wire.RequestID {
 	if id, ok := ctx.Value(requestIDKey{}).(wire.RequestID); ok && id != "" {
 		return id
@@ -129,5 +128,5 @@ func requestID(ctx context.Context) wire.RequestID {
 	return NewRequestID()
 }
 
-// NewRequestID makes an ID that no one else has, for WithRequestID.
+// NewRequestID returns a random ID for [WithRequestID].
 func NewRequestID() wire.RequestID { return wire.RequestID(rand.Text()) }

@@ -11,18 +11,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// Pauses between tries grow from firstPause to maxPause, each ±50 %: an agent
-// that restarts is found within a second, and many clients do not come back in
-// step.
+// The backoff grows from firstPause to maxPause with ±50 % jitter. Clients find a
+// restarted agent within about a second, but do not all retry at once.
 const (
 	firstPause = 50 * time.Millisecond
 	maxPause   = time.Second
-	forEver    = time.Duration(math.MaxInt64) // a limit of pauses
+	forever    = time.Duration(math.MaxInt64) // retry without a time limit
 )
 
 // ask sends a request and decodes the answer.
@@ -38,9 +36,9 @@ func ask[T any](ctx context.Context, c *Client, r request) (T, error) {
 	return v, nil
 }
 
-// send tries the request at one agent after the other until one answers, the
-// answer is final, RetryFor is over or ctx ends. All tries of a mutation carry
-// one request ID; one that is tried once carries none.
+// send retries a request across agents until it succeeds, fails permanently, RetryFor
+// passes or ctx ends. All attempts of a mutation share one request ID, unless it must not
+// be retried.
 func (c *Client) send(ctx context.Context, r request) ([]byte, error) {
 	return c.sendFor(ctx, r, c.cfg.RetryFor)
 }
@@ -50,20 +48,20 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 		return nil, r.err
 	}
 	var id wire.RequestID
-	if r.changes() && !r.once && !r.ownIDs { // net/http repeats by itself what carries an ID
+	if r.changes() && !r.once && !r.ownIDs { // net/http itself retries requests with an ID
 		if id = requestID(ctx); id.Validate() != nil {
 			return nil, id.Validate()
 		}
 	}
 	pauses := newPauses(limit, maxPause)
-	unknown := false // a try may have been carried out
+	unknown := false // an attempt may have taken effect
 	for {
 		agent, err := c.agents.current(ctx)
 		if err != nil {
 			if pauses.next(ctx, 1, 0) {
 				continue
 			}
-			return nil, coded(ctx, err, unknown)
+			return nil, callError(ctx, err, unknown)
 		}
 		body, err := c.try(ctx, agent, r, id)
 		if err == nil {
@@ -71,26 +69,26 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 		}
 		again, after := retryable(err)
 		if !again && ctx.Err() == nil {
-			return nil, err // the agent knows what became of the request ID
+			return nil, err // definite, because agents deduplicate by request ID
 		}
-		unknown = unknown || r.changes() && unsure(err)
+		unknown = unknown || r.changes() && mayHaveApplied(err)
 		c.log.Info("call failed", "method", r.method, "path", r.path, "agent", agent.addr, "err", err)
 		tries := c.agents.leave(ctx, agent, err)
 		if unknown && r.once || !pauses.next(ctx, tries, after) {
-			return nil, coded(ctx, err, unknown)
+			return nil, callError(ctx, err, unknown)
 		}
 	}
 }
 
-// try is one attempt at one agent. It returns the whole body of a success. What
-// may be tried again is given up when the agent falls silent.
+// try makes one attempt at one agent and returns the response body. It abandons a
+// retryable request if the agent becomes unresponsive.
 func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID) ([]byte, error) {
 	body, length := r.payload()
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout+r.wait+time.Duration(length)*sendTime)
 	defer cancel()
 	if !r.once {
 		var release func()
-		ctx, release = c.agents.guard(ctx, a, patience)
+		ctx, release = c.agents.guard(ctx, a, guardInterval)
 		defer release()
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, r.url(a.base), body)
@@ -107,13 +105,13 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 		req.ContentLength = length
 		req.Header.Set("Content-Type", r.media)
 	}
-	if r.about != "" {
-		req.Header.Set(wire.HeaderFrameMeta, r.about)
+	if r.meta != "" {
+		req.Header.Set(wire.HeaderFrameMeta, r.meta)
 	}
 	if id != "" {
 		req.Header.Set(wire.HeaderRequestID, string(id))
 	}
-	c.made.demand(req)
+	c.written.demand(req)
 	res, err := a.do(req)
 	if err != nil {
 		return nil, newTransportError(a.addr, cause(ctx, err))
@@ -127,36 +125,35 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 		return nil, &transportError{addr: a.addr, err: cause(ctx, err), sent: true}
 	}
 	if r.changes() {
-		c.made.note(res)
+		c.written.note(res)
 	}
 	return answer, nil
 }
 
-// changes is the store's index of the newest change that this client made. Each
-// read demands an answer that has it, so that a client reads what it wrote
-// through every agent; an agent that hears so at a change does not wait until
-// it has the change itself.
-type changes struct{ index atomic.Uint64 }
+// writeIndex is the Raft index of the client's latest change. Reads require at least this
+// index, so the client sees its own writes at every agent. On a mutation, the header lets
+// the agent respond before it has applied the change locally.
+type writeIndex struct{ index atomic.Uint64 }
 
-func (c *changes) demand(req *http.Request) {
+func (c *writeIndex) demand(req *http.Request) {
 	if n := c.index.Load(); n > 0 || req.Method != http.MethodGet {
 		req.Header.Set(wire.HeaderMinIndex, strconv.FormatUint(n, 10))
 	}
 }
 
-func (c *changes) note(res *http.Response) {
-	n, _ := strconv.ParseUint(res.Header.Get(wire.HeaderIndex), 10, 64) // 0: no change of the store
+func (c *writeIndex) note(res *http.Response) {
+	n, _ := strconv.ParseUint(res.Header.Get(wire.HeaderIndex), 10, 64) // 0 if the store was not changed
 	for old := c.index.Load(); n > old && !c.index.CompareAndSwap(old, n); old = c.index.Load() {
 	}
 }
 
-// refusal reads a failed response. A 5xx that is not an agent's comes from
-// something in between, which does not know what became of the request; so does
-// any answer at an address where another agent said that there is one.
+// refusal converts an error response. A response that is not from an agent counts as a
+// transport error if it is a 5xx, which a proxy sends without knowing the outcome, or if
+// it comes from a discovered address.
 func refusal(a *agent, res *http.Response) error {
 	e, ours := responseError(res)
 	if e.Code == wire.CodeWrongDeployment {
-		return &transportError{addr: a.addr, err: e} // nobody's agent, for us
+		return &transportError{addr: a.addr, err: e} // treat it as unreachable
 	}
 	if !ours && (res.StatusCode >= http.StatusInternalServerError || a.deployment != "") {
 		return &transportError{addr: a.addr, err: e, sent: true}
@@ -164,24 +161,21 @@ func refusal(a *agent, res *http.Response) error {
 	return e
 }
 
-// pauses spaces the tries of one call out.
+// pauses paces the attempts of one call.
 type pauses struct {
-	grow  *backoff.ExponentialBackOff
+	grow  retry.Backoff
 	limit time.Duration
 	until time.Time // zero before the first failure
 	tries int       // since the last pause
 }
 
 func newPauses(limit, longest time.Duration) *pauses {
-	grow := backoff.NewExponentialBackOff()
-	grow.InitialInterval, grow.MaxInterval, grow.RandomizationFactor = firstPause, longest, 0.5
-	return &pauses{grow: grow, limit: limit}
+	return &pauses{grow: retry.NewBackoff(firstPause, longest), limit: limit}
 }
 
-// next waits before the next try; false means that there is none: the limit
-// would pass, or ctx ended. So many tries may follow each other without a
-// pause, as each asks another agent; then it waits as long as the server asked
-// for, or longer and longer where it asked for nothing.
+// next waits for the next attempt. It returns false if ctx ends or the pause would exceed
+// the limit. Up to tries attempts, each at another agent, run without a pause. Then it
+// waits for the server's requested delay, after, or backs off exponentially.
 func (p *pauses) next(ctx context.Context, tries int, after time.Duration) bool {
 	if p.until.IsZero() {
 		p.until = time.Now().Add(p.limit)
@@ -194,20 +188,8 @@ func (p *pauses) next(ctx context.Context, tries int, after time.Duration) bool 
 	if after == 0 {
 		pause = p.grow.NextBackOff()
 	}
-	if p.limit != forEver && time.Now().Add(pause).After(p.until) {
+	if p.limit != forever && time.Now().Add(pause).After(p.until) {
 		return false
 	}
-	return sleep(ctx, pause)
-}
-
-// sleep reports false when ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Sleep(ctx, pause)
 }

@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// socketBuffer is how much an agent may be behind before a writer has to wait
-// for it: a frame in a few sizes. Linux gives what net.core.wmem_max allows.
+// socketBuffer is the send buffer size, enough for one frame in a few sizes. Linux caps it
+// at net.core.wmem_max.
 const socketBuffer = 512 << 10
 
 // dialSocket connects to an agent's unix socket.
@@ -17,12 +17,12 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 		return nil, err
 	}
 	socket := c.(*net.UnixConn)
-	socket.SetWriteBuffer(socketBuffer) // without, it is only slower
+	socket.SetWriteBuffer(socketBuffer) // a failure only costs speed
 	return socketConn{socket}, nil
 }
 
-// socketConn writes a body that is in memory as it is. net/http copies it, and
-// sends it by 32 KiB, each of which wakes the agent.
+// socketConn writes in-memory bodies directly. net/http would copy them in pieces of 32
+// KiB, each of which wakes the agent.
 type socketConn struct{ *net.UnixConn }
 
 // inMemory is a body that writes itself.
@@ -30,8 +30,7 @@ type inMemory interface {
 	sendTo(c *net.UnixConn) (int64, error)
 }
 
-// ReadFrom implements io.ReaderFrom, by which net/http sends bodies whose length
-// is known.
+// ReadFrom implements io.ReaderFrom, which net/http uses for bodies of known length.
 func (c socketConn) ReadFrom(r io.Reader) (int64, error) {
 	if l, ok := r.(*io.LimitedReader); ok {
 		if body, ok := l.R.(inMemory); ok {
@@ -48,5 +47,5 @@ type gathered struct{ net.Buffers }
 
 func (g *gathered) sendTo(c *net.UnixConn) (int64, error) { return g.WriteTo(c) }
 
-// Close has net/http not wrap the body.
+// Close keeps net/http from wrapping the body in a NopCloser.
 func (g *gathered) Close() error { return nil }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// watched tells whether it was asked to write itself.
+// watched records whether sendTo was called.
 type watched struct {
 	gathered
 	asked bool
@@ -20,7 +20,7 @@ func (w *watched) sendTo(c *net.UnixConn) (int64, error) {
 	return w.gathered.sendTo(c)
 }
 
-// TestABodyInMemoryIsSentAsItIs: net/http leaves that to the connection.
+// net/http lets the connection write an in-memory body directly.
 func TestABodyInMemoryIsSentAsItIs(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", path)

@@ -10,20 +10,19 @@ import (
 
 const sourcesPath = "/v1/sources"
 
-// sourcePage is how many sources are asked for at once. There may be a million
-// of them; a page of this size is about 300 KB.
+// sourcePage is the number of sources per request, about 300 KB. A deployment may have a
+// million.
 const sourcePage = 1000
 
-// Source returns where a source writes to and how to reach it.
+// Source returns a source's mappings and the members of their clusters.
 //
 // Errors: ErrNotFound (it has no mapping), ErrInvalidArgument.
 func (c *Client) Source(ctx context.Context, source wire.SourceID) (wire.SourceRoutes, error) {
 	return ask[wire.SourceRoutes](ctx, c, newRequest(http.MethodGet, sourcesPath).at(source))
 }
 
-// Sources yields the sources whose ID begins with prefix, in order, a page at
-// a time: what changes meanwhile may or may not be seen. After an error it
-// yields nothing more.
+// Sources iterates in order over the sources whose ID starts with prefix. It fetches them
+// in pages, so it may miss concurrent changes. It stops after an error.
 func (c *Client) Sources(ctx context.Context, prefix string) iter.Seq2[wire.Source, error] {
 	return func(yield func(wire.Source, error) bool) {
 		after := ""
@@ -48,8 +47,8 @@ func (c *Client) Sources(ctx context.Context, prefix string) iter.Seq2[wire.Sour
 	}
 }
 
-// CreateMapping makes a source write to a cluster on a node tag: the one that
-// is named, else the one with the fewest sources.
+// CreateMapping maps a source to a cluster on a node tag. The default cluster is the one
+// with the fewest sources.
 //
 // Errors: ErrAlreadyExists (the source has a mapping on the tag), ErrNoCluster
 // (no cluster on the tag), ErrNotFound (no such cluster), ErrInvalidArgument
@@ -70,8 +69,8 @@ func (c *Client) UpdateMapping(ctx context.Context, source wire.SourceID, tag wi
 	return ask[wire.Mapping](ctx, c, r)
 }
 
-// RemoveMapping ends a source's writing on a node tag and returns the mapping
-// that was. Frames that were written stay.
+// RemoveMapping removes and returns a source's mapping on a node tag. Stored frames are
+// not deleted.
 //
 // Errors: ErrNotFound, ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) RemoveMapping(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (wire.Mapping, error) {

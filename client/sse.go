@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// maxMessage bounds one line of an event stream, in bytes. The largest row is a
-// mapping with wire.MaxMetadata, before and after.
+// maxMessage bounds one line of an event stream, in bytes. The largest event holds two
+// versions of a mapping with wire.MaxMetadata.
 const maxMessage = 1 << 20
 
 // message is one server-sent event.
@@ -19,8 +19,7 @@ type message struct {
 // messages reads a text/event-stream body.
 type messages struct {
 	lines *bufio.Scanner
-	// alive is set by the first comment: the server sends them to show that it
-	// is there while nothing happens.
+	// alive is set by the first comment, which shows that the server sends heartbeats.
 	alive bool
 }
 
@@ -30,9 +29,8 @@ func newMessages(body io.Reader) *messages {
 	return &messages{lines: lines}
 }
 
-// next returns the next message, or ok = false at a comment: something came,
-// but no message. At the end of the body err is io.EOF; a message that was cut
-// off is not returned.
+// next returns the next message, or ok == false for a heartbeat. At the end of the body it
+// returns io.EOF and discards any partial message.
 func (m *messages) next() (msg message, ok bool, err error) {
 	for m.lines.Scan() {
 		line := m.lines.Bytes()

@@ -10,22 +10,21 @@ import (
 
 const storagePath = "/v1/storage"
 
-// PersistentInstances returns all persistent FrameDBs by ID.
+// PersistentInstances returns all persistent instances, sorted by ID.
 func (c *Client) PersistentInstances(ctx context.Context) ([]wire.PersistentInstance, error) {
 	return ask[[]wire.PersistentInstance](ctx, c, newRequest(http.MethodGet, storagePath))
 }
 
-// PersistentInstance returns one persistent FrameDB.
+// PersistentInstance returns one persistent instance.
 //
-// Errors: ErrNotFound, ErrInvalidArgument (no FrameDB can have this ID).
+// Errors: ErrNotFound, ErrInvalidArgument (invalid ID).
 func (c *Client) PersistentInstance(ctx context.Context, id wire.FrameDBID) (wire.PersistentInstance, error) {
 	return ask[wire.PersistentInstance](ctx, c, newRequest(http.MethodGet, storagePath).at(id))
 }
 
-// CreateStorage creates a persistent FrameDB and waits up to wait (at most 10
-// minutes, 0 not at all) until it is ready. When that takes longer it returns
-// it with PhaseCreating and no error: creating goes on. Status.Engine says what
-// really holds the data.
+// CreateStorage creates a persistent instance and waits up to wait (0 to 10 minutes) for
+// it to be ready. If that takes longer, it returns the instance in PhaseCreating without
+// an error, and creation continues. Status.Engine names the database engine in use.
 //
 // Errors: ErrAlreadyExists, ErrNoLiveNode (no live node carries the tag),
 // ErrInvalidArgument with the field named, ErrOutcomeUnknown.
@@ -33,30 +32,26 @@ func (c *Client) CreateStorage(ctx context.Context, spec wire.CreateStorage, wai
 	return ask[wire.PersistentInstance](ctx, c, newRequest(http.MethodPost, storagePath).json(spec).waiting(wait))
 }
 
-// UpdateStorage changes what is set in the update, and waits like CreateStorage
-// until it is brought about. Setting what is set already succeeds and changes
-// nothing.
+// UpdateStorage applies the fields that are set in update and waits like
+// [Client.CreateStorage]. An update that changes nothing succeeds.
 //
-// Errors: ErrNotFound, ErrConflict (it is being removed; or a server of
-// FrameDB's own would become an external one), ErrInvalidArgument with the
-// field named, ErrOutcomeUnknown.
+// Errors: ErrNotFound, ErrConflict (the instance is being removed, or a managed server
+// would become external), ErrInvalidArgument, ErrOutcomeUnknown.
 func (c *Client) UpdateStorage(ctx context.Context, id wire.FrameDBID, update wire.UpdateStorage, wait time.Duration) (wire.PersistentInstance, error) {
 	return ask[wire.PersistentInstance](ctx, c, newRequest(http.MethodPatch, storagePath).at(id).json(update).waiting(wait))
 }
 
-// RemoveStorage removes a persistent FrameDB with its data and waits up to wait
-// until nothing of it is left; removing goes on when that takes longer. It
-// returns what it was. The data on an external server stays there.
+// RemoveStorage removes a persistent instance and its data, and returns its last state. It
+// waits up to wait; after that, removal continues in the background. Data on an external
+// server is not deleted.
 //
-// Errors: ErrNotFound, ErrConflict (an ingestion has it for its target),
-// ErrOutcomeUnknown.
+// Errors: ErrNotFound, ErrConflict (it is the target of an ingestion), ErrOutcomeUnknown.
 func (c *Client) RemoveStorage(ctx context.Context, id wire.FrameDBID, wait time.Duration) (wire.PersistentInstance, error) {
 	return ask[wire.PersistentInstance](ctx, c, newRequest(http.MethodDelete, storagePath).at(id).waiting(wait))
 }
 
-// CredentialsOf returns what is needed to connect to one FrameDB: the password
-// and, of a persistent one, user and database, and while the password is changed
-// the former one.
+// CredentialsOf returns the password of an instance. For a persistent instance it also
+// returns the user, the database and, during a change, the previous password.
 //
 // Errors: ErrNotFound, those of Credentials.
 func (c *Client) CredentialsOf(ctx context.Context, id wire.FrameDBID) (wire.Credentials, error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Who may not hears so at once, and no other agent is asked for it.
+// Authorization errors are returned immediately, without trying another agent.
 func TestWhoMayNotIsToldSo(t *testing.T) {
 	t.Parallel()
 	for _, want := range []*wire.Error{wire.ErrUnauthorized, wire.ErrForbidden} {
@@ -27,7 +27,7 @@ func TestWhoMayNotIsToldSo(t *testing.T) {
 	}
 }
 
-// A token that is replaced while a program runs costs it no call, frames included.
+// Replacing the token while a program runs fails no call, including uploads.
 func TestATokenIsReadAgain(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "token")

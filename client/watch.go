@@ -12,28 +12,24 @@ import (
 )
 
 const (
-	// maxWatchPause is the longest pause between two tries to go on with a
-	// watch.
+	// maxWatchPause is the longest backoff between reconnects.
 	maxWatchPause = 5 * time.Second
-	// maxSilence is how long a stream that sends signs of life may be silent
-	// before it is held for dead. Agents send one each 15 s.
+	// maxSilence is the time without data after which a stream with heartbeats counts as dead.
+	// Agents send one every 15 s.
 	maxSilence = 45 * time.Second
 	// indexMessage ends the events of one index on the stream.
 	indexMessage = "index"
 )
 
-// Watch yields the changes of the tables (all, when none is named) that came
-// after index, as they happen. With index 0, and when the changes since index
-// are not remembered any more, it begins with OpReset and all rows of now.
+// Watch yields the changes after index to the given tables, or to all tables if none are
+// given. If index is 0 or too old, it starts with OpReset followed by all current rows.
 //
-// It reconnects by itself, as often as it must, and goes on where it was: no
-// event is missed and none comes twice, but for OpReset, which may come at any
-// time and means that all rows follow again. To go on with another Watch, give
-// the index of an event that is not the last seen: events of one index belong
-// together and the last may not be complete.
+// It reconnects automatically without missing or repeating events. OpReset may come at any
+// time and means that all rows follow again. To resume in a new Watch, pass an index below
+// that of the last event received, because more events with that index may follow.
 //
-// The last pair holds the error that ended it: ctx's, or one that trying again
-// cannot help, such as ErrInvalidArgument for an unknown table.
+// The iteration ends by yielding the context's error or a permanent error, such as
+// ErrInvalidArgument for an unknown table.
 func (c *Client) Watch(ctx context.Context, index uint64, tables ...wire.Table) iter.Seq2[wire.Event, error] {
 	return func(yield func(wire.Event, error) bool) {
 		w := &watch{client: c, tables: tables, index: index, yield: yield}
@@ -43,19 +39,19 @@ func (c *Client) Watch(ctx context.Context, index uint64, tables ...wire.Table) 
 	}
 }
 
-// watch is one run of Watch, over as many connections as it takes.
+// watch holds the state of one Watch call across reconnects.
 type watch struct {
 	client *Client
 	tables []wire.Table
 	yield  func(wire.Event, error) bool
-	// index is the last one of which everything was yielded.
+	// index is the last index whose events were all yielded.
 	index uint64
 	// begun counts the events of a later index that were yielded already.
 	begun run
-	// skip counts those of them that this connection will repeat.
+	// skip counts the already yielded events that this connection will repeat.
 	skip run
-	// heard is true once this connection brought a message.
-	heard bool
+	// progressed is set once this connection has delivered a message.
+	progressed bool
 }
 
 // run is a number of events of one index.
@@ -64,14 +60,14 @@ type run struct {
 	n     int
 }
 
-// run returns nil when the consumer had enough.
+// run returns nil when the caller stops iterating.
 func (w *watch) run(ctx context.Context) error {
-	pauses := newPauses(forEver, maxWatchPause)
+	pauses := newPauses(forever, maxWatchPause)
 	for {
 		tries, after := 1, time.Duration(0)
 		agent, err := w.client.agents.current(ctx)
 		if err == nil {
-			w.heard, w.skip = false, w.begun
+			w.progressed, w.skip = false, w.begun
 			if err = w.follow(ctx, agent); err == nil {
 				return nil
 			}
@@ -80,24 +76,24 @@ func (w *watch) run(ctx context.Context) error {
 				return err
 			}
 			failed := err
-			if w.heard { // a reader that was too slow is cut off by a good agent
-				failed, pauses = nil, newPauses(forEver, maxWatchPause)
+			if w.progressed { // healthy agents also disconnect slow readers
+				failed, pauses = nil, newPauses(forever, maxWatchPause)
 			}
 			tries = w.client.agents.leave(ctx, agent, failed)
 		}
-		w.client.log.Info("watch broke off", "index", w.index, "err", err)
+		w.client.log.Info("watch interrupted", "index", w.index, "err", err)
 		if !pauses.next(ctx, tries, after) {
 			return ctx.Err()
 		}
 	}
 }
 
-// follow yields what one connection brings; it returns nil when the consumer
-// had enough.
+// follow yields the events of one connection. It returns nil when the caller stops
+// iterating.
 func (w *watch) follow(ctx context.Context, a *agent) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ctx, release := w.client.agents.guard(ctx, a, watchPatience)
+	ctx, release := w.client.agents.guard(ctx, a, watchGuardInterval)
 	defer release()
 	dead := time.AfterFunc(w.client.cfg.Timeout, cancel)
 	defer dead.Stop()
@@ -116,7 +112,7 @@ func (w *watch) follow(ctx context.Context, a *agent) error {
 	}
 	stream := newMessages(res.Body)
 	for {
-		dead.Stop() // not while the consumer works; a fresh stream may be silent
+		dead.Stop() // no timeout during yield, or before the first heartbeat
 		if stream.alive {
 			dead.Reset(w.client.silence)
 		}
@@ -128,7 +124,7 @@ func (w *watch) follow(ctx context.Context, a *agent) error {
 		if !ok {
 			continue
 		}
-		w.heard = true
+		w.progressed = true
 		if more, err := w.take(msg); !more || err != nil {
 			return err
 		}
@@ -148,7 +144,7 @@ func (w *watch) take(msg message) (more bool, err error) {
 	if msg.event == indexMessage {
 		index, err := strconv.ParseUint(msg.id, 10, 64)
 		if err != nil {
-			return false, wire.Errorf(wire.CodeInternal, "the event stream's index %q is no number", msg.id)
+			return false, wire.Errorf(wire.CodeInternal, "the event stream's index %q is not a number", msg.id)
 		}
 		w.index, w.begun, w.skip = index, run{}, run{}
 		return true, nil

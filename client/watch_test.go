@@ -28,7 +28,7 @@ func event(index uint64, op wire.Op, key string) wire.Event {
 	return wire.Event{Index: index, Table: wire.TableClusters, Op: op, Key: key}
 }
 
-// stream is what an agent sends to someone who knows everything up to index.
+// stream returns the events after index, as an agent sends them.
 func stream(index uint64) []byte {
 	var b bytes.Buffer
 	for _, events := range commits {
@@ -45,7 +45,7 @@ func stream(index uint64) []byte {
 	return b.Bytes()
 }
 
-// send sends body and then either breaks off or stays silent.
+// send writes body and then disconnects or stays silent.
 func send(body []byte, stay bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -59,7 +59,7 @@ func send(body []byte, stay bool) http.HandlerFunc {
 	}
 }
 
-// resume answers as a real agent would, and stays.
+// resume responds like a real agent and keeps the connection open.
 func resume(w http.ResponseWriter, r *http.Request) {
 	index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
 	send(stream(index), true)(w, r)

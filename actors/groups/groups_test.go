@@ -82,7 +82,7 @@ func TestWhatCannotBeConsumedIsRefused(t *testing.T) {
 		{wire.Consume{Sources: []string{"nobody"}}, wire.ErrNotFound, "sources", "source map nobody --groups"},
 		{wire.Consume{Sources: []string{"plain"}}, wire.ErrConflict, "sources", "source metadata plain --node-tag t1 --groups"},
 		{wire.Consume{}, wire.ErrInvalidArgument, "sources", "1 to"},
-		{wire.Consume{Sources: []string{"cam-[1"}}, wire.ErrInvalidArgument, "sources", "no pattern"},
+		{wire.Consume{Sources: []string{"cam-[1"}}, wire.ErrInvalidArgument, "sources", "not a valid pattern"},
 		{wire.Consume{Sources: []string{"cam-1"}, Group: "a b"}, wire.ErrInvalidArgument, "group", "letters"},
 		{wire.Consume{Sources: []string{"cam-1"}, KeepLast: 1_000_000_000}, wire.ErrInvalidArgument, "keep_last", "1000000"},
 		{wire.Consume{Sources: []string{"cam-1"}, NodeTag: "t9"}, wire.ErrNotFound, "sources", `on node tag "t9"`},

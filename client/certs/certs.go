@@ -1,6 +1,5 @@
-// Package certs has agents and their clients know each other by certificates of
-// one authority, on connections that TLS encrypts. Files that are replaced count
-// from the next connection on.
+// Package certs provides TLS for agents and their clients, based on one certificate
+// authority. Replaced certificate files apply to new connections without a restart.
 package certs
 
 import (
@@ -16,86 +15,86 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Name is a DNS name that each agent's certificate has. Agents are asked at
-// addresses that come and go: by this name, and by the authority, one is known.
+// Name is the DNS name that every agent's certificate must contain. Peers verify this name
+// instead of the address, because agent addresses change.
 const Name = "framedb-agent"
 
-// Files are in PEM form.
+// Files holds the paths of PEM files.
 type Files struct {
-	// Cert is an agent's certificate, and those between it and the authority's;
-	// Key is its private key. Both are empty for who is no agent.
+	// Cert is the agent's certificate, followed by any intermediates. Key is its private key.
+	// Clients leave both empty.
 	Cert, Key string
-	// CA has the certificates of the authority.
+	// CA holds the certificates of the authority.
 	CA string
 }
 
-// The configuration keys of Files, in errors.
+// The configuration keys of Files, as errors name them.
 const (
 	CertField = "tls_cert_file"
 	KeyField  = "tls_key_file"
 	CAField   = "tls_ca_file"
 )
 
-// lookEvery is how old what was read may be when a connection begins.
-const lookEvery = 5 * time.Second
+// checkInterval is the minimum time between checks for replaced files.
+const checkInterval = 5 * time.Second
 
-// Certs are what is in the files. Safe for concurrent use.
+// Certs holds the current contents of the files. It is safe for concurrent use.
 type Certs struct {
 	files Files
 	log   *slog.Logger
 	now   func() time.Time
 
-	mu     sync.Mutex
-	read   *material // guarded by mu
-	stamp  string    // guarded by mu: of the files when they were read
-	failed string    // guarded by mu: of the files when they could not be used last
-	looked time.Time // guarded by mu
+	mu      sync.Mutex
+	read    *material // guarded by mu
+	stamp   string    // guarded by mu: stamp of the loaded files
+	failed  string    // guarded by mu: stamp of the last invalid files
+	checked time.Time // guarded by mu
 }
 
-// material is what the files held at one time.
+// material holds the TLS configurations built from one version of the files.
 type material struct {
-	ask     *tls.Config // of an agent
-	answer  *tls.Config // everybody; nil without Files.Cert
-	agents  *tls.Config // answer to agents alone; nil without Files.Cert
+	client  *tls.Config // for connecting to agents
+	server  *tls.Config // accepts any client; nil without Files.Cert
+	agents  *tls.Config // accepts only agents; nil without Files.Cert
 	expires time.Time
 }
 
-// Open reads the files. Log hears of files that were replaced by others that
-// cannot be used: what was read before stays in use then.
+// Open loads the files. If they are later replaced by invalid ones, it logs an error and
+// keeps the previous contents.
 //
-// Errors: ErrInvalidArgument with the key of the file at fault: it cannot be
-// read, the certificate is not the authority's, has expired, has not Name, or
-// may not be used both to serve and to ask.
+// It returns an ErrInvalidArgument with the file's configuration key if a file is
+// unreadable, or if the certificate is not signed by the authority, has expired, lacks
+// [Name], or does not allow both server and client authentication.
 func Open(files Files, log *slog.Logger) (*Certs, error) {
 	c := &Certs{files: files, log: log, now: time.Now}
 	var err error
-	c.stamp, c.looked = files.stamp(), c.now()
+	c.stamp, c.checked = files.stamp(), c.now()
 	if c.read, err = files.read(c.now()); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// Expires is when the agent's certificate does.
+// Expires returns the expiry time of the agent's certificate.
 func (c *Certs) Expires() time.Time { return c.current().expires }
 
-// current is what the files hold, as far as it can be used.
+// current reloads changed files and returns the latest valid contents.
 func (c *Certs) current() *material {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
-	if now.Sub(c.looked) < lookEvery {
+	if now.Sub(c.checked) < checkInterval {
 		return c.read
 	}
-	c.looked = now
+	c.checked = now
 	stamp := c.files.stamp()
 	if stamp == c.stamp {
 		return c.read
 	}
 	read, err := c.files.read(now)
-	if err != nil { // tried again: a certificate may be valid a moment later, by this machine's clock
+	if err != nil { // retried later, because the certificate may not be valid yet
 		if stamp != c.failed {
-			c.log.Error("the TLS files were replaced by some that cannot be used; what they held before stays in use", "err", err)
+			c.log.Error("the new TLS files cannot be used; keeping the previous certificates", "err", err)
 		}
 		c.failed = stamp
 		return c.read
@@ -105,7 +104,7 @@ func (c *Certs) current() *material {
 	return read
 }
 
-// stamp differs when a file was replaced.
+// stamp returns a value that changes when a file is replaced.
 func (f Files) stamp() string {
 	stamp := ""
 	for _, path := range []string{f.Cert, f.Key, f.CA} {
@@ -123,9 +122,9 @@ func (f Files) read(now time.Time) (*material, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, invalid(CAField, "%s has no certificate: give those of the authority in PEM form", f.CA)
+		return nil, invalid(CAField, "%s has no certificate: give the authority's certificates in PEM format", f.CA)
 	}
-	m := &material{ask: &tls.Config{RootCAs: roots, ServerName: Name, MinVersion: tls.VersionTLS12}}
+	m := &material{client: &tls.Config{RootCAs: roots, ServerName: Name, MinVersion: tls.VersionTLS12}}
 	if f.Cert == "" {
 		return m, nil
 	}
@@ -136,23 +135,23 @@ func (f Files) read(now time.Time) (*material, error) {
 	if err != nil {
 		return nil, invalid(KeyField, "%v", err)
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range cert.Certificate[1:] {
 		if one, err := x509.ParseCertificate(der); err == nil {
-			between.AddCert(one)
+			intermediates.AddCert(one)
 		}
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		_, err := cert.Leaf.Verify(x509.VerifyOptions{
-			DNSName: Name, Roots: roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
+			DNSName: Name, Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 		})
 		if err != nil {
-			return nil, invalid(CertField, "%s: %v: give one that %s has signed, for the DNS name %s, to serve and to ask", f.Cert, plain(err), f.CA, Name)
+			return nil, invalid(CertField, "%s: %v: give a certificate signed by %s for the DNS name %s, valid for server and client authentication", f.Cert, plain(err), f.CA, Name)
 		}
 	}
 	own := []tls.Certificate{cert}
-	m.ask.Certificates, m.expires = own, cert.Leaf.NotAfter
-	m.answer = &tls.Config{Certificates: own, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	m.client.Certificates, m.expires = own, cert.Leaf.NotAfter
+	m.server = &tls.Config{Certificates: own, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	m.agents = &tls.Config{
 		Certificates: own, MinVersion: tls.VersionTLS12, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(Name) },
@@ -163,7 +162,7 @@ func (f Files) read(now time.Time) (*material, error) {
 func plain(err error) error {
 	var usage x509.CertificateInvalidError
 	if errors.As(err, &usage) && usage.Reason == x509.IncompatibleUsage {
-		return errors.New("it may not be used to serve and to ask (extended key usage)")
+		return errors.New("its extended key usage lacks serverAuth or clientAuth")
 	}
 	return err
 }

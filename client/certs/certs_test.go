@@ -78,7 +78,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 	}
 }
 
-// echo answers on the network with what it hears, and returns where.
+// echo starts an echo server and returns its address.
 func echo(t *testing.T, n *certs.Network) string {
 	t.Helper()
 	l, err := n.Listen("127.0.0.1:0")
@@ -93,7 +93,7 @@ func echo(t *testing.T, n *certs.Network) string {
 			if err != nil {
 				return
 			}
-			var first [1]byte // what speaks no TLS ends such a connection
+			var first [1]byte // a plaintext server closes such a connection
 			if _, err := io.ReadFull(conn, first[:]); err == nil && first[0] != 22 {
 				conn.Write(first[:])
 				io.Copy(conn, conn)
@@ -161,7 +161,7 @@ func TestWhoIsAnswered(t *testing.T) {
 	}
 }
 
-// TestAcceptWaitsForNobody: one that connects and says nothing keeps nobody waiting.
+// A silent client does not block other connections.
 func TestAcceptWaitsForNobody(t *testing.T) {
 	agent := open(t, certstest.New(t).Agent(t.TempDir()))
 	n := &certs.Network{Certs: agent}
@@ -184,8 +184,7 @@ func TestAcceptWaitsForNobody(t *testing.T) {
 	}
 }
 
-// TestFilesThatAreReplaced count from the next connection on; while they cannot
-// be used, those before do.
+// Replaced files apply to the next connection. Invalid ones are ignored.
 func TestFilesThatAreReplaced(t *testing.T) {
 	old, next := certstest.New(t), certstest.New(t)
 	dir := t.TempDir()
@@ -219,8 +218,7 @@ func TestFilesThatAreReplaced(t *testing.T) {
 	}
 }
 
-// TestFilesThatAreEarly are taken when their time has come: the clock of whoever
-// signs may be ahead of the agent's.
+// A certificate that is not valid yet is loaded later. The signer's clock may be ahead.
 func TestFilesThatAreEarly(t *testing.T) {
 	authority := certstest.New(t)
 	dir := t.TempDir()

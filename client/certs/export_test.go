@@ -2,14 +2,14 @@ package certs
 
 import "time"
 
-// Later has the files be looked at with the next connection.
+// Later makes the next connection check the files.
 func (c *Certs) Later() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.looked = c.looked.Add(-lookEvery)
+	c.checked = c.checked.Add(-checkInterval)
 }
 
-// Pass has the machine's clock go on.
+// Pass advances the clock.
 func (c *Certs) Pass(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,17 +13,15 @@ import (
 	"time"
 )
 
-// Network makes TCP connections: encrypted ones with Certs, plain ones without.
+// Network creates TCP connections. It uses TLS if Certs is set.
 type Network struct {
 	Certs *Certs
-	// Optional is for while some agents have certificates and others do not yet:
-	// callers without TLS are answered, and who does not speak TLS is asked
-	// without. Whoever can change what passes between two of them can have them
-	// do without it.
+	// Optional accepts plaintext clients and falls back to plaintext for peers without TLS.
+	// Use it only during a migration, because it is open to downgrade attacks.
 	Optional bool
-	// OnlyAgents answers agents alone.
+	// OnlyAgents requires TLS clients to present an agent certificate.
 	OnlyAgents bool
-	// Refusal is said to a caller who speaks no TLS.
+	// Refusal is sent to plaintext clients before they are disconnected.
 	Refusal string
 }
 
@@ -42,7 +40,7 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil || n.Certs == nil {
 		return conn, err
 	}
-	secure := tls.Client(conn, n.Certs.current().ask)
+	secure := tls.Client(conn, n.Certs.current().client)
 	if err = secure.HandshakeContext(ctx); err == nil {
 		return secure, nil
 	}
@@ -53,10 +51,10 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return nil, err
 }
 
-// DialTLS is for a http.Transport of who asks agents, whose authority is in the
-// file. It gives up after the time that is given.
+// DialTLS returns a function for http.Transport.DialTLSContext that verifies agents
+// against the authority in the file ca. Each dial times out after within.
 //
-// Errors: Open's.
+// Errors: those of [Open].
 func DialTLS(ca string, within time.Duration, log *slog.Logger) (func(ctx context.Context, network, addr string) (net.Conn, error), error) {
 	authority, err := Open(Files{CA: ca}, log)
 	if err != nil {
@@ -70,8 +68,8 @@ func DialTLS(ca string, within time.Duration, log *slog.Logger) (func(ctx contex
 	}, nil
 }
 
-// speaksPlain reports whether a handshake failed because the other side knows
-// nothing of it, rather than because of what it showed.
+// speaksPlain reports whether a handshake failed because the peer does not support TLS, as
+// opposed to a certificate problem.
 func speaksPlain(err error) bool {
 	var record tls.RecordHeaderError
 	var alert tls.AlertError
@@ -84,8 +82,8 @@ func speaksPlain(err error) bool {
 	return errors.As(err, &record) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// listener answers by TLS. What a connection speaks is seen when it is read
-// first: accepting waits for nobody.
+// listener accepts TLS connections. The protocol is detected on first use, so a slow
+// client cannot block Accept.
 type listener struct {
 	net.Listener
 	network *Network
@@ -99,21 +97,21 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &accepted{Conn: conn, network: l.network}, nil
 }
 
-// accepted becomes what its caller speaks.
+// accepted is a connection that uses TLS or plaintext, depending on its first byte.
 type accepted struct {
-	net.Conn // as it came
+	net.Conn // the raw connection
 	network  *Network
 
-	once   sync.Once
-	speaks net.Conn // since once
-	err    error    // since once
+	once  sync.Once
+	inner net.Conn // set by once
+	err   error    // set by once
 }
 
 func (n *Network) config() *tls.Config {
 	if now := n.Certs.current(); n.OnlyAgents {
 		return now.agents
 	} else {
-		return now.answer
+		return now.server
 	}
 }
 
@@ -125,20 +123,20 @@ func (a *accepted) begin() {
 	if _, a.err = io.ReadFull(a.Conn, first[:]); a.err != nil {
 		return
 	}
-	raw := &ahead{a.Conn, first[:]}
+	raw := &peekedConn{a.Conn, first[:]}
 	switch {
 	case first[0] == handshake:
-		a.speaks = tls.Server(raw, a.network.config())
+		a.inner = tls.Server(raw, a.network.config())
 	case a.network.Optional:
-		a.speaks = raw
+		a.inner = raw
 	default:
 		a.refuse()
-		a.err = errors.New("it speaks no TLS")
+		a.err = errors.New("the client does not use TLS")
 	}
 }
 
-// refuse says so, and hears what is sent still: a connection that is closed with
-// something unread takes with it what was said.
+// refuse sends the refusal and drains the input. Closing with unread data would reset the
+// connection and discard the refusal.
 func (a *accepted) refuse() {
 	_ = a.Conn.SetDeadline(time.Now().Add(time.Second))
 	_, _ = io.WriteString(a.Conn, a.network.Refusal)
@@ -152,34 +150,34 @@ func (a *accepted) Read(b []byte) (int, error) {
 	if a.once.Do(a.begin); a.err != nil {
 		return 0, a.err
 	}
-	return a.speaks.Read(b)
+	return a.inner.Read(b)
 }
 
 func (a *accepted) Write(b []byte) (int, error) {
 	if a.once.Do(a.begin); a.err != nil {
 		return 0, a.err
 	}
-	return a.speaks.Write(b)
+	return a.inner.Write(b)
 }
 
-// CloseWrite says that nothing follows.
+// CloseWrite shuts down the writing side.
 func (a *accepted) CloseWrite() error {
 	if a.once.Do(a.begin); a.err != nil {
 		return a.err
 	}
-	if half, can := a.speaks.(interface{ CloseWrite() error }); can {
+	if half, can := a.inner.(interface{ CloseWrite() error }); can {
 		return half.CloseWrite()
 	}
 	return nil
 }
 
-// ahead is a connection of which the beginning was read.
-type ahead struct {
+// peekedConn replays bytes that were already read from a connection.
+type peekedConn struct {
 	net.Conn
 	rest []byte
 }
 
-func (a *ahead) Read(b []byte) (int, error) {
+func (a *peekedConn) Read(b []byte) (int, error) {
 	if len(a.rest) > 0 {
 		n := copy(b, a.rest)
 		a.rest = a.rest[n:]
@@ -188,8 +186,8 @@ func (a *ahead) Read(b []byte) (int, error) {
 	return a.Conn.Read(b)
 }
 
-// CloseWrite says that nothing follows.
-func (a *ahead) CloseWrite() error {
+// CloseWrite shuts down the writing side.
+func (a *peekedConn) CloseWrite() error {
 	if half, can := a.Conn.(interface{ CloseWrite() error }); can {
 		return half.CloseWrite()
 	}

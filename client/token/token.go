@@ -1,4 +1,4 @@
-// Package token has programs show agents the token that is in a file.
+// Package token authenticates requests to agents with an API token from a file.
 package token
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// File holds a token and nothing else. Safe for concurrent use.
+// File is a file that contains only a token. It is safe for concurrent use.
 type File struct {
 	path string
 
@@ -19,16 +19,16 @@ type File struct {
 	token string // guarded by mu
 }
 
-// Open reads the file. Without a path it returns nil, which shows nothing.
+// Open reads the file. For an empty path it returns a nil File, which sends no token.
 //
-// Errors: ErrInvalidArgument; none shows what the file holds.
+// Errors: ErrInvalidArgument. The message never includes the file's content.
 func Open(path string) (*File, error) {
 	if path == "" {
 		return nil, nil
 	}
 	token, err := read(path)
 	if err != nil {
-		return nil, wire.Errorf(wire.CodeInvalidArgument, "the file of the API token: %v", err)
+		return nil, wire.Errorf(wire.CodeInvalidArgument, "API token file: %v", err)
 	}
 	return &File{path: path, token: token}, nil
 }
@@ -40,31 +40,31 @@ func read(path string) (string, error) {
 	}
 	words := strings.Fields(string(text))
 	if len(words) != 1 {
-		return "", fmt.Errorf("%s has %d words: it has to hold the token and nothing else", path, len(words))
+		return "", fmt.Errorf("%s has %d words: it must contain only the token", path, len(words))
 	}
 	return words[0], nil
 }
 
-// Client is c with the token in each request. The file is read again when an agent
-// does not know the token, and what was asked is asked once more if the file has
-// another one by then. It follows no redirect: the token is for nobody else.
+// Client returns a copy of c that adds the token to each request. If an agent rejects the
+// token, the client rereads the file and retries once if the token has changed. It follows
+// no redirects, so that the token cannot leak.
 func (f *File) Client(c *http.Client) *http.Client {
 	if f == nil {
 		return c
 	}
-	shows := *c
-	if shows.Transport == nil {
-		shows.Transport = http.DefaultTransport
+	clone := *c
+	if clone.Transport == nil {
+		clone.Transport = http.DefaultTransport
 	}
-	shows.Transport = &transport{f, shows.Transport}
-	shows.CheckRedirect = func(to *http.Request, _ []*http.Request) error {
-		return fmt.Errorf("it redirects to %s://%s, where no token is sent: give the address of an agent", to.URL.Scheme, to.URL.Host)
+	clone.Transport = &transport{f, clone.Transport}
+	clone.CheckRedirect = func(to *http.Request, _ []*http.Request) error {
+		return fmt.Errorf("refusing to send the token after a redirect to %s://%s: give the address of an agent", to.URL.Scheme, to.URL.Host)
 	}
-	return &shows
+	return &clone
 }
 
-// Now is the token that the file holds now, for connections that do not speak
-// HTTP; empty without a file. If the file cannot be read, it is the last one.
+// Now rereads and returns the token, for protocols other than HTTP. It returns the cached
+// token if the file is unreadable, and "" if f is nil.
 func (f *File) Now() string {
 	if f == nil {
 		return ""
@@ -82,9 +82,8 @@ func (f *File) current() string {
 	return f.token
 }
 
-// instead is what the file has now, if that is another token than the one that was
-// refused.
-func (f *File) instead(refused string) (token string, changed bool) {
+// reload returns the current token and whether it differs from the refused one.
+func (f *File) reload(refused string) (token string, changed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.token == refused {
@@ -102,15 +101,15 @@ type transport struct {
 
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	token := t.file.current()
-	res, err := t.next.RoundTrip(with(req, token))
+	res, err := t.next.RoundTrip(withToken(req, token))
 	if err != nil || res.StatusCode != http.StatusUnauthorized {
 		return res, err
 	}
-	token, changed := t.file.instead(token)
+	token, changed := t.file.reload(token)
 	if !changed || req.Body != nil && req.GetBody == nil {
 		return res, nil
 	}
-	again := with(req, token)
+	again := withToken(req, token)
 	if req.Body != nil {
 		if again.Body, err = req.GetBody(); err != nil {
 			return res, nil
@@ -120,14 +119,15 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(again)
 }
 
-// with is a copy of the request: it is not ours to change.
-func with(req *http.Request, token string) *http.Request {
-	shows := req.Clone(req.Context())
-	shows.Header.Set("Authorization", "Bearer "+token)
-	return shows
+// withToken returns a copy of req with the token. A RoundTripper must not modify its
+// request.
+func withToken(req *http.Request, token string) *http.Request {
+	clone := req.Clone(req.Context())
+	clone.Header.Set("Authorization", "Bearer "+token)
+	return clone
 }
 
-// CloseIdleConnections is for http.Client's.
+// CloseIdleConnections forwards the call from http.Client.
 func (t *transport) CloseIdleConnections() {
 	if c, can := t.next.(interface{ CloseIdleConnections() }); can {
 		c.CloseIdleConnections()

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// knows answers with the body to who shows the token, and counts all who ask.
+// knows echoes the body of requests that have the token, and counts all requests.
 type knows struct {
 	token string
 	asked atomic.Int64
@@ -41,7 +41,7 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// showing is a client that shows the token in a file.
+// showing returns a client that sends the token in a file.
 func showing(t *testing.T, text string) (c *http.Client, path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "token")
@@ -69,8 +69,7 @@ func post(t *testing.T, c *http.Client, url string, body io.Reader) (status int,
 	return res.StatusCode, string(b)
 }
 
-// The file is read again when the token is refused, and what was asked is asked
-// again, with its whole body, if that can be had.
+// After a rejection, the client rereads the file and retries if it can replay the body.
 func TestATokenThatIsReplaced(t *testing.T) {
 	agent := &knows{token: "first"}
 	url := proctest.Serve(t, agent).URL
@@ -104,7 +103,7 @@ func TestATokenGoesNowhereElse(t *testing.T) {
 	url := proctest.Serve(t, http.RedirectHandler(there, http.StatusTemporaryRedirect)).URL
 	c, _ := showing(t, "secret")
 	_, err := c.Get(url)
-	if err == nil || !strings.Contains(err.Error(), "redirects to "+there) || strings.Contains(err.Error(), "secret") {
+	if err == nil || !strings.Contains(err.Error(), "redirect to "+there) || strings.Contains(err.Error(), "secret") {
 		t.Errorf("got %v", err)
 	}
 	if elsewhere.asked.Load() != 0 {

@@ -1,8 +1,7 @@
-// Package resp is the client's side of Redis' protocol (RESP2), for what
-// go-redis cannot do: it reads large values straight into pooled buffers whose
-// size is not known before, writes large values without copying them, says
-// whether a command that failed can have reached the server, and neither
-// remembers a failed dial nor keeps a goroutine of its own.
+// Package resp is a minimal client for the Redis protocol (RESP2). Unlike go-redis, it
+// reads values of unknown size directly into pooled buffers, writes large values without
+// copying, and reports whether a failed command may have reached the server. It starts no
+// goroutines and does not cache dial errors.
 package resp
 
 import (
@@ -13,16 +12,15 @@ import (
 	"time"
 )
 
-// direct is from where a value is handed to the kernel as it is rather than
-// copied behind the command: below it one copy is cheaper than one more piece.
+// direct is the length from which a value is passed to writev without copying. For shorter
+// values, a copy is cheaper than another buffer.
 const direct = 8 << 10
 
 const (
-	// lead is how much of the first large value goes ahead over TCP, with its
-	// command, in a write of its own. Redis reads 16 KiB, learns the length and
-	// makes room; what follows then goes straight to its place. Measured: 100
-	// KiB in 38 µs instead of 62, 1 MiB in 130 instead of 290, the best of 8 to
-	// 100 KiB; on a unix socket it only costs.
+	// lead is how much of the first large value is sent over TCP in a separate write with its
+	// command. Redis reads 16 KiB, learns the length and allocates, so it can read the rest in
+	// place. This cuts 100 KiB from 62 to 38 µs and 1 MiB from 290 to 130 µs, the best result
+	// for leads of 8 to 100 KiB. It does not help on unix sockets.
 	lead = 24 << 10
 	// maxText bounds a string in the answer to Do, in bytes.
 	maxText = 1 << 20
@@ -30,8 +28,8 @@ const (
 	maxKeptHead = 256 << 10
 )
 
-// Conn is one connection. It is for one goroutine at a time. After an error
-// other than Error it is of no use: close it.
+// Conn is a connection to Redis. It is not safe for concurrent use. Close it after any
+// error that is not an [Error].
 type Conn struct {
 	*Reader
 	nc    net.Conn
@@ -42,7 +40,7 @@ type Conn struct {
 	ahead bool // the first large value begins with a write of its own
 	sent  bool
 
-	// Made once, so that a call allocates none.
+	// These are allocated once, so that calls do not allocate.
 	interrupt func()           // ends a read or write under way
 	peek      func(fd uintptr) // sets quiet: open, and nothing to read
 	quiet     bool
@@ -64,7 +62,7 @@ func Dial(ctx context.Context, network, addr string) (*Conn, error) {
 	return NewConn(nc), nil
 }
 
-// NewConn makes a Conn of a connection.
+// NewConn wraps a network connection.
 func NewConn(nc net.Conn) *Conn {
 	c := &Conn{Reader: NewReader(nc), nc: nc}
 	_, c.ahead = nc.(*net.TCPConn)
@@ -79,17 +77,14 @@ func NewConn(nc net.Conn) *Conn {
 	return c
 }
 
-// Close closes the connection; a read or write under way ends. Any goroutine
-// may call it.
+// Close closes the connection and interrupts pending I/O. Any goroutine may call it.
 func (c *Conn) Close() error { return c.nc.Close() }
 
-// Deadline bounds reads and writes from now on; zero means for ever.
+// Deadline sets the deadline for reads and writes. Zero means none.
 func (c *Conn) Deadline(t time.Time) { c.nc.SetDeadline(t) }
 
-// Within begins an exchange: it bounds reads and writes by ctx and by timeout
-// from now. Call end when
-// they are done; it is false when ctx ended meanwhile, and the connection is of
-// no use then.
+// Within starts an exchange whose I/O is bounded by ctx and timeout. Call end afterwards.
+// If end returns false, ctx has ended and the connection must be closed.
 func (c *Conn) Within(ctx context.Context, timeout time.Duration) (end func() bool) {
 	until := time.Now().Add(timeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(until) {
@@ -121,7 +116,7 @@ func (c *Conn) Command(args ...string) {
 	}
 }
 
-// Begin appends the header of a command of n arguments, its name among them.
+// Begin appends the header of a command with n arguments, including its name.
 func (c *Conn) Begin(n int) { c.header('*', n) }
 
 // Arg appends one argument.
@@ -149,11 +144,11 @@ func (c *Conn) header(kind byte, n int) {
 	c.head = append(c.head, '\r', '\n')
 }
 
-// Unsent is what was appended, as it goes onto the wire, without the large
-// values. It is valid until the next call.
+// Unsent returns the buffered bytes, excluding large values. The result is valid until the
+// next call.
 func (c *Conn) Unsent() []byte { return c.head }
 
-// Flush sends what was appended.
+// Flush sends the buffered commands.
 func (c *Conn) Flush() error {
 	n, err := c.write()
 	if err == nil || n == c.pending() {
@@ -163,9 +158,8 @@ func (c *Conn) Flush() error {
 	return err
 }
 
-// Sent reports whether any Flush since the last Within gave all it had to the
-// kernel: from then on the server may execute it. A command of which a part is
-// missing is never executed.
+// Sent reports whether any Flush since the last Within wrote all its data, so that the
+// server may have executed it. Redis never executes a partial command.
 func (c *Conn) Sent() bool { return c.sent }
 
 func (c *Conn) pending() int64 {
@@ -202,7 +196,7 @@ func (c *Conn) write() (int64, error) {
 	return first + n, err
 }
 
-// forget drops what was sent; callers' values are not kept alive.
+// forget clears the buffer and drops its references to the caller's values.
 func (c *Conn) forget() {
 	clear(c.large)
 	clear(c.out)
@@ -212,8 +206,7 @@ func (c *Conn) forget() {
 	}
 }
 
-// Alive reports whether an idle connection is still open and nothing that was
-// not asked for has come on it.
+// Alive reports whether an idle connection is still open and has no unexpected input.
 func (c *Conn) Alive() bool {
 	if c.r != c.w {
 		return false

@@ -15,11 +15,11 @@ func SplitLogin(login string) (user, password string) {
 	return "", login
 }
 
-// Login authenticates and reads one reply for each of the further commands, in
-// one round trip. Without a password nothing is sent for it.
+// Login authenticates and runs further commands in one round trip. It skips AUTH if the
+// password is empty.
 //
-// Errors: the Error of the first command that the server refuses, beside the
-// replies of the others.
+// If the server rejects a command, Login returns the first [Error] along with the other
+// replies.
 func (c *Conn) Login(password string, then ...[]string) ([]any, error) {
 	if user, secret := SplitLogin(password); user != "" {
 		c.Command("AUTH", user, secret)
@@ -59,8 +59,7 @@ func (c *Conn) Login(password string, then ...[]string) ([]any, error) {
 	return replies, refused
 }
 
-// Map makes a map of a flat list of names and values; what is no string is
-// left out.
+// Map converts a flat list of names and values to a map, skipping non-strings.
 func Map(reply any) map[string]string {
 	list, _ := reply.([]any)
 	m := make(map[string]string, len(list)/2)
@@ -74,7 +73,7 @@ func Map(reply any) map[string]string {
 	return m
 }
 
-// Role reads the answer to ROLE.
+// Role parses the reply to ROLE.
 func Role(reply any) wire.Role {
 	list, _ := reply.([]any)
 	if len(list) == 0 {

@@ -12,19 +12,17 @@ import (
 const (
 	// readBuffer holds many small replies at once; beyond 64 KiB nothing was gained.
 	readBuffer = 64 << 10
-	// headRead is how much is read in search of a header while values are
-	// large: what comes with the header is copied once more, the rest goes
-	// straight to its place.
+	// headRead limits a read for a header while values are large, because any data read with
+	// the header must be copied.
 	headRead = 2 << 10
-	// largeValue is from where a value is read straight into its place.
+	// largeValue is the length from which a value bypasses the read buffer.
 	largeValue = 16 << 10
 
 	maxDepth = 8       // of nested arrays
 	maxArray = 1 << 20 // elements of one array
 )
 
-// ErrProtocol is returned for bytes that are no RESP2. The connection is of no
-// use after it.
+// ErrProtocol is returned for invalid RESP2. The connection must then be closed.
 var ErrProtocol = errors.New("not the Redis protocol")
 
 // Error is an error reply of the server. Its first word is the code.
@@ -52,20 +50,18 @@ type Reader struct {
 	src  io.Reader
 	buf  []byte
 	r, w int // buf[r:w] is unread
-	// large is true while the last value was: then headers are looked for in
-	// small reads.
+	// large is set after a large value. It limits header reads to headRead.
 	large bool
 }
 
-// NewReader makes a reader.
+// NewReader returns a Reader that reads from src.
 func NewReader(src io.Reader) *Reader { return &Reader{src: src} }
 
-// readBuffers are of readers that rest.
+// readBuffers pools the buffers of idle readers.
 var readBuffers = sync.Pool{New: func() any { return new([readBuffer]byte) }}
 
-// Rest lends the reader's memory to others until there is something to read
-// again. Lines that it returned are not valid any more. It does nothing while
-// something is unread.
+// Rest returns the read buffer to the pool until the next read, which invalidates
+// previously returned lines. It does nothing if there is unread data.
 func (r *Reader) Rest() {
 	if r.buf != nil && r.r == r.w {
 		readBuffers.Put((*[readBuffer]byte)(r.buf))
@@ -143,7 +139,7 @@ func (r *Reader) Bulk() (int, error) {
 	case '-':
 		return 0, Error(line[1:])
 	}
-	return 0, fmt.Errorf("%w: %.20q where a string is due", ErrProtocol, line)
+	return 0, fmt.Errorf("%w: %.20q where a string was expected", ErrProtocol, line)
 }
 
 // Array reads the header of an array reply: its length, or -1 for nil.
@@ -158,7 +154,7 @@ func (r *Reader) Array() (int, error) {
 	case '-':
 		return 0, Error(line[1:])
 	}
-	return 0, fmt.Errorf("%w: %.20q where an array is due", ErrProtocol, line)
+	return 0, fmt.Errorf("%w: %.20q where an array was expected", ErrProtocol, line)
 }
 
 // Status reads a reply that must be a status ("OK") and drops it.
@@ -173,10 +169,10 @@ func (r *Reader) Status() error {
 	case '-':
 		return Error(line[1:])
 	}
-	return fmt.Errorf("%w: %.20q where a status is due", ErrProtocol, line)
+	return fmt.Errorf("%w: %.20q where a status was expected", ErrProtocol, line)
 }
 
-// length parses what stands behind '$' or '*'.
+// length parses the number after '$' or '*'.
 func length(line []byte) (int, error) {
 	if len(line) == 3 && line[1] == '-' && line[2] == '1' {
 		return -1, nil
@@ -194,8 +190,8 @@ func length(line []byte) (int, error) {
 	return n, nil
 }
 
-// Read reads a string whose header was read into dst, and its line end. When
-// dst has room for two bytes more, they are overwritten.
+// Read reads the string announced by Bulk into dst and consumes its CRLF. If dst has two
+// bytes of spare capacity, they are overwritten.
 func (r *Reader) Read(dst []byte) error {
 	n := len(dst)
 	r.large = n >= largeValue
@@ -216,7 +212,7 @@ func (r *Reader) Read(dst []byte) error {
 	return checkEnd(dst[n:])
 }
 
-// Skip passes over a string of n bytes whose header was read, and its line end.
+// Skip discards the n bytes announced by Bulk and their CRLF.
 func (r *Reader) Skip(n int) error {
 	r.large = n >= largeValue
 	var passed [largeValue - 1]byte
@@ -258,9 +254,9 @@ func (r *Reader) full(dst []byte) error {
 	}
 }
 
-// Reply reads any reply: string, int64, nil, []any or Error. A string above
-// maxString bytes is ErrProtocol; it is for small answers. An error reply at
-// the top is the error; one inside an array is an element.
+// Reply reads any small reply as a string, int64, nil or []any. A string longer than
+// maxString causes ErrProtocol. An error reply is returned as the error, or as an Error
+// element if it is inside an array.
 func (r *Reader) Reply(maxString int) (any, error) {
 	v, err := r.reply(maxString, 0)
 	if e, failed := v.(Error); failed && err == nil {
@@ -307,7 +303,7 @@ func (r *Reader) text(n int) (any, error) {
 }
 
 func (r *Reader) elements(n, maxString, depth int) (any, error) {
-	// The length is the server's word: it is not allocated in advance.
+	// Do not trust the server's length for the allocation.
 	list := make([]any, 0, min(n, 1024))
 	for range n {
 		v, err := r.reply(maxString, depth)

@@ -12,9 +12,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// consumerLine is the connection of a consumer to its agent; see wire.ConsumePath.
-// Answers come in the order of the requests: one goroutine reads them.
-type consumerLine struct {
+// consumerConn is a consumer's connection to its agent; see wire.ConsumePath. One
+// goroutine reads the responses, which arrive in request order.
+type consumerConn struct {
 	agent *agent
 	conn  io.ReadWriteCloser
 	in    *bufio.Reader
@@ -22,16 +22,16 @@ type consumerLine struct {
 
 	mu      sync.Mutex // held while a request is written
 	waiting chan waiter
-	broken  chan struct{} // closed when nothing is read any more
-	err     error         // why; to be read after broken
+	broken  chan struct{} // closed when the reader exits
+	err     error         // valid after broken is closed
 
-	memory *consumerMemory // nil without
-	closed sync.Once       // each goroutine that finds the line broken closes it
+	memory *consumerMemory // nil without shared memory
+	closed sync.Once       // several goroutines may call close
 }
 
 type waiter struct {
 	result chan consumerResult
-	dead   *time.Timer // ends the connection when no answer comes
+	dead   *time.Timer // closes the connection if no response arrives
 }
 
 type consumerResult struct {
@@ -39,11 +39,11 @@ type consumerResult struct {
 	err    error
 }
 
-// maxAsked bounds the requests that wait for answers.
-const maxAsked = 256
+// maxInFlight bounds the requests that wait for a response.
+const maxInFlight = 256
 
-// dialConsumer connects; the connection lasts as long as ctx at most.
-func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) (*consumerLine, wire.Consuming, error) {
+// dialConsumer opens a connection that lasts at most as long as ctx.
+func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) (*consumerConn, wire.Consuming, error) {
 	var answer wire.Consuming
 	ctx, cancel := context.WithCancel(ctx)
 	late := time.AfterFunc(c.cfg.Timeout, cancel)
@@ -55,7 +55,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 	}
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", wire.ConsumeProtocol)
-	c.made.demand(req)
+	c.written.demand(req)
 	res, err := a.do(req)
 	if err != nil {
 		cancel()
@@ -66,11 +66,11 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 		defer cancel()
 		defer res.Body.Close()
 		if res.StatusCode < http.StatusBadRequest {
-			return nil, answer, wire.Errorf(wire.CodeUnavailable, "%s does not speak with consumers: something in between does not pass Upgrade on", a.addr)
+			return nil, answer, wire.Errorf(wire.CodeUnavailable, "%s did not upgrade the connection: check that proxies forward the Upgrade header", a.addr)
 		}
 		return nil, answer, refusal(a, res)
 	}
-	l := &consumerLine{agent: a, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxAsked), broken: make(chan struct{})}
+	l := &consumerConn{agent: a, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{})}
 	l.memory, hello.Memory = openConsumerMemory(ctx, c, a)
 	if err := l.hello(hello, &answer); err != nil {
 		l.memory.release()
@@ -85,7 +85,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 	return l, answer, nil
 }
 
-func (l *consumerLine) hello(hello wire.Consume, answer *wire.Consuming) error {
+func (l *consumerConn) hello(hello wire.Consume, answer *wire.Consuming) error {
 	if err := l.write(hello); err != nil {
 		return err
 	}
@@ -98,10 +98,10 @@ func (l *consumerLine) hello(hello wire.Consume, answer *wire.Consuming) error {
 	return nil
 }
 
-func (l *consumerLine) write(v any) error {
+func (l *consumerConn) write(v any) error {
 	line, err := json.Marshal(v)
 	if err != nil {
-		return wire.Errorf(wire.CodeInvalidArgument, "the request is no JSON: %v", err)
+		return wire.Errorf(wire.CodeInvalidArgument, "cannot encode the request as JSON: %v", err)
 	}
 	if _, err := l.conn.Write(append(line, '\n')); err != nil {
 		return &transportError{addr: l.agent.addr, err: err, sent: true}
@@ -109,7 +109,7 @@ func (l *consumerLine) write(v any) error {
 	return nil
 }
 
-func (l *consumerLine) line(into any) error {
+func (l *consumerConn) line(into any) error {
 	line, err := l.in.ReadBytes('\n')
 	if err != nil {
 		return &transportError{addr: l.agent.addr, err: err, sent: true}
@@ -121,7 +121,7 @@ func (l *consumerLine) line(into any) error {
 }
 
 // receive reads answers until the connection ends.
-func (l *consumerLine) receive() {
+func (l *consumerConn) receive() {
 	defer close(l.broken)
 	defer l.conn.Close()
 	for {
@@ -135,16 +135,16 @@ func (l *consumerLine) receive() {
 			w.dead.Stop()
 			w.result <- consumerResult{frames, refused}
 		default:
-			l.err = &transportError{addr: l.agent.addr, err: errUnasked, sent: true}
+			l.err = &transportError{addr: l.agent.addr, err: errUnsolicited, sent: true}
 			return
 		}
 	}
 }
 
-var errUnasked = wire.Errorf(wire.CodeInternal, "the agent answered what was not asked")
+var errUnsolicited = wire.Errorf(wire.CodeInternal, "unsolicited response from the agent")
 
 // answer reads one answer with its frames.
-func (l *consumerLine) answer() (frames []*Frame, refused, err error) {
+func (l *consumerConn) answer() (frames []*Frame, refused, err error) {
 	var a wire.ConsumeAnswer
 	if err := l.line(&a); err != nil {
 		return nil, nil, err
@@ -155,7 +155,7 @@ func (l *consumerLine) answer() (frames []*Frame, refused, err error) {
 	frames = make([]*Frame, len(a.Frames))
 	for i, f := range a.Frames {
 		if f.Length < 0 || f.Length > wire.MaxFrame {
-			return nil, nil, &transportError{addr: l.agent.addr, err: wire.Errorf(wire.CodeInternal, "a frame of %d bytes", f.Length), sent: true}
+			return nil, nil, &transportError{addr: l.agent.addr, err: wire.Errorf(wire.CodeInternal, "invalid frame length %d", f.Length), sent: true}
 		}
 		if frames[i], err = l.frame(f); err != nil {
 			return nil, nil, &transportError{addr: l.agent.addr, err: err, sent: true}
@@ -165,7 +165,7 @@ func (l *consumerLine) answer() (frames []*Frame, refused, err error) {
 }
 
 // frame reads the data of a frame, or finds it in shared memory.
-func (l *consumerLine) frame(f wire.ConsumedFrame) (*Frame, error) {
+func (l *consumerConn) frame(f wire.ConsumedFrame) (*Frame, error) {
 	if f.Memory != nil {
 		return l.memory.frame(f)
 	}
@@ -174,9 +174,9 @@ func (l *consumerLine) frame(f wire.ConsumedFrame) (*Frame, error) {
 	return &Frame{ConsumedFrame: f, Data: data}, err
 }
 
-// ask sends a request and returns its answer. When ctx ends first the agent is told,
-// and what it has given meanwhile is returned.
-func (l *consumerLine) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
+// ask sends a request and returns its response. If ctx ends first, it interrupts the
+// agent's wait and returns any frames that were already delivered.
+func (l *consumerConn) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
 	w, err := l.send(r)
 	if err != nil {
 		return nil, err
@@ -195,18 +195,18 @@ func (l *consumerLine) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 			}
 		case <-ended:
 			ended = nil
-			if _, err := l.send(wire.ConsumeRequest{}); err != nil { // ends the wait of the one before
+			if _, err := l.send(wire.ConsumeRequest{}); err != nil { // interrupts the previous request
 				return nil, err
 			}
 		}
 	}
 }
 
-func (l *consumerLine) send(r wire.ConsumeRequest) (waiter, error) {
+func (l *consumerConn) send(r wire.ConsumeRequest) (waiter, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	patient := longestWait + time.Duration(r.Linger)*time.Millisecond + contactTimeout*5
-	w := waiter{result: make(chan consumerResult, 1), dead: time.AfterFunc(patient, func() { l.conn.Close() })}
+	timeout := longestWait + time.Duration(r.Linger)*time.Millisecond + contactTimeout*5
+	w := waiter{result: make(chan consumerResult, 1), dead: time.AfterFunc(timeout, func() { l.conn.Close() })}
 	select {
 	case l.waiting <- w:
 	case <-l.broken:
@@ -219,7 +219,7 @@ func (l *consumerLine) send(r wire.ConsumeRequest) (waiter, error) {
 	return w, nil
 }
 
-func (l *consumerLine) close() {
+func (l *consumerConn) close() {
 	l.conn.Close()
 	l.read.Wait()
 	l.closed.Do(l.memory.release)
