@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -134,13 +135,19 @@ func TestARemovedClusterIsLeftAtOnce(t *testing.T) {
 	gone := p.addCluster(t, "gone", 1)
 	p.addCluster(t, "next", 1)
 	p.write(cam, "tag-a", "gone", "")
-	db := p.open(t)
+	// Retries outlast the context, so only the removal can make the write succeed.
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	db, err := client.Open(ctx, client.Config{Addrs: []string{p.URL}, RetryFor: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
 	mustPut(t, db, 1, map[string][]byte{"8x8": nil})
 	gone.Servers[0].Kill()
-	begin := time.Now()
 	put := make(chan error, 1)
 	go func() {
-		_, err := db.PutFrame(t.Context(), frame(2), map[string][]byte{"8x8": []byte("x")}, frames.PutOptions{})
+		_, err := db.PutFrame(ctx, frame(2), map[string][]byte{"8x8": []byte("x")}, frames.PutOptions{})
 		put <- err
 	}()
 	p.write(cam, "tag-a", "next", "")
@@ -149,9 +156,6 @@ func TestARemovedClusterIsLeftAtOnce(t *testing.T) {
 		t.Errorf("PutFrame: %v", err)
 	}
 	want(t, "the frame", read(t, db, frame(2).Data("8x8")), []string{"x"})
-	if took := time.Since(begin); took > 30*time.Second {
-		t.Errorf("took %v: it waited for the dead master", took)
-	}
 }
 
 func TestKnownRoutesServeOnWithoutAnAgent(t *testing.T) {

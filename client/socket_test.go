@@ -33,7 +33,7 @@ func TestABodyInMemoryIsSentAsItIs(t *testing.T) {
 	})}
 	go server.Serve(l)
 	defer server.Close()
-	a := socketAgent(path, nil)
+	a := new(agents).socketAgent(path)
 	defer a.http.CloseIdleConnections()
 	want := bytes.Repeat([]byte("0123456789"), 200_000)
 	for range 2 {
