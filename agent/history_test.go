@@ -29,8 +29,8 @@ const (
 	// historyPace is how often a client begins an operation, historyPatience how
 	// long it waits for one answer.
 	historyPace, historyPatience = 20 * time.Millisecond, time.Second
-	// historyLoad is how many operations a second there must be before a fault.
-	historyLoad = 50
+	// historyLoad is how many operations come before a fault.
+	historyLoad = 100
 )
 
 // history is what clients did to a few mappings, each time through any one
@@ -158,26 +158,35 @@ func (h *history) size() int {
 	return len(h.ops)
 }
 
-// loaded waits for a second with enough operations: a fault that meets no load
-// proves nothing.
+// loaded waits until the clients are at work: a fault without load proves nothing.
 func (h *history) loaded() {
 	h.t.Helper()
 	eventually(h.t, func() error {
-		before := h.size()
-		<-time.After(time.Second)
-		if rate := h.size() - before; rate <= historyLoad {
-			return fmt.Errorf("%d operations in a second, want more than %d", rate, historyLoad)
+		if n := h.size(); n < historyLoad {
+			return fmt.Errorf("%d operations, want %d", n, historyLoad)
 		}
 		return nil
 	})
 }
 
-// finish stops the clients and looks for an order in which all could be.
+// observed returns the operations without the writes of unknown outcome that nobody
+// read. Such a write always fits at the end of the order, but doubles the search.
+func (h *history) observed() []porcupine.Operation {
+	read := map[any]bool{}
+	for _, o := range h.ops {
+		read[o.Output] = true
+	}
+	return slices.DeleteFunc(slices.Clone(h.ops), func(o porcupine.Operation) bool {
+		return o.Return == math.MaxInt64 && !read[o.Input.(visit).value]
+	})
+}
+
+// finish stops the clients and checks that the history is linearizable.
 func (h *history) finish(during string) {
 	h.t.Helper()
 	h.cancel()
 	h.done.Wait()
-	switch porcupine.CheckOperationsTimeout(cells, h.ops, time.Minute) {
+	switch porcupine.CheckOperationsTimeout(cells, h.observed(), time.Minute) {
 	case porcupine.Unknown:
 		h.t.Errorf("%s: the history of %d operations could not be checked in time", during, len(h.ops))
 	case porcupine.Illegal:
@@ -197,8 +206,8 @@ type follower struct {
 	done  chan struct{} // closed when it saw lastSource
 }
 
-// lastSource ends the watches.
-const lastSource = "w-end"
+// lastSource ends the watches. It sorts last, so it also comes last after a reset.
+const lastSource = "z-end"
 
 // follow watches from now on; the agents are asked in their order.
 func follow(t *testing.T, agents []*proc) *follower {

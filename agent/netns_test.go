@@ -198,12 +198,13 @@ func newWriters(t *testing.T, agents []*proc) *writers {
 func (w *writers) write(ctx context.Context, n int) {
 	for i := 0; ctx.Err() == nil; i++ {
 		source := wire.SourceID(fmt.Sprintf("w%d-%d", n, i))
-		_, err := w.client.CreateMapping(ctx, source, wire.CreateMapping{NodeTag: "node-1"})
+		// stop lets the call finish: a cancelled one could be applied after lastSource.
+		_, err := w.client.CreateMapping(context.WithoutCancel(ctx), source, wire.CreateMapping{NodeTag: "node-1"})
 		w.mu.Lock()
 		switch {
 		case err == nil:
 			w.acked = append(w.acked, source)
-		case ctx.Err() == nil && !errors.Is(err, wire.ErrOutcomeUnknown):
+		case !errors.Is(err, wire.ErrOutcomeUnknown):
 			w.wrong = append(w.wrong, fmt.Errorf("%s: %w", source, err))
 		}
 		w.mu.Unlock()
