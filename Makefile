@@ -63,7 +63,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 test: setup ## Set up and run all tests with the race detector
 	@deploy/dev/setup-browser.sh
 	@go run ./internal/testkit/s3test/prepare
-	go test -race -timeout 20m ./...
+	deploy/dev/summarize.sh go test -race -timeout 20m ./...
 	@$(MAKE) --no-print-directory python
 
 .PHONY: test-short
@@ -77,7 +77,7 @@ python: setup ## Test the Python package alone, with the oldest and the newest P
 
 .PHONY: e2e
 e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (root; E2E_ARGS="-v -run TestScale")
-	@deploy/e2e/run.sh $(E2E_ARGS)
+	@deploy/dev/summarize.sh deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint
 lint: ## Check formatting, go.mod, vet, staticcheck; ruff and mypy for Python
