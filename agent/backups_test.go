@@ -140,7 +140,7 @@ func TestOneBackupOfEachInstant(t *testing.T) {
 
 // lastLine asks for what takes long. It calls heard at each line, and gives the
 // last one.
-func (p *proc) lastLine(path, body string, heard func()) (map[string]any, error) {
+func (p *proc) lastLine(path, body string, heard func(map[string]any)) (map[string]any, error) {
 	p.t.Helper()
 	res, err := p.http().Post("http://"+p.addr+path, "application/json", strings.NewReader(body))
 	if err != nil {
@@ -155,7 +155,7 @@ func (p *proc) lastLine(path, body string, heard func()) (map[string]any, error)
 			return nil, err
 		}
 		if heard != nil {
-			heard()
+			heard(line)
 		}
 	}
 	return line, lines.Err()
@@ -208,7 +208,11 @@ func TestAgentKilledInABackup(t *testing.T) {
 		}
 	})
 	const create = `{"target": "s3", "name": "first"}`
-	line, err := p.lastLine("/v1/framedbs/mem-redis-node-0/backups", create, sync.OnceFunc(func() { p.cmd.Process.Kill() }))
+	line, err := p.lastLine("/v1/framedbs/mem-redis-node-0/backups", create, func(line map[string]any) {
+		if progress, _ := line["progress"].(map[string]any); progress["objects"] != 0.0 {
+			p.cmd.Process.Kill()
+		}
+	})
 	if err == nil && line["result"] != nil {
 		t.Fatalf("it ended: %v", line)
 	}

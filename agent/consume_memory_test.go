@@ -49,8 +49,12 @@ func TestConsumersShareTheNodesMemory(t *testing.T) {
 		return served, filled
 	}
 	eventually(t, func() error { // the first frames are copied: memory has to be made
-		if served, filled := both(); served < 20 || filled != served/2 {
-			return fmt.Errorf("%d frames were served, %d read from Redis", served, filled)
+		servedBefore, filledBefore := both()
+		for range 9 {
+			both()
+		}
+		if served, filled := both(); served-servedBefore != 20 || filled-filledBefore != 10 {
+			return fmt.Errorf("10 frames were served %d times and read from Redis %d times", served-servedBefore, filled-filledBefore)
 		}
 		return nil
 	})

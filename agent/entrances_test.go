@@ -101,7 +101,7 @@ func TestEveryEntranceGivesTheSame(t *testing.T) {
 			if in.settled != nil && err == nil {
 				eventually(t, func() error {
 					done := false
-					if done, err = in.settled(source, s); !done {
+					if done, err = in.settled(source, s); !done || fails && err == nil { // the failure is reported a moment later
 						return fmt.Errorf("%s by %s is not taken yet", s.name, in.name)
 					}
 					return nil
@@ -259,8 +259,7 @@ func fetched(t *testing.T, c *client.Client, rdb *redis.Client) []entrance {
 			return os.WriteFile(filepath.Join(dir, s.name), s.data, 0o600)
 		}, settled: func(source wire.SourceID, s sample) (bool, error) {
 			_, err := os.Stat(filepath.Join(in, string(source), s.name))
-			why := failed(source) // a moment after the file is put aside
-			return os.IsNotExist(err) && (why != nil || !s.failure), why
+			return os.IsNotExist(err), failed(source)
 		}},
 		{name: "queue", one: true, bring: func(source wire.SourceID, s sample) error {
 			set(t.Context(), source, wire.IngestionSpec{Queue: &wire.IngestQueue{Kind: wire.QueueList, Cluster: "c", Key: "q-" + string(source)}})

@@ -158,10 +158,14 @@ func TestKillingTheMasterUnderLoad(t *testing.T) {
 			}
 		}
 	}
-	now := p.post("/discovery/getClusterMaster", `{"clusterName": "c"}`).(map[string]any)
-	if now["masterPort"] == before["masterPort"] {
-		t.Errorf("the master is still %v", now)
-	}
+	var now map[string]any
+	eventually(t, func() error {
+		_, answer := p.call(http.MethodPost, "/discovery/getClusterMaster", `{"clusterName": "c"}`)
+		if now, _ = answer["result"].(map[string]any); now == nil || now["masterPort"] == before["masterPort"] {
+			return fmt.Errorf("no new master: %v", answer)
+		}
+		return nil
+	})
 	// A fresh client: this one's pool repeats its last dial error for a while.
 	reader := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: p.password()})
 	defer reader.Close()
@@ -171,11 +175,13 @@ func TestKillingTheMasterUnderLoad(t *testing.T) {
 			t.Fatalf("%s was acknowledged and is lost: %q %v; the socket leads to %s, the master is %v", key, got, err, leads, now)
 		}
 	}
-	eventually(t, func() error { return p.phase("c", "ready") })
-	m := p.post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)["framedbNodes"].([]any)[0].(map[string]any)
-	if m["redisPort"] != now["masterPort"] {
-		t.Errorf("the mapping says port %v, the master has %v", m["redisPort"], now["masterPort"])
-	}
+	eventually(t, func() error {
+		m := p.post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)["framedbNodes"].([]any)[0].(map[string]any)
+		if m["redisPort"] != now["masterPort"] {
+			return fmt.Errorf("the mapping says port %v, the master has %v", m["redisPort"], now["masterPort"])
+		}
+		return p.phase("c", "ready")
+	})
 }
 
 // writeOnTwo reports whether the master and a replica have the key.

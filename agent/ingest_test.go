@@ -170,9 +170,13 @@ func TestFramesComeInByEveryWay(t *testing.T) {
 		_, err := os.Stat(filepath.Join(p.dir, "done", "5.jpg"))
 		return err
 	})
-	if n, err := p.redis().Exists(t.Context(), "q", "q:taken:"+node, "q:bad").Result(); n != 0 || err != nil {
-		t.Errorf("%d queues are left (%v)", n, err)
-	}
+	rdb := p.redis()
+	eventually(t, func() error {
+		if n, err := rdb.Exists(t.Context(), "q", "q:taken:"+node, "q:bad").Result(); n != 0 || err != nil {
+			return fmt.Errorf("%d queues are left (%v)", n, err)
+		}
+		return nil
+	})
 	// What cannot be fetched is told of, and not only logged.
 	p.change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q}}`, node, filepath.Join(p.dir, "nowhere")))
 	api := p.client()

@@ -62,10 +62,11 @@ func (p *proc) diskReady(id, password string) sqlstore.Server {
 
 func withObjects(t *testing.T, s sqlstore.Server, do func(*objects.Store)) {
 	t.Helper()
-	backend, err := sqlstore.OpenServer(t.Context(), s, sqlstore.Config{PoolSize: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	var backend *sqlstore.Backend
+	eventually(t, func() (err error) { // the status may lag behind a restart of the server
+		backend, err = sqlstore.OpenServer(t.Context(), s, sqlstore.Config{PoolSize: 1})
+		return err
+	})
 	defer backend.Close()
 	do(objects.New(backend))
 }
