@@ -62,7 +62,6 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 .PHONY: test
 test: setup ## Set up and run all tests with the race detector
 	@deploy/dev/setup-browser.sh
-	@go run ./internal/testkit/s3test/prepare
 	deploy/dev/summarize.sh go test -race -timeout 20m ./...
 	@$(MAKE) --no-print-directory python
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -151,9 +150,9 @@ func TestBackUpAndRestore(t *testing.T) {
 	if list = decoded[[]wire.Backup](t, a.get(backupsOfDisk+"?target=s3")); len(list) != 1 {
 		t.Errorf("one was deleted, and the list is %+v", list)
 	}
-	for _, file := range a.s3.Files("backups", "/data/") {
-		if data, err := os.ReadFile(file); err == nil && string(data) == "three" {
-			os.WriteFile(file, []byte("thrEe"), 0o600)
+	for _, key := range a.s3.Keys("backups", "/data/") {
+		if string(a.s3.Read("backups", key)) == "three" {
+			a.s3.Write("backups", key, []byte("thrEe"))
 		}
 	}
 	a.post(verify, `{"target":"s3"}`).refused(t, wire.CodeCorrupt, "")
@@ -164,7 +163,7 @@ func TestBackupsThatAreRefused(t *testing.T) {
 	a := newBackedUp(t)
 	a.put("disk", "a", "one")
 	result200[wire.BackupReport](t, a.post(backupsOfDisk, `{"target":"s3","name":"first"}`))
-	files := a.s3.Files("backups", "")
+	keys := a.s3.Keys("backups", "")
 	const bad = wire.CodeInvalidArgument
 	long := strings.Repeat("a", 101)
 	a.refuses(t, []refusal{
@@ -194,12 +193,12 @@ func TestBackupsThatAreRefused(t *testing.T) {
 		{"DELETE " + backupsOfDisk + `/first`, wire.CodeMissingField, "target"},
 		{`PATCH /v1/storage/disk {"backup":{"schedule":"@daily","target":"nowhere"}}`, bad, "backup.target"},
 	})
-	if made := a.s3.Files("backups", "nobody"); len(made) > 0 {
+	if made := a.s3.Keys("backups", "nobody"); len(made) > 0 {
 		t.Errorf("a refused request made %v", made)
 	}
-	for _, file := range files {
-		if _, err := os.Stat(file); err != nil {
-			t.Errorf("a refused request took something away: %v", err)
+	for _, key := range keys {
+		if len(a.s3.Keys("backups", key)) == 0 {
+			t.Errorf("a refused request deleted %s", key)
 		}
 	}
 	a.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {

@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// TestChangedMeanwhile: objects that are replaced and deleted all the time are
-// in the backup with one whole version that was there, or not at all.
+// An object that is constantly replaced and deleted is backed up in one complete version,
+// or not at all.
 func TestChangedMeanwhile(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -46,8 +46,8 @@ func TestChangedMeanwhile(t *testing.T) {
 	}
 }
 
-// changeWhile runs f while writers replace and delete objects, small and in
-// pieces, and one stays.
+// changeWhile runs f while writers replace and delete small and large objects. One object
+// stays unchanged.
 func changeWhile(t *testing.T, store *objects.Store, f func(version func(objects.Key, []byte) bool)) {
 	t.Helper()
 	var stop atomic.Bool
@@ -70,7 +70,7 @@ func changeWhile(t *testing.T, store *objects.Store, f func(version func(objects
 					t.Errorf("writer: %v", err)
 					return
 				}
-				<-time.After(pauseOf(key)) // the load, not a wait for something
+				<-time.After(pauseOf(key)) // paces the load
 			}
 		})
 	}
@@ -116,8 +116,8 @@ func listed(t *testing.T, store *objects.Store) []objects.Info {
 	}
 }
 
-// TestTwoRunners: two agents run one instant at one time; there is one backup
-// of it, complete, and both hear of it.
+// Two agents that run the same instant concurrently produce one complete backup, and both
+// report it.
 func TestTwoRunners(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -147,7 +147,7 @@ func TestTwoRunners(t *testing.T) {
 	verify(t, repo, "nightly.20261130t030000z")
 }
 
-// TestRun: instants of a job, its retention, and what it leaves alone.
+// TestRun checks a job's instants and its retention, which must spare other backups.
 func TestRun(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -174,7 +174,7 @@ func TestRun(t *testing.T) {
 	if got := fmt.Sprint(names(t, repo)); got != want {
 		t.Errorf("backups: %s", got)
 	}
-	// A retry of one that is there, and of one that later ones have replaced.
+	// Retry an existing backup, and one that later backups have replaced.
 	for _, day := range []int{4, 3, 0} {
 		if report := run(day, 2); !report.Repeated {
 			t.Errorf("day %d again: %+v", day, report)

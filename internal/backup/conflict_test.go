@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// TestConflictAtTheHead: S3 answers the last step with 409, by which it asks to
-// try again. No other backup is there, so that this one must not be dropped.
+// A 409 for the head only asks for a retry. No other backup exists, so this one must
+// succeed.
 func TestConflictAtTheHead(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)

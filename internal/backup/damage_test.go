@@ -2,7 +2,6 @@ package backup_test
 
 import (
 	"bytes"
-	"os"
 	"strings"
 	"testing"
 
@@ -11,8 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// TestWrongBytes: bytes that S3 does not give as they were stored are restored
-// nowhere, and the error names the object.
+// Bytes that S3 returns damaged are never restored, and the error names the object.
 func TestWrongBytes(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -22,19 +20,19 @@ func TestWrongBytes(t *testing.T) {
 	put(t, store, "good", []byte("good"), objects.PutOptions{})
 	make1(t, repo, store, "one")
 	sum := objects.SumOf(content("bad", backup.PieceSize+1000)[backup.PieceSize:]).String()
-	second := s3.Files(bucket, sum[:2]+"/"+sum[2:])
+	second := s3.Keys(bucket, sum[:2]+"/"+sum[2:])
 	if len(second) != 1 {
 		t.Fatalf("pieces: %v", second)
 	}
-	whole, err := os.ReadFile(second[0])
-	if err != nil || len(whole) != 1000 {
-		t.Fatalf("%d bytes, %v", len(whole), err)
+	whole := s3.Read(bucket, second[0])
+	if len(whole) != 1000 {
+		t.Fatalf("%d bytes", len(whole))
 	}
 	for what, damage := range map[string]func(){
-		"a wrong byte": func() { flip(t, second[0], 500) },
-		"cut":          func() { os.WriteFile(second[0], whole[:999], 0o600) },
-		"longer":       func() { os.WriteFile(second[0], append(bytes.Clone(whole), 0), 0o600) },
-		"gone":         func() { os.Remove(second[0]) },
+		"a wrong byte": func() { flip(s3, second[0], 500) },
+		"cut":          func() { s3.Write(bucket, second[0], whole[:999]) },
+		"longer":       func() { s3.Write(bucket, second[0], append(bytes.Clone(whole), 0)) },
+		"gone":         func() { s3.Remove(bucket, second[0]) },
 	} {
 		damage()
 		to, _ := newRedis(t)
@@ -53,9 +51,7 @@ func TestWrongBytes(t *testing.T) {
 		if got, err := repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{Selection: backup.Selection{Keys: []objects.Key{"good"}}}); err != nil || got.Objects+got.Same != 1 {
 			t.Errorf("%s, the other object: %+v, %v", what, got, err)
 		}
-		if err := os.WriteFile(second[0], whole, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		s3.Write(bucket, second[0], whole)
 	}
 }
 
@@ -69,17 +65,15 @@ func TestCutPiece(t *testing.T) {
 	put(t, store, "o", content("o", 1000), objects.PutOptions{})
 	make1(t, repo, store, "one")
 	sum := objects.SumOf(content("o", 1000)).String()
-	if err := os.Truncate(s3.Files(bucket, sum[:2]+"/"+sum[2:])[0], 999); err != nil {
-		t.Fatal(err)
-	}
+	piece := s3.Keys(bucket, sum[:2]+"/"+sum[2:])[0]
+	s3.Write(bucket, piece, s3.Read(bucket, piece)[:999])
 	if report := make1(t, repo, store, "two"); report.Sent != 1000 {
 		t.Errorf("%+v", report)
 	}
 	verify(t, repo, "two")
 }
 
-// TestWrongManifest: a manifest that is damaged anywhere is never taken for
-// one, and a sweep drops nothing then.
+// Damage anywhere in a manifest is detected, and a sweep then deletes nothing.
 func TestWrongManifest(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -88,32 +82,29 @@ func TestWrongManifest(t *testing.T) {
 	to, _ := newRedis(t)
 	put(t, store, "o", []byte("some bytes"), objects.PutOptions{})
 	make1(t, repo, store, "one")
-	head := s3.Files(bucket, "/backups/one")[0]
-	text, err := os.ReadFile(head)
-	if err != nil {
-		t.Fatal(err)
-	}
+	head := s3.Keys(bucket, "/backups/one")[0]
+	text := s3.Read(bucket, head)
 	for at := 0; at < len(text); at += 7 {
-		flip(t, head, at)
+		flip(s3, head, at)
 		_, err := repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{})
 		wantCode(t, "a wrong head", err, wire.CodeCorrupt, "")
-		flip(t, head, at)
+		flip(s3, head, at)
 	}
-	flip(t, head, len(text)/2)
+	flip(s3, head, len(text)/2)
 	if all, err := repo.List(t.Context(), source); err != nil || len(all) != 1 || all[0].Damaged == "" {
 		t.Errorf("list: %+v, %v", all, err)
 	}
-	_, err = repo.SweepAfter(t.Context(), source, 0, 0)
+	_, err := repo.SweepAfter(t.Context(), source, 0, 0)
 	wantCode(t, "sweep", err, wire.CodeCorrupt, "")
-	flip(t, head, len(text)/2)
+	flip(s3, head, len(text)/2)
 
 	var body string // the piece that is not the object's
-	for _, f := range s3.Files(bucket, "/data/") {
-		if data, _ := os.ReadFile(f); string(data) != "some bytes" {
+	for _, f := range s3.Keys(bucket, "/data/") {
+		if string(s3.Read(bucket, f)) != "some bytes" {
 			body = f
 		}
 	}
-	flip(t, body, 20)
+	flip(s3, body, 20)
 	_, err = repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{})
 	wantCode(t, "a wrong body", err, wire.CodeCorrupt, "")
 	_, err = repo.SweepAfter(t.Context(), source, 0, 0)
@@ -127,13 +118,12 @@ func TestWrongManifest(t *testing.T) {
 			t.Errorf("sweep: %v", err)
 		}
 	}
-	if left := s3.Files(bucket, "/data/"); len(left) != 0 {
+	if left := s3.Keys(bucket, "/data/"); len(left) != 0 {
 		t.Errorf("left: %v", left)
 	}
 }
 
-// TestDamagedSource: an object that its FrameDB cannot read fails the backup,
-// or is left out when that was asked for.
+// An unreadable object fails the backup, unless SkipDamaged is set.
 func TestDamagedSource(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)

@@ -13,11 +13,11 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// TestTargets: what is wrong with a target is told by code and field, in every
-// call, and no secret is in it.
+// Every call reports a bad target with a code and a field, and without secrets.
 func TestTargets(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -33,6 +33,8 @@ func TestTargets(t *testing.T) {
 	}
 	const secret = "not-the-secret-key"
 	wrong := file("wrong", secret)
+	closed := proctest.Listen(t)
+	closed.Close()
 	for _, c := range []struct {
 		what  string
 		wrong func(*backup.Target)
@@ -45,7 +47,7 @@ func TestTargets(t *testing.T) {
 		{"empty key file", func(t *backup.Target) { t.AccessKeyFile = file("empty", " \n") }, wire.CodeInvalidArgument, "access_key_file"},
 		{"two words", func(t *backup.Target) { t.SecretKeyFile = file("two", secret+" "+secret) }, wire.CodeInvalidArgument, "secret_key_file"},
 		{"bucket", func(t *backup.Target) { t.Bucket = "no-such-bucket" }, wire.CodeNotFound, "bucket"},
-		{"endpoint", func(t *backup.Target) { t.Endpoint = "127.0.0.1:1" }, wire.CodeUnavailable, "endpoint"},
+		{"endpoint", func(t *backup.Target) { t.Endpoint = closed.Addr().String() }, wire.CodeUnavailable, "endpoint"},
 		{"region", func(t *backup.Target) { t.Region = "eu-west-9" }, wire.CodeInvalidArgument, "region"},
 		{"TLS", func(t *backup.Target) { t.Insecure = false }, wire.CodeUnavailable, "endpoint"},
 	} {
@@ -67,7 +69,7 @@ func TestTargets(t *testing.T) {
 				return err
 			},
 		}
-		if c.what == "endpoint" || c.what == "TLS" { // tried again and again: one is enough
+		if c.what == "endpoint" || c.what == "TLS" { // retries make these slow
 			calls = map[string]func() error{"check": calls["check"]}
 		}
 		for call, f := range calls {
@@ -81,7 +83,7 @@ func TestTargets(t *testing.T) {
 	if err := open(t, target(s3)).Check(t.Context()); err != nil {
 		t.Errorf("check of a good target: %v", err)
 	}
-	if left := s3.Files(bucket, "/"); len(left) != 0 {
+	if left := s3.Keys(bucket, ""); len(left) != 0 {
 		t.Errorf("left in the bucket: %v", left)
 	}
 }
@@ -126,7 +128,7 @@ func TestNoConditions(t *testing.T) {
 	}
 }
 
-// TestMetrics counts ends by code, and bytes.
+// TestMetrics checks the counts of results and bytes.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -191,8 +193,8 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// TestFaults: what S3 answers in the middle of a backup has its code, and the
-// backup goes on where it was when S3 is well again.
+// An S3 error during a backup gets the right code, and the next attempt resumes the
+// backup.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -205,7 +207,7 @@ func TestFaults(t *testing.T) {
 		s3      string
 		code    wire.Code
 		field   string
-		retried bool // by the S3 client: the fault passes
+		retried bool // the fault is transient
 	}{
 		{http.StatusInsufficientStorage, "InsufficientStorage", wire.CodeDiskFull, "endpoint", false},
 		{http.StatusForbidden, "QuotaExceeded", wire.CodeDiskFull, "bucket", false},
@@ -237,7 +239,8 @@ func TestFaults(t *testing.T) {
 			s3test.Refuse(w, c.status, c.s3, "injected")
 			return true
 		})
-		report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: name})
+		// One transfer at a time, or the fault could cancel one of the first nine.
+		report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: name, Parallel: 1})
 		if c.retried {
 			if err != nil || report.Objects != 20 {
 				t.Errorf("%s: %+v, %v", c.s3, report, err)
@@ -254,7 +257,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestLostHead: the answer to the last step is lost, and the backup is ours.
+// A backup succeeds even if the response to writing its head is lost.
 func TestLostHead(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -268,7 +271,7 @@ func TestLostHead(t *testing.T) {
 	proxy.Fail(func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/backups/one") && !lost.Swap(true) {
 			proxy.Pass(r)
-			if len(s3.Files(bucket, "/backups/one")) != 1 {
+			if len(s3.Keys(bucket, "/backups/one")) != 1 {
 				t.Error("the head did not arrive: the test tests nothing")
 			}
 			panic(http.ErrAbortHandler)
@@ -286,7 +289,7 @@ func TestLostHead(t *testing.T) {
 
 func TestBadArguments(t *testing.T) {
 	t.Parallel()
-	repo := open(t, backup.Target{Name: "t", Endpoint: "127.0.0.1:1", Bucket: "bbb", AccessKeyFile: "a", SecretKeyFile: "s"})
+	repo := open(t, backup.Target{Name: "t", Endpoint: startS3(t).Endpoint, Bucket: "bbb", AccessKeyFile: "a", SecretKeyFile: "s"})
 	for _, c := range []struct {
 		id    wire.FrameDBID
 		opts  backup.Options

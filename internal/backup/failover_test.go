@@ -18,7 +18,7 @@ import (
 // moving is a master that another server replaces after some calls.
 type moving struct {
 	first, then *redis.Client
-	calls       atomic.Int64 // that still go to the first
+	calls       atomic.Int64 // calls left before the switch
 }
 
 func (m *moving) Redis(context.Context) (*redis.Client, error) {
@@ -28,9 +28,7 @@ func (m *moving) Redis(context.Context) (*redis.Client, error) {
 	return m.then, nil
 }
 
-// TestBackupAcrossAFailover: the new master has all objects, and the backup, too,
-// wherever it was when the old one went. What only the old one had was lost, not
-// deleted: the backup is of the new one.
+// Whenever the failover happens, the backup contains exactly the new master's objects.
 func TestBackupAcrossAFailover(t *testing.T) {
 	t.Parallel()
 	const many = 1100 // more than a page

@@ -12,8 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// TestGuardGap: a run that read no marks for too long is spoiled, whatever it
-// finds, and stays so.
+// A run that has not read the marks for too long is spoiled for good.
 func TestGuardGap(t *testing.T) {
 	t.Parallel()
 	s3 := s3test.Start(t)
@@ -42,7 +41,7 @@ func TestGuardGap(t *testing.T) {
 	}
 }
 
-// TestTranslate: what S3 servers answer, other than those of the tests, too.
+// TestTranslate covers the error responses of various S3 servers.
 func TestTranslate(t *testing.T) {
 	b := &bucket{name: "b"}
 	for _, c := range []struct {
@@ -57,7 +56,7 @@ func TestTranslate(t *testing.T) {
 		{403, "SomethingNew", wire.CodeForbidden, "access_key_file"},
 		{404, "NoSuchKey", wire.CodeNotFound, ""},
 		{404, "NoSuchBucket", wire.CodeNotFound, "bucket"},
-		{404, "SomethingNew", wire.CodeInvalidArgument, "endpoint"}, // not: it is not there
+		{404, "SomethingNew", wire.CodeInvalidArgument, "endpoint"}, // must not mean that the key is missing
 		{409, "ConditionalRequestConflict", wire.CodeUnavailable, "endpoint"},
 		{412, "", wire.CodePrecondition, ""},
 		{503, "", wire.CodeOverloaded, "endpoint"},

@@ -8,7 +8,6 @@ import (
 	"hash/fnv"
 	"io"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 
@@ -63,14 +62,14 @@ func redisAt(rdb *redis.Client) *objects.Store {
 	return objects.New(redisstore.New(redisstore.Config{Master: fixed{rdb}}))
 }
 
-// newRedis gives an empty in-memory FrameDB.
+// newRedis returns an empty store in Redis.
 func newRedis(t testing.TB) (*objects.Store, *redis.Client) {
 	t.Helper()
 	rdb := redistest.Start(t).Client()
 	return redisAt(rdb), rdb
 }
 
-// newSQL gives an empty persistent FrameDB, on MariaDB.
+// newSQL returns an empty store in MariaDB.
 func newSQL(t testing.TB) *objects.Store {
 	t.Helper()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
@@ -91,7 +90,7 @@ func sqlAt(t testing.TB, dsn string) *objects.Store {
 	return objects.New(b)
 }
 
-// content gives bytes that only this name and size have.
+// content returns n pseudo-random bytes determined by name and n.
 func content(name string, n int64) []byte {
 	h := fnv.New64a()
 	fmt.Fprint(h, name, n)
@@ -109,7 +108,7 @@ func put(t testing.TB, store *objects.Store, key objects.Key, data []byte, opts 
 	}
 }
 
-// expect finds this object, and nothing else, under the key.
+// expect checks the content of an object.
 func expect(t testing.TB, store *objects.Store, key objects.Key, want []byte) objects.Info {
 	t.Helper()
 	got, info, err := store.ReadAll(t.Context(), key, 1<<30)
@@ -183,21 +182,14 @@ func field0(err error) string {
 	return wire.AsError(err).Field
 }
 
-// flip changes one byte of a file.
-func flip(t testing.TB, path string, at int) {
-	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+// flip changes one byte of an object in S3.
+func flip(s3 *s3test.Server, key string, at int) {
+	data := s3.Read(bucket, key)
 	data[at] ^= 1
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	s3.Write(bucket, key, data)
 }
 
-// progressed keeps what a progress callback is told, and checks that it comes
-// from one goroutine at a time.
+// progressed records progress callbacks and checks that they never overlap.
 type progressed struct {
 	mu   sync.Mutex
 	last backup.Progress

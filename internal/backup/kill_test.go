@@ -24,8 +24,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// kills is at how many random points a test kills: 50 backups in all, with one of
-// package agent. FRAMEDB_TEST_LARGE asks for as many of each.
+// kills returns how many times a test kills its victim: n, or 50 with FRAMEDB_TEST_LARGE.
 func kills(n int) int {
 	if os.Getenv("FRAMEDB_TEST_LARGE") != "" {
 		return 50
@@ -33,7 +32,7 @@ func kills(n int) int {
 	return n
 }
 
-// childPlan makes the test binary a process that is to be killed.
+// childPlan is the environment variable that passes a plan to TestChild.
 const childPlan = "FRAMEDB_TEST_BACKUP_CHILD"
 
 type plan struct {
@@ -42,7 +41,7 @@ type plan struct {
 	DSN     string
 	Restore backup.Name
 	Backup  backup.Name
-	Steps   int // of progress, behind which it kills itself
+	Steps   int // progress callbacks before the child kills itself; 0 picks a random number
 }
 
 // TestChild makes a backup or a restore when one of the kill tests runs it.
@@ -57,9 +56,13 @@ func TestChild(t *testing.T) {
 	}
 	store := p.store(t)
 	repo := open(t, p.Target)
+	die := func() { syscall.Kill(os.Getpid(), syscall.SIGKILL) }
 	step := func(backup.Progress) {
-		if p.Steps--; p.Steps == 0 { // within what comes next; whoever reads its output would be late
-			time.AfterFunc(rand.N(1+rand.N(200*time.Millisecond)), func() { syscall.Kill(os.Getpid(), syscall.SIGKILL) })
+		switch p.Steps--; p.Steps {
+		case 0:
+			time.AfterFunc(rand.N(1+rand.N(200*time.Millisecond)), die)
+		case -8: // a fast machine must not outrun the timer
+			die()
 		}
 	}
 	var err error
@@ -88,7 +91,9 @@ func (p plan) store(t *testing.T) *objects.Store {
 // whether the child was done before.
 func killed(t *testing.T, p plan) (done bool) {
 	t.Helper()
-	p.Steps = 1 + rand.IntN(2*fillObjects)
+	if p.Steps == 0 {
+		p.Steps = 1 + rand.IntN(2*fillObjects)
+	}
 	text, err := json.Marshal(p)
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +112,17 @@ func killed(t *testing.T, p plan) (done bool) {
 
 const fillObjects = 61
 
-// fill gives a FrameDB some objects, 10 MiB in all, one of them in pieces.
+// killHalfway kills a child when it has transferred some objects, but not all.
+// Each object takes two progress callbacks.
+func killHalfway(t *testing.T, p plan) {
+	t.Helper()
+	p.Steps = fillObjects
+	if killed(t, p) {
+		t.Fatal("the child finished")
+	}
+}
+
+// fill stores 10 MiB of objects, one of them larger than a piece.
 func fill(t *testing.T, store *objects.Store, seed string) map[objects.Key][]byte {
 	t.Helper()
 	all := map[objects.Key][]byte{"large": content(seed, 9<<20)}
@@ -120,7 +135,7 @@ func fill(t *testing.T, store *objects.Store, seed string) map[objects.Key][]byt
 	return all
 }
 
-// refill replaces some of what fill gave, the large one among them.
+// refill replaces some of fill's objects, including the large one.
 func refill(t *testing.T, store *objects.Store, all map[objects.Key][]byte, seed string) {
 	t.Helper()
 	for _, key := range []objects.Key{"large", "small/1", "small/20", "small/40"} {
@@ -129,14 +144,14 @@ func refill(t *testing.T, store *objects.Store, all map[objects.Key][]byte, seed
 	}
 }
 
-// TestKillBackup kills processes in the middle of backups: each backup is
-// complete or not there, and the next one goes on where the last one was.
+// TestKillBackup kills processes during backups. Each backup must be complete or absent,
+// and the next attempt must resume it.
 func TestKillBackup(t *testing.T) {
 	t.Parallel()
 	killBackups(t, plan{Redis: redistest.Start(t).Addr()})
 }
 
-// TestKillBackupOfStorage is that of a persistent FrameDB.
+// TestKillBackupOfStorage does the same with a persistent instance.
 func TestKillBackupOfStorage(t *testing.T) {
 	t.Parallel()
 	killBackups(t, plan{DSN: mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").SocketDSN()})
@@ -147,17 +162,22 @@ func killBackups(t *testing.T, p plan) {
 	s3 := startS3(t)
 	p.Target = target(s3)
 	repo, store := open(t, p.Target), p.store(t)
-	went := 0
+	fill(t, store, "resumed")
+	p.Backup = "resumed"
+	killHalfway(t, p)
+	if report := make1(t, repo, store, p.Backup); report.Sent >= report.Bytes {
+		t.Errorf("the backup was not resumed: %+v", report)
+	}
 	for n, round := 0, 0; n < kills(21); round++ {
 		all := fill(t, store, fmt.Sprint("round", round))
 		p.Backup = backup.Name(fmt.Sprint("backup-", round))
 		there := false
-		for tries := 0; tries < 9 && !there; tries++ { // all but the first go on
+		for tries := 0; tries < 9 && !there; tries++ {
 			done := killed(t, p)
 			if !done {
 				n++
 			}
-			there = slices.Contains(names(t, repo), p.Backup) // also when it was killed behind the last step
+			there = slices.Contains(names(t, repo), p.Backup) // the child may have died after writing the head
 			if done && !there {
 				t.Fatal("a backup that was acknowledged is not there")
 			}
@@ -165,12 +185,9 @@ func killBackups(t *testing.T, p plan) {
 				refill(t, store, all, fmt.Sprint(round, tries))
 			}
 		}
-		report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: p.Backup})
+		_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: p.Backup})
 		if (wire.CodeOf(err) == wire.CodeAlreadyExists) != there || err != nil && !there {
 			t.Fatalf("there %v, then %v", there, err)
-		}
-		if !there && report.Sent < report.Bytes {
-			went++
 		}
 		verify(t, repo, p.Backup)
 		to, _ := newRedis(t)
@@ -181,14 +198,11 @@ func killBackups(t *testing.T, p plan) {
 			expect(t, to, key, data)
 		}
 	}
-	if went == 0 {
-		t.Error("none went on: the test tests too little")
-	}
 	nothingOf(t, repo, s3)
 }
 
-// nothingOf sweeps, with all backups and then with none: all stay whole, and
-// then nothing stays.
+// nothingOf checks that sweeps leave all backups intact, and leave nothing once the
+// backups are deleted.
 func nothingOf(t *testing.T, repo *backup.Repository, s3 *s3test.Server) {
 	t.Helper()
 	for range 2 {
@@ -208,8 +222,8 @@ func nothingOf(t *testing.T, repo *backup.Repository, s3 *s3test.Server) {
 	nothingLeft(t, repo, s3)
 }
 
-// TestKillRestore kills processes in the middle of restores: each object is the
-// old or the restored one, whole, and the next restore goes on.
+// TestKillRestore kills processes during restores. Each object must be complete, old or
+// restored, and the next attempt must resume the restore.
 func TestKillRestore(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -220,7 +234,10 @@ func TestKillRestore(t *testing.T) {
 	server := redistest.Start(t)
 	to := redisAt(server.Client())
 	p := plan{Target: target(s3), Redis: server.Addr(), Restore: "one"}
-	went := 0
+	killHalfway(t, p)
+	if got := restore(t, repo, "one", to, backup.RestoreOptions{Overwrite: true}); got.Same == 0 || got.Objects == 0 {
+		t.Errorf("the restore was not resumed: %+v", got)
+	}
 	for n, round := 0, 0; n < kills(12); round++ {
 		old := fill(t, to, fmt.Sprint("old", round))
 		for range 3 {
@@ -235,20 +252,15 @@ func TestKillRestore(t *testing.T) {
 				}
 			}
 		}
-		if got := restore(t, repo, "one", to, backup.RestoreOptions{Overwrite: true}); got.Same > 0 && got.Objects > 0 {
-			went++
-		}
+		restore(t, repo, "one", to, backup.RestoreOptions{Overwrite: true})
 		for key, data := range want {
 			expect(t, to, key, data)
 		}
 	}
-	if went == 0 {
-		t.Error("none went on: the test tests too little")
-	}
 }
 
-// TestKillS3 kills the server in the middle of backups and restores and starts
-// it again: they ride it out, or fail and go on later.
+// TestKillS3 cuts all S3 connections during backups and restores. They must succeed, at
+// the latest on the next attempt.
 func TestKillS3(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -257,8 +269,7 @@ func TestKillS3(t *testing.T) {
 	crashes(t, s3, s3, from, to)
 }
 
-// TestKillDatabase does that to the database whose objects are backed up, and
-// into which they are restored.
+// TestKillDatabase does the same with a kill and restart of the database.
 func TestKillDatabase(t *testing.T) {
 	t.Parallel()
 	db := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=2") // enough for the death of a process

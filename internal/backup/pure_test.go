@@ -92,7 +92,7 @@ func TestSelectionNormal(t *testing.T) {
 	}
 }
 
-// TestFormat1 reads what the first version wrote, for ever.
+// Format 1 must stay readable in every version.
 func TestFormat1(t *testing.T) {
 	data, err := os.ReadFile("testdata/format1.head")
 	if err != nil {
@@ -176,7 +176,7 @@ func FuzzDecodeHead(f *testing.F) {
 	})
 }
 
-// TestPlan is what a sweep decides.
+// TestPlan checks the decisions of a sweep.
 func TestPlan(t *testing.T) {
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	live, dead, gone := runID{1}, runID{2}, runID{3}
@@ -236,8 +236,8 @@ func TestSurplus(t *testing.T) {
 	}
 }
 
-// TestTooLate: a gap in reading marks spoils a run; all gaps that do not, and
-// the writing of the head, are shorter than Grace together.
+// A long gap between readings of the marks spoils a run. The longest allowed gap plus the
+// time for writing the head must be shorter than Grace.
 func TestTooLate(t *testing.T) {
 	now := time.Now()
 	for gap, want := range map[time.Duration]bool{0: false, touchEvery: false, maxGap: false, maxGap + 1: true, 48 * time.Hour: true} {

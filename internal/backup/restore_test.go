@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// TestOtherExpiry: the same bytes with another end are not what was backed up,
-// and with the same end they are, though it is some milliseconds off.
+// An object with another expiry differs from its backup, unless the difference is only
+// some milliseconds.
 func TestOtherExpiry(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -37,8 +37,7 @@ func TestOtherExpiry(t *testing.T) {
 	}
 }
 
-// TestCameMeanwhile: what came into being between the look and the write stays,
-// unless it is to be overwritten.
+// An object created between Stat and Put is kept, unless Overwrite is set.
 func TestCameMeanwhile(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -61,15 +60,15 @@ func TestCameMeanwhile(t *testing.T) {
 	}
 }
 
-// unseen does not see what is there.
+// unseen hides existing objects from Stat.
 type unseen struct{ objects.Backend }
 
 func (unseen) Stat(_ context.Context, key objects.Key) (objects.Info, error) {
 	return objects.Info{}, wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
 }
 
-// TestNamedOneVanishes: a key that was asked for by its name and goes before it
-// is read fails the backup; one of a listing does not.
+// An object that disappears before it is read fails the backup only if it was selected by
+// key.
 func TestNamedOneVanishes(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -96,7 +95,7 @@ func (b vanishing) Open(ctx context.Context, key objects.Key) (objects.Object, e
 	return b.Backend.Open(ctx, key)
 }
 
-// TestLostHeadOfAnother: the head that is there is not ours.
+// TestLostHeadOfAnother covers an existing head that another run wrote.
 func TestLostHeadOfAnother(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// some are objects around every limit.
+// some returns objects with sizes around every limit.
 func some(large int64) map[objects.Key][]byte {
 	all := map[objects.Key][]byte{}
 	for _, n := range []int64{0, 1, 700, 1<<20 - 1, 1 << 20, 1<<20 + 1, backup.PieceSize - 1, backup.PieceSize, backup.PieceSize + 1, large} {
@@ -89,8 +89,7 @@ func TestRoundTrips(t *testing.T) {
 	}
 }
 
-// TestForeign: keys that other programs write are in the backup of a whole
-// in-memory FrameDB, whatever is no string is not.
+// A backup of Redis includes the strings that other programs wrote, but no other types.
 func TestForeign(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -104,7 +103,7 @@ func TestForeign(t *testing.T) {
 	if report.Objects != 3 || report.Skipped != 1 || report.FirstSkipped[0].Key != "bad key " {
 		t.Errorf("%+v", report)
 	}
-	rdb.Set(t.Context(), "object", "thei", 0) // of the same length: a listing takes it for what was there
+	rdb.Set(t.Context(), "object", "thei", 0) // same length, so a listing misses the change
 	if report := make1(t, repo, store, "changed"); report.Sent != 4 {
 		t.Errorf("%+v", report)
 	}
@@ -155,7 +154,7 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// TestConflicts: what is there stays, unless it is to be overwritten.
+// Existing objects are kept, unless Overwrite is set.
 func TestConflicts(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -244,7 +243,7 @@ func TestMemory(t *testing.T) {
 	most := int64(0)
 	p := progressed{hook: func(p backup.Progress) {
 		if p.Bytes>>24 != (p.Bytes+backup.PieceSize)>>24 { // now and then
-			most = max(most, live()-before)
+			most = max(most, live()-before-s3.Size(bucket))
 		}
 	}}
 	if _, err := repo.Backup(t.Context(), source, from, backup.Options{Name: "one", Parallel: 1, Progress: p.tell}); err != nil {
@@ -264,7 +263,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// zeros gives so many bytes, no 8 MiB of them alike.
+// zeros is a reader of mostly zero bytes in which all pieces differ.
 type zeros struct{ n, left int64 }
 
 func (z *zeros) Read(p []byte) (int, error) {

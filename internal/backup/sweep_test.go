@@ -12,8 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// TestSweep: what is dropped is what no backup uses, and nothing is left when
-// there is no backup.
+// A sweep deletes exactly the pieces that no backup uses.
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -62,9 +61,8 @@ func TestSweep(t *testing.T) {
 	nothingLeft(t, repo, s3)
 }
 
-// TestSweepLeavesRuns: what an interrupted run has sent is neither marked nor
-// dropped while that run may live, and the next one uses it. When it is dead
-// nothing of it stays.
+// The pieces of an interrupted run stay available to the next run until the first counts
+// as abandoned. Then they are deleted.
 func TestSweepLeavesRuns(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -101,8 +99,7 @@ func TestSweepLeavesRuns(t *testing.T) {
 	nothingLeft(t, repo, s3)
 }
 
-// nothingLeft sweeps what no backup uses, as if days had passed; there is no
-// backup.
+// nothingLeft sweeps without waiting periods and checks that nothing remains.
 func nothingLeft(t *testing.T, repo *backup.Repository, s3 *s3test.Server) {
 	t.Helper()
 	for range 2 {
@@ -111,13 +108,13 @@ func nothingLeft(t *testing.T, repo *backup.Repository, s3 *s3test.Server) {
 		}
 	}
 	for _, dir := range []string{"/data/", "/marks/", "/runs/", "/backups/"} {
-		if left := s3.Files(bucket, dir); len(left) != 0 {
+		if left := s3.Keys(bucket, dir); len(left) != 0 {
 			t.Errorf("left in %s: %v", dir, left)
 		}
 	}
 }
 
-// TestSweepWaits: with the ages in earnest nothing is dropped at once.
+// With the real waiting periods, nothing is deleted at once.
 func TestSweepWaits(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
@@ -143,8 +140,7 @@ func TestSweepWaits(t *testing.T) {
 	verify(t, repo, "two")
 }
 
-// TestSweepDuringBackup: a sweep marks what a backup uses already. The backup
-// is begun again and does not use it.
+// If a sweep marks a piece that a running backup uses, the backup restarts without it.
 func TestSweepDuringBackup(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)

@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// Proxy is the server behind faults that it cannot be made to show by itself.
+// Proxy forwards requests to the server and injects faults.
 type Proxy struct {
 	Endpoint string // host:port
 
@@ -24,8 +24,8 @@ type Proxy struct {
 	fault Fault
 }
 
-// Fault looks at a request and answers it, true, or lets it pass, false. It is
-// called from many goroutines.
+// Fault either answers a request and returns true, or returns false to let it pass. It is
+// called concurrently.
 type Fault func(http.ResponseWriter, *http.Request) bool
 
 // Proxy starts a proxy that ends with the test.
@@ -37,12 +37,12 @@ func (s *Server) Proxy() *Proxy {
 	return p
 }
 
-// ProxyTLS is Proxy with TLS. It gives the path of the authority's certificate.
+// ProxyTLS is like Proxy with TLS. It also returns the path of the CA certificate.
 func (s *Server) ProxyTLS() (p *Proxy, caFile string) {
 	s.t.Helper()
 	p = s.newProxy()
 	srv := httptest.NewUnstartedServer(p)
-	srv.Config.ErrorLog = log.New(io.Discard, "", 0) // of those who do not trust it
+	srv.Config.ErrorLog = log.New(io.Discard, "", 0) // tests cause handshake errors on purpose
 	srv.StartTLS()
 	s.t.Cleanup(srv.Close)
 	p.Endpoint = srv.Listener.Addr().String()
@@ -68,7 +68,7 @@ func (s *Server) newProxy() *Proxy {
 	}}
 }
 
-// ServeHTTP answers with the fault, or as the server does.
+// ServeHTTP applies the fault or forwards the request.
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	fault := p.fault
@@ -78,7 +78,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Pass lets the server have a request whose answer goes nowhere.
+// Pass forwards a request and discards the response.
 func (p *Proxy) Pass(r *http.Request) { p.pass.ServeHTTP(httptest.NewRecorder(), r) }
 
 // Fail sets the fault; nil passes everything on.
@@ -88,7 +88,7 @@ func (p *Proxy) Fail(f Fault) {
 	p.fault = f
 }
 
-// Refuse answers as S3 does.
+// Refuse writes an S3 error response.
 func Refuse(w http.ResponseWriter, status int, code, message string) {
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)

@@ -1,141 +1,163 @@
-// Package s3test starts real S3 servers (versitygw on a directory) for tests
-// and ends them with the test. The program is built at first use, which takes
-// minutes, and kept in the user's cache directory.
+// Package s3test runs an S3 server inside a test: gofakes3, with its objects in
+// memory, behind a check of request signatures.
 //
-//	s := s3test.Start(t)            one server, plain HTTP on a free port
-//	s.Endpoint                      host:port
-//	s.AccessKeyFile                 and SecretKeyFile, as backup.Target wants them
+//	s := s3test.Start(t)            plain HTTP on a free port, until the test ends
 //	s.MakeBucket("b")
-//	s.Files("b")                    paths of what is stored, to damage it
-//	s.Kill(), s.Restart()           SIGKILL; again, with its data
-//	p := s.Proxy(); p.Fail(...)     the same server behind faults
+//	s.Keys, Read, Write, Remove     inspect and damage stored objects
+//	s.Kill(), s.Restart()           an outage that cuts all connections
+//	p := s.Proxy(); p.Fail(...)     the same server with injected faults
 package s3test
 
 import (
-	"context"
-	"errors"
-	"io/fs"
-	"net"
+	"bytes"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// The server's only user.
+// The credentials of the server's only user, and its region.
 const (
 	AccessKey = "framedb-test"
 	SecretKey = "s3test-secret-0123456789"
+	Region    = "us-east-1"
 )
 
-// Server is one versitygw process.
+// Server is one S3 server.
 type Server struct {
 	Endpoint                     string // host:port
 	AccessKeyFile, SecretKeyFile string
 
-	*proctest.Process
-	t   testing.TB
-	dir string
+	t     testing.TB
+	dir   string
+	store *s3mem.Backend
+	api   http.Handler
+	http  *httptest.Server
+
+	down    atomic.Bool
+	serving sync.RWMutex // read-locked during each request, so that Kill can wait for them
 }
 
 // Start starts an empty server.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	exe, err := Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := proctest.TempDir(t)
+	dir := t.TempDir()
 	s := &Server{
-		t: t, dir: dir,
+		t: t, dir: dir, store: s3mem.New(s3mem.WithTimeSource(wholeSeconds{})),
 		AccessKeyFile: filepath.Join(dir, "access"), SecretKeyFile: filepath.Join(dir, "secret"),
 	}
-	for _, d := range []string{s.data(), s.sidecar()} {
-		if err := os.Mkdir(d, 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for path, text := range map[string]string{s.AccessKeyFile: AccessKey, s.SecretKeyFile: SecretKey + "\n"} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s.Process = proctest.Start(t, proctest.Config{
-		Name: "versitygw", Dir: dir,
-		Command: func(port int) *exec.Cmd {
-			cmd := exec.Command(exe, "--port", endpoint(port), "--health", "/health", "--quiet", "posix", "--sidecar", s.sidecar(), s.data())
-			cmd.Env = append(os.Environ(), "ROOT_ACCESS_KEY="+AccessKey, "ROOT_SECRET_KEY="+SecretKey)
-			cmd.Dir = dir
-			return cmd
-		},
-		Ready: healthy,
-	})
-	s.Endpoint = endpoint(s.OnPort)
-	t.Cleanup(s.LogFailure)
+	s.must(os.WriteFile(s.AccessKeyFile, []byte(AccessKey), 0o600))
+	s.must(os.WriteFile(s.SecretKeyFile, []byte(SecretKey+"\n"), 0o600))
+	s.api = gofakes3.New(s.store, gofakes3.WithTimeSource(wholeSeconds{})).Server()
+	s.http = proctest.Serve(t, http.HandlerFunc(s.serve))
+	s.Endpoint = s.http.Listener.Addr().String()
+	t.Cleanup(s.Kill)
 	return s
 }
 
-func endpoint(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+// wholeSeconds is a clock with the resolution of the Last-Modified header. With a
+// finer one, listings would show objects as newer than their headers do.
+type wholeSeconds struct{}
 
-func healthy(port int) error {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 5 * time.Second}
-	res, err := client.Get("http://" + endpoint(port) + "/health")
-	if err != nil {
-		return err
+func (wholeSeconds) Now() time.Time                  { return time.Now().UTC().Truncate(time.Second) }
+func (wholeSeconds) Since(t time.Time) time.Duration { return time.Since(t) }
+
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	s.serving.RLock()
+	defer s.serving.RUnlock()
+	if s.down.Load() {
+		panic(http.ErrAbortHandler)
 	}
-	res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return errors.New(res.Status)
+	if authenticate(w, r) {
+		s.api.ServeHTTP(w, r)
 	}
-	return nil
 }
 
-func (s *Server) data() string { return filepath.Join(s.dir, "data") }
+// Kill cuts all connections, even in the middle of a body. From its return until
+// Restart, the server answers nothing and stores nothing.
+func (s *Server) Kill() {
+	s.down.Store(true)
+	s.http.CloseClientConnections()
+	s.serving.Lock()
+	defer s.serving.Unlock()
+}
 
-// sidecar holds the objects' attributes, for file systems without user xattrs.
-func (s *Server) sidecar() string { return filepath.Join(s.dir, "sidecar") }
+// Restart ends the outage. The server still has its objects.
+func (s *Server) Restart() { s.down.Store(false) }
 
-// MakeBucket makes an empty bucket.
+// MakeBucket creates an empty bucket.
 func (s *Server) MakeBucket(name string) {
 	s.t.Helper()
-	transport := &http.Transport{DisableKeepAlives: true}
-	c, err := minio.New(s.Endpoint, &minio.Options{
-		Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: "us-east-1", Transport: transport,
-	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := c.MakeBucket(context.Background(), name, minio.MakeBucketOptions{}); err != nil {
-		s.t.Fatalf("bucket %q: %v", name, err)
-	}
+	s.must(s.store.CreateBucket(name))
 }
 
-// Files lists the files of a bucket's objects whose keys have the word in
-// them. The file of an object holds its bytes and nothing else.
-func (s *Server) Files(bucket, word string) []string {
+// Keys returns the keys in a bucket that contain substr.
+func (s *Server) Keys(bucket, substr string) (keys []string) {
 	s.t.Helper()
-	root := filepath.Join(s.data(), bucket)
-	var files []string
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && d.Name() == ".sgwtmp" { // the server's own
-			return fs.SkipDir
+	for _, o := range s.list(bucket) {
+		if strings.Contains(o.Key, substr) {
+			keys = append(keys, o.Key)
 		}
-		if err == nil && !d.IsDir() && strings.Contains(strings.TrimPrefix(path, root), word) {
-			files = append(files, path)
-		}
-		return err
-	})
+	}
+	return keys
+}
+
+// Size returns the bytes stored in a bucket. They are part of the test's heap.
+func (s *Server) Size(bucket string) (size int64) {
+	s.t.Helper()
+	for _, o := range s.list(bucket) {
+		size += o.Size
+	}
+	return size
+}
+
+func (s *Server) list(bucket string) []*gofakes3.Content {
+	s.t.Helper()
+	list, err := s.store.ListBucket(bucket, nil, gofakes3.ListBucketPage{})
+	s.must(err)
+	return list.Contents
+}
+
+// Read returns a copy of an object.
+func (s *Server) Read(bucket, key string) []byte {
+	s.t.Helper()
+	o, err := s.store.GetObject(bucket, key, nil)
+	s.must(err)
+	defer o.Contents.Close()
+	data, err := io.ReadAll(o.Contents)
+	s.must(err)
+	return data
+}
+
+// Write creates or replaces an object.
+func (s *Server) Write(bucket, key string, data []byte) {
+	s.t.Helper()
+	headers := map[string]string{"Last-Modified": time.Now().UTC().Format(http.TimeFormat)}
+	_, err := s.store.PutObject(bucket, key, headers, bytes.NewReader(data), int64(len(data)), nil)
+	s.must(err)
+}
+
+// Remove deletes an object.
+func (s *Server) Remove(bucket, key string) {
+	s.t.Helper()
+	_, err := s.store.DeleteObject(bucket, key)
+	s.must(err)
+}
+
+func (s *Server) must(err error) {
+	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return files
 }

@@ -1,10 +1,10 @@
 package s3test_test
 
 import (
-	"bytes"
-	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"net/http"
-	"os"
+	"strings"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -13,37 +13,44 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// TestServer: a server keeps what it has through a kill, on its port, and Files
-// finds the bytes.
+// TestServer checks the refusals that the backup tests rely on.
 func TestServer(t *testing.T) {
 	s := s3test.Start(t)
-	s.MakeBucket("some-bucket")
-	c, err := minio.New(s.Endpoint, &minio.Options{
-		Creds: credentials.NewStaticV4(s3test.AccessKey, s3test.SecretKey, ""), Region: "us-east-1",
-		Transport: &http.Transport{DisableKeepAlives: true},
-	})
-	if err != nil {
-		t.Fatal(err)
+	s.MakeBucket("bucket")
+	sum := md5.Sum([]byte("data"))
+	create := func(secret, key, body string) error {
+		c, err := minio.NewCore(s.Endpoint, &minio.Options{
+			Creds: credentials.NewStaticV4(s3test.AccessKey, secret, ""), Region: s3test.Region,
+			Transport: &http.Transport{DisableKeepAlives: true}, MaxRetries: 1,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var opts minio.PutObjectOptions
+		opts.SetMatchETagExcept("*")
+		_, err = c.PutObject(t.Context(), "bucket", key, strings.NewReader(body), int64(len(body)), base64.StdEncoding.EncodeToString(sum[:]), "", opts)
+		return err
 	}
-	data := []byte("some bytes")
-	if _, err := c.PutObject(context.Background(), "some-bucket", "a/b", bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{}); err != nil {
+	const key = "a b/ä+"
+	if err := create(s3test.SecretKey, key, "data"); err != nil {
 		t.Fatal(err)
 	}
 	s.Kill()
-	if res, err := http.Get("http://" + s.Endpoint + "/health"); err == nil {
-		res.Body.Close()
+	if create(s3test.SecretKey, "other", "data") == nil {
 		t.Error("a killed server answers")
 	}
 	s.Restart()
-	info, err := c.StatObject(context.Background(), "some-bucket", "a/b", minio.StatObjectOptions{})
-	if err != nil || info.Size != int64(len(data)) {
-		t.Errorf("%+v, %v", info, err)
+	for want, err := range map[string]error{
+		"PreconditionFailed":    create(s3test.SecretKey, key, "data"),
+		"BadDigest":             create(s3test.SecretKey, "other", "dada"),
+		"SignatureDoesNotMatch": create("wrong", "other", "data"),
+		"AccessDenied":          create("", "other", "data"),
+	} {
+		if minio.ToErrorResponse(err).Code != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
-	files := s.Files("some-bucket", "a/b")
-	if len(files) != 1 {
-		t.Fatalf("files: %v", files)
-	}
-	if got, err := os.ReadFile(files[0]); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("%q, %v", got, err)
+	if keys, data := s.Keys("bucket", ""), s.Read("bucket", key); len(keys) != 1 || string(data) != "data" {
+		t.Errorf("stored %q with %q", keys, data)
 	}
 }
