@@ -4,54 +4,54 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Options says what is backed up, and how.
+// Options configures a backup.
 type Options struct {
 	// Name of the backup.
 	Name Name
-	// Selection of objects; the zero value takes the whole FrameDB.
+	// Selection chooses the objects. The zero value selects all.
 	Selection Selection
-	// SkipDamaged leaves out objects whose bytes are damaged, and says so in
-	// the Summary. Without it such an object fails the backup.
+	// SkipDamaged omits damaged objects and counts them in the Summary. Otherwise a damaged
+	// object fails the backup.
 	SkipDamaged bool
-	// Parallel is how many objects are transferred at one time, 1 to
-	// MaxParallel; 0 means DefaultParallel. Each takes up to 32 MiB of memory.
+	// Parallel is the number of concurrent transfers, 1 to MaxParallel; 0 means
+	// DefaultParallel. Each uses up to 32 MiB of memory.
 	Parallel int
-	// Progress hears of every step, one call at a time. It must not block. It
-	// costs a second listing of the FrameDB.
+	// Progress is called after every step, never concurrently, and must not block. Setting it
+	// costs a second listing of the instance.
 	Progress func(Progress)
 
-	job     JobName // of Run
+	job     JobName // set by Run
 	instant time.Time
 }
 
-// Report says what a backup did.
+// Report is the result of a backup.
 type Report struct {
 	Summary
-	// Sent is how many bytes of objects went to S3; the others were there.
+	// Sent is the number of object bytes uploaded. S3 already had the rest.
 	Sent int64
 	// Gone is how many objects were deleted between listing and reading.
 	Gone int64
-	// Repeated: the backup was there already, and nothing was done.
+	// Repeated is true if the backup already existed and nothing was done.
 	Repeated bool
 }
 
-// Backup copies objects of a FrameDB to S3. Every object is in it with the
-// whole of one version, the one that was there when it was read; the backup as
-// a whole is not of one moment. It shows in List only when it is complete.
-// After an error, also of a process that died, make it again: what was sent is
-// not sent again.
+// Backup copies objects of an instance to S3. It stores one complete version of each
+// object, but is not a snapshot of the whole instance. The backup appears in List only
+// when it is complete. After an error or a crash, call Backup again: it reuses what was
+// uploaded.
 //
 // Errors: ErrAlreadyExists (there is a backup of this name), ErrInvalidArgument
 // with the field of Options, ErrNotFound (one of Selection.Keys), ErrCorrupt,
 // those of the store, and those of Repository.
 func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objects.Store, opts Options) (report Report, err error) {
-	defer func() { err = ended(err); r.metrics.done("backup", err) }()
+	defer func() { err = withTimeoutCode(err); r.metrics.done("backup", err) }()
 	p, err := r.place(id)
 	if err != nil {
 		return Report{}, err
@@ -72,11 +72,11 @@ func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objec
 		return Report{}, err
 	}
 	for range spoiledTries {
-		m := &making{repo: r, place: p, id: id, store: store, opts: opts, run: newRun()}
+		m := &backupRun{repo: r, place: p, id: id, store: store, opts: opts, run: newRun()}
 		if report, err = m.make(ctx); !errors.Is(err, errSpoiled) && !errors.Is(err, errMoved) {
 			break
 		}
-		r.log.Warn("a backup is begun again", "framedb", id, "backup", opts.Name, "why", err)
+		r.log.Warn("restarting backup", "framedb", id, "backup", opts.Name, "why", err)
 	}
 	if err == nil {
 		r.metrics.complete(report.Summary)
@@ -87,39 +87,38 @@ func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objec
 }
 
 func exists(id wire.FrameDBID, name Name) error {
-	return wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "there is a backup %q of %q already", name, id))
+	return wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "backup %q of %q already exists", name, id))
 }
 
-// spoiledTries is how often a backup is begun that sweeps or failovers come
-// across.
+// spoiledTries limits the attempts at a backup that sweeps or failovers disrupt.
 const spoiledTries = 3
 
-// errSpoiled: pieces that the backup uses may be dropped.
-var errSpoiled = fmt.Errorf("backup: %w", wire.Errorf(wire.CodeConflict, "what it uses is being swept; make it again"))
+// errSpoiled is returned when a sweep may delete pieces that the backup uses.
+var errSpoiled = fmt.Errorf("backup: %w", wire.Errorf(wire.CodeConflict, "a sweep is deleting data that it uses; retry the backup"))
 
-// errMoved: the objects were read from more than one server process, and those
-// that the first had may be missing in the next.
-var errMoved = fmt.Errorf("backup: %w", wire.Errorf(wire.CodeUnavailable, "Redis failed over or restarted meanwhile; make it again"))
+// errMoved is returned when the server process changed during the backup. The new one may
+// lack objects that the old one had.
+var errMoved = fmt.Errorf("backup: %w", wire.Errorf(wire.CodeUnavailable, "Redis failed over or restarted; retry the backup"))
 
-// making is one run.
-type making struct {
+// backupRun is one attempt at a backup.
+type backupRun struct {
 	repo  *Repository
 	place place
 	id    wire.FrameDBID
 	store *objects.Store
 	opts  Options
 	run   runID
-	// server gave the listing; see objects.Page. Of the goroutine that lists.
+	// server is the objects.Page.Server of the listing. Only the listing goroutine uses it.
 	server string
 
 	index   *index
 	body    bodyWriter
 	tracker tracker
 	skipped skips
-	gone    counter
+	gone    atomic.Int64
 }
 
-func (m *making) make(ctx context.Context) (Report, error) {
+func (m *backupRun) make(ctx context.Context) (Report, error) {
 	begin := time.Now()
 	if err := m.place.touch(ctx, m.run, m.opts.Name); err != nil {
 		return Report{}, err
@@ -128,7 +127,7 @@ func (m *making) make(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	m.tracker.tell = m.opts.Progress
+	m.tracker.report = m.opts.Progress
 	m.body.store = func(ctx context.Context, gz []byte) (piece, error) {
 		p, _, err := m.upload(ctx, gz)
 		return p, err
@@ -140,11 +139,11 @@ func (m *making) make(ctx context.Context) (Report, error) {
 }
 
 // all transfers all objects and the body of the manifest.
-func (m *making) all(ctx context.Context, g *guard) error {
+func (m *backupRun) all(ctx context.Context, g *guard) error {
 	run, stop := g.start(ctx)
 	err := each(run, m.opts.Parallel, func(send func(item) error) error { return m.feed(run, send) }, m.transfer)
 	if err == nil {
-		err = m.unmoved(run)
+		err = m.checkServer(run)
 	}
 	if err == nil {
 		err = m.body.flush(run)
@@ -156,8 +155,8 @@ func (m *making) all(ctx context.Context, g *guard) error {
 	return g.check(ctx)
 }
 
-// prepare finds out what S3 has already.
-func (m *making) prepare(ctx context.Context) (*guard, error) {
+// prepare indexes the pieces that S3 already has.
+func (m *backupRun) prepare(ctx context.Context) (*guard, error) {
 	g := &guard{m: m, read: time.Now()}
 	var err error
 	if m.index, err = m.place.load(ctx); err != nil {
@@ -168,9 +167,9 @@ func (m *making) prepare(ctx context.Context) (*guard, error) {
 		return nil, err
 	}
 	if latest := latestOf(heads); latest != nil {
-		// Without it, large objects are read again: no reason to give up.
+		// A failure only means that large objects are read again.
 		if err := m.place.entries(ctx, *latest, m.index.learn); err != nil && ctx.Err() == nil {
-			m.repo.log.Warn("the manifest of the latest backup is not used", "framedb", m.id, "backup", latest.Name, "error", err)
+			m.repo.log.Warn("cannot read the latest backup's manifest; large objects will be read again", "framedb", m.id, "backup", latest.Name, "error", err)
 		}
 	}
 	if m.opts.Progress != nil {
@@ -186,8 +185,8 @@ func (m *making) prepare(ctx context.Context) (*guard, error) {
 // headWithin bounds the writing of the head; see guard.
 const headWithin = 5 * time.Minute
 
-// finish makes the backup.
-func (m *making) finish(ctx context.Context, begin time.Time) (Report, error) {
+// finish commits the backup by writing its head.
+func (m *backupRun) finish(ctx context.Context, begin time.Time) (Report, error) {
 	h := head{Run: m.run, Body: m.body.pieces, Summary: Summary{
 		Format: Format, Name: m.opts.Name, FrameDB: m.id, Job: m.opts.job, Instant: m.opts.instant, Selection: m.opts.Selection,
 		Created: begin.UTC().Round(time.Millisecond), Finished: time.Now().UTC().Round(time.Millisecond),
@@ -204,7 +203,7 @@ func (m *making) finish(ctx context.Context, begin time.Time) (Report, error) {
 		if wire.CodeOf(err) != wire.CodePrecondition {
 			return Report{}, err
 		}
-		// Ours, whose answer was lost, or another's.
+		// The head is another run's, or ours if the response was lost.
 		there, err := m.place.readHead(ctx, m.id, h.Name)
 		if err != nil {
 			return Report{}, err
@@ -214,7 +213,7 @@ func (m *making) finish(ctx context.Context, begin time.Time) (Report, error) {
 		}
 	}
 	if err := m.place.s3.remove(ctx, m.place.runDir()+m.run.String()); err != nil {
-		m.repo.log.Warn("a file of a finished run is left for the sweep", "error", err)
+		m.repo.log.Warn("cannot remove the heartbeat of a finished backup; a sweep will remove it", "error", err)
 	}
-	return Report{Summary: h.Summary, Sent: m.tracker.now().Moved, Gone: m.gone.get()}, nil
+	return Report{Summary: h.Summary, Sent: m.tracker.now().Moved, Gone: m.gone.Load()}, nil
 }

@@ -233,7 +233,7 @@ func TestCancel(t *testing.T) {
 	fill(t, store, "cancel")
 	for _, restoring := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		tell := func(p backup.Progress) {
+		progress := func(p backup.Progress) {
 			if p.Bytes > 1<<20 {
 				cancel()
 			}
@@ -242,9 +242,9 @@ func TestCancel(t *testing.T) {
 		if restoring {
 			make1(t, repo, store, "one")
 			to, _ := newRedis(t)
-			_, err = repo.Restore(ctx, source, "one", to, backup.RestoreOptions{Progress: tell})
+			_, err = repo.Restore(ctx, source, "one", to, backup.RestoreOptions{Progress: progress})
 		} else {
-			_, err = repo.Backup(ctx, source, store, backup.Options{Name: "one", Progress: tell})
+			_, err = repo.Backup(ctx, source, store, backup.Options{Name: "one", Progress: progress})
 		}
 		if err == nil || ctx.Err() == nil {
 			t.Errorf("restoring %v: %v", restoring, err)

@@ -1,5 +1,5 @@
-// Package backup keeps copies of the objects of FrameDBs, whatever holds them,
-// in S3-compatible storage, and brings them back into any FrameDB.
+// Package backup copies the objects of any instance to S3-compatible storage, and restores
+// them into any instance.
 //
 //	repo, err := backup.New(target, backup.Config{})
 //	defer repo.Close()
@@ -7,8 +7,7 @@
 //	found, err := repo.List(ctx, "tidb-1")
 //	restored, err := repo.Restore(ctx, "tidb-1", "before-upgrade", other, backup.RestoreOptions{})
 //
-// A backup is complete or not there. One that was interrupted and is made
-// again sends only what S3 has not yet; the same holds for a restore. Backups
-// of one FrameDB share what they have in common, and deleting one never takes
-// anything from another. DESIGN.md says how, and byte by byte what is stored.
+// A backup is either complete or absent. Repeating an interrupted backup or restore
+// transfers only what is missing. Backups of one instance share common data, but deleting
+// one never affects another. DESIGN.md explains how, and describes the stored format.
 package backup

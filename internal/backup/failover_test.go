@@ -64,13 +64,13 @@ func TestRedisRestartsMeanwhile(t *testing.T) {
 	all := fill(t, store, "restart")
 	repo := open(t, target(startS3(t)))
 	var restarted atomic.Bool
-	tell := func(p backup.Progress) {
+	progress := func(p backup.Progress) {
 		if p.Objects > 2 && restarted.CompareAndSwap(false, true) {
 			servers.Servers[0].Kill()
 			servers.Servers[0].Restart()
 		}
 	}
-	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "one", Progress: tell})
+	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "one", Progress: progress})
 	if err != nil || report.Objects != fillObjects || !restarted.Swap(false) {
 		t.Fatalf("backup: %+v, %v", report, err)
 	}
@@ -79,7 +79,7 @@ func TestRedisRestartsMeanwhile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	restored, err := repo.Restore(t.Context(), source, "one", store, backup.RestoreOptions{Progress: tell})
+	restored, err := repo.Restore(t.Context(), source, "one", store, backup.RestoreOptions{Progress: progress})
 	if err != nil || !restarted.Load() {
 		t.Errorf("restore: %+v, %v", restored, err)
 	}

@@ -6,27 +6,26 @@ import (
 	"time"
 )
 
-// A run tells every touchEvery that it is at work, and reads which pieces a
-// sweep has marked. Every mark lives for Grace at least, so a run that reads
-// marks more often than that, without a gap, sees each mark: it does not use
-// the piece, or it is spoiled. maxGap and headWithin together are well below
-// Grace.
+// Every touchEvery, a run writes its heartbeat and reads the marks of sweeps. A mark
+// exists for at least Grace, so a run that reads more often sees every mark. It then
+// avoids the piece, or is spoiled if it already uses it. The sum of maxGap and headWithin
+// is well below Grace.
 const (
 	touchEvery = 5 * time.Minute
 	maxGap     = 20 * time.Minute
 )
 
-// guard keeps a run from using what a sweep is going to drop.
+// guard keeps a run from using pieces that a sweep will delete.
 type guard struct {
-	m *making
+	m *backupRun
 
 	mu      sync.Mutex
-	read    time.Time // before the last reading of marks began
+	read    time.Time // when the last reading of marks began
 	spoiled bool
 }
 
-// start begins to touch and read, in one goroutine, until stop, which waits
-// for it. The context ends when the run is spoiled.
+// start runs the heartbeat and the checks in a goroutine. stop ends it and waits for it.
+// The returned context is canceled when the run is spoiled.
 func (g *guard) start(ctx context.Context) (_ context.Context, stop func()) {
 	run, cancel := context.WithCancelCause(ctx)
 	end := make(chan struct{})
@@ -49,14 +48,14 @@ func (g *guard) start(ctx context.Context) (_ context.Context, stop func()) {
 				return
 			}
 			if err != nil {
-				g.m.repo.log.Warn("a backup at work cannot say so; it tries again", "backup", g.m.opts.Name, "error", err)
+				g.m.repo.log.Warn("backup heartbeat failed; will retry", "backup", g.m.opts.Name, "error", err)
 			}
 		}
 	})
 	return run, func() { close(end); wg.Wait(); cancel(nil) }
 }
 
-// check reads marks.
+// check reads the marks and removes the marked pieces from the index.
 //
 // Errors: errSpoiled.
 func (g *guard) check(ctx context.Context) error {
@@ -75,8 +74,8 @@ func (g *guard) check(ctx context.Context) error {
 	return nil
 }
 
-// tooLate reports whether a mark may have come and gone between two readings.
-// The wall clock goes on while a machine sleeps, the monotonic one does not.
+// tooLate reports whether a mark may have come and gone between two readings. It also uses
+// the wall clock, because the monotonic one stops during suspend.
 func tooLate(last, now time.Time) bool {
 	return max(now.Sub(last), now.Round(0).Sub(last.Round(0))) > maxGap
 }

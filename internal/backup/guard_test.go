@@ -28,7 +28,7 @@ func TestGuardGap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &making{repo: repo, place: p, index: &index{}}
+	m := &backupRun{repo: repo, place: p, index: &index{}}
 	fine := guard{m: m, read: time.Now()}
 	late := guard{m: m, read: time.Now().Add(-maxGap - time.Second)}
 	for range 2 {

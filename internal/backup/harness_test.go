@@ -196,7 +196,7 @@ type progressed struct {
 	hook func(backup.Progress)
 }
 
-func (p *progressed) tell(now backup.Progress) {
+func (p *progressed) report(now backup.Progress) {
 	if !p.mu.TryLock() {
 		panic("two calls at one time")
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// index is what S3 has of a FrameDB already, for one run. It takes some 150
-// bytes for each piece.
+// index is a run's view of the instance's pieces in S3. It uses about 150 bytes per piece.
 type index struct {
 	mu     sync.Mutex
 	pieces map[content]*known
@@ -21,10 +20,10 @@ type index struct {
 type known struct {
 	run  runID
 	etag entityTag
-	used bool // by the manifest that is being made
+	used bool // referenced by this run's manifest
 }
 
-// load lists the pieces that may be used: those that are not marked.
+// load indexes all unmarked pieces.
 func (p place) load(ctx context.Context) (*index, error) {
 	ix := &index{pieces: map[content]*known{}, large: map[content][]content{}}
 	marked, err := p.marked(ctx)
@@ -35,7 +34,7 @@ func (p place) load(ctx context.Context) (*index, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A piece of another size than its name says is one that is damaged.
+		// A piece is damaged if its size differs from the size in its name.
 		if pc, ok := parsePiece(o.key); ok && o.size == pc.Size && !marked[pc.id()] {
 			ix.pieces[pc.content] = &known{run: pc.Run, etag: o.etag}
 		}
@@ -43,7 +42,7 @@ func (p place) load(ctx context.Context) (*index, error) {
 	return ix, nil
 }
 
-// learn takes the large objects of a backup.
+// learn records the pieces of a large object from an earlier backup.
 func (ix *index) learn(e Entry) error {
 	if len(e.Pieces) > 1 {
 		parts := make([]content, len(e.Pieces))
@@ -55,7 +54,7 @@ func (ix *index) learn(e Entry) error {
 	return nil
 }
 
-// piece finds a piece and takes it for used.
+// piece looks up a piece and records it as used.
 func (ix *index) piece(c content) (piece, bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -67,7 +66,7 @@ func (ix *index) piece(c content) (piece, bool) {
 	return piece{content: c, Run: k.run, ETag: k.etag}, true
 }
 
-// add remembers a piece that was uploaded, and takes it for used.
+// add records an uploaded piece as used.
 func (ix *index) add(p piece) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -93,8 +92,7 @@ func (ix *index) object(c content) (pieces []piece, ok bool) {
 	return pieces, len(pieces) > 0
 }
 
-// drop forgets pieces that were marked meanwhile. It reports whether one of
-// them is used already.
+// drop removes marked pieces, and reports whether the run already uses any.
 func (ix *index) drop(marked map[piece]bool) (spoiled bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -107,7 +105,7 @@ func (ix *index) drop(marked map[piece]bool) (spoiled bool) {
 	return spoiled
 }
 
-// mark is a file of pieces that no backup uses.
+// mark is a file that lists pieces that a sweep found unused.
 type mark struct {
 	key      string
 	modified time.Time
@@ -127,7 +125,7 @@ func (p place) marks(ctx context.Context) ([]mark, error) {
 		var data []byte
 		data, m.modified, err = p.s3.get(ctx, m.key, nil, maxHead)
 		if wire.CodeOf(err) == wire.CodeNotFound {
-			continue // done meanwhile
+			continue // another sweep has removed it
 		}
 		if err != nil {
 			return nil, err
@@ -154,10 +152,10 @@ func (p place) marked(ctx context.Context) (map[piece]bool, error) {
 	return marked, nil
 }
 
-// maxMark is how many pieces are in one file of marks.
+// maxMark is the maximum number of pieces in one mark.
 const maxMark = 50_000
 
-// putMark writes names of pieces, one a line.
+// putMark writes a mark with one piece name per line.
 func (p place) putMark(ctx context.Context, pieces []piece) error {
 	var lines bytes.Buffer
 	for _, pc := range pieces {
@@ -172,14 +170,14 @@ func decodeMark(data []byte) ([]piece, error) {
 	for line := range bytes.Lines(data) {
 		p, ok := parsePiece(string(bytes.TrimSuffix(line, []byte("\n"))))
 		if !ok {
-			return nil, wire.Errorf(wire.CodeCorrupt, "a file of marks has the line %.200q", line)
+			return nil, wire.Errorf(wire.CodeCorrupt, "a sweep's mark file has the invalid line %.200q", line)
 		}
 		pieces = append(pieces, p)
 	}
 	return pieces, nil
 }
 
-// runs are the attempts at backups, and when each was last heard of.
+// runs returns the time of the last heartbeat of each run.
 func (p place) runs(ctx context.Context) (map[runID]time.Time, error) {
 	runs := map[runID]time.Time{}
 	for o, err := range p.s3.list(ctx, p.runDir()) {
@@ -196,7 +194,7 @@ func (p place) runs(ctx context.Context) (map[runID]time.Time, error) {
 
 func (p place) runDir() string { return p.dir + "runs/" }
 
-// touch says that a run is at work.
+// touch writes the heartbeat of a run.
 func (p place) touch(ctx context.Context, run runID, name Name) error {
 	text, err := json.Marshal(struct {
 		Name Name `json:"name"`

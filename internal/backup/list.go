@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// List tells the backups of a FrameDB, the oldest first. One that cannot be
-// read is told with Damaged set.
+// List returns the backups of an instance, oldest first. Unreadable backups have Damaged
+// set.
 func (r *Repository) List(ctx context.Context, id wire.FrameDBID) ([]Summary, error) {
 	p, err := r.place(id)
 	if err != nil {
@@ -27,7 +27,7 @@ func (r *Repository) List(ctx context.Context, id wire.FrameDBID) ([]Summary, er
 	return all, nil
 }
 
-// Stat tells of one backup.
+// Stat returns the summary of one backup.
 //
 // Errors: ErrNotFound, ErrCorrupt.
 func (r *Repository) Stat(ctx context.Context, id wire.FrameDBID, name Name) (Summary, error) {
@@ -86,7 +86,7 @@ func (p place) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) {
 	return heads, nil
 }
 
-// latestOf is the newest backup that can be read; nil when there is none.
+// latestOf returns the newest readable backup, or nil.
 func latestOf(heads []head) *head {
 	for i := range slices.Backward(heads) {
 		if heads[i].Damaged == "" {
@@ -96,9 +96,8 @@ func latestOf(heads []head) *head {
 	return nil
 }
 
-// Delete takes a backup away, a damaged one, too. Its bytes that no other
-// backup uses are freed by Sweep, which takes its time. A restore that is under
-// way may fail then.
+// Delete removes a backup, even a damaged one. Later sweeps free the pieces that no other
+// backup uses, which may fail a restore in progress.
 //
 // Errors: ErrNotFound.
 func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) error {
@@ -113,11 +112,10 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 	return nil
 }
 
-// Retain deletes all but the last keep backups of a job, by their instants,
-// and tells which. Those that are empty or lack damaged objects are counted by
-// themselves: the last keep of them stay as well, and none of them takes the
-// place of a whole one. Backups of other jobs and of none stay, and so do
-// damaged ones, which count for nothing.
+// Retain keeps the keep latest backups of a job, deletes the others and returns their
+// names. Backups that are empty or skipped damaged objects have a separate quota of keep,
+// so they never displace a full one. Manual backups, unreadable backups and those of other
+// jobs are ignored.
 //
 // Errors: ErrInvalidArgument with Field "keep" or "job".
 func (r *Repository) Retain(ctx context.Context, id wire.FrameDBID, job JobName, keep int) ([]Name, error) {
@@ -149,14 +147,14 @@ func surplus(all []Summary, job JobName, keep int) []Summary {
 	return append(whole[:max(0, len(whole)-keep)], partial[:max(0, len(partial)-keep)]...)
 }
 
-// ofJob gives the readable backups of a job by their instants.
+// ofJob returns the readable backups of a job, sorted by instant.
 func ofJob(all []Summary, job JobName) []Summary {
 	mine := slices.DeleteFunc(slices.Clone(all), func(s Summary) bool { return s.Job != job || s.Damaged != "" })
 	slices.SortStableFunc(mine, func(a, b Summary) int { return a.Instant.Compare(b.Instant) })
 	return mine
 }
 
-// since gives the first backup of a job of this instant or a later one.
+// since returns the job's first backup at or after instant.
 func since(all []Summary, job JobName, instant time.Time) (Summary, bool) {
 	for _, s := range ofJob(all, job) {
 		if !s.Instant.Before(instant) {

@@ -14,43 +14,39 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Format is the version of what is stored in S3. A repository reads this one
-// and those before it.
+// Format is the version of the stored format. Earlier versions stay readable.
 const Format = 1
 
-// Summary is what is known of one backup without reading all of it.
+// Summary describes a backup without its list of objects.
 type Summary struct {
 	Format  int            `json:"format"`
 	Name    Name           `json:"name"`
 	FrameDB wire.FrameDBID `json:"framedb_id"`
-	// Job and Instant are those of a scheduled backup.
+	// Job and Instant are set for a scheduled backup.
 	Job     JobName   `json:"job,omitempty"`
 	Instant time.Time `json:"instant,omitzero"`
-	// Selection is what was asked for.
+	// Selection is the requested set of objects.
 	Selection Selection `json:"selection,omitzero"`
-	// Created and Finished are when the backup began and ended, by the clock of
-	// who made it. Objects are as they were at some moment in between, each one
-	// at its own.
+	// Created and Finished are the start and end of the backup, by the clock of the agent that
+	// made it. Each object was read at some time between them.
 	Created  time.Time `json:"created"`
 	Finished time.Time `json:"finished"`
-	// Objects and Bytes are how many objects are in it, and how large they are
-	// together.
+	// Objects and Bytes are the number and total size of the objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Skipped is how many objects are not in it because they could not be read,
-	// and the first of them.
+	// Skipped counts the objects that could not be read. FirstSkipped lists the first of them.
 	Skipped      int64     `json:"skipped,omitzero"`
 	FirstSkipped []Skipped `json:"first_skipped,omitempty"`
-	// SkippedDamaged is how many of them are objects whose bytes are damaged; the
-	// others are keys that no object may have.
+	// SkippedDamaged counts the skipped objects that were damaged. The others had invalid
+	// keys.
 	SkippedDamaged int64 `json:"skipped_damaged,omitzero"`
-	// Damaged says why a backup that is listed cannot be read; only Name and
-	// FrameDB stand then. Never stored.
+	// Damaged is the reason why a listed backup is unreadable. Only Name and FrameDB are valid
+	// then. It is never stored.
 	Damaged string `json:"damaged,omitempty"`
 }
 
-// whole reports whether a backup can stand for the ones before it. One that is
-// empty may be of a Redis that restarted and lost everything.
+// whole reports whether a backup can replace earlier ones. An empty backup cannot: Redis
+// may have restarted and lost its data.
 func (s Summary) whole() bool { return s.Objects > 0 && s.SkippedDamaged == 0 }
 
 // Skipped is an object that is not in a backup, and why.
@@ -62,11 +58,11 @@ type Skipped struct {
 // maxSkipped bounds FirstSkipped.
 const maxSkipped = 100
 
-// head is the object backups/<name>. It is written last: it makes the backup.
+// head is the S3 object backups/<name>. Writing it commits the backup.
 type head struct {
 	Summary
 	Run runID `json:"run"`
-	// Body is pieces of gzip, each of whole entries, one JSON object a line.
+	// Body lists gzip pieces that hold complete entries, one JSON object per line.
 	Body []piece `json:"body"`
 }
 
@@ -76,11 +72,11 @@ const maxHead = 16 << 20
 // Entry is one object of a backup.
 type Entry struct {
 	objects.Info
-	// Pieces are the bytes, in order; none of an empty object.
+	// Pieces hold the object's bytes, in order. An empty object has none.
 	Pieces []piece `json:"pieces,omitempty"`
 }
 
-// encode gives the JSON and a line with its checksum.
+// encode returns the head as JSON, followed by a line with its checksum.
 func (h head) encode() ([]byte, error) {
 	text, err := json.MarshalIndent(h, "", " ")
 	if err != nil {
@@ -90,21 +86,21 @@ func (h head) encode() ([]byte, error) {
 	return fmt.Appendf(text, "%v\n", objects.SumOf(text)), nil
 }
 
-// decodeHead reads what encode gives.
+// decodeHead is the inverse of encode.
 //
 // Errors: ErrCorrupt; ErrConflict for a format that is not known.
 func decodeHead(data []byte) (h head, err error) {
 	end := bytes.LastIndexByte(bytes.TrimSuffix(data, []byte("\n")), '\n') + 1
 	sum, err := objects.ParseSum(string(bytes.TrimSuffix(data[end:], []byte("\n"))))
 	if err != nil || sum != objects.SumOf(data[:end]) {
-		return head{}, wire.Errorf(wire.CodeCorrupt, "its bytes have another checksum than was stored")
+		return head{}, wire.Errorf(wire.CodeCorrupt, "checksum mismatch")
 	}
 	var format struct{ Format int }
 	if err := json.Unmarshal(data[:end], &format); err != nil {
 		return head{}, wire.Errorf(wire.CodeCorrupt, "%v", err)
 	}
 	if format.Format < 1 || format.Format > Format {
-		return head{}, wire.Errorf(wire.CodeConflict, "it has format %d: this program reads 1 to %d, take a newer one", format.Format, Format)
+		return head{}, wire.Errorf(wire.CodeConflict, "it has format %d, but this version reads only 1 to %d: upgrade FrameDB", format.Format, Format)
 	}
 	if err := json.Unmarshal(data[:end], &h); err != nil {
 		return head{}, wire.Errorf(wire.CodeCorrupt, "%v", err)
@@ -114,7 +110,7 @@ func decodeHead(data []byte) (h head, err error) {
 
 func (p place) headKey(name Name) string { return p.dir + "backups/" + string(name) }
 
-// readHead reads a head and checks that it is the one of this name and place.
+// readHead reads a head and checks that it has the expected name and instance.
 //
 // Errors: ErrNotFound, those of decodeHead.
 func (p place) readHead(ctx context.Context, id wire.FrameDBID, name Name) (head, error) {
@@ -127,7 +123,7 @@ func (p place) readHead(ctx context.Context, id wire.FrameDBID, name Name) (head
 	}
 	h, err := decodeHead(data)
 	if err == nil && (h.Name != name || h.FrameDB != id) {
-		err = wire.Errorf(wire.CodeCorrupt, "it is the backup %q of %q", h.Name, h.FrameDB)
+		err = wire.Errorf(wire.CodeCorrupt, "its head belongs to backup %q of %q", h.Name, h.FrameDB)
 	}
 	if err != nil {
 		return head{}, fmt.Errorf("the backup %q of %q cannot be read: %w", name, id, err)
@@ -135,10 +131,10 @@ func (p place) readHead(ctx context.Context, id wire.FrameDBID, name Name) (head
 	return h, nil
 }
 
-// bodyPart is after how many bytes of entries a piece of the body ends.
+// bodyPart is the uncompressed size at which a piece of the body is flushed.
 const bodyPart = 4 << 20
 
-// bodyWriter makes the body of a manifest. Safe for concurrent use.
+// bodyWriter writes the body of a manifest. It is safe for concurrent use.
 type bodyWriter struct {
 	store func(ctx context.Context, gz []byte) (piece, error)
 
@@ -177,7 +173,7 @@ func (w *bodyWriter) flushLocked(ctx context.Context) error {
 	}
 	var gz bytes.Buffer
 	z := gzip.NewWriter(&gz)
-	z.Write(w.lines.Bytes()) // into memory: it does not fail
+	z.Write(w.lines.Bytes()) // writing to memory cannot fail
 	z.Close()
 	p, err := w.store(ctx, gz.Bytes())
 	if err != nil {
@@ -188,8 +184,8 @@ func (w *bodyWriter) flushLocked(ctx context.Context) error {
 	return nil
 }
 
-// entries calls f for each object of a backup. The whole body was right when it
-// returns nil.
+// entries calls f for each object of a backup. It returns nil only if the whole body is
+// intact.
 //
 // Errors: ErrCorrupt; f's own.
 func (p place) entries(ctx context.Context, h head, f func(Entry) error) error {

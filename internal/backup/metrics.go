@@ -17,13 +17,13 @@ type Metrics struct {
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		runs: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "framedb_backup_operations_total", Help: "Backups, restores, verifications and sweeps by how they ended: ok, or an error code.",
+			Name: "framedb_backup_operations_total", Help: "Backups, restores, verifications and sweeps by result: ok, or an error code.",
 		}, []string{"operation", "code"}),
 		moved: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "framedb_backup_moved_bytes_total", Help: "Bytes of objects that went to S3 (backup) or came from it (restore, verify).",
 		}, []string{"operation"}),
 		success: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "framedb_backup_last_success_timestamp_seconds", Help: "When the last complete backup of a FrameDB ended.",
+			Name: "framedb_backup_last_success_timestamp_seconds", Help: "When the last complete backup of an instance finished.",
 		}, []string{"framedb_id"}),
 	}
 	for _, c := range []prometheus.Collector{m.runs, m.moved, m.success} {
@@ -34,7 +34,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-// done counts the end of an operation.
+// done counts a finished operation.
 func (m *Metrics) done(operation string, err error) {
 	if m == nil {
 		return

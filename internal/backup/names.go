@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Name names one backup of a FrameDB.
+// Name identifies a backup of an instance.
 type Name = wire.BackupName
 
 // JobName names a schedule of backups. A lower-case DNS label.
@@ -25,14 +25,14 @@ func (n JobName) Validate() error {
 	return nil
 }
 
-// At is the backup that the job makes for an instant, in UTC: whoever runs the
-// job, and however often, makes the same one.
+// At returns the name of the job's backup for an instant. It uses UTC, so every agent and
+// every retry gets the same name.
 func (n JobName) At(instant time.Time) Name {
 	return Name(string(n) + "." + instant.UTC().Format("20060102t150405z"))
 }
 
-// runID names one attempt to make a backup. It is part of the names of what
-// that attempt uploads, so that no other attempt ever writes them.
+// runID identifies one attempt at a backup. It is part of the key of every piece that the
+// attempt uploads, so no other attempt can overwrite them.
 type runID [8]byte
 
 func newRun() (r runID) {
@@ -46,8 +46,8 @@ func (r runID) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 func (r *runID) UnmarshalText(text []byte) error { return unhex(r[:], text) }
 
-// entityTag is what S3 itself calls the bytes that it stored: with most servers
-// their MD5. Zero for one that is not 32 hexadecimal digits.
+// entityTag is an S3 ETag, on most servers the MD5 of the object. It is zero if the ETag
+// is not 32 hexadecimal digits.
 type entityTag [16]byte
 
 func (m entityTag) IsZero() bool { return m == entityTag{} }

@@ -7,13 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// Transfers at one time.
+// The default and maximum number of concurrent transfers.
 const (
 	DefaultParallel = 4
 	MaxParallel     = 64
@@ -29,8 +28,8 @@ func checkParallel(n int) (int, error) {
 	return n, nil
 }
 
-// each calls do, in n goroutines, for all that feed sends, until one fails. It
-// returns when all have ended, with the first error.
+// each runs do in n goroutines on the items that feed sends, until a call fails. It waits
+// for all goroutines and returns the first error.
 func each[T any](ctx context.Context, n int, feed func(send func(T) error) error, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -64,45 +63,37 @@ func each[T any](ctx context.Context, n int, feed func(send func(T) error) error
 	return err
 }
 
-// objectTries is how often the transfer of one object is tried.
+// objectTries limits the attempts to transfer one object.
 const objectTries = 6
 
-// again tries a transfer until it succeeds or there is no use in it, for some
-// ten seconds in all.
-func again(ctx context.Context, f func() error) error {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = 100*time.Millisecond, 4*time.Second
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		err := f()
-		if err != nil && !passing(err) {
-			err = backoff.Permanent(err)
+// withRetries calls f up to objectTries times, with backoff, while it returns transient
+// errors.
+func withRetries(ctx context.Context, f func() error) error {
+	pause := retry.NewBackoff(100*time.Millisecond, 4*time.Second)
+	for try := 1; ; try++ {
+		if err := f(); err == nil || !transient(err) || try == objectTries {
+			return err
 		}
-		return struct{}{}, err
-	}, backoff.WithBackOff(pause), backoff.WithMaxTries(objectTries), backoff.WithMaxElapsedTime(0))
-	return unwrapPermanent(err)
-}
-
-func unwrapPermanent(err error) error {
-	if p, ok := err.(*backoff.PermanentError); ok {
-		return p.Unwrap()
+		if !pause.Sleep(ctx) {
+			return context.Cause(ctx)
+		}
 	}
-	return err
 }
 
-// passing reports whether another try may help.
-func passing(err error) bool {
+// transient reports whether a retry may help.
+func transient(err error) bool {
 	switch wire.CodeOf(err) {
 	case wire.CodeUnavailable, wire.CodeOverloaded, wire.CodeOutcomeUnknown, wire.CodeConflict, wire.CodeChecksum:
-		return wire.AsError(err).Field == "" // those of S3 were tried often enough
+		return wire.AsError(err).Field == "" // the S3 client has already retried its errors
 	}
 	return false
 }
 
-// ended gives the end of a context's time its code.
-func ended(err error) error {
+// withTimeoutCode adds wire.CodeTimeout to a context's deadline error.
+func withTimeoutCode(err error) error {
 	var known *wire.Error
 	if errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &known) {
-		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "the time is over"), err)
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "timed out"), err)
 	}
 	return err
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// PieceSize is the most bytes of an object that are one object in S3. A larger
-// one is cut, so that it is sent, checked and resumed piece by piece. With what
-// a backend of objects holds, 24 MiB, a transfer holds at most 32 MiB.
+// PieceSize is the maximum size of a piece of an object. Larger objects are uploaded,
+// verified and resumed piece by piece. A backend buffers up to 24 MiB, so a transfer uses
+// at most 32 MiB.
 const PieceSize = 8 << 20
 
-// maxPiece bounds what is read as one: pieces of manifests may be larger.
+// maxPiece limits a read. Pieces of manifests may exceed PieceSize.
 const maxPiece = 64 << 20
 
-// content is bytes by their checksum and number. Equal contents are stored
-// once. Like the ETags of objects, it guards against damage, not a forger.
+// content identifies bytes by checksum and size. Equal contents are stored once. The
+// checksum detects damage, not forgery.
 type content struct {
 	Sum  objects.Sum `json:"sum"`
 	Size int64       `json:"size"`
@@ -29,8 +29,7 @@ func contentOf(data []byte) content {
 	return content{Sum: objects.SumOf(data), Size: int64(len(data))}
 }
 
-// piece is content where it is stored: under the name of the run that
-// uploaded it.
+// piece is a stored content, qualified by the run that uploaded it.
 type piece struct {
 	content
 	Run  runID     `json:"run"`
@@ -43,13 +42,13 @@ func (p piece) key() string {
 	return fmt.Sprintf("%s/%s-%d-%s", sum[:2], sum[2:], p.Size, p.Run)
 }
 
-// id is the piece without what S3 says of it.
+// id returns the piece without its ETag, for use as a map key.
 func (p piece) id() piece {
 	p.ETag = entityTag{}
 	return p
 }
 
-// parsePiece reads what key gives; ok is false for anything else.
+// parsePiece is the inverse of key. ok is false for any other string.
 func parsePiece(key string) (p piece, ok bool) {
 	parts := strings.Split(strings.Replace(key, "/", "", 1), "-")
 	if len(parts) != 3 {
@@ -79,10 +78,10 @@ func (pl place) putPiece(ctx context.Context, run runID, c content, data []byte)
 	return p, err
 }
 
-// getPiece reads a piece into buf and checks it; damaged bytes are read once
-// more, for those that were damaged on the way.
+// getPiece reads a piece into buf and verifies it. It retries a mismatch once, in case the
+// damage happened in transit.
 //
-// Errors: ErrCorrupt when it is not there or not what was stored.
+// Errors: ErrCorrupt if the piece is missing or damaged.
 func (pl place) getPiece(ctx context.Context, p piece, buf []byte) ([]byte, error) {
 	for range 2 {
 		data, _, err := pl.s3.get(ctx, pl.data()+p.key(), buf, maxPiece)
@@ -95,5 +94,5 @@ func (pl place) getPiece(ctx context.Context, p piece, buf []byte) ([]byte, erro
 			return data, nil
 		}
 	}
-	return nil, wire.Errorf(wire.CodeCorrupt, "S3 gives other bytes than were stored: %s", pl.data()+p.key())
+	return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is damaged in S3: %s", pl.data()+p.key())
 }

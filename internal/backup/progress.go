@@ -4,20 +4,20 @@ import "sync"
 
 // Progress is how far a backup, restore or verification has come.
 type Progress struct {
-	// Objects and Bytes are done: sent, found to be there, or left out.
+	// Objects and Bytes count what was transferred, already present or skipped.
 	Objects, Bytes int64
-	// TotalObjects and TotalBytes are what there was to do when it began. Of a
-	// FrameDB that changes meanwhile they are a guess.
+	// TotalObjects and TotalBytes are the totals at the start. They are estimates if the
+	// instance changes.
 	TotalObjects, TotalBytes int64
 	// Moved is how many bytes of objects went to or came from S3.
 	Moved int64
 }
 
-// tracker counts and tells. Safe for concurrent use.
+// tracker accumulates and reports progress. It is safe for concurrent use.
 type tracker struct {
-	mu   sync.Mutex
-	p    Progress
-	tell func(Progress) // nil tells nobody; called with mu held, one call at a time
+	mu     sync.Mutex
+	p      Progress
+	report func(Progress) // may be nil; called with mu held
 }
 
 func (t *tracker) add(d Progress) {
@@ -28,8 +28,8 @@ func (t *tracker) add(d Progress) {
 	t.p.TotalObjects += d.TotalObjects
 	t.p.TotalBytes += d.TotalBytes
 	t.p.Moved += d.Moved
-	if t.tell != nil {
-		t.tell(t.p)
+	if t.report != nil {
+		t.report(t.p)
 	}
 }
 

@@ -10,21 +10,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Config is what a Repository needs beside its Target.
+// Config holds the optional dependencies of a Repository.
 type Config struct {
 	Metrics *Metrics     // nil measures nothing
 	Logger  *slog.Logger // nil is silent
 }
 
-// Repository is the backups of any number of FrameDBs at one Target. Safe for
-// concurrent use, by many processes at one time, too.
+// Repository holds the backups of any number of instances at one Target. It is safe for
+// concurrent use, also by several processes.
 //
-// Errors of all its methods are *wire.Error, with Field the field of Target
-// that is to be looked at where there is one: ErrForbidden (credentials),
-// ErrNotFound and ErrInvalidArgument with Field "bucket", ErrUnavailable (no
-// answer, untrusted certificate, clocks that differ too much), ErrDiskFull,
-// ErrOverloaded, ErrTimeout, or ctx's own error; and those named at the
-// methods.
+// Besides the errors that they list, all methods can return ctx's error or a *wire.Error:
+// ErrForbidden (credentials), ErrNotFound and ErrInvalidArgument with Field "bucket",
+// ErrUnavailable (no response, untrusted certificate, clock skew), ErrDiskFull,
+// ErrOverloaded or ErrTimeout. Field names the field of Target to check, if any.
 type Repository struct {
 	s3      *bucket
 	root    string // "" or ends with '/'
@@ -33,7 +31,7 @@ type Repository struct {
 	bufs    sync.Pool // of *[]byte of PieceSize
 }
 
-// New makes a repository; it does not dial. Close it.
+// New returns a repository without connecting to it. The caller must close it.
 //
 // Errors: those of Target.Validate.
 func New(t Target, cfg Config) (*Repository, error) {
@@ -69,8 +67,7 @@ func trimSlash(s string) string {
 // Close closes idle connections.
 func (r *Repository) Close() { r.s3.close() }
 
-// Check finds out whether backups can be made: it writes an object, reads it,
-// lists and removes it.
+// Check tests the target by writing, reading, listing and removing an object.
 func (r *Repository) Check(ctx context.Context) error {
 	key, data := r.root+".check-"+newRun().String(), []byte("framedb")
 	if _, err := r.s3.put(ctx, key, data, false); err != nil {
@@ -78,7 +75,7 @@ func (r *Repository) Check(ctx context.Context) error {
 	}
 	got, _, err := r.s3.get(ctx, key, nil, int64(len(data)))
 	if err == nil && !bytes.Equal(got, data) {
-		err = wire.Errorf(wire.CodeCorrupt, "S3 gives %q for what was stored a moment ago", got)
+		err = wire.Errorf(wire.CodeCorrupt, "S3 returned wrong data for a test object: %q", got)
 	}
 	for _, lerr := range r.s3.list(ctx, key) {
 		if err == nil {
@@ -91,13 +88,13 @@ func (r *Repository) Check(ctx context.Context) error {
 	return err
 }
 
-// place is where the backups of one FrameDB are.
+// place is the key prefix that holds the backups of one instance:
 //
 //	backups/<name>                         the head of a backup
 //	data/<2 digits>/<sum>-<size>-<run>     a piece
-//	runs/<run>                             an attempt at a backup that is at work
+//	runs/<run>                             the heartbeat of a run
 //	marks/<run>                            pieces that are going to be dropped
-//	clock                                  written to hear what time it is there
+//	clock                                  written to read the server's time
 type place struct {
 	s3  *bucket
 	dir string // ends with '/'
@@ -110,8 +107,8 @@ func (r *Repository) place(id wire.FrameDBID) (place, error) {
 	return place{s3: r.s3, dir: r.root + string(id) + "/"}, nil
 }
 
-// now is the time by the server's clock, in which ages are measured: the
-// clocks of agents do not matter.
+// now returns the S3 server's time. Ages are measured with it, so the agents' clocks do
+// not matter.
 func (p place) now(ctx context.Context) (time.Time, error) {
 	key := p.dir + "clock"
 	if _, err := p.s3.put(ctx, key, nil, false); err != nil {
@@ -121,7 +118,7 @@ func (p place) now(ctx context.Context) (time.Time, error) {
 	return now, err
 }
 
-// FrameDBs lists the FrameDBs of which there is something in the repository.
+// FrameDBs lists the instances that have data in the repository.
 func (r *Repository) FrameDBs(ctx context.Context) ([]wire.FrameDBID, error) {
 	names, err := r.s3.folders(ctx, r.root)
 	if err != nil {

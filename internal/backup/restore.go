@@ -11,45 +11,43 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// RestoreOptions says what is restored, and how.
+// RestoreOptions configures a restore.
 type RestoreOptions struct {
-	// Selection of the objects of the backup; the zero value takes all.
+	// Selection chooses objects of the backup. The zero value selects all.
 	Selection Selection
-	// Overwrite replaces objects that are there and differ. Without it they
-	// stay, and are counted as Kept.
+	// Overwrite replaces existing objects that differ. Otherwise they are counted as Kept.
 	Overwrite bool
-	// IgnoreExpiry restores objects whose time is over, too, and all of them to
-	// stay. Without it an object goes when it would have gone.
+	// IgnoreExpiry restores all objects, including expired ones, without an expiry. Otherwise
+	// each object keeps its original expiry time.
 	IgnoreExpiry bool
 	// Parallel and Progress are as in Options.
 	Parallel int
 	Progress func(Progress)
 }
 
-// Restored says what a restore did.
+// Restored is the result of a restore.
 type Restored struct {
 	// Objects and Bytes were written.
 	Objects, Bytes int64
-	// Same is how many were there already as they are in the backup, from a
-	// restore that was interrupted or because they never changed.
+	// Same counts the objects that already matched the backup.
 	Same int64
-	// Kept is how many were there, differ, and stayed, and the first of them.
+	// Kept counts the existing objects that differ and were not replaced. FirstKept lists the
+	// first of them.
 	Kept      int64
 	FirstKept []objects.Key
-	// Expired is how many were left out because their time is over.
+	// Expired counts the objects that were skipped because they have expired.
 	Expired int64
 }
 
-// Restore writes the objects of a backup into a FrameDB, the one that they are
-// from or another. Each appears whole and as it was stored, or not at all:
-// bytes that are not those that were backed up are an error that names the
-// object. Objects that are not in the backup stay as they are. After an error,
-// also of a process that died, restore again: what is there is not sent again.
+// Restore writes the objects of a backup into any instance. Each object appears intact or
+// not at all; damage causes an error that names the object. Objects that are not in the
+// backup are left alone. After an error or a crash, call Restore again: it skips what was
+// restored.
 //
 // Errors: ErrNotFound (the backup, or one of Selection.Keys in it), ErrCorrupt,
 // ErrInvalidArgument, those of the store, and those of Repository.
 func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, to *objects.Store, opts RestoreOptions) (_ Restored, err error) {
-	defer func() { err = ended(err); r.metrics.done("restore", err) }()
+	defer func() { err = withTimeoutCode(err); r.metrics.done("restore", err) }()
 	p, h, err := r.open(ctx, id, name)
 	if err != nil {
 		return Restored{}, err
@@ -60,8 +58,8 @@ func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, 
 	if opts.Parallel, err = checkParallel(opts.Parallel); err != nil {
 		return Restored{}, err
 	}
-	x := &restoring{repo: r, place: p, head: h, store: to, opts: opts}
-	x.tracker.tell = opts.Progress
+	x := &restoreRun{repo: r, place: p, head: h, store: to, opts: opts}
+	x.tracker.report = opts.Progress
 	if err := x.measure(ctx); err != nil {
 		return Restored{}, err
 	}
@@ -73,8 +71,8 @@ func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, 
 	return x.done, err
 }
 
-// restoring is one restore.
-type restoring struct {
+// restoreRun is the state of one restore.
+type restoreRun struct {
 	repo    *Repository
 	place   place
 	head    head
@@ -86,7 +84,7 @@ type restoring struct {
 	done Restored // under mu until all transfers have ended
 }
 
-func (x *restoring) selected(f func(Entry) error) func(Entry) error {
+func (x *restoreRun) selected(f func(Entry) error) func(Entry) error {
 	return func(e Entry) error {
 		if !x.opts.Selection.has(e.Key) {
 			return nil
@@ -96,7 +94,7 @@ func (x *restoring) selected(f func(Entry) error) func(Entry) error {
 }
 
 // measure reads the whole manifest before anything is changed.
-func (x *restoring) measure(ctx context.Context) error {
+func (x *restoreRun) measure(ctx context.Context) error {
 	missing := map[objects.Key]bool{}
 	for _, k := range x.opts.Selection.Keys {
 		missing[k] = true
@@ -126,10 +124,10 @@ const (
 	expired
 )
 
-func (x *restoring) transfer(ctx context.Context, e Entry) error {
+func (x *restoreRun) transfer(ctx context.Context, e Entry) error {
 	var o outcome
-	var read int64 // bytes of this object that are counted
-	err := again(ctx, func() (err error) {
+	var read int64 // bytes of this object already reported as progress
+	err := withRetries(ctx, func() (err error) {
 		if read > 0 {
 			x.tracker.add(Progress{Bytes: -read})
 			read = 0
@@ -137,6 +135,7 @@ func (x *restoring) transfer(ctx context.Context, e Entry) error {
 		o, err = x.object(ctx, e, &read)
 		return err
 	})
+
 	if ctx.Err() != nil && err != nil {
 		return context.Cause(ctx)
 	}
@@ -148,7 +147,7 @@ func (x *restoring) transfer(ctx context.Context, e Entry) error {
 	return nil
 }
 
-func (x *restoring) count(e Entry, o outcome) {
+func (x *restoreRun) count(e Entry, o outcome) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch o {
@@ -167,8 +166,8 @@ func (x *restoring) count(e Entry, o outcome) {
 	}
 }
 
-// object restores one object, unless it is there.
-func (x *restoring) object(ctx context.Context, e Entry, read *int64) (outcome, error) {
+// object restores one object if necessary.
+func (x *restoreRun) object(ctx context.Context, e Entry, read *int64) (outcome, error) {
 	if x.opts.IgnoreExpiry {
 		e.Expires = time.Time{}
 	}
@@ -194,17 +193,16 @@ func (x *restoring) object(ctx context.Context, e Entry, read *int64) (outcome, 
 		Condition: objects.Condition{IfAbsent: !x.opts.Overwrite},
 	})
 	if wire.CodeOf(err) == wire.CodePrecondition {
-		return kept, nil // it came into being a moment ago
+		return kept, nil // created since Stat
 	}
 	return written, err
 }
 
-// expirySlack is by how much an expiry that was restored may be off: clocks
-// differ.
+// expirySlack is the clock skew that is tolerated when comparing expiry times.
 const expirySlack = 10 * time.Second
 
-// alike reports whether an object is there as it is in the backup. What another
-// program stored has no metadata to compare.
+// alike reports whether an existing object matches its backup. Foreign values have no
+// metadata to compare.
 func alike(there, want objects.Info) bool {
 	if there.Sum != want.Sum || there.Size != want.Size {
 		return false
@@ -216,11 +214,11 @@ func alike(there, want objects.Info) bool {
 	return there.ContentType == want.ContentType && maps.Equal(there.User, want.User) && off <= expirySlack
 }
 
-// pieceReader reads the bytes of an object from S3; none of a piece before all
-// of it was found right.
+// pieceReader reads an object from S3. It verifies each piece before returning any of its
+// bytes.
 type pieceReader struct {
 	ctx    context.Context // of the Put that reads
-	x      *restoring
+	x      *restoreRun
 	pieces []piece
 	buf    *[]byte
 	left   []byte

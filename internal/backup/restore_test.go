@@ -107,7 +107,7 @@ func TestLostHeadOfAnother(t *testing.T) {
 		p.hook = nil
 		make1(t, other, store, "one")
 	}
-	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "one", Progress: p.tell})
+	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "one", Progress: p.report})
 	wantCode(t, "another was quicker", err, wire.CodeAlreadyExists, "name")
 	verify(t, repo, "one")
 }

@@ -53,7 +53,7 @@ func TestRoundTrips(t *testing.T) {
 			put(t, c.from, key, data, objects.PutOptions{ContentType: "image/png", User: user, TTL: 3 * time.Hour})
 		}
 		var p progressed
-		report, err := repo.Backup(t.Context(), id, c.from, backup.Options{Name: "one", Progress: p.tell})
+		report, err := repo.Backup(t.Context(), id, c.from, backup.Options{Name: "one", Progress: p.report})
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)
 		}
@@ -65,7 +65,7 @@ func TestRoundTrips(t *testing.T) {
 			t.Errorf("%s again: %+v, %v", c.what, again, err)
 		}
 		p = progressed{}
-		restored, err := repo.Restore(t.Context(), id, "two", c.to, backup.RestoreOptions{Overwrite: true, Progress: p.tell})
+		restored, err := repo.Restore(t.Context(), id, "two", c.to, backup.RestoreOptions{Overwrite: true, Progress: p.report})
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)
 		}
@@ -246,7 +246,7 @@ func TestMemory(t *testing.T) {
 			most = max(most, live()-before-s3.Size(bucket))
 		}
 	}}
-	if _, err := repo.Backup(t.Context(), source, from, backup.Options{Name: "one", Parallel: 1, Progress: p.tell}); err != nil {
+	if _, err := repo.Backup(t.Context(), source, from, backup.Options{Name: "one", Parallel: 1, Progress: p.report}); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("backup: %d MiB", most>>20)
@@ -254,7 +254,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("a backup holds %d MiB", most>>20)
 	}
 	most = 0
-	if _, err := repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{Parallel: 1, Progress: p.tell}); err != nil {
+	if _, err := repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{Parallel: 1, Progress: p.report}); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("restore: %d MiB", most>>20)

@@ -8,15 +8,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Job is one instant of a schedule of backups.
+// Job is one scheduled backup.
 type Job struct {
 	Name JobName
-	// Instant is one that the schedule gave, in whole seconds. Not the time of
-	// now: it names the backup.
+	// Instant is the scheduled time in whole seconds, not the current time. It names the
+	// backup.
 	Instant time.Time
 	FrameDB wire.FrameDBID
 	Store   *objects.Store
-	// Repository is where to.
+	// Repository is the destination.
 	Repository *Repository
 	// Keep is how many backups of the job stay; 0 keeps all. See Retain.
 	Keep int
@@ -33,20 +33,19 @@ func (j Job) validate() error {
 	}
 	switch {
 	case j.Instant.IsZero() || j.Instant.Nanosecond() != 0:
-		return invalid("instant", "give one of the schedule, in whole seconds")
+		return invalid("instant", "give a scheduled time, in whole seconds")
 	case j.Keep < 0:
 		return invalid("keep", "give at least 1, or 0 to keep all")
 	}
 	return nil
 }
 
-// Run sees to it that there is a backup of the job's instant, or of a later
-// one, deletes what is too many, and sweeps. It can be repeated, and run by two
-// at once: there is one backup of an instant, and Report.Repeated says that it
-// was there. After an error run it again.
+// Run ensures that a backup exists for the job's instant or a later one, then applies
+// retention and sweeps. It is idempotent and may run on two agents at once;
+// Report.Repeated is true if the backup already existed. After an error, call it again.
 //
-// Errors: those of Backup but ErrAlreadyExists, and of Retain and Sweep; the
-// backup was made when Report.Name is set.
+// Errors: those of Backup (except ErrAlreadyExists), Retain and Sweep. If Report.Name is
+// set, the backup itself succeeded.
 func Run(ctx context.Context, j Job) (Report, error) {
 	if err := j.validate(); err != nil {
 		return Report{}, err
@@ -83,7 +82,7 @@ func (j Job) backup(ctx context.Context) (Report, error) {
 	return Report{}, err // a backup of another kind has this name
 }
 
-// made looks for what another has made.
+// made looks for an existing backup of this instant or a later one.
 func (j Job) made(ctx context.Context) (Report, bool, error) {
 	all, err := j.Repository.List(ctx, j.FrameDB)
 	if err != nil {

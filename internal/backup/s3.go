@@ -14,17 +14,16 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// requestTries is how often a request is tried that got no answer, or that the
-// server could not serve, with pauses of up to a second: long enough for a
-// server that starts again.
+// requestTries limits the attempts at a request that gets no response or a server error.
+// With pauses of up to a second, they outlast a server restart.
 const requestTries = 12
 
-// bucket is what this package needs of S3: whole small objects, written once.
-// What is put is at most PieceSize and is sent with its MD5, so that S3
-// refuses what the network damaged; multipart uploads are not needed, and none
-// can be left over.
+// bucket reads and writes whole S3 objects. Each upload is small (see PieceSize) and
+// carries its MD5, so S3 rejects damage in transit. There are no multipart uploads, so
+// none can be abandoned.
 type bucket struct {
 	core      *minio.Core
 	transport *http.Transport
@@ -39,27 +38,25 @@ type stored struct {
 	modified time.Time // by the server's clock
 }
 
-// put stores data under the key. With ifAbsent it fails with ErrPrecondition
-// when there is something already, on servers that know If-None-Match. While S3
-// asks to try again because of another request for the key, it does so for up to
-// conflictWithin.
+// put stores data under key. With ifAbsent it returns ErrPrecondition if the key exists
+// and the server supports If-None-Match. Conflicts with concurrent requests for the key
+// are retried for up to conflictWithin.
 func (b *bucket) put(ctx context.Context, key string, data []byte, ifAbsent bool) (entityTag, error) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = 50*time.Millisecond, 2*time.Second
+	pause := retry.NewBackoff(50*time.Millisecond, 2*time.Second)
 	return backoff.Retry(ctx, func() (entityTag, error) {
 		tag, err := b.putOnce(ctx, key, data, ifAbsent)
 		if err == nil {
 			return tag, nil
 		}
-		told := b.fail(ctx, key, err)
+		failure := b.fail(ctx, key, err)
 		if !tryAgain[minio.ToErrorResponse(err).Code] {
-			told = backoff.Permanent(told)
+			failure = backoff.Permanent(failure)
 		}
-		return tag, told
+		return tag, failure
 	}, backoff.WithBackOff(pause), backoff.WithMaxElapsedTime(conflictWithin))
 }
 
-// conflictWithin is how long another request for a key may be in the way.
+// conflictWithin limits the retries after conflicts.
 const conflictWithin = time.Minute
 
 func (b *bucket) putOnce(ctx context.Context, key string, data []byte, ifAbsent bool) (entityTag, error) {
@@ -77,7 +74,7 @@ func (b *bucket) putOnce(ctx context.Context, key string, data []byte, ifAbsent 
 	return parseETag(info.ETag), nil
 }
 
-// parseETag gives zero for a tag of another form.
+// parseETag returns zero unless tag is 32 hexadecimal digits.
 func parseETag(tag string) (m entityTag) {
 	if m.UnmarshalText([]byte(tag)) != nil {
 		return entityTag{}
@@ -85,11 +82,10 @@ func parseETag(tag string) (m entityTag) {
 	return m
 }
 
-// bodyTries is how often an object is read whose bytes stop coming.
+// bodyTries limits the attempts to read an object whose body is interrupted.
 const bodyTries = 4
 
-// get reads an object into buf, which is made longer where it must be, up to
-// limit bytes.
+// get reads an object of at most limit bytes into buf, growing it if needed.
 //
 // Errors: ErrNotFound; ErrCorrupt when it is larger than limit.
 func (b *bucket) get(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error) {
@@ -102,7 +98,8 @@ func (b *bucket) get(ctx context.Context, key string, buf []byte, limit int64) (
 	return data, modified, b.fail(ctx, key, err)
 }
 
-// getOnce reports with whole whether another try would end in the same way.
+// getOnce makes one attempt. whole is false if the body was interrupted, so that a retry
+// may help.
 func (b *bucket) getOnce(ctx context.Context, key string, buf []byte, limit int64) (_ []byte, _ time.Time, whole bool, _ error) {
 	body, info, _, err := b.core.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
 	if err != nil {
@@ -122,8 +119,7 @@ func (b *bucket) getOnce(ctx context.Context, key string, buf []byte, limit int6
 	return buf, info.LastModified, true, nil
 }
 
-// list gives all objects whose keys begin with the prefix, in order. The keys
-// come without it.
+// list yields the objects under prefix in key order, with the prefix removed.
 func (b *bucket) list(ctx context.Context, prefix string) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -141,8 +137,7 @@ func (b *bucket) list(ctx context.Context, prefix string) iter.Seq2[stored, erro
 	}
 }
 
-// folders gives the names directly below the prefix that have something below
-// them.
+// folders returns the names of the folders directly under prefix.
 func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 	var names []string
 	for o := range b.core.Client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
@@ -156,7 +151,7 @@ func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 	return names, nil
 }
 
-// remove takes an object away; one that is not there is no error.
+// remove deletes an object. A missing object is not an error.
 func (b *bucket) remove(ctx context.Context, key string) error {
 	err := b.fail(ctx, key, b.core.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}))
 	if wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "" {
@@ -167,15 +162,15 @@ func (b *bucket) remove(ctx context.Context, key string) error {
 
 func (b *bucket) close() { b.transport.CloseIdleConnections() }
 
-// fail is the one place that knows S3's errors. Each becomes a *wire.Error;
-// Field is the field of Target that is to be looked at, where there is one.
+// fail converts an error of the S3 client to a *wire.Error, whose Field names the field of
+// Target to check, if any.
 func (b *bucket) fail(ctx context.Context, key string, err error) error {
 	var known *wire.Error
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return wire.Errorf(wire.CodeTimeout, "%s: the time is over", key)
+		return wire.Errorf(wire.CodeTimeout, "%s: timed out", key)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &known):

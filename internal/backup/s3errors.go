@@ -10,46 +10,44 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// fault is what an error code of S3 means here.
+// fault is the translation of an S3 error code.
 type fault struct {
 	code  wire.Code
 	field string // of Target
 	what  string
 }
 
-// faults of servers that name them; the statuses of the rest are in byStatus.
-// Only NoSuchKey means that something is not there: servers answer 404 to
-// other things, too.
+// faults translates known error codes; byStatus handles the rest. Only NoSuchKey means
+// that an object is missing, because servers also use 404 for other errors.
 var faults = map[string]fault{
 	"InvalidAccessKeyId":           {wire.CodeForbidden, "access_key_file", "S3 does not know this access key"},
 	"XAdminUserNotFound":           {wire.CodeForbidden, "access_key_file", "S3 does not know this access key"}, // versitygw
-	"SignatureDoesNotMatch":        {wire.CodeForbidden, "secret_key_file", "the secret key is not that of the access key"},
+	"SignatureDoesNotMatch":        {wire.CodeForbidden, "secret_key_file", "the secret key does not match the access key"},
 	"ExpiredToken":                 {wire.CodeForbidden, "access_key_file", "the access key is no longer valid"},
-	"AccessDenied":                 {wire.CodeForbidden, "access_key_file", "this access key may not do that"},
+	"AccessDenied":                 {wire.CodeForbidden, "access_key_file", "this access key lacks permission"},
 	"AllAccessDisabled":            {wire.CodeForbidden, "bucket", "S3 has disabled this bucket"},
-	"NoSuchBucket":                 {wire.CodeNotFound, "bucket", "there is no such bucket: make it first"},
+	"NoSuchBucket":                 {wire.CodeNotFound, "bucket", "the bucket does not exist: create it first"},
 	"InvalidBucketName":            {wire.CodeInvalidArgument, "bucket", "S3 refuses the name of this bucket"},
-	"NoSuchKey":                    {wire.CodeNotFound, "", "it is not there"},
-	"PreconditionFailed":           {wire.CodePrecondition, "", "there is one already"},
-	"ConditionalRequestConflict":   {wire.CodeUnavailable, "endpoint", "other requests for this key are in the way"},
-	"OperationAborted":             {wire.CodeUnavailable, "endpoint", "other requests for this key are in the way"},
-	"AuthorizationHeaderMalformed": {wire.CodeInvalidArgument, "region", "it is not the bucket's region"},
+	"NoSuchKey":                    {wire.CodeNotFound, "", "the key does not exist"},
+	"PreconditionFailed":           {wire.CodePrecondition, "", "the key already exists"},
+	"ConditionalRequestConflict":   {wire.CodeUnavailable, "endpoint", "concurrent requests for this key conflict"},
+	"OperationAborted":             {wire.CodeUnavailable, "endpoint", "concurrent requests for this key conflict"},
+	"AuthorizationHeaderMalformed": {wire.CodeInvalidArgument, "region", "the bucket is in another region"},
 	"PermanentRedirect":            {wire.CodeInvalidArgument, "endpoint", "the bucket is at another endpoint"},
 	"RequestTimeTooSkewed":         {wire.CodeUnavailable, "endpoint", "the clocks of this machine and of S3 differ too much: set them by NTP"},
 	"InsufficientStorage":          {wire.CodeDiskFull, "endpoint", "no space is left at the S3 server"},
 	"XMinioStorageFull":            {wire.CodeDiskFull, "endpoint", "no space is left at the S3 server"},
 	"QuotaExceeded":                {wire.CodeDiskFull, "bucket", "the quota of the bucket is used up"},
-	"XAmzContentSHA256Mismatch":    {wire.CodeChecksum, "", "what arrived at S3 was not what was sent"},
-	"BadDigest":                    {wire.CodeChecksum, "", "what arrived at S3 was not what was sent"},
+	"XAmzContentSHA256Mismatch":    {wire.CodeChecksum, "", "the upload to S3 was damaged in transit"},
+	"BadDigest":                    {wire.CodeChecksum, "", "the upload to S3 was damaged in transit"},
 	"SlowDown":                     {wire.CodeOverloaded, "endpoint", "S3 asks for fewer requests"},
 	"InternalError":                {wire.CodeUnavailable, "endpoint", "S3 failed"},
 
 	"XMinioAdminBucketQuotaExceeded": {wire.CodeDiskFull, "bucket", "the quota of the bucket is used up"},
 }
 
-// tryAgain are the answers with status 409 by which S3 asks for the same request
-// again. The S3 client does not repeat them. They do not say that there is
-// something under the key.
+// tryAgain holds the 409 codes with which S3 asks for a retry. The S3 client does not
+// retry them, and they do not imply that the key exists.
 var tryAgain = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true}
 
 func byStatus(status int) fault {
@@ -68,8 +66,8 @@ func byStatus(status int) fault {
 	return fault{wire.CodeInvalidArgument, "endpoint", "S3 refused; is the endpoint an S3 server?"}
 }
 
-// translate gives an error of the S3 client its code. The text of such errors
-// has names of buckets and keys in it, never a secret.
+// translate assigns a code to an error of the S3 client. Such errors contain bucket names
+// and keys, but never a secret.
 func (b *bucket) translate(key string, err error) error {
 	var res minio.ErrorResponse
 	var untrusted *tls.CertificateVerificationError

@@ -7,9 +7,8 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule is the instants at which something is to be done, all in UTC and in
-// whole seconds. They depend on nothing but the text, so that whoever computes
-// them gets the same ones. The zero value has none.
+// Schedule is a series of instants in UTC, in whole seconds. They depend only on the
+// schedule's text, so all agents agree on them. The zero value has none.
 type Schedule struct {
 	text  string
 	cron  cron.Schedule // nil for a period
@@ -19,14 +18,13 @@ type Schedule struct {
 // MinPeriod is the shortest period of a schedule.
 const MinPeriod = time.Minute
 
-// horizon is for how long an instant is looked for: cron knows days that come
-// every eighth year at most.
+// horizon limits the search for an instant. The rarest day, February 29, can be eight
+// years away.
 const horizon = 9 * 366 * 24 * time.Hour
 
-// ParseSchedule reads five fields of cron (minute, hour, day of month, month,
-// day of week), in UTC, one of @hourly, @daily, @weekly, @monthly and @yearly,
-// or "@every 1h30m": whole seconds, at least MinPeriod, at the multiples of it
-// since 1970.
+// ParseSchedule parses five cron fields (minute, hour, day of month, month, day of week)
+// in UTC; @hourly, @daily, @weekly, @monthly or @yearly; or a period such as "@every
+// 1h30m". A period is whole seconds, at least MinPeriod, and counts from 1970.
 //
 // Errors: ErrInvalidArgument with Field "schedule".
 func ParseSchedule(text string) (Schedule, error) {
@@ -34,7 +32,7 @@ func ParseSchedule(text string) (Schedule, error) {
 	if period, ok := strings.CutPrefix(text, "@every "); ok {
 		d, err := time.ParseDuration(strings.TrimSpace(period))
 		if err != nil || d < MinPeriod || d%time.Second != 0 || d > horizon {
-			return Schedule{}, invalid("schedule", "%.100q is no period: give whole seconds, at least %v", period, MinPeriod)
+			return Schedule{}, invalid("schedule", "%.100q is not a valid period: give whole seconds, at least %v", period, MinPeriod)
 		}
 		return Schedule{text: text, every: d}, nil
 	}
@@ -43,21 +41,21 @@ func ParseSchedule(text string) (Schedule, error) {
 	}
 	parsed, err := cron.ParseStandard(text)
 	if err != nil {
-		return Schedule{}, invalid("schedule", "%.100q: %v; give five fields as of cron, or @daily, or \"@every 1h\"", text, err)
+		return Schedule{}, invalid("schedule", "%.100q: %v; give five cron fields, @daily, or \"@every 1h\"", text, err)
 	}
 	s := Schedule{text: text, cron: parsed}
 	if s.Next(time.Unix(0, 0)).IsZero() {
-		return Schedule{}, invalid("schedule", "%.100q never comes", text)
+		return Schedule{}, invalid("schedule", "%.100q matches no date", text)
 	}
 	return s, nil
 }
 
 func (s Schedule) String() string { return s.text }
 
-// MarshalText gives what String gives.
+// MarshalText returns the same text as String.
 func (s Schedule) MarshalText() ([]byte, error) { return []byte(s.text), nil }
 
-// UnmarshalText is ParseSchedule; nothing gives the zero value.
+// UnmarshalText calls ParseSchedule. Empty text yields the zero value.
 func (s *Schedule) UnmarshalText(text []byte) (err error) {
 	*s = Schedule{}
 	if len(text) > 0 {
@@ -99,10 +97,9 @@ func (s Schedule) Last(t time.Time) time.Time {
 	return time.Time{}
 }
 
-// Due tells whether something is to be done at now when it was done for the
-// instant done, and for which instant: the latest, whatever was missed. A zero
-// done means the time since which the schedule holds is not known: nothing is
-// due before the next instant, so give the time when the schedule was made.
+// Due returns the latest instant up to now, and reports whether it is after done, the last
+// instant that was handled. Nothing is due if done is zero, so pass the creation time of a
+// new schedule.
 func (s Schedule) Due(done, now time.Time) (instant time.Time, due bool) {
 	if done.IsZero() {
 		return time.Time{}, false

@@ -7,13 +7,11 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// Selection says which objects of a FrameDB, or of a backup, are meant. The
-// zero value means all.
+// Selection chooses objects of an instance or a backup. The zero value selects all.
 type Selection struct {
 	// Prefixes of keys. An empty one means all.
 	Prefixes []string `json:"prefixes,omitempty"`
-	// Keys that must be there: one that is not is ErrNotFound, unless a prefix
-	// covers it.
+	// Keys must exist. A missing one causes ErrNotFound, unless a prefix covers it.
 	Keys []objects.Key `json:"keys,omitempty"`
 }
 
@@ -23,8 +21,8 @@ const (
 	MaxKeys     = 10_000
 )
 
-// normal validates a selection and drops what is in it twice: no key is then
-// under two prefixes, or under a prefix and in Keys.
+// normal validates a selection, sorts it and removes overlaps, so that no key is selected
+// twice.
 //
 // Errors: ErrInvalidArgument with Field "prefixes" or "keys".
 func (s Selection) normal() (Selection, error) {
@@ -40,7 +38,7 @@ func (s Selection) normal() (Selection, error) {
 	var out Selection
 	for _, p := range slices.Sorted(slices.Values(s.Prefixes)) {
 		if p != "" && objects.Key(p+"x").Validate() != nil && objects.Key(p).Validate() != nil {
-			return Selection{}, invalid("prefixes", "%.300q is no beginning of a key", p)
+			return Selection{}, invalid("prefixes", "%.300q is not a valid key prefix", p)
 		}
 		if n := len(out.Prefixes); n == 0 || !strings.HasPrefix(p, out.Prefixes[n-1]) {
 			out.Prefixes = append(out.Prefixes, p)
@@ -62,7 +60,7 @@ func (s Selection) covers(k objects.Key) bool {
 	return slices.ContainsFunc(s.Prefixes, func(p string) bool { return strings.HasPrefix(string(k), p) })
 }
 
-// has reports whether the key is selected; s is normal.
+// has reports whether the key is selected. s must be a result of normal.
 func (s Selection) has(k objects.Key) bool {
 	if s.covers(k) {
 		return true

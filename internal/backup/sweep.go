@@ -11,32 +11,31 @@ import (
 
 // How long Sweep waits, by the clock of S3.
 const (
-	// Abandoned is after how long without a sign a run is taken for dead. What
-	// it uploaded can be used by later runs until then.
+	// Abandoned is the time without a heartbeat after which a run counts as dead. Until then,
+	// later runs can reuse its pieces.
 	Abandoned = 24 * time.Hour
-	// Grace is for how long bytes are marked before they are dropped.
+	// Grace is the time between marking a piece and deleting it.
 	Grace = time.Hour
 )
 
-// Swept says what a sweep did.
+// Swept is the result of a sweep.
 type Swept struct {
 	Marked, Dropped int   // pieces
-	Bytes           int64 // of those that were dropped
+	Bytes           int64 // total size of the dropped pieces
 }
 
-// Sweep frees what no backup of a FrameDB uses: what deleted backups leave and
-// what interrupted runs uploaded. The first call that finds such bytes marks
-// them; one that comes Grace later drops them. Call it now and then, from one
-// place or many. It takes some 150 bytes of memory for each piece in S3.
+// Sweep frees the pieces that deleted backups and interrupted runs left behind. One call
+// marks them, and a call at least Grace later deletes them. Call it periodically, from any
+// number of agents. It uses about 150 bytes of memory per piece in S3.
 //
-// Errors: ErrCorrupt when a backup cannot be read, so that nobody knows what it
-// uses: nothing is dropped then. Delete that backup.
+// Errors: ErrCorrupt if a backup is unreadable. Its pieces are then unknown, so nothing is
+// freed until that backup is deleted.
 func (r *Repository) Sweep(ctx context.Context, id wire.FrameDBID) (Swept, error) {
 	return r.sweep(ctx, id, Abandoned, Grace)
 }
 
 func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, grace time.Duration) (s Swept, err error) {
-	defer func() { err = ended(err); r.metrics.done("sweep", err) }()
+	defer func() { err = withTimeoutCode(err); r.metrics.done("sweep", err) }()
 	p, err := r.place(id)
 	if err != nil {
 		return Swept{}, err
@@ -64,7 +63,7 @@ func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, gr
 	if s.Marked+s.Dropped > 0 {
 		r.log.Info("swept backups", "framedb", id, "marked", s.Marked, "dropped", s.Dropped, "bytes", s.Bytes)
 	}
-	// After what they name: an interrupted sweep finds it again.
+	// Remove marks after their pieces, so that an interrupted sweep can be resumed.
 	err = each(ctx, DefaultParallel, func(send func(string) error) error { return sendAll(done, send) },
 		func(ctx context.Context, key string) error { return p.s3.remove(ctx, p.dir+key) })
 	return s, err
@@ -79,11 +78,11 @@ func sendAll[T any](all []T, send func(T) error) error {
 	return nil
 }
 
-// survey is what a sweep sees. The order of reading matters: a run says that
-// it is at work before it uploads, and writes its head before it stops saying
-// so. Pieces, runs, heads: in this order no piece of a live run is taken for
-// abandoned. The time is read first, so that heads are read after a mark has
-// been there for Grace.
+// survey is the state that a sweep has read. The order of reading matters. A run writes
+// its heartbeat before it uploads, and its head before it removes the heartbeat. Reading
+// pieces, then runs, then heads therefore never mistakes a live run's piece for an
+// abandoned one. The time is read first, so that heads are read after a mark has existed
+// for Grace.
 type survey struct {
 	now    time.Time
 	pieces []piece
@@ -118,7 +117,7 @@ func (p place) survey(ctx context.Context, id wire.FrameDBID) (v survey, err err
 	}
 	for _, h := range heads {
 		if h.Damaged != "" {
-			return v, fmt.Errorf("nothing is freed: %w", wire.Errorf(wire.CodeCorrupt, "%s: delete that backup", h.Damaged))
+			return v, fmt.Errorf("cannot free space: %w", wire.Errorf(wire.CodeCorrupt, "%s: delete that backup", h.Damaged))
 		}
 		if err := v.use(ctx, p, h); err != nil {
 			return v, err
@@ -143,11 +142,11 @@ func (v *survey) use(ctx context.Context, p place, h head) error {
 	case wire.CodeOf(gone) == wire.CodeNotFound && wire.AsError(gone).Field == "":
 		return nil // deleted while it was read
 	}
-	return fmt.Errorf("nothing is freed: %w", err)
+	return fmt.Errorf("cannot free space: %w", err)
 }
 
-// plan decides what is marked, what is dropped, and which files (below dir)
-// have served. It is pure.
+// plan returns the pieces to mark, the pieces to delete, and the obsolete marks and
+// heartbeats (relative to dir). It is pure.
 func (v survey) plan(abandoned, grace time.Duration) (toMark, toDrop []piece, done []string) {
 	there := map[piece]bool{}
 	for _, pc := range v.pieces {
@@ -162,8 +161,8 @@ func (v survey) plan(abandoned, grace time.Duration) (toMark, toDrop []piece, do
 			case ripe && there[pc] && !v.used[pc] && !marked[pc]:
 				toDrop = append(toDrop, pc)
 			case there[pc] && v.used[pc]:
-				// A backup came first. The mark stays until that is gone, so
-				// that whoever saw the mark stays right.
+				// A backup began to use the piece before it was marked. Keep the mark until that backup is
+				// deleted: another sweep may already have read it.
 				served = false
 			}
 			marked[pc] = true

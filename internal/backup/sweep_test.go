@@ -80,7 +80,7 @@ func TestSweepLeavesRuns(t *testing.T) {
 				cancel()
 			}
 		}}
-		if _, err := repo.Backup(ctx, source, store, backup.Options{Name: "one", Parallel: 1, Progress: p.tell}); err == nil {
+		if _, err := repo.Backup(ctx, source, store, backup.Options{Name: "one", Parallel: 1, Progress: p.report}); err == nil {
 			t.Fatal("it was not interrupted")
 		}
 	}
@@ -163,7 +163,7 @@ func TestSweepDuringBackup(t *testing.T) {
 			t.Errorf("%+v, %v", s, err)
 		}
 	}}
-	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "two", Progress: p.tell})
+	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "two", Progress: p.report})
 	if err != nil || report.Objects != 20 || report.Sent != 2000 {
 		t.Errorf("%+v, %v", report, err)
 	}

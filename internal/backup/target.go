@@ -20,30 +20,29 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Target is a place in S3-compatible storage. It holds no secret, only where
-// secrets are: they are read again for each request, so that they can be
-// rotated, and they stand in no error and no log.
+// Target is a location in S3-compatible storage. It holds only the paths of secrets. They
+// are read for each request, so they can be rotated, and they never appear in errors or
+// logs.
 type Target struct {
-	// Name is how people call it: 1 to 63 lower-case letters, digits and '-'.
+	// Name identifies the target: 1 to 63 lower-case letters, digits and '-'.
 	Name string `json:"name"`
 	// Endpoint is host or host:port of the S3 server.
 	Endpoint string `json:"endpoint"`
-	// Bucket must be there already. Let it expire nothing and archive nothing.
+	// Bucket must exist, and must not expire or archive objects.
 	Bucket string `json:"bucket"`
 	// Prefix is put before all keys in the bucket; empty for none.
 	Prefix string `json:"prefix,omitempty"`
-	// Region is the bucket's; empty means us-east-1, which servers other than
-	// Amazon's mostly take.
+	// Region is the bucket's region. The default is us-east-1, which most servers other than
+	// Amazon's accept.
 	Region string `json:"region,omitempty"`
 	// AccessKeyFile and SecretKeyFile hold one word each; space around it is
 	// dropped.
 	AccessKeyFile string `json:"access_key_file"`
 	SecretKeyFile string `json:"secret_key_file"`
-	// CAFile holds certificates, in PEM, of authorities that are trusted beside
-	// the system's. It is read by New.
+	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
 	CAFile string `json:"ca_file,omitempty"`
-	// Insecure asks for plain HTTP: what is sent can be read and, but for the
-	// signature of requests, changed by whoever is in between.
+	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
+	// change whatever request signatures do not cover.
 	Insecure bool `json:"insecure,omitempty"`
 }
 
@@ -58,7 +57,7 @@ var (
 	regionName = regexp.MustCompile(`^[A-Za-z0-9][-A-Za-z0-9_]{0,62}$`)
 )
 
-// Validate looks at the form only; Repository.Check looks at what is there.
+// Validate checks only the syntax. Repository.Check tests the server.
 //
 // Errors: ErrInvalidArgument with Field the JSON name.
 func (t Target) Validate() error {
@@ -68,7 +67,7 @@ func (t Target) Validate() error {
 	case t.checkEndpoint() != "":
 		return invalid("endpoint", "%s", t.checkEndpoint())
 	case t.Bucket == "":
-		return invalid("bucket", "give the name of a bucket that is there")
+		return invalid("bucket", "give the name of an existing bucket")
 	case t.Region != "" && !regionName.MatchString(t.Region):
 		return invalid("region", "%q is not the name of a region, such as %s", t.Region, defaultRegion)
 	case t.AccessKeyFile == "":
@@ -76,24 +75,24 @@ func (t Target) Validate() error {
 	case t.SecretKeyFile == "":
 		return invalid("secret_key_file", "give the path of a file that holds the secret key")
 	case t.CAFile != "" && t.Insecure:
-		return invalid("ca_file", "it has no use with plain HTTP: take it or insecure away")
+		return invalid("ca_file", "plain HTTP uses no CA: remove either ca_file or insecure")
 	}
 	if err := s3utils.CheckValidBucketNameStrict(t.Bucket); err != nil {
-		return invalid("bucket", "%q is no name of a bucket: %v", t.Bucket, err)
+		return invalid("bucket", "%q is not a valid bucket name: %v", t.Bucket, err)
 	}
 	return checkPrefix(t.Prefix)
 }
 
 func (t Target) checkEndpoint() string {
 	if strings.Contains(t.Endpoint, "://") || strings.Contains(t.Endpoint, "/") {
-		return "give host or host:port alone; insecure says whether it is plain HTTP"
+		return "give host or host:port without a scheme or path; set insecure for plain HTTP"
 	}
 	u, err := url.Parse("https://" + t.Endpoint)
 	if err != nil || u.Host != t.Endpoint || u.Hostname() == "" || u.User != nil {
 		return "give host or host:port"
 	}
 	if _, port, err := net.SplitHostPort(t.Endpoint); err == nil && port == "" {
-		return "give a port behind the ':'"
+		return "give a port after the ':'"
 	}
 	return ""
 }
@@ -107,7 +106,7 @@ func checkPrefix(p string) error {
 	}
 	for part := range strings.SplitSeq(strings.TrimSuffix(p, "/"), "/") {
 		if part == "" || part == "." || part == ".." {
-			return invalid("prefix", "%q has an empty part or one of dots", p)
+			return invalid("prefix", "%q has a segment that is empty, '.' or '..'", p)
 		}
 	}
 	return nil
@@ -156,7 +155,7 @@ func (t Target) roots() (*x509.CertPool, error) {
 		return nil, invalid("ca_file", "%v", err)
 	}
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, invalid("ca_file", "there is no certificate in PEM in it")
+		return nil, invalid("ca_file", "the file contains no PEM certificate")
 	}
 	return pool, nil
 }

@@ -11,12 +11,12 @@ import (
 
 // item is an object that is to be backed up.
 type item struct {
-	info  objects.Info // of a listing; the key alone for a named one
-	named bool         // it must be there
+	info  objects.Info // from a listing or from Stat
+	named bool         // selected by key, so it must exist
 }
 
-// list calls f for the objects that are selected. One may come twice.
-func (m *making) list(ctx context.Context, f func(item) error) error {
+// list calls f for each selected object, possibly more than once.
+func (m *backupRun) list(ctx context.Context, f func(item) error) error {
 	for _, k := range m.opts.Selection.Keys {
 		info, err := m.store.Stat(ctx, k)
 		if err != nil {
@@ -34,7 +34,7 @@ func (m *making) list(ctx context.Context, f func(item) error) error {
 	return nil
 }
 
-func (m *making) listPrefix(ctx context.Context, prefix string, f func(item) error) error {
+func (m *backupRun) listPrefix(ctx context.Context, prefix string, f func(item) error) error {
 	opts := objects.ListOptions{Prefix: prefix}
 	for {
 		page, err := m.page(ctx, opts)
@@ -52,14 +52,15 @@ func (m *making) listPrefix(ctx context.Context, prefix string, f func(item) err
 	}
 }
 
-// page gives a page of the listing, all of which must be of one server.
+// page returns a page of the listing. All pages must come from the same server process.
 //
 // Errors: errMoved.
-func (m *making) page(ctx context.Context, opts objects.ListOptions) (page objects.Page, err error) {
-	err = again(ctx, func() (err error) {
+func (m *backupRun) page(ctx context.Context, opts objects.ListOptions) (page objects.Page, err error) {
+	err = withRetries(ctx, func() (err error) {
 		page, err = m.store.List(ctx, opts)
 		return err
 	})
+
 	if wire.CodeOf(err) == wire.CodeConflict && wire.AsError(err).Field == "cursor" {
 		return page, errMoved
 	}
@@ -72,9 +73,9 @@ func (m *making) page(ctx context.Context, opts objects.ListOptions) (page objec
 	return page, err
 }
 
-// unmoved looks whether the objects are still where they were listed. If not,
-// one that was not found may have been lost instead of deleted.
-func (m *making) unmoved(ctx context.Context) error {
+// checkServer checks that the server process has not changed since the listing. Otherwise
+// a missing object may have been lost rather than deleted.
+func (m *backupRun) checkServer(ctx context.Context) error {
 	if m.server == "" {
 		return nil
 	}
@@ -83,8 +84,8 @@ func (m *making) unmoved(ctx context.Context) error {
 }
 
 // feed sends each object once; a listing of Redis may have one twice.
-func (m *making) feed(ctx context.Context, send func(item) error) error {
-	seen := map[objects.Sum]struct{}{} // of keys: 16 bytes instead of up to 255
+func (m *backupRun) feed(ctx context.Context, send func(item) error) error {
+	seen := map[objects.Sum]struct{}{} // hashes of keys: 16 bytes instead of up to 255
 	return m.list(ctx, func(it item) error {
 		id := objects.SumOf([]byte(it.info.Key))
 		if _, twice := seen[id]; twice {
@@ -95,14 +96,15 @@ func (m *making) feed(ctx context.Context, send func(item) error) error {
 	})
 }
 
-// transfer brings one object into the backup, or finds that it is none.
-func (m *making) transfer(ctx context.Context, it item) error {
+// transfer adds one object to the backup, or counts it as gone or skipped.
+func (m *backupRun) transfer(ctx context.Context, it item) error {
 	var e Entry
 	key := it.info.Key
-	err := again(ctx, func() (err error) {
+	err := withRetries(ctx, func() (err error) {
 		e, err = m.entry(ctx, it.info)
 		return err
 	})
+
 	ours := wire.AsError(err) == nil || wire.AsError(err).Field == "" || wire.AsError(err).Field == "key" // not S3's
 	switch code := wire.CodeOf(err); {
 	case err == nil:
@@ -114,8 +116,8 @@ func (m *making) transfer(ctx context.Context, it item) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case code == wire.CodeNotFound && ours && !it.named:
-		m.gone.add(1)
-	case code == wire.CodeInvalidArgument && ours && !it.named: // another program's key, which no object may have
+		m.gone.Add(1)
+	case code == wire.CodeInvalidArgument && ours && !it.named: // a foreign key that is not a valid object key
 		m.skipped.add(key, err)
 	case code == wire.CodeCorrupt && m.opts.SkipDamaged:
 		m.skipped.add(key, err)
@@ -127,8 +129,8 @@ func (m *making) transfer(ctx context.Context, it item) error {
 }
 
 // entry stores the bytes of an object as it is now.
-func (m *making) entry(ctx context.Context, listed objects.Info) (Entry, error) {
-	if e, ok, err := m.unread(ctx, listed); ok || err != nil {
+func (m *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, error) {
+	if e, ok, err := m.reuse(ctx, listed); ok || err != nil {
 		return e, err
 	}
 	r, err := m.store.Get(ctx, listed.Key, objects.GetOptions{})
@@ -145,17 +147,17 @@ func (m *making) entry(ctx context.Context, listed objects.Info) (Entry, error) 
 	if err != nil {
 		m.tracker.add(Progress{Bytes: -done})
 		if info.Foreign && wire.CodeOf(err) == wire.CodeCorrupt {
-			// Its checksum is of a reading a moment ago: another program wrote.
-			err = wire.Errorf(wire.CodeConflict, "it is changed all the time: %v", err)
+			// The checksum was computed a moment ago, so another program has written since.
+			err = wire.Errorf(wire.CodeConflict, "another program keeps changing it: %v", err)
 		}
 		return Entry{}, err
 	}
 	return Entry{info, pieces}, nil
 }
 
-// unread makes the entry of an object without reading it, when it is one that
-// S3 has. The listing may be wrong where another program writes; Stat is not.
-func (m *making) unread(ctx context.Context, listed objects.Info) (e Entry, ok bool, err error) {
+// reuse returns an object's entry without reading it, if S3 has all its pieces. It
+// confirms with Stat, because a listing can miss other programs' writes.
+func (m *backupRun) reuse(ctx context.Context, listed objects.Info) (e Entry, ok bool, err error) {
 	if listed.Foreign {
 		return Entry{}, false, nil
 	}
@@ -171,8 +173,8 @@ func (m *making) unread(ctx context.Context, listed objects.Info) (e Entry, ok b
 	return Entry{info, pieces}, true, nil
 }
 
-// send reads an object and uploads those of its pieces that S3 has not.
-func (m *making) send(ctx context.Context, r *objects.Reader) (pieces []piece, done int64, err error) {
+// send reads an object and uploads the pieces that S3 lacks.
+func (m *backupRun) send(ctx context.Context, r *objects.Reader) (pieces []piece, done int64, err error) {
 	buf := m.repo.bufs.Get().(*[]byte)
 	defer m.repo.bufs.Put(buf)
 	for {
@@ -189,13 +191,13 @@ func (m *making) send(ctx context.Context, r *objects.Reader) (pieces []piece, d
 			done += int64(n)
 			m.count(int64(n), sent)
 		}
-		if err != nil { // the end: all bytes came and are right
+		if err != nil { // EOF: the reader has verified all bytes
 			return pieces, done, nil
 		}
 	}
 }
 
-func (m *making) count(n int64, sent bool) {
+func (m *backupRun) count(n int64, sent bool) {
 	d := Progress{Bytes: n}
 	if sent {
 		d.Moved = n
@@ -205,7 +207,7 @@ func (m *making) count(n int64, sent bool) {
 }
 
 // upload stores bytes unless S3 has them.
-func (m *making) upload(ctx context.Context, data []byte) (p piece, sent bool, err error) {
+func (m *backupRun) upload(ctx context.Context, data []byte) (p piece, sent bool, err error) {
 	c := contentOf(data)
 	if p, ok := m.index.piece(c); ok {
 		return p, false, nil
@@ -236,12 +238,3 @@ func (s *skips) add(key objects.Key, why error) {
 		s.first = append(s.first, Skipped{Key: key, Why: why.Error()})
 	}
 }
-
-type counter struct {
-	mu sync.Mutex
-	n  int64
-}
-
-func (c *counter) add(n int64) { c.mu.Lock(); c.n += n; c.mu.Unlock() }
-
-func (c *counter) get() int64 { c.mu.Lock(); defer c.mu.Unlock(); return c.n }

@@ -16,20 +16,21 @@ type VerifyOptions struct {
 	Progress func(Progress)
 }
 
-// Verified says what Verify found.
+// Verified is the result of Verify.
 type Verified struct {
-	Objects, Bytes int64 // that are right
-	// Damaged is how many cannot be restored, and the first of them.
+	Objects, Bytes int64 // intact objects and their size
+	// Damaged counts the objects that cannot be restored. FirstDamaged lists the first of
+	// them.
 	Damaged      int64
 	FirstDamaged []Skipped
 }
 
 // Verify reads all bytes of a backup and compares them with what was stored.
 //
-// Errors: ErrCorrupt when an object is damaged, with Verified telling which;
-// ErrNotFound; those of Repository.
+// Errors: ErrCorrupt if objects are damaged (Verified lists them), ErrNotFound, and those
+// of Repository.
 func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, opts VerifyOptions) (_ Verified, err error) {
-	defer func() { err = ended(err); r.metrics.done("verify", err) }()
+	defer func() { err = withTimeoutCode(err); r.metrics.done("verify", err) }()
 	p, h, err := r.open(ctx, id, name)
 	if err != nil {
 		return Verified{}, err
@@ -37,8 +38,8 @@ func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, o
 	if opts.Parallel, err = checkParallel(opts.Parallel); err != nil {
 		return Verified{}, err
 	}
-	v := &verifying{repo: r, place: p}
-	v.tracker.tell = opts.Progress
+	v := &verifyRun{repo: r, place: p}
+	v.tracker.report = opts.Progress
 	v.tracker.p.TotalObjects, v.tracker.p.TotalBytes = h.Objects, h.Bytes
 	err = each(ctx, opts.Parallel, func(send func(Entry) error) error { return p.entries(ctx, h, send) }, v.object)
 	if err == nil && v.done.Damaged > 0 {
@@ -49,7 +50,7 @@ func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, o
 	return v.done, err
 }
 
-type verifying struct {
+type verifyRun struct {
 	repo    *Repository
 	place   place
 	tracker tracker
@@ -59,7 +60,7 @@ type verifying struct {
 }
 
 // object reads one object; damage does not end the verification.
-func (v *verifying) object(ctx context.Context, e Entry) error {
+func (v *verifyRun) object(ctx context.Context, e Entry) error {
 	err := v.read(ctx, e)
 	if err != nil && wire.CodeOf(err) != wire.CodeCorrupt {
 		return ofObject(e.Key, err)
@@ -79,7 +80,7 @@ func (v *verifying) object(ctx context.Context, e Entry) error {
 	return nil
 }
 
-func (v *verifying) read(ctx context.Context, e Entry) error {
+func (v *verifyRun) read(ctx context.Context, e Entry) error {
 	buf := v.repo.bufs.Get().(*[]byte)
 	defer v.repo.bufs.Put(buf)
 	hash := xxh3.New128()
@@ -92,7 +93,7 @@ func (v *verifying) read(ctx context.Context, e Entry) error {
 		hash.Write(data)
 	}
 	if objects.Sum(hash.Sum128().Bytes()) != e.Sum {
-		return wire.Errorf(wire.CodeCorrupt, "its pieces are right and it is not: its manifest was made wrong")
+		return wire.Errorf(wire.CodeCorrupt, "its pieces are intact, but do not match the object's checksum in the manifest")
 	}
 	return nil
 }
