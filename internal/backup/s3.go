@@ -61,6 +61,9 @@ const conflictWithin = time.Minute
 
 func (b *bucket) putOnce(ctx context.Context, key string, data []byte, ifAbsent bool) (entityTag, error) {
 	opts := minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, ContentType: "application/octet-stream"}
+	// Over plain HTTP, the client sends a signed empty body without Content-Length,
+	// which some servers refuse.
+	opts.DisableContentSha256 = len(data) == 0
 	if ifAbsent {
 		opts.SetMatchETagExcept("*")
 	}
