@@ -5,17 +5,14 @@ import (
 	"time"
 )
 
-// Backend is one database that holds objects. Store has validated what it
-// hands over. All methods are safe for concurrent use. Errors are *wire.Error;
-// beside those named at the methods every one of them may give ErrUnavailable
-// (the database does not answer or refuses for now; nothing was changed),
-// ErrOutcomeUnknown (a change was sent and its fate could not be found out),
-// ErrOverloaded, ErrDiskFull, ErrForbidden, ErrTooLarge, and ctx's own error.
+// Backend stores objects in one database. Store validates all arguments first. All methods
+// are safe for concurrent use. Besides the errors that they list, they can return ctx's
+// error or a *wire.Error: ErrUnavailable (nothing was changed), ErrOutcomeUnknown (a
+// change may have been applied), ErrOverloaded, ErrDiskFull, ErrForbidden or ErrTooLarge.
 type Backend interface {
-	// Put stores what src gives until io.EOF and makes it visible in one
-	// step, in which the condition is checked. After an error of src, or any
-	// other, nothing is visible. It holds at most 24 MiB of the object in
-	// memory. Once that one step has begun, the end of ctx no longer stops it.
+	// Put reads src until io.EOF, then checks the condition and makes the object visible in
+	// one atomic step. Canceling ctx does not interrupt that step. After any other failure
+	// nothing is visible. Put buffers at most 24 MiB of the object.
 	//
 	// Errors: ErrPrecondition; src's.
 	Put(ctx context.Context, key Key, src *Source, opts PutOptions) (Info, error)
@@ -23,38 +20,36 @@ type Backend interface {
 	//
 	// Errors: ErrNotFound, ErrCorrupt.
 	Open(ctx context.Context, key Key) (Object, error)
-	// Stat is Open without the bytes.
+	// Stat returns an object's metadata.
 	//
 	// Errors: ErrNotFound.
 	Stat(ctx context.Context, key Key) (Info, error)
-	// List gives one page of the objects whose keys begin with a prefix.
+	// List returns one page of the objects whose keys begin with a prefix.
 	//
-	// Errors: ErrConflict with Field "cursor" (the pages before are of another
-	// server: begin anew).
+	// Errors: ErrConflict with Field "cursor" if the previous page came from another server
+	// process. The caller must start again.
 	List(ctx context.Context, opts ListOptions) (Page, error)
-	// Delete takes an object away in one step, in which the condition is
-	// checked.
+	// Delete checks the condition and removes the object in one atomic step.
 	//
 	// Errors: ErrNotFound, ErrPrecondition.
 	Delete(ctx context.Context, key Key, cond Condition) error
-	// Sweep frees what nobody can see any more.
+	// Sweep frees data that belongs to no visible object.
 	Sweep(ctx context.Context, ages SweepAges) (Swept, error)
-	// Close lets go of all connections.
+	// Close closes all connections.
 	Close() error
 }
 
-// Object is one object that was opened. It is what it was when it was opened,
-// or gives an error: never parts of two. Not safe for concurrent use.
+// Object is an open object. It yields the version that was opened or an error, never a mix
+// of versions. It is not safe for concurrent use.
 type Object interface {
 	Info() Info
-	// Checked reports that all bytes are in memory and that their checksum was
-	// found to be that of Info: whoever reads need not compute it again.
+	// Checked reports whether all bytes are in memory and were verified against Info, so that
+	// the caller need not compute the checksum again.
 	Checked() bool
-	// Section chooses n bytes from off on, within the object; without it, all.
+	// Section limits reading to n bytes starting at off, which must be within the object.
 	Section(off, n int64)
-	// Next gives the next bytes of the section, valid until the next call,
-	// and io.EOF behind the last. They were checked against a checksum of
-	// their part of the object where the backend has one.
+	// Next returns the next bytes of the section, or io.EOF after the last. They are valid
+	// until the next call. A backend with per-part checksums has verified them.
 	//
 	// Errors: ErrCorrupt (not the bytes that were stored), ErrConflict (the
 	// object was replaced or deleted meanwhile and its bytes are gone).
@@ -66,49 +61,46 @@ type Object interface {
 type ListOptions struct {
 	// Prefix of the keys; empty for all.
 	Prefix string
-	// Cursor is Page.Next of the page before; empty for the first.
+	// Cursor is Page.Next of the previous page, or empty for the first.
 	Cursor string
 	// Limit bounds the page, 1 to MaxPage; 0 means MaxPage.
 	Limit int
 }
 
-// MaxPage is the most objects of one page.
+// MaxPage is the maximum number of objects per page.
 const MaxPage = 1000
 
 // Page is a part of a listing.
 type Page struct {
-	// Objects, sorted by key within a page. Sums of foreign objects are not
-	// computed for a listing, they are zero; and an object that another
-	// program overwrote may show the size and checksum of before. Stat is
-	// exact.
+	// Objects is sorted by key within the page. Foreign objects have a zero Sum, and an object
+	// that another program overwrote may show its old size and checksum. Stat is exact.
 	Objects []Info `json:"objects"`
-	// Next is the cursor of the next page; empty behind the last. A page may
-	// be short, or empty, and have a next one.
+	// Next is the cursor of the next page, or empty on the last. A short or empty page is not
+	// necessarily the last.
 	Next string `json:"next,omitempty"`
-	// Server names the server process that gave the page, where objects may be
-	// lost with one: it is another one after a failover or restart. Empty for a
-	// persistent FrameDB, and over REST.
+	// Server identifies the Redis process that produced the page. It changes after a failover
+	// or restart, which may lose objects. It is empty for a persistent instance and over REST.
 	Server string `json:"-"`
 }
 
 // SweepAges says how old something must be to be swept.
 type SweepAges struct {
-	// Abandoned: an upload that wrote nothing for so long is taken for dead;
-	// its writer gets ErrConflict if it lives after all. Default 1 h.
+	// Abandoned is how long an upload may be idle before it is swept. If its writer resumes,
+	// it gets ErrConflict. Default 1 h.
 	Abandoned time.Duration
-	// Replaced: bytes of replaced and deleted objects are kept for so long
-	// for those who read them just now. Default 10 min.
+	// Replaced is how long replaced and deleted objects are kept for their current readers.
+	// Default 10 min.
 	Replaced time.Duration
 }
 
-// DefaultSweepAges gives the defaults.
+// DefaultSweepAges returns the default ages.
 func DefaultSweepAges() SweepAges {
 	return SweepAges{Abandoned: time.Hour, Replaced: 10 * time.Minute}
 }
 
 // Swept says what a sweep freed.
 type Swept struct {
-	Expired int // objects whose time was over
+	Expired int // expired objects
 	Uploads int // abandoned uploads, and bodies of replaced or deleted objects
 	Chunks  int // parts of those
 	Stale   int // metadata of objects that another program overwrote or deleted

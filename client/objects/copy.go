@@ -11,14 +11,13 @@ import (
 // CopyOptions says how an object is copied.
 type CopyOptions struct {
 	Condition // of the destination
-	// Progress, if not nil, hears how many bytes came each time that some did.
+	// Progress, if not nil, is called with the number of bytes of each read.
 	Progress func(n int)
 }
 
-// Copy copies an object, within a Store or from one to another, as a stream:
-// bytes, content type, user metadata and what is left of its time. The bytes
-// are checked against the checksum of the object on their way, and stored only
-// if they are right.
+// Copy streams an object to the same or another Store, including its content type, user
+// metadata and remaining TTL. The copy is stored only if it matches the original's
+// checksum.
 //
 // Errors: those of Get, Reader and Put.
 func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts CopyOptions) (Info, error) {
@@ -41,16 +40,16 @@ func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts Co
 	if opts.Progress == nil {
 		return dst.Put(ctx, to, r, put)
 	}
-	return dst.Put(ctx, to, told{r, opts.Progress}, put)
+	return dst.Put(ctx, to, progressReader{r, opts.Progress}, put)
 }
 
-// told tells how much was read.
-type told struct {
+// progressReader reports the size of each read.
+type progressReader struct {
 	r        io.Reader
 	progress func(n int)
 }
 
-func (t told) Read(p []byte) (int, error) {
+func (t progressReader) Read(p []byte) (int, error) {
 	n, err := t.r.Read(p)
 	t.progress(n)
 	return n, err

@@ -1,7 +1,5 @@
-// Package objects keeps objects by key in one FrameDB, whatever holds it: rows
-// of TiDB, keys of Redis, or what comes later. Store is what callers use; a
-// Backend is what knows a database. Nothing outside a backend knows SQL or
-// Redis commands.
+// Package objects stores objects by key in one instance, such as a TiDB database or a
+// Redis cluster. Callers use a Store. Its Backend contains all SQL or Redis commands.
 //
 //	store := objects.New(backend)
 //	info, err := store.Put(ctx, "crops/7.png", file, objects.PutOptions{ContentType: "image/png"})

@@ -23,16 +23,16 @@ func SumOf(data []byte) Sum { return xxh3.Hash128(data).Bytes() }
 // Summer computes the Sum of all that is written to it.
 type Summer struct{ hash *xxh3.Hasher128 }
 
-// NewSummer makes one of no bytes.
+// NewSummer returns an empty Summer.
 func NewSummer() *Summer { return &Summer{xxh3.New128()} }
 
 // Write never fails.
 func (s *Summer) Write(p []byte) (int, error) { return s.hash.Write(p) }
 
-// Sum is of what was written so far.
+// Sum returns the checksum of the bytes written so far.
 func (s *Summer) Sum() Sum { return s.hash.Sum128().Bytes() }
 
-// ParseSum reads the 32 hexadecimal digits that String gives.
+// ParseSum parses the 32 hexadecimal digits that String returns.
 //
 // Errors: ErrInvalidArgument.
 func ParseSum(s string) (Sum, error) {
@@ -48,10 +48,10 @@ func ParseSum(s string) (Sum, error) {
 
 func (s Sum) String() string { return hex.EncodeToString(s[:]) }
 
-// MarshalText gives what String gives.
+// MarshalText returns the same text as String.
 func (s Sum) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads what String gives.
+// UnmarshalText calls ParseSum.
 func (s *Sum) UnmarshalText(text []byte) (err error) {
 	*s, err = ParseSum(string(text))
 	return err
@@ -61,27 +61,25 @@ func (s *Sum) UnmarshalText(text []byte) (err error) {
 // included. It says nothing about metadata.
 func (s Sum) ETag() string { return `"` + s.String() + `"` }
 
-// Info is what is known of one object.
+// Info is the metadata of an object.
 type Info struct {
 	Key Key `json:"key"`
 	// Size in bytes.
 	Size int64 `json:"size"`
-	// Sum is of all its bytes.
+	// Sum is the checksum of the whole object.
 	Sum Sum `json:"checksum"`
-	// ContentType is as the writer gave it; empty when it gave none.
+	// ContentType is set by the writer and may be empty.
 	ContentType string `json:"content_type,omitempty"`
 	// User is the writer's own metadata.
 	User map[string]string `json:"user,omitempty"`
-	// Created is when the key came into being, Modified when these bytes were
-	// stored, both by the database's clock, in milliseconds. Zero for an
-	// object that another program wrote.
+	// Created is when the key was created, and Modified when this version was stored. Both use
+	// the database's clock, to the millisecond. They are zero for a foreign object.
 	Created  time.Time `json:"created,omitzero"`
 	Modified time.Time `json:"modified,omitzero"`
-	// Expires is when the object goes; zero when it stays.
+	// Expires is when the object expires, or zero for never.
 	Expires time.Time `json:"expires,omitzero"`
-	// Foreign is true for bytes that another program stored with the
-	// database's own commands: there is no metadata, and Sum was computed when
-	// it was read and proves nothing about what was written.
+	// Foreign is true if another program wrote the value directly to the database. It has no
+	// metadata. Its Sum is computed when it is read, so it cannot reveal earlier damage.
 	Foreign bool `json:"foreign,omitempty"`
 }
 
@@ -122,25 +120,23 @@ func notInName(r rune) bool {
 	return !(r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')
 }
 
-// Condition is what must hold of the object under the key for a change to
-// happen. The zero value always holds. It is checked in the same atomic step
-// as the change.
+// Condition is a precondition of a change, checked atomically with it. The zero value
+// always holds.
 type Condition struct {
-	// IfAbsent: there is no such object.
+	// IfAbsent requires that the object does not exist.
 	IfAbsent bool
-	// IfPresent: there is one, whichever.
+	// IfPresent requires that the object exists.
 	IfPresent bool
-	// IfMatch, when not empty: there is one and its checksum is among these.
-	// Because a checksum names bytes, an object that was changed and changed
-	// back matches again.
+	// IfMatch, if not empty, requires that the object has one of these checksums. An object
+	// that was changed and changed back matches again.
 	IfMatch []Sum
 }
 
-// Always reports whether no object can break the condition.
+// Always reports whether the condition always holds.
 func (c Condition) Always() bool { return !c.IfAbsent && !c.IfPresent && len(c.IfMatch) == 0 }
 
-// Check returns an ErrPrecondition unless the condition holds for the object
-// that is there; found is false when there is none.
+// Check returns ErrPrecondition unless the condition holds for the current object. found
+// is false if there is none.
 func (c Condition) Check(found bool, sum Sum) error {
 	switch {
 	case c.IfAbsent && found:
@@ -148,7 +144,7 @@ func (c Condition) Check(found bool, sum Sum) error {
 	case c.IfPresent && !found:
 		return wire.Errorf(wire.CodePrecondition, "there is no object under this key")
 	case len(c.IfMatch) > 0 && (!found || !slices.Contains(c.IfMatch, sum)):
-		return wire.Errorf(wire.CodePrecondition, "the object under this key has another checksum")
+		return wire.Errorf(wire.CodePrecondition, "the object under this key has a different checksum")
 	}
 	return nil
 }

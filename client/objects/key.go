@@ -8,14 +8,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Key names one object of a FrameDB. It is taken as it is: '/' is a character
-// like any other except that no part between two of them may be "." or "..",
-// and "%2e" is three characters.
+// Key identifies an object within an instance. It is never cleaned or unescaped: "%2e" is
+// three characters. See Validate for the rules.
 type Key string
 
-// MaxKey is the longest key in bytes: that of data_table's VARCHAR(255), which
-// counts characters, and of Redis values beside it. One rule for all backends
-// lets every object be copied anywhere.
+// MaxKey is the maximum length of a key in bytes. It fits data_table's VARCHAR(255). All
+// backends share the limit, so any object can be copied to any of them.
 const MaxKey = 255
 
 // Validate returns an ErrInvalidArgument with Field "key" when the key breaks
@@ -24,7 +22,7 @@ const MaxKey = 255
 //   - 1 to MaxKey bytes of valid UTF-8
 //   - no control characters, NUL among them: they sort differently under
 //     MySQL's collations and cannot be shown
-//   - no space at the end: MySQL's collations hold "a" and "a " for equal
+//   - no space at the end: MySQL's collations treat "a" and "a " as equal
 //   - no part "." or "..": such a key would climb out of the directory or the
 //     URL that it is made part of
 func (k Key) Validate() error {
@@ -46,7 +44,7 @@ func (k Key) Validate() error {
 	}
 	for part := range strings.SplitSeq(s, "/") {
 		if part == "." || part == ".." {
-			return refuse("%q has a part %q", s, part)
+			return refuse("%q has the path segment %q, which is not allowed", s, part)
 		}
 	}
 	return nil

@@ -29,9 +29,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// kills is in the middle of how many puts, of how many deletes and of how many
-// copies a test kills, at random points: with those that kill the agent (package
-// agent) 50 in all. FRAMEDB_TEST_LARGE asks for as many of each.
+// kills returns how many puts, deletes and copies a test interrupts: n of each, or 50 with
+// FRAMEDB_TEST_LARGE.
 func kills(n int) int {
 	if os.Getenv("FRAMEDB_TEST_LARGE") != "" {
 		return 50
@@ -39,20 +38,20 @@ func kills(n int) int {
 	return n
 }
 
-// In a Pair.
+// Indexes into an objecttest.Pair.
 const (
 	disk   = 0
 	memory = 1
 )
 
-// place is where the two FrameDBs are, for another process, too.
+// place holds the addresses of both databases, for passing to a child process.
 type place struct {
 	DSN   string
 	Redis string // host:port
 }
 
-// open gives both, and what is under them. What an upload leaves in Redis goes
-// after some seconds by itself.
+// open returns both stores and direct access to their databases. Abandoned uploads in
+// Redis expire within seconds.
 func (p place) open(t testing.TB) (objecttest.Pair, []objecttest.Under) {
 	t.Helper()
 	c, err := sqlstore.Connector(p.DSN)
@@ -78,7 +77,7 @@ type fixed struct{ *redis.Client }
 
 func (f fixed) Redis(context.Context) (*redis.Client, error) { return f.Client, nil }
 
-// servers starts both. This Redis has on disk what it acknowledged.
+// servers starts both databases. Redis syncs every write.
 func servers(t *testing.T) (*mysqltest.Server, *redistest.Server, place) {
 	t.Helper()
 	s := mysqltest.Start(t, "--max-allowed-packet=2M")
@@ -87,9 +86,8 @@ func servers(t *testing.T) (*mysqltest.Server, *redistest.Server, place) {
 	return s, r, place{DSN: s.SocketDSN(), Redis: r.Addr()}
 }
 
-// TestKillDatabases kills one of two databases in the middle of puts, deletes
-// and copies within and between them: what was acknowledged is there, what was
-// refused is not, and no part is left.
+// TestKillDatabases kills a database during puts, deletes and copies. Acknowledged changes
+// must persist, refused ones must not, and no parts may leak.
 func TestKillDatabases(t *testing.T) {
 	t.Parallel()
 	s, r, at := servers(t)
@@ -107,8 +105,7 @@ func TestKillDatabases(t *testing.T) {
 	ledger.End(pair, under...)
 }
 
-// killWhile kills a server of one store at a random point of what the writers
-// do, and starts it again. What they have begun rides it out, or fails.
+// killWhile kills and restarts one store's server at a random moment while writers run.
 func killWhile(t *testing.T, pair objecttest.Pair, ledger *objecttest.Ledger, store int, server interface {
 	Kill()
 	Restart()
@@ -125,13 +122,14 @@ func killWhile(t *testing.T, pair objecttest.Pair, ledger *objecttest.Ledger, st
 	server.Restart()
 }
 
-// atRandom is a time by which the writers are in the middle of something.
+// atRandom returns a random delay before a kill.
 func atRandom() time.Duration { return 20*time.Millisecond + rand.N(300*time.Millisecond) }
 
 // childPlace makes the test binary a client that is to be killed.
 const childPlace = "FRAMEDB_TEST_OBJECTS_CHILD"
 
-// TestChild writes for ever and says what it does, when TestKillClient runs it.
+// TestChild is the child process of TestKillClient. It writes until it is killed, and
+// prints each operation.
 func TestChild(t *testing.T) {
 	text := os.Getenv(childPlace)
 	if text == "" {

@@ -84,8 +84,7 @@ func (f *fake) Next(context.Context) ([]byte, error) {
 	return b, nil
 }
 
-// TestReaderNeverEndsWell with a wrong byte, a byte too few or too many,
-// whatever the backend gives it.
+// A Reader never returns io.EOF after a wrong, missing or extra byte from the backend.
 func TestReaderNeverEndsWell(t *testing.T) {
 	good := []byte("0123456789")
 	for what, blocks := range map[string][]string{

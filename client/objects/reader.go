@@ -10,17 +10,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Range is a part of an object, as HTTP has it.
+// Range is a byte range of an object, as in HTTP.
 type Range struct {
-	// Offset of the first byte; a negative one counts from the end, and one
-	// before the beginning means the beginning.
+	// Offset is the first byte. A negative offset counts from the end and is clamped to the
+	// start.
 	Offset int64
-	// Length in bytes; negative means to the end, and so does one that
-	// reaches behind it.
+	// Length is the number of bytes. If it is negative or too large, the range extends to the
+	// end.
 	Length int64
 }
 
-// resolve gives the part of an object of this size.
+// resolve returns the range's offset and length in an object of this size.
 func (r Range) resolve(size int64) (off, n int64, err error) {
 	off = r.Offset
 	if off < 0 {
@@ -36,20 +36,19 @@ func (r Range) resolve(size int64) (off, n int64, err error) {
 	return off, n, nil
 }
 
-// Reader reads an object or a part of it. Its end is io.EOF only if all bytes
-// came and, for a whole object, their checksum is that of the object: bytes
-// may have been given out before it fails, but it never ends well with a
-// wrong one. Both backends also check each part of at most 4 MiB before they
-// give it out, which holds for ranges as well.
+// Reader reads an object or a range of it. It returns io.EOF only after all bytes have
+// arrived and, for a whole object, match its checksum. It may return bytes before it
+// fails. The Redis and SQL backends also verify each part of at most 4 MiB before
+// returning it, which covers ranges too.
 //
 // Errors: ErrCorrupt; ErrConflict when the object was replaced or deleted and
 // its bytes are gone (read it again); those of Store.
 //
 // Not safe for concurrent use.
 type Reader struct {
-	ctx    context.Context // of Get: a Reader is an io.Reader and lives no longer
+	ctx    context.Context // from Get, because Read takes no context
 	obj    Object
-	hash   *xxh3.Hasher128 // nil for a part, and for what was checked
+	hash   *xxh3.Hasher128 // nil for a range or an already verified object
 	offset int64
 	length int64
 	left   int64
@@ -60,7 +59,7 @@ type Reader struct {
 func newReader(ctx context.Context, obj Object, opts GetOptions) (*Reader, error) {
 	info := obj.Info()
 	if len(opts.IfMatch) > 0 && !slices.Contains(opts.IfMatch, info.Sum) {
-		return nil, wire.Errorf(wire.CodePrecondition, "the object %q has another checksum", info.Key)
+		return nil, wire.Errorf(wire.CodePrecondition, "the object %q has a different checksum", info.Key)
 	}
 	r := &Reader{ctx: ctx, obj: obj, length: info.Size, left: info.Size}
 	if opts.Range == nil {
@@ -78,10 +77,10 @@ func newReader(ctx context.Context, obj Object, opts GetOptions) (*Reader, error
 	return r, nil
 }
 
-// Info is of the whole object.
+// Info returns the metadata of the whole object.
 func (r *Reader) Info() Info { return r.obj.Info() }
 
-// Section is which bytes of the object are read.
+// Section returns the range that is being read.
 func (r *Reader) Section() (offset, length int64) { return r.offset, r.length }
 
 func (r *Reader) Read(p []byte) (int, error) {
@@ -121,8 +120,7 @@ func (r *Reader) WriteTo(w io.Writer) (int64, error) {
 	}
 }
 
-// next sets buf, or err. The last bytes are given out only after the checksum
-// was found right.
+// next sets buf or err. It withholds the last bytes until the checksum is verified.
 func (r *Reader) next() {
 	r.buf, r.err = nil, nil
 	b, err := r.obj.Next(r.ctx)
@@ -130,7 +128,7 @@ func (r *Reader) next() {
 	case err == io.EOF && r.left == 0:
 		r.err = r.verify()
 	case err == io.EOF || err == nil && int64(len(b)) > r.left:
-		r.err = r.corrupt("it has not the size it should have")
+		r.err = r.corrupt("size mismatch")
 	case err != nil:
 		r.err = err
 	default:
@@ -152,7 +150,7 @@ func (r *Reader) take(b []byte) {
 
 func (r *Reader) verify() error {
 	if r.hash != nil && r.hash.Sum128().Bytes() != r.obj.Info().Sum {
-		return r.corrupt("its bytes have another checksum")
+		return r.corrupt("checksum mismatch")
 	}
 	return io.EOF
 }
@@ -161,7 +159,7 @@ func (r *Reader) corrupt(what string) error {
 	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s", r.obj.Info().Key, what)
 }
 
-// Close ends reading; before the end of the object, too.
+// Close releases the reader. It may be called before the end of the object.
 func (r *Reader) Close() error {
 	r.buf = nil
 	if r.err == nil {
@@ -170,8 +168,8 @@ func (r *Reader) Close() error {
 	return r.obj.Close()
 }
 
-// ReadAll gives a whole object of at most limit bytes, checked: all bytes or
-// none.
+// ReadAll returns a whole, verified object of at most limit bytes. On error it returns no
+// bytes.
 //
 // Errors: those of Get and of Reader, ErrTooLarge.
 func (s *Store) ReadAll(ctx context.Context, key Key, limit int64) ([]byte, Info, error) {

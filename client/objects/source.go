@@ -8,13 +8,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// MaxSize is the largest object in bytes. It bounds what one writer can ask of
-// a database by mistake; the layouts have room for more.
+// MaxSize is the maximum size of an object in bytes. It protects the database from a
+// runaway writer; the layouts allow more.
 const MaxSize = 10 << 30
 
-// Source is what a backend reads an object from. It counts and sums, and ends
-// with io.EOF only when the bytes are as many and those that the caller
-// announced: a backend that stores at io.EOF never stores the wrong ones.
+// Source is the reader from which a backend gets an object. It returns io.EOF only if size
+// and checksum match what the caller announced, so a backend that commits at io.EOF never
+// stores wrong bytes.
 type Source struct {
 	r    io.Reader
 	hash *xxh3.Hasher128
@@ -22,7 +22,7 @@ type Source struct {
 	size int64                // announced; -1 when not
 	sum  *Sum                 // announced; nil when not
 	late func() (*Sum, error) // asked at the end; nil when not
-	err  error                // the end, once it was reached
+	err  error                // sticky error, including io.EOF
 }
 
 func newSource(r io.Reader, opts PutOptions) *Source {
@@ -33,7 +33,7 @@ func newSource(r io.Reader, opts PutOptions) *Source {
 	return s
 }
 
-// Read reads on.
+// Read implements io.Reader.
 //
 // Errors: io.EOF at the end of an object that is as announced;
 // ErrInvalidArgument when it is shorter or longer, ErrChecksum when it has
@@ -49,7 +49,7 @@ func (s *Source) Read(p []byte) (int, error) {
 	case s.n > MaxSize:
 		n, s.err = 0, tooLarge()
 	case s.size >= 0 && s.n > s.size:
-		n, s.err = 0, wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%d bytes were announced and more came", s.size))
+		n, s.err = 0, wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "expected %d bytes, but received more", s.size))
 	case err == io.EOF:
 		s.err = s.atEnd()
 	default:
@@ -64,7 +64,7 @@ func tooLarge() error {
 
 func (s *Source) atEnd() error {
 	if s.size >= 0 && s.n != s.size {
-		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%d bytes were announced and %d came", s.size, s.n))
+		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "expected %d bytes, but received %d", s.size, s.n))
 	}
 	if s.late != nil {
 		sum, err := s.late()
@@ -82,7 +82,7 @@ func (s *Source) atEnd() error {
 }
 
 func (s *Source) otherSum(announced Sum) error {
-	return wire.Errorf(wire.CodeChecksum, "the bytes have the checksum %v, announced was %v", s.Sum(), announced)
+	return wire.Errorf(wire.CodeChecksum, "checksum mismatch: received %v, expected %v", s.Sum(), announced)
 }
 
 // Size is how many bytes were read.

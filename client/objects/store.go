@@ -8,30 +8,28 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Store is the objects of one FrameDB. Safe for concurrent use.
+// Store accesses the objects of one instance. It is safe for concurrent use.
 //
-// Errors of all its methods are *wire.Error: those of Backend and, for a bad
-// argument, ErrInvalidArgument with the field named. What was refused changed
-// nothing.
+// All methods can return the errors of Backend, and ErrInvalidArgument with the name of
+// the invalid field. A refused call changes nothing.
 type Store struct{ backend Backend }
 
-// New gives the objects that a backend holds.
+// New returns a Store that uses b.
 func New(b Backend) *Store { return &Store{backend: b} }
 
 // PutOptions says how an object is stored.
 type PutOptions struct {
-	// Size and Checksum announce what is going to come; nil when not known.
-	// An object that turns out otherwise is refused: ErrInvalidArgument with
-	// Field "size", or ErrChecksum.
+	// Size and Checksum are the expected values, or nil if unknown. A mismatch is refused with
+	// ErrInvalidArgument (Field "size") or ErrChecksum.
 	Size     *int64
 	Checksum *Sum
-	// ChecksumAtEnd, if not nil, is asked for the checksum when all bytes have
-	// come; nil when there is none after all. Its error comes back as r's would.
+	// ChecksumAtEnd, if not nil, supplies the expected checksum after the last byte. It may
+	// return nil for none. Its error is treated like a read error.
 	ChecksumAtEnd func() (*Sum, error)
 	// ContentType and User are kept with the object.
 	ContentType string
 	User        map[string]string
-	// TTL is after how long the object goes, in whole milliseconds; 0 keeps it.
+	// TTL is the object's lifetime in whole milliseconds. With 0 it never expires.
 	TTL time.Duration
 	Condition
 }
@@ -47,19 +45,18 @@ func (o PutOptions) validate() error {
 		return wire.InField("ttl", wire.Errorf(wire.CodeInvalidArgument, "give 0, or at least 1 ms"))
 	}
 	if o.IfAbsent && (o.IfPresent || len(o.IfMatch) > 0) {
-		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "it cannot hold together with if-match"))
+		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "it cannot be combined with if-match"))
 	}
 	return checkMetadata(o.ContentType, o.User)
 }
 
-// Put stores what r gives until io.EOF under the key, instead of what is
-// there. Nobody sees the object before it is whole; of two writers of one key
-// the later one's whole object stays. An error of r comes back wrapped, and
-// nothing is changed. At most 32 MiB of the object are in memory.
+// Put stores the content of r under key, replacing any existing object. The object becomes
+// visible atomically, and the last of concurrent writers wins. An error from r is returned
+// wrapped and changes nothing. Put buffers at most 32 MiB.
 //
-// Errors beside those of Store: ErrPrecondition, ErrChecksum, ErrTooLarge (more
-// than MaxSize, or than the database takes), ErrConflict (the upload stood
-// still for so long that it was swept), r's own.
+// Errors besides those of Store: ErrPrecondition, ErrChecksum, ErrTooLarge (above MaxSize
+// or the database's limit), ErrConflict (the upload was idle for too long and was swept),
+// and r's error.
 func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) (Info, error) {
 	if err := key.Validate(); err != nil {
 		return Info{}, err
@@ -80,7 +77,7 @@ type GetOptions struct {
 
 // Get opens an object. Close the reader. ctx governs reading, too.
 //
-// Errors beside those of Store: ErrNotFound, ErrPrecondition, ErrRange; and
+// Errors besides those of Store: ErrNotFound, ErrPrecondition, ErrRange; and
 // see Reader.
 func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, error) {
 	if err := key.Validate(); err != nil {
@@ -98,9 +95,9 @@ func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, err
 	return r, nil
 }
 
-// Stat tells what is known of an object.
+// Stat returns an object's metadata.
 //
-// Errors beside those of Store: ErrNotFound.
+// Errors besides those of Store: ErrNotFound.
 func (s *Store) Stat(ctx context.Context, key Key) (Info, error) {
 	if err := key.Validate(); err != nil {
 		return Info{}, err
@@ -117,15 +114,14 @@ func (s *Store) Exists(ctx context.Context, key Key) (bool, error) {
 	return err == nil, err
 }
 
-// List gives a page of the objects whose keys begin with a prefix. An object
-// that is there all the time is on at least one of the pages.
+// List returns a page of the objects whose keys begin with a prefix. An object that exists
+// throughout the listing appears on at least one page.
 //
-// Errors beside those of Store: ErrConflict with Field "cursor" when a FrameDB
-// in memory has failed over or restarted since the page before: list again from
-// the first page.
+// Errors besides those of Store: ErrConflict with Field "cursor" if Redis has failed over
+// or restarted since the previous page. Start again from the first page.
 func (s *Store) List(ctx context.Context, opts ListOptions) (Page, error) {
 	if len(opts.Prefix) > MaxKey || !printable(opts.Prefix) {
-		return Page{}, wire.InField("prefix", wire.Errorf(wire.CodeInvalidArgument, "it is no beginning of a key"))
+		return Page{}, wire.InField("prefix", wire.Errorf(wire.CodeInvalidArgument, "it is not a valid key prefix"))
 	}
 	if opts.Limit < 0 || opts.Limit > MaxPage {
 		return Page{}, wire.InField("limit", wire.Errorf(wire.CodeInvalidArgument, "give 1 to %d", MaxPage))
@@ -136,23 +132,23 @@ func (s *Store) List(ctx context.Context, opts ListOptions) (Page, error) {
 	return s.backend.List(ctx, opts)
 }
 
-// Delete takes an object away.
+// Delete removes an object.
 //
-// Errors beside those of Store: ErrNotFound (a condition that needs an object
+// Errors besides those of Store: ErrNotFound (a condition that needs an object
 // gives ErrPrecondition instead), ErrPrecondition.
 func (s *Store) Delete(ctx context.Context, key Key, cond Condition) error {
 	if err := key.Validate(); err != nil {
 		return err
 	}
 	if cond.IfAbsent {
-		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "nothing can be deleted if it is absent"))
+		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "this condition cannot be used to delete"))
 	}
 	return s.backend.Delete(ctx, key, cond)
 }
 
-// Sweep frees abandoned uploads, replaced bodies and expired objects. Call it
-// now and then, from one place or many; zero ages are taken as they are. What
-// it did not come to, the next call does.
+// Sweep frees abandoned uploads, replaced versions and expired objects. Call it
+// periodically, from any number of processes; each call does a bounded amount of work.
+// Zero ages mean zero, not the defaults.
 func (s *Store) Sweep(ctx context.Context, ages SweepAges) (Swept, error) {
 	return s.backend.Sweep(ctx, ages)
 }

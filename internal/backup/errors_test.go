@@ -33,8 +33,7 @@ func TestTargets(t *testing.T) {
 	}
 	const secret = "not-the-secret-key"
 	wrong := file("wrong", secret)
-	closed := proctest.Listen(t)
-	closed.Close()
+	closed := proctest.Unreachable(t)
 	for _, c := range []struct {
 		what  string
 		wrong func(*backup.Target)
@@ -47,7 +46,7 @@ func TestTargets(t *testing.T) {
 		{"empty key file", func(t *backup.Target) { t.AccessKeyFile = file("empty", " \n") }, wire.CodeInvalidArgument, "access_key_file"},
 		{"two words", func(t *backup.Target) { t.SecretKeyFile = file("two", secret+" "+secret) }, wire.CodeInvalidArgument, "secret_key_file"},
 		{"bucket", func(t *backup.Target) { t.Bucket = "no-such-bucket" }, wire.CodeNotFound, "bucket"},
-		{"endpoint", func(t *backup.Target) { t.Endpoint = closed.Addr().String() }, wire.CodeUnavailable, "endpoint"},
+		{"endpoint", func(t *backup.Target) { t.Endpoint = closed }, wire.CodeUnavailable, "endpoint"},
 		{"region", func(t *backup.Target) { t.Region = "eu-west-9" }, wire.CodeInvalidArgument, "region"},
 		{"TLS", func(t *backup.Target) { t.Insecure = false }, wire.CodeUnavailable, "endpoint"},
 	} {

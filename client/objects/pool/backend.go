@@ -8,9 +8,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// backend is one FrameDB by its ID, wherever it is at the time of a call.
+// backend looks up the current location of an instance on every call.
 type backend struct {
 	pool *Pool
 	id   wire.FrameDBID
@@ -18,11 +19,11 @@ type backend struct {
 
 var _ objects.Backend = (*backend)(nil)
 
-// openAgainAfter is the pause before a FrameDB that is away is looked for again.
+// openAgainAfter is the pause between attempts to open an unavailable instance.
 const openAgainAfter = 100 * time.Millisecond
 
-// enter opens what a call needs; leave gives it back. While the FrameDB is away,
-// it is looked for again until the call's time is over.
+// enter acquires the instance for one call, and leave releases it. enter retries an
+// unavailable instance until ctx's deadline, or for Patience without one.
 func (b *backend) enter(ctx context.Context) (*opened, error) {
 	until, bounded := ctx.Deadline()
 	if !bounded {
@@ -35,7 +36,7 @@ func (b *backend) enter(ctx context.Context) (*opened, error) {
 			return nil, err
 		}
 		o, err := b.pool.acquire(ctx, place)
-		b.judge(err)
+		b.invalidate(err)
 		if away != nil && ctx.Err() != nil && err != nil {
 			return nil, fmt.Errorf("%w: %w", err, away)
 		}
@@ -43,21 +44,18 @@ func (b *backend) enter(ctx context.Context) (*opened, error) {
 			return o, err
 		}
 		away = err
-		select {
-		case <-ctx.Done():
-		case <-time.After(openAgainAfter):
-		}
+		retry.Sleep(ctx, openAgainAfter)
 	}
 }
 
 func (b *backend) leave(o *opened, err error) {
-	b.judge(err)
+	b.invalidate(err)
 	b.pool.release(o)
 }
 
-// judge has the Locator look again after an error that another place or
-// password may be the remedy of.
-func (b *backend) judge(err error) {
+// invalidate drops the Locator's cached place after an error that a new address or
+// password might fix.
+func (b *backend) invalidate(err error) {
 	doubter, remembers := b.pool.cfg.Locator.(Doubter)
 	if remembers && (errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrForbidden)) {
 		doubter.Doubt(b.id)
@@ -73,7 +71,7 @@ func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	return o.backend.Put(ctx, key, src, opts)
 }
 
-// Open keeps the FrameDB open until the object is closed.
+// Open keeps the instance open until the object is closed.
 func (b *backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	o, err := b.enter(ctx)
 	if err != nil {
@@ -126,7 +124,7 @@ func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (swept obje
 // Close does nothing: the connections are the pool's.
 func (b *backend) Close() error { return nil }
 
-// object is one that is being read.
+// object releases its instance when it is closed.
 type object struct {
 	objects.Object
 	backend *backend

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// connect opens a FrameDB and tells those who wait. One that cannot be opened
-// leaves the pool, so that the next call tries again.
+// connect opens an instance and wakes its waiters. On failure it removes the entry from
+// the pool, so that the next call retries.
 func (p *Pool) connect(o *opened, place Place) {
 	ctx, cancel := context.WithTimeout(p.ctx, openWithin)
 	defer cancel()
@@ -24,7 +24,7 @@ func (p *Pool) connect(o *opened, place Place) {
 		err = p.openStorage(ctx, o, place)
 	}
 	if err != nil && p.ctx.Err() != nil {
-		err = wire.Errorf(wire.CodeUnavailable, "the connections to FrameDBs are closed")
+		err = wire.Errorf(wire.CodeUnavailable, "the connection pool is closed")
 	}
 	o.err = err
 	p.mu.Lock()
@@ -41,8 +41,8 @@ func (p *Pool) connect(o *opened, place Place) {
 	}
 }
 
-// tellMembersLocked keeps an open cluster up to date.
-func (p *Pool) tellMembersLocked(o *opened, place Place) {
+// updateMembersLocked keeps an open cluster up to date.
+func (p *Pool) updateMembersLocked(o *opened, place Place) {
 	if slices.Equal(o.place.Members, place.Members) {
 		return
 	}
@@ -52,11 +52,11 @@ func (p *Pool) tellMembersLocked(o *opened, place Place) {
 		if o.members != nil {
 			o.members(place.Members)
 		}
-	default: // connect does
+	default: // connect will pass them on
 	}
 }
 
-// openMemory dials nothing: the first call does.
+// openMemory sets up a cluster's backend, which dials on first use.
 func (p *Pool) openMemory(o *opened, place Place) {
 	password := ""
 	if len(place.Passwords) > 0 {
@@ -67,8 +67,7 @@ func (p *Pool) openMemory(o *opened, place Place) {
 	o.members, o.close = cluster.SetMembers, cluster.Close
 }
 
-// openStorage logs in with the first password that is accepted, over the unix
-// socket where it is there.
+// openStorage logs in with the first password that works. It prefers the unix socket.
 func (p *Pool) openStorage(ctx context.Context, o *opened, place Place) error {
 	server := sqlstore.Server{Address: place.Address, User: place.User, Database: place.Database, TLS: place.TLS}
 	if _, err := os.Stat(place.Socket); err == nil {
@@ -82,7 +81,7 @@ func (p *Pool) openStorage(ctx context.Context, o *opened, place Place) error {
 		}
 	}
 	if err == nil {
-		return wire.Errorf(wire.CodeForbidden, "there is no password for FrameDB %q", place.ID)
+		return wire.Errorf(wire.CodeForbidden, "no password is available for instance %q", place.ID)
 	}
 	return err
 }
@@ -91,7 +90,7 @@ func (p *Pool) login(ctx context.Context, o *opened, server sqlstore.Server, exc
 	cfg := sqlstore.Config{PoolSize: p.cfg.MaxConns, Exclusive: exclusive, Patience: p.cfg.Patience, Logger: p.cfg.Logger}
 	b, err := sqlstore.OpenServer(ctx, server, cfg)
 	if err != nil && server.Socket != "" && !errors.Is(err, wire.ErrForbidden) && ctx.Err() == nil {
-		p.cfg.Logger.Info("the unix socket is not used", "socket", server.Socket, "err", err)
+		p.cfg.Logger.Info("cannot use the unix socket; falling back to TCP", "socket", server.Socket, "err", err)
 		server.Socket = ""
 		b, err = sqlstore.OpenServer(ctx, server, cfg)
 	}

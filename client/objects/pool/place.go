@@ -7,23 +7,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Place is where a FrameDB is and how to log in.
+// Place holds the address and credentials of an instance.
 type Place struct {
-	// ID is the FrameDB's own; of a member of a cluster the pool uses Cluster
-	// alone, as all of them lead to its master.
+	// ID identifies the instance. For a cluster member the pool uses only Cluster, because all
+	// calls go to the master.
 	ID   wire.FrameDBID
 	Kind wire.Kind
-	// Passwords are tried in this order. There are two while one is changed.
+	// Passwords are tried in order. There are two during a password change.
 	Passwords []string
 	// Exclusive says that no other program writes there.
 	Exclusive bool
 
-	// Cluster and Members are of a FrameDB in memory. A member's Socket is used
-	// if it leads to the same process.
+	// Cluster and Members are set for an in-memory instance. A member's Socket is used if it
+	// leads to the same process.
 	Cluster wire.ClusterName
 	Members []wire.Instance
 
-	// The rest is of a persistent one.
+	// The remaining fields are set for a persistent instance.
 
 	Address string // host:port
 	// Socket is the server's unix socket on this machine; "" for TCP.
@@ -32,18 +32,16 @@ type Place struct {
 	TLS            bool
 }
 
-// Locator tells where FrameDBs are. It is asked at each call, so it should
-// answer from memory.
+// Locator finds instances. It is asked on every call, so it should answer from memory.
 //
-// Errors: ErrNotFound with Field "framedb_id" (there is no such FrameDB),
-// ErrUnavailable (it has no address yet), ErrConflict (it is being removed),
-// ErrForbidden (no password can be had), ctx's.
+// Errors: ErrNotFound with Field "framedb_id", ErrUnavailable (no address yet),
+// ErrConflict (being removed), ErrForbidden (no password available), or ctx's error.
 type Locator interface {
 	Locate(ctx context.Context, id wire.FrameDBID) (Place, error)
 }
 
-// Doubter is a Locator that remembers. It hears of a FrameDB whose place failed
-// a call, and should ask again when it is asked next.
+// Doubter is implemented by a Locator with a cache. The pool calls Doubt when a call to
+// the instance has failed; the next Locate should then refresh the entry.
 type Doubter interface {
 	Doubt(id wire.FrameDBID)
 }
@@ -56,8 +54,8 @@ func (p *Place) key() string {
 	return "storage/" + string(p.ID)
 }
 
-// same reports whether what was opened at p serves q too. Where members are is
-// told to an open cluster.
+// same reports whether connections opened for p also serve q. It ignores Members, because
+// an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
 	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive &&
 		p.Address == q.Address && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS

@@ -11,36 +11,33 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Config says what a pool opens and keeps.
+// Config configures a Pool.
 type Config struct {
 	Locator Locator
-	// Sentinels asks who is master; nil makes one for each cluster in use.
+	// Sentinels is used to find masters. If it is nil, each open cluster gets its own client.
 	Sentinels *sentinel.Client
-	// MaxOpen bounds the FrameDBs that are open at once; what is idle makes
-	// room, and if nothing is, a call hears ErrOverloaded. More costs
-	// connections: each persistent FrameDB has up to MaxConns, each cluster in
-	// memory a few and two goroutines. Default 64.
+	// MaxOpen limits the open instances. At the limit an idle one is closed, or the call fails
+	// with ErrOverloaded. Each persistent instance uses up to MaxConns connections, and each
+	// cluster a few connections and two goroutines. Default 64.
 	MaxOpen int
-	// MaxConns bounds the connections to one persistent FrameDB. More
-	// transfers wait for each other at each statement. Default 8.
+	// MaxConns limits the connections to one persistent instance. Additional transfers take
+	// turns, statement by statement. Default 8.
 	MaxConns int
-	// IdleFor is how long a FrameDB stays open that nobody uses. Longer spares
-	// the next caller some milliseconds, shorter the server its connections.
-	// Default 1 min.
+	// IdleFor is how long an unused instance stays open. A longer time saves the next caller a
+	// few milliseconds, but ties up server connections. Default 1 min.
 	IdleFor time.Duration
-	// Patience is how long a call waits for a persistent FrameDB that is away, if
-	// its context has no deadline; with one it waits until then. Default 15 s.
+	// Patience is how long a call without a deadline waits for an unavailable persistent
+	// instance. Other calls wait until their deadline. Default 15 s.
 	Patience time.Duration
 	Logger   *slog.Logger // nil is silent
 }
 
-// openWithin bounds opening one FrameDB, with all retries.
+// openWithin limits the time to open an instance, including retries.
 const openWithin = 30 * time.Second
 
-// Pool keeps FrameDBs open. Safe for concurrent use.
+// Pool keeps instances open. It is safe for concurrent use.
 //
-// What opens a FrameDB, and what closes an idle one, runs in goroutines for
-// which Close waits.
+// Goroutines open instances and close idle ones. Close waits for them.
 type Pool struct {
 	cfg  Config
 	ctx  context.Context // ends with Close
@@ -52,23 +49,23 @@ type Pool struct {
 	closed bool               // guarded by mu
 }
 
-// opened is a FrameDB that is open, or about to be.
+// opened is an instance that is open or being opened.
 type opened struct {
 	key   string
 	ready chan struct{} // closed when backend or err is set
-	// What follows is set before ready is closed.
+	// These fields are set before ready is closed.
 	backend objects.Backend
-	members func([]wire.Instance) // tells where they are; nil for storage
+	members func([]wire.Instance) // updates a cluster's members; nil for storage
 	close   func() error
 	err     error
 
-	// What follows is guarded by Pool.mu.
+	// The remaining fields are guarded by Pool.mu.
 
 	place   Place
 	users   int
 	since   time.Time // when the last user left
 	timer   *time.Timer
-	retired bool // nobody gets it any more; it closes when the last user leaves
+	retired bool // removed from the pool; its last user closes it
 }
 
 // New makes a pool; it opens nothing.
@@ -93,37 +90,36 @@ func New(cfg Config) *Pool {
 	return p
 }
 
-// Store gives the objects of a FrameDB. It opens nothing and always succeeds:
-// its methods may also give the errors of Locator, ErrOverloaded (as many
-// FrameDBs are open and in use as may be) and, after Close, ErrUnavailable.
-// Closing it does nothing.
+// Store returns the store of an instance without opening it. Its methods can also return
+// the Locator's errors, ErrOverloaded (MaxOpen instances are in use) and, after the pool
+// is closed, ErrUnavailable. Closing the store does nothing.
 func (p *Pool) Store(id wire.FrameDBID) *objects.Store {
 	return objects.New(&backend{pool: p, id: id})
 }
 
-// Open is how many FrameDBs are open now.
+// Open returns the number of open instances.
 func (p *Pool) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.open)
 }
 
-// Close closes what nobody uses and waits for that. What is in use closes with
-// its last user; what is being opened is given up.
+// Close closes idle instances, cancels those being opened, and waits for both. An instance
+// in use is closed by its last user.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	for _, o := range p.open {
 		p.retireLocked(o)
 	}
-	p.closed = true // no work begins any more
+	p.closed = true // no more goroutines start
 	p.mu.Unlock()
 	p.stop()
 	p.work.Wait()
 	return nil
 }
 
-// acquire gives what is open at a place, opened first if need be. Give it back
-// with release, unless there is an error.
+// acquire returns the instance at place, opening it if needed. On success the caller must
+// release it.
 func (p *Pool) acquire(ctx context.Context, place Place) (*opened, error) {
 	p.mu.Lock()
 	o, err := p.takeLocked(place)
@@ -146,7 +142,7 @@ func (p *Pool) acquire(ctx context.Context, place Place) (*opened, error) {
 
 func (p *Pool) takeLocked(place Place) (*opened, error) {
 	if p.closed {
-		return nil, wire.Errorf(wire.CodeUnavailable, "the connections to FrameDBs are closed")
+		return nil, wire.Errorf(wire.CodeUnavailable, "the connection pool is closed")
 	}
 	key := place.key()
 	o := p.open[key]
@@ -166,12 +162,11 @@ func (p *Pool) takeLocked(place Place) (*opened, error) {
 	if o.timer != nil {
 		o.timer.Stop()
 	}
-	p.tellMembersLocked(o, place)
+	p.updateMembersLocked(o, place)
 	return o, nil
 }
 
-// makeRoomLocked closes the FrameDB that was idle longest when there are too
-// many.
+// makeRoomLocked closes the longest idle instance if the pool is full.
 func (p *Pool) makeRoomLocked() error {
 	if len(p.open) < p.cfg.MaxOpen {
 		return nil
@@ -183,7 +178,7 @@ func (p *Pool) makeRoomLocked() error {
 		}
 	}
 	if idle == nil {
-		e := wire.Errorf(wire.CodeOverloaded, "%d FrameDBs are open and in use, as many as may be: try again", len(p.open))
+		e := wire.Errorf(wire.CodeOverloaded, "too many instances in use (%d); retry later", len(p.open))
 		e.RetryAfter = time.Second
 		return e
 	}
@@ -191,8 +186,7 @@ func (p *Pool) makeRoomLocked() error {
 	return nil
 }
 
-// release gives back what acquire gave. The last user of what is retired closes
-// it.
+// release undoes acquire. The last user of a retired instance closes it.
 func (p *Pool) release(o *opened) {
 	p.mu.Lock()
 	o.users--
@@ -216,7 +210,7 @@ func (p *Pool) idleLocked(o *opened) {
 	}
 }
 
-// expire is the timer's. A user who came in the last moment keeps it open.
+// expire retires o when its idle timer fires, unless it was used meanwhile.
 func (p *Pool) expire(o *opened) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -225,8 +219,7 @@ func (p *Pool) expire(o *opened) {
 	}
 }
 
-// retireLocked takes it out of the pool. It closes now, or with its last user;
-// it gets no more.
+// retireLocked removes o from the pool. It is closed as soon as it has no users.
 func (p *Pool) retireLocked(o *opened) {
 	if o.retired {
 		return
@@ -247,6 +240,6 @@ func (p *Pool) shut(o *opened) {
 		return
 	}
 	if err := o.close(); err != nil {
-		p.cfg.Logger.Warn("closing a FrameDB failed", "framedb", o.key, "err", err)
+		p.cfg.Logger.Warn("closing an instance failed", "framedb", o.key, "err", err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -67,7 +68,7 @@ func take(t *testing.T, p *Pool, place Place) *opened {
 	return o
 }
 
-// closed reports whether an open one was closed.
+// closed returns a function that reports whether o was closed.
 func closed(p *Pool, o *opened) func() bool {
 	done := make(chan struct{})
 	<-o.ready
@@ -132,8 +133,7 @@ func TestAtMostSoManyAreOpen(t *testing.T) {
 	})
 }
 
-// What was opened for a place that changed serves those who have it, and nobody
-// else.
+// After a place changes, the old connections serve only their current users.
 func TestAChangedPlaceIsOpenedAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Config{Locator: &fixed{}})
@@ -178,7 +178,7 @@ func TestCloseEndsAll(t *testing.T) {
 	}
 }
 
-// storageAt is a persistent FrameDB on a server.
+// storageAt returns the place of a persistent instance on s.
 func storageAt(s *mysqltest.Server) Place {
 	return Place{
 		Kind: wire.KindStorage, Address: net.JoinHostPort(s.Host, strconv.Itoa(s.Port)), Socket: s.Socket,
@@ -229,13 +229,13 @@ func TestStoresOfAnyKind(t *testing.T) {
 	}
 }
 
-// Many who want one that is not open wait for one opening, and all hear why it
-// failed; the next one tries again.
+// Concurrent callers share one attempt to open an instance, and its error. The next call
+// retries.
 func TestOneOpensForAll(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	f := &fixed{places: map[wire.FrameDBID]Place{}}
 	nowhere := storageAt(s)
-	nowhere.Address, nowhere.Socket = "127.0.0.1:1", ""
+	nowhere.Address, nowhere.Socket = proctest.Unreachable(t), ""
 	f.set("disk", nowhere)
 	p := New(Config{Locator: f, Patience: time.Millisecond})
 	defer p.Close()
@@ -277,7 +277,7 @@ func TestOneOpensForAll(t *testing.T) {
 	}
 }
 
-// A reader keeps its FrameDB open until it is closed, however often.
+// A reader keeps its instance open until it is closed. Closing twice is harmless.
 func TestReadersKeepItOpen(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	f := &fixed{places: map[wire.FrameDBID]Place{}}
@@ -312,7 +312,7 @@ func (discard) Write(p []byte) (int, error) { return len(p), nil }
 func TestStorageThatStarts(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	nowhere := storageAt(s)
-	nowhere.Address, nowhere.Socket = "127.0.0.1:1", ""
+	nowhere.Address, nowhere.Socket = proctest.Unreachable(t), ""
 	f := &moving{fixed: fixed{places: map[wire.FrameDBID]Place{}}, to: storageAt(s)}
 	f.set("disk", nowhere)
 	p := New(Config{Locator: f})
@@ -322,7 +322,7 @@ func TestStorageThatStarts(t *testing.T) {
 	}
 }
 
-// moving is a Locator of a FrameDB that starts elsewhere once it is doubted.
+// moving is a Locator whose instance changes its address after Doubt.
 type moving struct {
 	fixed
 	to Place

@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Master gives the client of the master of this moment; frames.Cluster is one.
-// The client may be closed when the master changes: it is asked for again.
+// Master returns a client for the current master; frames.Cluster implements it. The client
+// may be closed when the master changes, so every attempt asks again.
 type Master interface {
 	Redis(ctx context.Context) (*redis.Client, error)
 }
@@ -24,19 +24,17 @@ type Master interface {
 // Config says which Redis holds the objects and how it is used.
 type Config struct {
 	Master Master
-	// Exclusive says that no other program writes the keys of objects. A value
-	// that is not what was stored is then damage (ErrCorrupt). Without it, it
-	// is what another program put there, and is served as it is, as Foreign.
+	// Exclusive declares that no other program writes the keys of objects. A changed value is
+	// then reported as ErrCorrupt. Otherwise it is served as Foreign.
 	Exclusive bool
-	// UploadTTL is how long an upload may stand still before Redis drops what
-	// there is of it. Default 1 h.
+	// UploadTTL is how long an upload may be idle before its parts expire. Default 1 h.
 	UploadTTL time.Duration
-	// ReadGrace is how long the bytes of a replaced or deleted object stay for
-	// those who read them, since the last block that was read. They cost memory.
-	// Default 1 min. An object up to PartSize that nobody reads goes at once.
+	// ReadGrace is how long a replaced or deleted object stays in memory for its readers,
+	// counted from the last block read. An object up to PartSize without readers is freed at
+	// once. Default 1 min.
 	ReadGrace time.Duration
-	// PartSize is the largest value of one key in bytes, a multiple of
-	// BlockSize, and the largest object that is one key. Default 64 MiB.
+	// PartSize is the maximum size of one Redis value in bytes, a multiple of BlockSize.
+	// Larger objects are split. Default 64 MiB.
 	PartSize int64
 	Logger   *slog.Logger // nil is silent
 }
@@ -81,14 +79,14 @@ func New(cfg Config) *Backend {
 // Close does nothing: the connections are the Master's.
 func (b *Backend) Close() error { return nil }
 
-// The keys. The bytes of an object up to PartSize are the string under the
-// object's own key, where other programs find them.
+// Key prefixes. An object up to PartSize is a string under its own key, where other
+// programs can read it.
 const (
 	reserved   = "framedb:"
-	metaPrefix = wire.ObjectPrefix  // + key: hash, what is known of the object
+	metaPrefix = wire.ObjectPrefix  // + key: hash, the object's metadata
 	partPrefix = reserved + "part:" // + version:n: string, bytes of an upload or of a large object
-	donePrefix = reserved + "done:" // + version: what the step of this version answered
-	// readingPrefix + version: there while an object of this version is read
+	donePrefix = reserved + "done:" // + version: the result of its commit
+	// readingPrefix + version exists while that version is being read.
 	readingPrefix = reserved + "reading:"
 )
 
@@ -109,7 +107,7 @@ func notFound(key objects.Key) error {
 }
 
 func notBytes(key objects.Key) error {
-	return wire.Errorf(wire.CodeConflict, "the key %q holds no string but another type of Redis", key)
+	return wire.Errorf(wire.CodeConflict, "the key %q holds a Redis value that is not a string", key)
 }
 
 func hexSum(s string) (sum objects.Sum, ok bool) {

@@ -1,3 +1,3 @@
-// Package redisstore keeps objects in an in-memory FrameDB: in its Redis
-// master. The layout and the reasons are in DESIGN.md of the folder above.
+// Package redisstore stores objects in the Redis master of a cluster. ../DESIGN.md
+// explains the layout.
 package redisstore

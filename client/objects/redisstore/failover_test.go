@@ -18,7 +18,7 @@ import (
 // moving is a master that another server replaces after some calls.
 type moving struct {
 	first, then *redis.Client
-	calls       atomic.Int64 // that still go to the first
+	calls       atomic.Int64 // calls left before the switch
 }
 
 func (m *moving) Redis(context.Context) (*redis.Client, error) {
@@ -28,9 +28,8 @@ func (m *moving) Redis(context.Context) (*redis.Client, error) {
 	return m.then, nil
 }
 
-// TestListAcrossAFailover: two servers have the same objects. A listing that
-// comes to the second one in the middle has all of them, or says that it is to
-// begin anew.
+// A listing that switches servers halfway either returns all objects or asks the caller to
+// start again.
 func TestListAcrossAFailover(t *testing.T) {
 	t.Parallel()
 	const many = 3000
@@ -73,8 +72,7 @@ func TestListAcrossAFailover(t *testing.T) {
 	}
 }
 
-// TestFirstPageAcrossAFailover: nothing was given out yet, so it begins anew,
-// and has all objects of one of the servers.
+// A failover during the first page restarts the listing automatically.
 func TestFirstPageAcrossAFailover(t *testing.T) {
 	t.Parallel()
 	m := &moving{first: redistest.Start(t).Client(), then: redistest.Start(t).Client()}

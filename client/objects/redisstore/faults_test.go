@@ -32,7 +32,7 @@ func random(n int64) []byte {
 	return data
 }
 
-// TestWholeParts stores objects around the size of a part in earnest.
+// TestWholeParts stores objects around the default PartSize.
 func TestWholeParts(t *testing.T) {
 	s := redistest.Start(t)
 	store := storeAt(t, s.Client(), redisstore.Config{})
@@ -65,7 +65,7 @@ func TestWholeParts(t *testing.T) {
 	}
 }
 
-// through gives a store whose Redis is behind a proxy, with its scripts loaded.
+// through returns a store whose Redis is behind a proxy, with its scripts loaded.
 func through(t *testing.T, s *redistest.Server) (*objects.Store, *redistest.Proxy) {
 	t.Helper()
 	proxy := redistest.NewProxy(t, s.Endpoint)
@@ -86,8 +86,7 @@ func through(t *testing.T, s *redistest.Server) (*objects.Store, *redistest.Prox
 	return store, proxy
 }
 
-// TestLostReplies: the answer to a block or to the last step is lost, and what
-// was asked happens once.
+// A change is applied once even if the reply to a block or to the commit is lost.
 func TestLostReplies(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -119,7 +118,7 @@ func TestLostReplies(t *testing.T) {
 	}
 }
 
-// TestDeadRedis: an outcome that nobody can know is called so.
+// An unconfirmed change is reported as ErrOutcomeUnknown.
 func TestDeadRedis(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -153,7 +152,7 @@ func TestFullRedis(t *testing.T) {
 			t.Errorf("put: %v", err)
 		}
 	}
-	for _, n := range []int64{8 << 10, 1} { // the last word is a small one's
+	for _, n := range []int64{8 << 10, 1} { // end with a small object
 		refused := 0
 		for i := 0; i < 1e5 && refused < 20; i++ {
 			_, err := store.Put(t.Context(), objects.Key(fmt.Sprint(n, "/", i)), bytes.NewReader(random(n)), objects.PutOptions{})
@@ -182,8 +181,7 @@ func firstPart(t *testing.T, s *redistest.Server) string {
 	return "framedb:part:" + s.Client().HGet(t.Context(), "framedb:object:o", "version").Val() + ":0"
 }
 
-// TestDroppedUpload: an upload that stands still is dropped, and its writer
-// hears of it, not its readers.
+// An idle upload expires. Its writer gets an error, and readers are unaffected.
 func TestDroppedUpload(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -209,8 +207,7 @@ type readerFunc func()
 
 func (f readerFunc) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
-// TestDamagedValues: a value that is not what was stored, small or large, is
-// damage where no other program writes, and theirs where one does.
+// A changed value is ErrCorrupt with Exclusive, and Foreign without it.
 func TestDamagedValues(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -262,8 +259,7 @@ func TestOtherTypes(t *testing.T) {
 	}
 }
 
-// TestReadWhileOverwritten: another program overwrites what is being read. The
-// reader never ends well with a mixture.
+// A read never succeeds with a mix of versions when another program overwrites the value.
 func TestReadWhileOverwritten(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)

@@ -10,14 +10,14 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// holdScript says that a version is being read. Whoever replaces or deletes it
-// then leaves its bytes as parts, which expire, and each call puts that off. It
-// answers whether the version is the visible one.
+// holdScript marks a version as being read. A put or delete then keeps its bytes as
+// expiring parts, and each call extends their expiry. It returns whether the version is
+// the visible one.
 //
 // It has to work when Redis is full, since objects are deleted then.
 //
-// KEYS: the metadata, the sign that the version is being read, its parts. ARGV:
-// the version, how long to keep it in ms.
+// KEYS: the metadata, the reading marker, the parts. ARGV: the version, the time to keep
+// it in ms.
 var holdScript = redis.NewScript(`#!lua flags=allow-oom
 local visible = redis.call('HGET', KEYS[1], 'version') == ARGV[1]
 if visible then redis.call('SET', KEYS[2], '1', 'PX', ARGV[2]) end
@@ -25,8 +25,8 @@ for i = 3, #KEYS do redis.call('PEXPIRE', KEYS[i], ARGV[2], 'GT') end -- not tho
 return visible and 1 or 0
 `)
 
-// hold keeps the bytes of a version from off on for ReadGrace, whatever becomes
-// of the object. It reports whether the version is the visible one.
+// hold keeps a version's bytes from off onward for ReadGrace, even if the object is
+// replaced or deleted. It reports whether the version is the visible one.
 func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, err error) {
 	keys := []string{metaKey(m.info.Key), readingPrefix + m.version}
 	for i := int(off / m.part); i < max(1, m.parts); i++ {
@@ -47,8 +47,7 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 	return visible, err
 }
 
-// lookAndHold is look for who reads on: an object of more than one block is held
-// before its first byte is given out.
+// lookAndHold is like look, but also holds an object that has more than one block.
 func (b *Backend) lookAndHold(ctx context.Context, key objects.Key) (found, error) {
 	for range maxTries {
 		f, err := b.look(ctx, key)
@@ -62,7 +61,7 @@ func (b *Backend) lookAndHold(ctx context.Context, key objects.Key) (found, erro
 	return found{}, errTorn
 }
 
-// keepHeld holds what is left to read again, in good time.
+// keepHeld renews the hold on the unread bytes well before it expires.
 func (o *object) keepHeld(ctx context.Context) error {
 	if o.meta.info.Foreign || o.meta.info.Size <= BlockSize || time.Since(o.held) < o.b.cfg.ReadGrace/4 {
 		return nil

@@ -21,9 +21,8 @@ const (
 	passLarge   = "m"
 )
 
-// position is where a listing is. The cursor of SCAN means something to the
-// server process that gave it, and to no other: there, a scan that goes on with
-// it misses keys.
+// position is the state of a listing. A SCAN cursor is valid only in the server process
+// that issued it; in another, the scan would miss keys.
 type position struct {
 	pass   string
 	cursor uint64
@@ -36,8 +35,8 @@ func (p position) String() string {
 	return p.pass + strconv.FormatUint(p.cursor, 10) + "@" + p.server
 }
 
-// parsePosition reads what String gives, and what agents gave that did not name
-// the server.
+// parsePosition is the inverse of String. It also accepts the cursors of older agents,
+// which do not name the server.
 func parsePosition(s string) (position, error) {
 	if s == "" {
 		return start, nil
@@ -47,22 +46,21 @@ func parsePosition(s string) (position, error) {
 	if pass := s[:1]; err == nil && (pass == passStrings || pass == passLarge) {
 		return position{pass, cursor, server}, nil
 	}
-	return position{}, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "%q is none that a page gave", s))
+	return position{}, wire.InField("cursor", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid cursor", s))
 }
 
-// scanRounds bounds the calls of SCAN for one page; with scanCount as the
-// least COUNT a page looks at no fewer than 5,000 keys.
+// scanRounds limits the SCAN calls per page. scanCount is the minimum COUNT, so a page can
+// examine at least 5,000 keys.
 const (
 	scanRounds = 50
 	scanCount  = 100
 )
 
-// List scans: the pages are not sorted among each other, an object may be on
-// two of them when Redis resizes its table meanwhile, and a page may hold some
-// more than Limit.
+// List scans the keyspace. There is no order across pages, a page may exceed Limit, and an
+// object may appear twice if Redis resizes its hash table.
 //
-// Errors: ErrConflict with Field "cursor" when another server process has the
-// objects than the one that gave the page before.
+// Errors: ErrConflict with Field "cursor" if the previous page came from another server
+// process.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	at, err := parsePosition(opts.Cursor)
 	if err != nil {
@@ -97,7 +95,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 }
 
 func interrupted() error {
-	return wire.InField("cursor", wire.Errorf(wire.CodeConflict, "Redis has failed over or restarted since the page before: list again from the first page"))
+	return wire.InField("cursor", wire.Errorf(wire.CodeConflict, "Redis has failed over or restarted since the previous page: list again from the first page"))
 }
 
 func sorted(page objects.Page) objects.Page {
@@ -106,11 +104,11 @@ func sorted(page objects.Page) objects.Page {
 	return page
 }
 
-// globs takes the special characters of Redis' patterns for themselves.
+// globs escapes the special characters of Redis patterns.
 var globs = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`)
 
-// scan looks at some keys and gives the position behind them. What it finds is
-// of no use when that names another server than at does.
+// scan makes one SCAN step and returns the next position. The result is invalid if next
+// and at name different servers.
 func (b *Backend) scan(ctx context.Context, at position, opts objects.ListOptions) (infos []objects.Info, next position, err error) {
 	match, kind := globs.Replace(opts.Prefix)+"*", "string"
 	if at.pass == passLarge {
@@ -143,8 +141,7 @@ func scanOnce(ctx context.Context, rdb *redis.Client, at position, match string,
 	return names, position{at.pass, cursor, id}, nil
 }
 
-// describe asks for the metadata of what was scanned, and believes it as far
-// as sizes agree.
+// describe fetches the metadata of scanned keys, and trusts it if the sizes match.
 func describe(ctx context.Context, rdb *redis.Client, pass string, names []string) ([]objects.Info, error) {
 	names = slices.DeleteFunc(names, func(n string) bool { return pass == passStrings && strings.HasPrefix(n, reserved) })
 	if len(names) == 0 {
@@ -170,7 +167,7 @@ func describe(ctx context.Context, rdb *redis.Client, pass string, names []strin
 		key := objects.Key(name)
 		m, err := parseMeta(key, hashes[i].Val())
 		if err != nil {
-			m = nil // reading it will say so
+			m = nil // a read will report the damage
 		}
 		there := alive[i].Val() > 0
 		isString := there && sizes[i].Err() == nil
@@ -187,9 +184,9 @@ func describe(ctx context.Context, rdb *redis.Client, pass string, names []strin
 	return infos, nil
 }
 
-// Sweep drops metadata whose value another program overwrote or deleted; it
-// goes on where the call before ended. Abandoned uploads and replaced parts
-// expire by themselves, as do objects: the ages are those of Config.
+// Sweep removes metadata whose value another program overwrote or deleted. It resumes
+// where the previous call stopped. It ignores the ages: uploads and replaced parts expire
+// in Redis as set in Config.
 func (b *Backend) Sweep(ctx context.Context, _ objects.SweepAges) (objects.Swept, error) {
 	var s objects.Swept
 	b.mu.Lock()

@@ -15,16 +15,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Put sends an object of one block with the step that makes it visible. A
-// longer one goes in blocks into keys of its own, which expire, and the last
-// step gives them their place.
+// Put sends a single-block object with its commit. A larger object is first uploaded block
+// by block to expiring keys, which the commit makes permanent.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	if err := checkKey(key); err != nil {
 		return objects.Info{}, err
 	}
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
 	u.buf = b.buffer(src.Announced())
-	defer b.giveBack(u.buf)
+	defer b.releaseBuffer(u.buf)
 	info, err := u.run(ctx)
 	if err != nil && !errors.Is(err, wire.ErrOutcomeUnknown) { // else the parts may be in use
 		u.abandon(ctx)
@@ -32,7 +31,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	return info, err
 }
 
-// upload is one Put on its way.
+// upload is the state of one Put.
 type upload struct {
 	b       *Backend
 	key     objects.Key
@@ -41,7 +40,7 @@ type upload struct {
 	version string
 
 	buf    []byte
-	sums   []byte // of the blocks that were read, one behind the other
+	sums   []byte // concatenated checksums of the blocks read
 	stored int64  // bytes in parts
 	parts  []string
 }
@@ -64,8 +63,8 @@ func (u *upload) run(ctx context.Context) (objects.Info, error) {
 	}
 }
 
-// block reads the next block and looks whether it is the last: an empty one
-// behind it would not be seen.
+// block reads the next block, which may be empty, and reports whether the source has
+// ended.
 func (u *upload) block() (block []byte, ended bool, err error) {
 	n := 0
 	for n < BlockSize && !ended {
@@ -102,15 +101,14 @@ func (b *Backend) buffer(announced int64) []byte {
 	return make([]byte, BlockSize)
 }
 
-func (b *Backend) giveBack(buf []byte) {
+func (b *Backend) releaseBuffer(buf []byte) {
 	if len(buf) == BlockSize {
 		b.bufs.Put(&buf)
 	}
 }
 
-// store appends a block to the last part, or begins one. A part that is
-// shorter than it was left has been dropped; one that is longer by this block
-// already has it.
+// store appends a block to the last part or starts a new part. A part that is shorter than
+// expected was lost. One that is longer by this block got it from an earlier attempt.
 func (u *upload) store(ctx context.Context, block []byte) error {
 	if len(block) == 0 {
 		return nil
@@ -141,10 +139,10 @@ func (u *upload) store(ctx context.Context, block []byte) error {
 }
 
 func (u *upload) lost() error {
-	return wire.Errorf(wire.CodeConflict, "Redis dropped the upload of %q: it stood still for too long, or there was a failover", u.key)
+	return wire.Errorf(wire.CodeConflict, "Redis dropped the upload of %q: it was idle for too long, or there was a failover", u.key)
 }
 
-// commit makes the object visible: block, or the parts.
+// commit makes the object visible. Its bytes are either block or the uploaded parts.
 func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error) {
 	info := objects.Info{
 		Key: u.key, Size: u.src.Size(), Sum: u.src.Sum(), ContentType: u.opts.ContentType, User: u.opts.User,
@@ -174,13 +172,13 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 	return info, nil
 }
 
-// foreignTries is how often a foreign value may change between the look at its
-// bytes and the step that depends on them.
+// foreignTries limits the attempts when a foreign value changes between computing its
+// checksum and the conditional step.
 const foreignTries = 5
 
-// conditional runs a step under a condition. Redis knows the sums of what was
-// stored by this package; for a value of another program they are computed
-// here, and the step checks that it is still that value.
+// conditional runs step under a condition. Redis has checksums only for objects that this
+// package stored. For a foreign value the checksum is computed here, and the step checks
+// that the value is unchanged.
 func (b *Backend) conditional(ctx context.Context, key objects.Key, c objects.Condition,
 	step func(cond, known string) ([]string, error)) error {
 	cond, known := encodeCondition(c), ""
@@ -211,10 +209,10 @@ func (b *Backend) conditional(ctx context.Context, key objects.Key, c objects.Co
 		}
 		known = answer[2] + ":" + answer[3]
 	}
-	return wire.Errorf(wire.CodeConflict, "the object %q changes all the time", key)
+	return wire.Errorf(wire.CodeConflict, "the object %q keeps changing; retry later", key)
 }
 
-// refused says in words what the script found.
+// refused converts the script's refusal to an error.
 func refused(c objects.Condition, state string) error {
 	if err := c.Check(state != "absent", objects.Sum{}); err != nil {
 		return err
@@ -246,7 +244,7 @@ func encodeUser(user map[string]string) string {
 	return string(text)
 }
 
-// abandonWithin bounds the attempt to leave nothing behind.
+// abandonWithin limits the cleanup after a failed upload.
 const abandonWithin = 2 * time.Second
 
 // abandon drops the parts; if it fails, they expire.
@@ -261,7 +259,7 @@ func (u *upload) abandon(ctx context.Context) {
 	}
 }
 
-// Delete takes value, metadata and parts away in one step.
+// Delete atomically removes an object's value, metadata and parts.
 func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Condition) error {
 	if err := checkKey(key); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// meta is what the hash of an object says.
+// meta is the parsed metadata hash of an object.
 type meta struct {
 	version string
 	info    objects.Info
@@ -27,7 +27,7 @@ type meta struct {
 
 var metaFields = []string{"version", "size", "sum", "sums", "parts", "part", "type", "user", "created", "modified", "expires", "was_large"}
 
-// parseMeta gives nil for a hash that is not there.
+// parseMeta returns nil if the hash does not exist.
 func parseMeta(key objects.Key, values []any) (*meta, error) {
 	f := make(map[string]string, len(metaFields))
 	for i, v := range values {
@@ -56,7 +56,7 @@ func parseMeta(key objects.Key, values []any) (*meta, error) {
 	return m, nil
 }
 
-// timeOf reads milliseconds since 1970; 0 and nothing are the zero time.
+// timeOf parses Unix milliseconds. "0" and "" yield the zero time.
 func timeOf(ms string) time.Time {
 	n, err := strconv.ParseInt(ms, 10, 64)
 	if err != nil || n == 0 {
@@ -65,7 +65,7 @@ func timeOf(ms string) time.Time {
 	return time.UnixMilli(n).UTC()
 }
 
-// found is what one transaction saw under a key.
+// found is the result of look.
 type found struct {
 	meta  *meta // nil when there is none
 	kind  string
@@ -73,9 +73,9 @@ type found struct {
 	first string // its first block
 }
 
-// look reads in one pipeline, not in MULTI, which a full Redis refuses even for
-// reads. The version, which is read before and behind, tells whether another
-// writer came in between.
+// look reads a key's metadata and first block. It uses a pipeline, because a full Redis
+// refuses MULTI even for reads. It reads the version first and last to detect a concurrent
+// write.
 func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
 	var f found
 	err := b.read(ctx, func(ctx context.Context, rdb *redis.Client) error {
@@ -102,13 +102,11 @@ func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
 	return f, err
 }
 
-// rereads is how often a value that is not what was stored is read again
-// before it is believed.
+// rereads limits the repeated reads after a checksum mismatch.
 const rereads = 2
 
-// Open reads the first block with the metadata, in one step. A value that is
-// not what its metadata says is read again: if it comes the same, then it is
-// what Redis holds.
+// Open reads the metadata and the first block together. It rereads a value that does not
+// match its metadata; two equal reads rule out damage in transit.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -148,7 +146,7 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 }
 
 func damaged(key objects.Key) error {
-	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its bytes have another checksum than was stored", key)
+	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: checksum mismatch", key)
 }
 
 // fresh asks Redis whether the value is the one that was stored.
@@ -165,8 +163,8 @@ func (b *Backend) state(ctx context.Context, key objects.Key) (answer []string, 
 	return answer, err
 }
 
-// Stat reads the metadata and asks for the probe; only of a value of another
-// program are the bytes read, for the checksum.
+// Stat reads the metadata and checks the probe. It reads the bytes only of a foreign
+// value, to compute the checksum.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if err := checkKey(key); err != nil {
 		return objects.Info{}, err
@@ -225,7 +223,7 @@ func (b *Backend) object(m *meta) *object {
 	return &object{b: b, meta: m, end: m.info.Size, held: time.Now()}
 }
 
-// good reports whether a block is the n-th of the object.
+// good verifies the size and checksum of block n.
 func (m *meta) good(n int64, block []byte) bool {
 	if m.info.Size == 0 {
 		return n == 0 && len(block) == 0
@@ -242,8 +240,8 @@ type object struct {
 	end   int64
 	first []byte // the first block, when Open has read it
 	held  time.Time
-	// retired: its only key has another version by now, or none, and what was
-	// there is a part. See holdScript.
+	// retired is set once a single-key object was replaced or deleted, and its value has moved
+	// to a part. See holdScript.
 	retired bool
 }
 
@@ -271,7 +269,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 	return block[from:to], nil
 }
 
-// block gives the n-th block, checked.
+// block returns block n after verifying it.
 func (o *object) block(ctx context.Context, n int64) ([]byte, error) {
 	if n == 0 && o.first != nil {
 		block := o.first
@@ -295,8 +293,8 @@ func (o *object) block(ctx context.Context, n int64) ([]byte, error) {
 	return nil, o.bad(ctx)
 }
 
-// fetch reads the n-th block, and tells of which version it is. The value's is
-// that which the metadata has right behind it: a version never comes back.
+// fetch returns block n and its version. Reading the version after the block is enough,
+// because versions never repeat.
 func (o *object) fetch(ctx context.Context, n int64) (version string, block []byte, err error) {
 	key, off, version := string(o.meta.info.Key), n*BlockSize, o.meta.version
 	part := o.meta.parts > 0 || o.retired
@@ -323,7 +321,7 @@ func (o *object) changed() error {
 	return wire.Errorf(wire.CodeConflict, "object %q was replaced or deleted while it was read", o.meta.info.Key)
 }
 
-// bad finds out why a block is not what was stored.
+// bad returns the reason why a block failed verification.
 func (o *object) bad(ctx context.Context) error {
 	f, err := o.b.look(ctx, o.meta.info.Key)
 	if err != nil {

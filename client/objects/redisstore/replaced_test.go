@@ -15,11 +15,12 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestReplacedWhileRead: who reads an object gets all of its version, whatever
-// comes in its place meanwhile, and nothing stays for those who do not read.
+// A reader gets its whole version even if the object is replaced. Without readers, the old
+// version is freed.
 func TestReplacedWhileRead(t *testing.T) {
 	t.Parallel()
 	rdb := redistest.Start(t).Client()
@@ -69,7 +70,7 @@ func TestReplacedWhileRead(t *testing.T) {
 	}
 }
 
-// stays fails if anything that was replaced stays for ever.
+// stays fails the test if replaced data has no expiry.
 func stays(t *testing.T, rdb *redis.Client) {
 	t.Helper()
 	version := rdb.HGet(t.Context(), "framedb:object:o", "version").Val()
@@ -185,7 +186,8 @@ func TestListWhileALargeObjectShrinks(t *testing.T) {
 func TestReplacedWhileReadAfterAHandOver(t *testing.T) {
 	t.Parallel()
 	rdb, demoted := redistest.Start(t).Client(), redistest.Start(t).Client()
-	if err := demoted.Do(t.Context(), "REPLICAOF", "127.0.0.1", 0).Err(); err != nil {
+	host, port, _ := strings.Cut(proctest.Unreachable(t), ":")
+	if err := demoted.Do(t.Context(), "REPLICAOF", host, port).Err(); err != nil {
 		t.Fatal(err)
 	}
 	writer := storeAt(t, rdb, redisstore.Config{})

@@ -6,38 +6,37 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// A call is tried so often, with doubling pauses that are jittered by half:
-// some two seconds in all. Riding out a failover is the Master's part, which
-// is asked each time.
+// A call is tried up to maxTries times, with doubling pauses that total one to two
+// seconds. Master is asked on each attempt, and waits out a failover.
 const (
 	maxTries   = 8
 	firstPause = 10 * time.Millisecond
 	maxPause   = 500 * time.Millisecond
 )
 
-// commitWithin bounds the step that makes a change visible, all tries
-// included; it does not end with the caller's context. doneFor is how long
-// Redis remembers that step's answer and must be longer.
+// commitWithin limits a commit including its retries; a commit ignores the caller's
+// context. doneFor is how long Redis keeps the commit's result, and must be longer.
 const (
 	commitWithin = 15 * time.Second
 	doneFor      = 30 * time.Second
 )
 
-// again runs f, which changes nothing or the same once, until it succeeds or
-// there is no use in it. sent reports whether a try may have reached Redis and
-// got no answer.
-func (b *Backend) again(ctx context.Context, f func(context.Context, *redis.Client) error) (sent bool, err error) {
+// withRetries runs the idempotent f until it succeeds, fails permanently or runs out of
+// attempts. sent reports whether an unanswered attempt may have reached Redis.
+func (b *Backend) withRetries(ctx context.Context, f func(context.Context, *redis.Client) error) (sent bool, err error) {
+	pause := retry.NewBackoff(firstPause, maxPause)
+	pause.Multiplier = 2
 	for try := range maxTries {
-		if perr := pause(ctx, try); perr != nil {
-			return sent, perr
+		if try > 0 && !pause.Sleep(ctx) {
+			return sent, ended(ctx)
 		}
 		rdb, merr := b.cfg.Master.Redis(ctx)
 		if merr != nil {
@@ -49,9 +48,9 @@ func (b *Backend) again(ctx context.Context, f func(context.Context, *redis.Clie
 		if ctx.Err() != nil {
 			return true, ended(ctx)
 		}
-		passing, silent, told := judge(err)
-		sent = sent || silent
-		if err = told; !passing {
+		transient, unanswered, result := classify(err)
+		sent = sent || unanswered
+		if err = result; !transient {
 			return sent, err
 		}
 		b.cfg.Logger.Debug("trying again", "try", try+1, "error", err)
@@ -59,51 +58,36 @@ func (b *Backend) again(ctx context.Context, f func(context.Context, *redis.Clie
 	return sent, err
 }
 
-// read is again for what changes nothing.
+// read runs f with retries. It is for calls that change no visible object.
 func (b *Backend) read(ctx context.Context, f func(context.Context, *redis.Client) error) error {
-	_, err := b.again(ctx, f)
+	_, err := b.withRetries(ctx, f)
 	return err
 }
 
-// once is again for the step that makes a change visible, which carries a
-// version by which Redis knows a repetition.
+// once runs a commit with retries. The commit's version lets Redis recognize a repeat.
 func (b *Backend) once(ctx context.Context, what string, f func(context.Context, *redis.Client) error) error {
 	if ctx.Err() != nil {
 		return ended(ctx)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitWithin)
 	defer cancel()
-	sent, err := b.again(ctx, f)
+	sent, err := b.withRetries(ctx, f)
 	if sent && err != nil {
-		return wire.Errorf(wire.CodeOutcomeUnknown, "%s: it may have happened or not: %v", what, err)
+		return wire.Errorf(wire.CodeOutcomeUnknown, "%s: the change may or may not have been applied: %v", what, err)
 	}
 	return err
 }
 
 func ended(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return typed(wire.CodeTimeout, "the time is over", ctx.Err())
+		return typed(wire.CodeTimeout, "timed out", ctx.Err())
 	}
 	return ctx.Err()
 }
 
-func pause(ctx context.Context, try int) error {
-	if try == 0 {
-		return nil
-	}
-	d := min(firstPause<<(try-1), maxPause)
-	select {
-	case <-ctx.Done():
-		return ended(ctx)
-	case <-time.After(d/2 + mathrand.N(d)):
-		return nil
-	}
-}
-
-// judge is the one place that knows Redis' errors: whether another try may
-// help, whether Redis may have done what it was asked without an answer, and
-// what the caller hears.
-func judge(err error) (passing, silent bool, told error) {
+// classify interprets a Redis error. transient means that a retry may help, unanswered
+// that Redis may have run the command, and result is the error for the caller.
+func classify(err error) (transient, unanswered bool, result error) {
 	var we *wire.Error
 	var re redis.Error
 	switch {
@@ -120,9 +104,9 @@ func judge(err error) (passing, silent bool, told error) {
 	case redis.IsReadOnlyError(err), redis.IsLoadingError(err), redis.IsMasterDownError(err),
 		redis.IsNoReplicasError(err), redis.IsTryAgainError(err), redis.IsMaxClientsError(err),
 		redis.HasErrorPrefix(err, "BUSY"):
-		return true, false, typed(wire.CodeUnavailable, "Redis refuses for now", err)
+		return true, false, typed(wire.CodeUnavailable, "Redis is temporarily unavailable", err)
 	case redis.HasErrorPrefix(err, "WRONGTYPE"):
-		return false, false, typed(wire.CodeConflict, "the key holds no string but another type of Redis", err)
+		return false, false, typed(wire.CodeConflict, "the key holds a Redis value that is not a string", err)
 	case errors.As(err, &re):
 		return false, false, typed(wire.CodeInternal, "Redis refused", err)
 	case errors.Is(err, redis.ErrClosed):
@@ -132,7 +116,7 @@ func judge(err error) (passing, silent bool, told error) {
 }
 
 // errTorn is an ErrConflict: another writer came in the middle of a read.
-var errTorn = fmt.Errorf("read: %w", wire.Errorf(wire.CodeConflict, "the object changes all the time"))
+var errTorn = fmt.Errorf("read: %w", wire.Errorf(wire.CodeConflict, "the object keeps changing; retry later"))
 
 func typed(code wire.Code, what string, err error) error {
 	return fmt.Errorf("%w: %w", wire.Errorf(code, "%s", what), err)
@@ -144,8 +128,8 @@ func newVersion() string {
 	return hex.EncodeToString(v[:])
 }
 
-// transaction runs commands in MULTI and EXEC. When Redis refuses one of them,
-// the error is why, not that the others were discarded.
+// transaction runs commands in MULTI and EXEC. If Redis refuses one, it returns that error
+// instead of EXECABORT.
 func transaction(ctx context.Context, rdb *redis.Client, f func(redis.Pipeliner)) error {
 	cmds, err := rdb.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		f(p)

@@ -2,10 +2,10 @@ package redisstore
 
 import "github.com/redis/go-redis/v9"
 
-// The steps that must be atomic. A value is taken for the one that was stored
-// when it has its size and its probe: the SHA-1 of all of up to 1 KiB, else of
-// sixteen pieces of 64 bytes, evenly spread. Redis has no quicker way to tell;
-// reading checks every byte.
+// common holds the functions that the scripts share. A value counts as unchanged if its
+// size and probe match the metadata. The probe is the SHA-1 of a value up to 1 KiB, or
+// else of sixteen evenly spaced 64-byte samples. Redis offers no faster check; reads
+// verify every byte.
 const common = `
 local function probe(k, n)
   if n <= 1024 then return redis.sha1hex(redis.call('GET', k) or '') end
@@ -119,8 +119,8 @@ end
 return answer
 `)
 
-// deleteScript takes an object away. KEYS: the key, its metadata, its answer.
-// ARGV: condition, known, grace in ms, done ms.
+// deleteScript removes an object. KEYS: the key, its metadata, its result. ARGV:
+// condition, known, grace in ms, done ms.
 var deleteScript = redis.NewScript(common + `
 if redis.call('GET', KEYS[3]) then return {'done'} end
 local state, h, n, p = look(KEYS[1], KEYS[2])
@@ -133,13 +133,13 @@ redis.call('SET', KEYS[3], '1', 'PX', ARGV[4]) -- never refused behind a write
 return {'done'}
 `)
 
-// statScript tells the state, and the size and probe of a foreign value.
+// statScript returns a key's state, size and probe.
 var statScript = redis.NewScript(common + `
 local state, h, n, p = look(KEYS[1], KEYS[2])
 return {state, tostring(n), p}
 `)
 
-// tidyScript drops metadata that nobody sees. ARGV: grace in ms.
+// tidyScript removes stale metadata. ARGV: grace in ms.
 var tidyScript = redis.NewScript(common + `
 local state, h, n, p = look(KEYS[1], KEYS[2])
 if state == 'whole' or state == 'parts' or not h[1] then return 0 end

@@ -45,13 +45,12 @@ func TestRedis(t *testing.T) {
 	})
 }
 
-// partSize is smaller than in earnest, for tests that are quick.
+// partSize is smaller than the default, to keep tests fast.
 const partSize = 2 * redisstore.BlockSize
 
 type under = objecttest.Redis
 
-// TestFrameSweepsLeaveObjectsAlone puts objects under keys that frames have: no
-// sweep and no retention of their source takes them for what is left of frames.
+// Frame sweeps and retention must not delete objects whose keys look like frame keys.
 func TestFrameSweepsLeaveObjectsAlone(t *testing.T) {
 	redis := redistest.StartCluster(t, 1)
 	c := frames.New(frames.Config{Password: redistest.Password}, "c1", redis.Members("c1"))

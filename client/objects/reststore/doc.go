@@ -1,4 +1,3 @@
-// Package reststore keeps objects through the REST API of an agent: a hop more
-// than the databases themselves, for where those cannot be reached or no
-// password can be had.
+// Package reststore accesses objects through an agent's REST API. This adds a network hop,
+// but needs neither a route to the database nor its password.
 package reststore

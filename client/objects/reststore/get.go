@@ -14,7 +14,7 @@ import (
 // pieceSize is how much is read at once, in bytes.
 const pieceSize = 256 << 10
 
-// Open asks what there is; reading asks for the bytes.
+// Open fetches the metadata. The bytes are requested on the first read.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	info, err := b.Stat(ctx, key)
 	if err != nil {
@@ -23,8 +23,8 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	return &object{b: b, info: info, end: info.Size}, nil
 }
 
-// object is read with one request, and with another one from where it was when
-// that broke off: the answer to it says what was wrong.
+// object downloads with one request. If that is interrupted, a new request resumes the
+// download or reports the cause.
 type object struct {
 	b    *Backend
 	info objects.Info
@@ -32,7 +32,7 @@ type object struct {
 	end  int64
 	body io.ReadCloser // nil until there is one
 	buf  []byte
-	idle int // requests in a row that brought nothing
+	idle int // consecutive reads without data
 }
 
 func (o *object) Info() objects.Info { return o.info }
@@ -41,7 +41,7 @@ func (o *object) Checked() bool { return false }
 
 func (o *object) Section(off, n int64) { o.off, o.end = off, off+n }
 
-// maxIdle is how many requests in a row may bring nothing.
+// maxIdle limits the consecutive reads without data.
 const maxIdle = 3
 
 func (o *object) Next(ctx context.Context) ([]byte, error) {
@@ -70,7 +70,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 	return nil, io.EOF
 }
 
-// ask begins a request for what is left.
+// ask requests the remaining bytes.
 func (o *object) ask(ctx context.Context) error {
 	res, err := o.b.do(ctx, http.MethodGet, o.info.Key, func(req *http.Request) {
 		req.Header.Set("If-Match", o.info.Sum.ETag())
@@ -86,7 +86,7 @@ func (o *object) ask(ctx context.Context) error {
 		return err
 	case res.ContentLength != o.end-o.off:
 		res.Body.Close()
-		return wire.Errorf(wire.CodeInternal, "the answer has %d bytes, asked was for %d: is the address right?", res.ContentLength, o.end-o.off)
+		return wire.Errorf(wire.CodeInternal, "the response has %d bytes instead of %d: is the address right?", res.ContentLength, o.end-o.off)
 	}
 	o.body = res.Body
 	return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Put sends the object in chunks with its checksum behind them: whether its size
-// and its checksum are as announced shows when all was read, and until then the
-// agent must not see its end.
+// Put uses chunked encoding with the checksum in a trailer. The announced size and
+// checksum can be verified only at the end of src, and the agent must not see a complete
+// body before that.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (info objects.Info, err error) {
 	body := &body{ctx: ctx, src: src}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, b.base+"/"+escapeKey(key), body)
@@ -56,10 +56,10 @@ func putHeaders(h http.Header, opts objects.PutOptions) {
 	}
 }
 
-// body is what net/http reads an upload from, in a goroutine that may outlive
+// body is the request body of an upload. net/http reads it in a goroutine that may outlive
 // the request.
 type body struct {
-	ctx     context.Context // of Put; a body lives no longer
+	ctx     context.Context // from Put
 	mu      sync.Mutex      // held while it reads
 	src     *objects.Source
 	trailer http.Header
@@ -90,7 +90,8 @@ func (b *body) Read(p []byte) (int, error) {
 
 func (b *body) Close() error { return nil }
 
-// stop returns when the source is read no more, and how far it was.
+// stop waits for a read in progress and prevents further reads. It reports how the source
+// ended.
 func (b *body) stop() (ended bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

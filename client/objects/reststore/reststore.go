@@ -16,26 +16,24 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Config says which FrameDB, at which agent.
+// Config names an instance and the agent through which to reach it.
 type Config struct {
-	// Base is what the agent's paths are appended to, such as
-	// "http://127.0.0.1:5000".
+	// Base is the agent's URL, such as "http://127.0.0.1:5000".
 	Base string
-	// HTTP sends the requests. It must have no Timeout: a transfer takes as
-	// long as it takes. Refusals cost no upload if its transport has an
-	// ExpectContinueTimeout.
+	// HTTP sends the requests. It must have no Timeout, because transfers can be long. If its
+	// transport has an ExpectContinueTimeout, a refused conditional upload sends no body.
 	HTTP *http.Client
 	ID   wire.FrameDBID
 }
 
-// Backend keeps the objects of one FrameDB. It starts nothing; nothing is tried
-// again but a download that broke off, from where it was.
+// Backend accesses the objects of one instance. It starts no goroutines. It resumes
+// interrupted downloads, but retries nothing else.
 //
-// Besides those of objects.Backend its methods may return any error of the
-// agent. One that names a field names the header of REST.
+// Its methods can return the errors of objects.Backend and any error of the agent. In the
+// agent's errors, Field names the HTTP header.
 type Backend struct {
 	http *http.Client
-	base string // of the FrameDB's objects, without a slash at the end
+	base string // URL of the instance's objects, without a trailing slash
 	id   wire.FrameDBID
 }
 
@@ -46,11 +44,10 @@ func New(cfg Config) *Backend {
 	return &Backend{http: cfg.HTTP, base: cfg.Base + "/v1/framedbs/" + url.PathEscape(string(cfg.ID)) + "/objects", id: cfg.ID}
 }
 
-// maxFailure bounds what is read of a failed answer, and what of an answer is
-// left unread to keep a connection.
+// maxFailure limits the bytes read from an error response.
 const maxFailure = 64 << 10
 
-// Stat asks for the headers.
+// Stat sends a HEAD request.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	res, err := b.do(ctx, http.MethodHead, key, nil)
 	if err != nil {
@@ -78,7 +75,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page obje
 	return page, nil
 }
 
-// Delete deletes.
+// Delete removes an object.
 func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
 	res, err := b.do(ctx, http.MethodDelete, key, func(req *http.Request) { setCondition(req.Header, cond) })
 	if err != nil {
@@ -90,7 +87,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 	return res.Body.Close()
 }
 
-// CopyFrom has the agent copy an object of a FrameDB that it reaches as well.
+// CopyFrom asks the agent to copy an object from instance id to this one.
 //
 // Errors: as objects.Copy.
 func (b *Backend) CopyFrom(ctx context.Context, to objects.Key, id wire.FrameDBID, from objects.Key, cond objects.Condition) (info objects.Info, err error) {
@@ -107,11 +104,11 @@ func (b *Backend) CopyFrom(ctx context.Context, to objects.Key, id wire.FrameDBI
 	return stored(res)
 }
 
-// Sweep is the agents' own work.
+// Sweep always fails: agents sweep on their own schedule.
 //
 // Errors: ErrForbidden.
 func (b *Backend) Sweep(context.Context, objects.SweepAges) (objects.Swept, error) {
-	return objects.Swept{}, wire.Errorf(wire.CodeForbidden, "a FrameDB is not swept over REST")
+	return objects.Swept{}, wire.Errorf(wire.CodeForbidden, "the REST API does not support sweeping objects")
 }
 
 // Close closes idle connections.
@@ -120,7 +117,7 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// do sends a request without a body that names an object.
+// do sends a request without a body to an object's URL.
 func (b *Backend) do(ctx context.Context, method string, key objects.Key, with func(*http.Request)) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, b.base+"/"+escapeKey(key), nil)
 	if err != nil {
@@ -132,7 +129,7 @@ func (b *Backend) do(ctx context.Context, method string, key objects.Key, with f
 	return b.send(req)
 }
 
-// send gives a success. Close its body.
+// send returns a successful response, whose body the caller must close.
 //
 // Errors: the agent's; errNoAnswer, which is an ErrUnavailable.
 func (b *Backend) send(req *http.Request) (*http.Response, error) {
@@ -147,7 +144,8 @@ func (b *Backend) send(req *http.Request) (*http.Response, error) {
 	return nil, failureOf(res)
 }
 
-// failureOf is the agent's error. What comes from elsewhere has no code.
+// failureOf returns the error in a response. A response without an error code is not from
+// an agent.
 func failureOf(res *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(res.Body, maxFailure))
 	var f wire.Failure
@@ -163,32 +161,32 @@ func failureOf(res *http.Response) error {
 	return wire.Errorf(wire.CodeInternal, "the server answered %s, which is not from FrameDB: is the address right?", res.Status)
 }
 
-// errNoAnswer is that an agent gave none.
+// errNoAnswer is returned when the agent does not respond.
 var errNoAnswer = wire.Errorf(wire.CodeUnavailable, "the agent does not answer")
 
-// broken is what a request that got no answer ends with.
+// broken returns the error for an unanswered request.
 func broken(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return join(wire.Errorf(wire.CodeTimeout, "the time is over"), ctx.Err())
+		return join(wire.Errorf(wire.CodeTimeout, "timed out"), ctx.Err())
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
 	return join(errNoAnswer, err)
 }
 
-// unknown is for a change that was sent.
+// unknown returns the error for a change that was sent but not confirmed.
 func unknown(err error) error {
-	return wire.Errorf(wire.CodeOutcomeUnknown, "it may have happened or not: %v", err)
+	return wire.Errorf(wire.CodeOutcomeUnknown, "the change may or may not have been applied: %v", err)
 }
 
-// neverSent reports whether no connection came about.
+// neverSent reports whether dialing failed.
 func neverSent(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// escapeKey makes a key one part of a path.
+// escapeKey escapes a key as a single path segment.
 func escapeKey(key objects.Key) string { return url.PathEscape(string(key)) }
 
 func badRequest(err error) error { return wire.Errorf(wire.CodeInvalidArgument, "%v", err) }
@@ -232,7 +230,7 @@ func infoOf(key objects.Key, res *http.Response) (info objects.Info, err error) 
 	for name, at := range map[string]*time.Time{wire.HeaderCreated: &info.Created, wire.HeaderModified: &info.Modified, wire.HeaderExpires: &info.Expires} {
 		if text := h.Get(name); text != "" {
 			if *at, err = time.Parse(wire.TimeFormat, text); err != nil {
-				return info, wire.Errorf(wire.CodeInternal, "the header %s is no time: %v", name, err)
+				return info, wire.Errorf(wire.CodeInternal, "the header %s is not a valid time: %v", name, err)
 			}
 		}
 	}

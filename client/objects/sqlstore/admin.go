@@ -13,13 +13,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// About is what a server says of itself.
+// About holds a server's engine and version.
 type About struct {
 	Engine  wire.Engine
 	Version string
 }
 
-// Ask logs in anew and asks the server what it is. It needs no database.
+// Ask opens a new connection and queries the server's version. The database need not
+// exist.
 //
 // Errors: ErrForbidden (it does not take the password), ErrUnavailable, those of
 // Backend, ctx's.
@@ -57,16 +58,15 @@ func (s Server) Prepare(ctx context.Context) error {
 	return b.Close()
 }
 
-// Passwords are what a server is to take. With Former, which only MariaDB can
-// do, both are taken, so that who still has the former one gets in.
+// Passwords are the passwords that a server should accept. Only MariaDB can accept Former
+// in addition, for clients that have not switched yet.
 type Passwords struct {
 	Password  string
 	Former    string
 	HasFormer bool
 }
 
-// SetPassword has the server take other passwords for the user as whom it logs
-// in.
+// SetPassword changes the passwords of s.User.
 //
 // Errors: as Ask.
 func (s Server) SetPassword(ctx context.Context, to Passwords) error {
@@ -81,10 +81,9 @@ func (s Server) SetPassword(ctx context.Context, to Passwords) error {
 	})
 }
 
-// Setup are the statements that a server which FrameDB runs executes at each
-// start before it lets anyone in: afterwards the user is there, may do
-// everything, and has these passwords, and the database is there. It holds no
-// password but what is derived from one.
+// Setup returns the statements that a managed server runs at each start, before it accepts
+// clients. They ensure that the database exists, and that the user has all privileges and
+// these passwords. They contain only password hashes.
 func Setup(engine wire.Engine, user, database string, to Passwords) string {
 	who := account(user)
 	return strings.Join([]string{
@@ -96,13 +95,13 @@ func Setup(engine wire.Engine, user, database string, to Passwords) string {
 	}, "\n")
 }
 
-// account is a user from wherever it connects.
+// account returns the SQL account name for user at any host.
 func account(user string) string { return "'" + strings.ReplaceAll(user, "'", "''") + "'@'%'" }
 
 func backquoted(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// identified is the end of CREATE USER and ALTER USER. The passwords stand there
-// as MySQL keeps them, so that nothing of them has to be quoted.
+// identified returns the IDENTIFIED clause of CREATE USER and ALTER USER. It uses hashes,
+// which need no escaping.
 func identified(engine wire.Engine, to Passwords) string {
 	if engine != wire.EngineMariaDB {
 		return " IDENTIFIED WITH 'mysql_native_password' AS '" + scrambled(to.Password) + "'"
@@ -114,7 +113,7 @@ func identified(engine wire.Engine, to Passwords) string {
 	return by
 }
 
-// scrambled is what mysql_native_password keeps of a password.
+// scrambled returns the mysql_native_password hash of a password.
 func scrambled(password string) string {
 	once := sha1.Sum([]byte(password))
 	return fmt.Sprintf("*%X", sha1.Sum(once[:]))
@@ -126,7 +125,7 @@ func (s Server) do(ctx context.Context, f func(*sql.DB) error) error {
 	cfg.Timeout, cfg.ReadTimeout, cfg.WriteTimeout, cfg.Logger = dialTimeout, answerTimeout, answerTimeout, &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {
-		return wire.Errorf(wire.CodeInvalidArgument, "the server's address is none: %v", err)
+		return wire.Errorf(wire.CodeInvalidArgument, "invalid server address: %v", err)
 	}
 	db := sql.OpenDB(connector)
 	defer db.Close()
@@ -135,8 +134,8 @@ func (s Server) do(ctx context.Context, f func(*sql.DB) error) error {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return err
 		}
-		_, told := judge(err)
-		return told
+		_, result := classify(err)
+		return result
 	}
 	return nil
 }

@@ -23,8 +23,7 @@ func TestEngineOf(t *testing.T) {
 	}
 }
 
-// TestPasswordsAreNotInStatements but what servers keep of them, as MySQL's
-// manual has it for "mypass".
+// Statements contain only password hashes. The hash of "mypass" is from MySQL's manual.
 func TestPasswordsAreNotInStatements(t *testing.T) {
 	t.Parallel()
 	const hash = "*6C8989366EAF75BB670AD8EA7A7FC1176A95CEF4"

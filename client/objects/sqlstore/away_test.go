@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
-// away has the next n statements or transactions find no server.
+// away makes the next n statements or transactions fail as if the server were down.
 func (f *faulty) away(n int) {
 	f.set(func(f *faulty) {
 		f.before = func(op) error {
@@ -28,8 +28,7 @@ func (f *faulty) away(n int) {
 	})
 }
 
-// TestDatabaseAway: every call waits for a database that is away for longer than
-// a refused transaction is repeated, with a deadline and without.
+// Calls with and without a deadline wait out an outage that outlasts the normal retries.
 func TestDatabaseAway(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -66,20 +65,24 @@ func TestDatabaseAway(t *testing.T) {
 	}
 }
 
-// TestDatabaseStaysAway: a call ends with the caller's time, and says why it
-// waited.
+// In a lasting outage, a call fails at its deadline and reports the cause.
 func TestDatabaseStaysAway(t *testing.T) {
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
 	f := newFaulty(t, dsn)
 	store := objects.New(open(t, dsn, sqlstore.Config{Connector: f}))
 	f.away(-1)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if _, err := store.Stat(ctx, "o"); !errors.Is(err, wire.ErrTimeout) || !errors.Is(err, wire.ErrUnavailable) {
+	// On a busy machine, a short deadline may pass before the first attempt fails.
+	var err error
+	for d := 50 * time.Millisecond; d < time.Minute && !errors.Is(err, wire.ErrUnavailable); d *= 4 {
+		ctx, cancel := context.WithTimeout(t.Context(), d)
+		_, err = store.Stat(ctx, "o")
+		cancel()
+	}
+	if !errors.Is(err, wire.ErrTimeout) || !errors.Is(err, wire.ErrUnavailable) {
 		t.Errorf("stat: %v", err)
 	}
-	ctx, cancel = context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	body := &halting{left: 9 << 20, at: 1 << 20, f: cancel}
 	if _, err := store.Put(ctx, "o", body, objects.PutOptions{}); !errors.Is(err, context.Canceled) && !errors.Is(err, wire.ErrUnavailable) {
 		t.Errorf("put: %v", err)

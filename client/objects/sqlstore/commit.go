@@ -19,12 +19,12 @@ type held struct {
 	meta
 }
 
-// commit makes an object visible: it locks the key, checks the condition, has
-// store put the bytes in place, and writes the metadata, in one transaction.
+// commit makes an object visible. In one transaction it locks the key, checks the
+// condition, calls store to put the bytes in place, and writes the metadata.
 func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts objects.PutOptions,
 	store func(context.Context, *sql.Tx) error) (objects.Info, error) {
 	if err := ctx.Err(); err != nil {
-		_, err = judge(err)
+		_, err = classify(err)
 		return objects.Info{}, err
 	}
 	waits := b.waiting(ctx)
@@ -41,7 +41,7 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 			*m = h.meta
 			return nil
 		case unsure && h.version != before:
-			return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: another writer came in between", key)
+			return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: another writer changed the object meanwhile", key)
 		}
 		before = h.version
 		return h.replace(ctx, m, opts, store)
@@ -66,7 +66,7 @@ func (b *Backend) hold(ctx context.Context, tx *sql.Tx, key objects.Key) (*held,
 	var err error
 	h.meta, err = decodeMeta(text)
 	if errors.Is(err, wire.ErrCorrupt) {
-		err = nil // whoever writes or deletes does not need it
+		err = nil // damaged metadata can still be replaced or deleted
 	}
 	return h, err
 }
@@ -98,18 +98,18 @@ func (h *held) replace(ctx context.Context, m *meta, opts objects.PutOptions, st
 	return h.taken(ctx)
 }
 
-// taken names the row that keeps the key out of data_table. What was written
-// over it is rolled back.
+// taken returns an error that names the row with which the key collides. The error rolls
+// back the write to that row.
 func (h *held) taken(ctx context.Context) error {
 	var row string
 	if err := h.tx.QueryRowContext(ctx, "SELECT `key` FROM data_table WHERE `key` = ? FOR UPDATE", string(h.key)).Scan(&row); err != nil {
 		return err
 	}
 	return wire.InField("key", wire.Errorf(wire.CodeConflict,
-		"another program has the row %q, which data_table holds for equal to %q: use another key, or rename that row", row, h.key))
+		"another program has the row %q, which data_table treats as equal to %q: use another key, or rename that row", row, h.key))
 }
 
-// retireParts leaves the parts of the object that was there to the sweep.
+// retireParts hands the previous version's parts to the sweep.
 func (h *held) retireParts(ctx context.Context) error {
 	if h.chunks == 0 {
 		return nil
@@ -118,7 +118,8 @@ func (h *held) retireParts(ctx context.Context) error {
 	return err
 }
 
-// check locks the row, too: other programs do not know of the metadata's lock.
+// check evaluates cond. It also locks the data row, because other programs ignore the
+// metadata lock.
 func (h *held) check(ctx context.Context, cond objects.Condition) error {
 	if cond.Always() {
 		return nil
@@ -154,10 +155,10 @@ func (h *held) foreignSum(ctx context.Context) (objects.Sum, error) {
 	return objects.SumOf(data), err
 }
 
-// Delete takes away row, metadata and parts in one transaction.
+// Delete removes an object's row, metadata and parts in one transaction.
 func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
 	if err := ctx.Err(); err != nil {
-		_, err = judge(err)
+		_, err = classify(err)
 		return err
 	}
 	waits := b.waiting(ctx)
@@ -176,7 +177,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 		case unsure && st == absent: // an earlier run was committed
 			return h.drop(ctx)
 		case unsure && (h.version != before || st == foreign):
-			return wire.Errorf(wire.CodeOutcomeUnknown, "delete %q: another writer came in between", key)
+			return wire.Errorf(wire.CodeOutcomeUnknown, "delete %q: another writer changed the object meanwhile", key)
 		}
 		before = h.version
 		if err := h.check(ctx, cond); err != nil {
@@ -189,8 +190,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 	})
 }
 
-// drop removes everything under the key. Metadata that hold only put there to
-// have a lock goes with it.
+// drop removes everything under the key, including a placeholder row that hold inserted.
 func (h *held) drop(ctx context.Context) error {
 	if err := h.retireParts(ctx); err != nil {
 		return err

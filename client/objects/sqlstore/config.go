@@ -18,26 +18,24 @@ import (
 type Config struct {
 	// Connector makes connections; see Connector.
 	Connector driver.Connector
-	// PoolSize bounds the connections. More transfers at one time wait for
-	// each other, at each statement, not for whole transfers. Default 8.
+	// PoolSize limits the connections. Additional transfers take turns, statement by
+	// statement. Default 8.
 	PoolSize int
-	// Exclusive says that no other program writes into data_table. A row that
-	// is not what was stored is then damage (ErrCorrupt). Without it, such a
-	// row is what another program put there, is served as it is, as Foreign,
-	// and only the database's own checksums guard it at rest: an UPDATE by an
-	// old client and one by an accident look the same. Rows of old clients
-	// that were never stored through this package are served in both cases.
+	// Exclusive declares that no other program writes to data_table. A changed row is then
+	// reported as ErrCorrupt. Otherwise it is served as Foreign, because an old client's
+	// UPDATE looks the same as an accidental one; only the database's own checksums then
+	// protect it at rest. Rows that were never stored through this package are served in both
+	// cases.
 	Exclusive bool
-	// Patience is how long a call waits for a database that is away, such as
-	// one that starts again, if its context has no deadline; with one it waits
-	// until then. Default 15 s. Open does not wait.
+	// Patience is how long a call without a deadline waits for an unavailable database, for
+	// example during a restart. Other calls wait until their deadline. Open does not wait.
+	// Default 15 s.
 	Patience time.Duration
-	// Logger hears of retries and of what sweeps found; nil is silent.
+	// Logger receives retries and warnings. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// Bounds of one connection: how long it takes to make one, how long an answer
-// may take, and how long a statement waits for another's lock.
+// Timeouts and defaults of connections.
 const (
 	dialTimeout     = 5 * time.Second
 	answerTimeout   = 30 * time.Second
@@ -70,9 +68,9 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 		return nil, errNoDSN
 	}
 	cfg.ClientFoundRows = true
-	// A parameter that does not fit is sent ahead in pieces of this size. The
-	// driver copies it once for that, and twice into a larger packet. What any
-	// supported server takes need not be asked for.
+	// The driver sends larger parameters ahead, in pieces of this size. That takes one copy
+	// instead of two. Every supported server accepts this size, so the driver need not query
+	// it.
 	cfg.MaxAllowedPacket = minPacket - 1
 	cfg.Collation = "utf8mb4_bin"
 	cfg.InterpolateParams = false
@@ -117,7 +115,7 @@ type Backend struct {
 	rowBufs   sync.Pool // of *[]byte for rows
 
 	mu        sync.Mutex
-	staleFrom string // where the next sweep goes on looking for stale metadata; under mu
+	staleFrom string // where the next sweep resumes; guarded by mu
 }
 
 var _ objects.Backend = (*Backend)(nil)
@@ -176,7 +174,7 @@ func (b *Backend) prepare(ctx context.Context) error {
 	})
 }
 
-// Limits tells what was read from the server.
+// Limits returns the limits that Open read from the server.
 func (b *Backend) Limits() Limits { return b.limits }
 
 // Close closes all connections.

@@ -19,19 +19,17 @@ type op struct {
 	row  int // those of the largest one, which is most of its row
 }
 
-// faulty makes connections to a real server that answer with errors of our
-// choice. It stands where TiDB is missing: it has TiDB's limits and numbers,
-// and the server behind it does the rest. Transactions that it fails are
-// rolled back in the server, as TiDB does.
+// faulty wraps connections to a real server and injects errors. It imitates TiDB's limits
+// and error numbers. Like TiDB, it rolls back the transactions that it fails.
 type faulty struct {
 	driver.Connector
 
 	mu sync.Mutex
-	// before gives an error instead of doing it; after loses the answer: it is
-	// done, and the connection is broken. Either may be nil.
+	// before can fail an operation without running it. after can break the connection once the
+	// operation has run. Either may be nil.
 	before func(op) error
 	after  func(op) bool
-	// vars, when not nil, is what the server says of its variables.
+	// vars, if not nil, replaces the result of SHOW VARIABLES.
 	vars map[string]string
 	// entry and txn are TiDB's limits in bytes; 0 is none.
 	entry, txn int
@@ -73,7 +71,7 @@ type faultyConn struct {
 	txn int // bytes of the running transaction
 }
 
-// do lets the faulty decide, and then the server.
+// do runs an operation unless an injected fault prevents it.
 func (c *faultyConn) do(o op, run func() error) error {
 	c.f.mu.Lock()
 	before, after, entry, txn := c.f.before, c.f.after, c.f.entry, c.f.txn

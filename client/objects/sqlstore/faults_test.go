@@ -19,20 +19,18 @@ import (
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 )
 
-// tidbVars is what TiDB says with its default limits, the row smaller so that
-// tests are quick.
+// tidbVars are TiDB's default limits, but with smaller rows to keep tests fast.
 var tidbVars = map[string]string{
 	"version":            "8.0.11-TiDB-v8.5.0",
 	"max_allowed_packet": "67108864",
 	"tidb_config":        `{"performance": {"txn-entry-size-limit": 1048576, "txn-total-size-limit": 104857600}}`,
 }
 
-// TestTiDBFaults runs the suite with TiDB's limits and, at one of a
-// hundred operations, an error after which the same must be tried again, or an answer
-// that is lost.
+// TestTiDBFaults runs the suite with TiDB's limits. One operation in a hundred gets a
+// transient error or loses its reply.
 func TestTiDBFaults(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
-	passing := []error{
+	transient := []error{
 		driver.ErrBadConn, mysql.ErrInvalidConn, tidbError(1105), tidbError(1205), tidbError(1213), tidbError(8002), tidbError(8022),
 		tidbError(8028), tidbError(9002), tidbError(9003), tidbError(9005), tidbError(9007), tidbError(1290),
 	}
@@ -46,7 +44,7 @@ func TestTiDBFaults(t *testing.T) {
 				if o.kind == "prepare" || rand.N(100) > 0 {
 					return nil
 				}
-				return passing[rand.N(len(passing))]
+				return transient[rand.N(len(transient))]
 			}
 			f.after = func(o op) bool { return rand.N(200) == 0 }
 		})
@@ -68,8 +66,7 @@ func newFaulty(t testing.TB, dsn string) *faulty {
 	return &faulty{Connector: c}
 }
 
-// TestErrorsThatStay: each error, at each step of a put, ends with its code,
-// and what was there is still there.
+// A persistent error at any step of a put yields the right code and keeps the old object.
 func TestErrorsThatStay(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -83,7 +80,7 @@ func TestErrorsThatStay(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		code wire.Code
-		// atCommit is the code when nobody can know what a COMMIT did.
+		// atCommit is the expected code if the error leaves a COMMIT's outcome unknown.
 		atCommit wire.Code
 	}{
 		{tidbError(8025), wire.CodeTooLarge, wire.CodeTooLarge},
@@ -130,8 +127,7 @@ func TestErrorsThatStay(t *testing.T) {
 	}
 }
 
-// TestLostCommit: the answer to a COMMIT is lost. What happened is found out
-// and happens once.
+// After a lost COMMIT reply, the outcome is determined and the change applied once.
 func TestLostCommit(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -185,7 +181,7 @@ func TestLostCommit(t *testing.T) {
 	}
 }
 
-// TestRowLimitOfTheServer: the server takes less than it said.
+// The server's real row limit is lower than it reported.
 func TestRowLimitOfTheServer(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--max-allowed-packet=1M")
@@ -246,7 +242,7 @@ func TestSmallestPacket(t *testing.T) {
 	}
 }
 
-// TestPacketLowered: the server takes less than when it was opened.
+// The packet limit is lowered after Open.
 func TestPacketLowered(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -293,7 +289,7 @@ func TestExclusive(t *testing.T) {
 	}
 }
 
-// TestWrongCollation: a table that holds "A" and "a" for equal is refused.
+// A table with a case-insensitive collation is refused.
 func TestWrongCollation(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t)
@@ -321,8 +317,7 @@ func TestBadDSN(t *testing.T) {
 	}
 }
 
-// TestAbandonedUpload: a sweep takes an upload that stands still; its writer
-// hears of it.
+// A sweep removes an idle upload, and its writer gets an error.
 func TestAbandonedUpload(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")

@@ -9,8 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Limits are the sizes that a server allows and what follows from them, in
-// bytes.
+// Limits holds a server's size limits and the sizes derived from them, in bytes.
 type Limits struct {
 	// Engine is what the server calls itself, such as "5.7.25-TiDB-v8.5.0".
 	Engine string
@@ -20,13 +19,12 @@ type Limits struct {
 
 	// Row is the largest object that is one row of data_table.
 	Row int
-	// Chunk is the size of the parts of a larger one, Batch that of the parts
-	// of one transaction.
+	// Chunk is the size of a part of a larger object. Batch is the total size of the parts in
+	// one transaction.
 	Chunk, Batch int
 }
 
-// The layout's own bounds, and what is kept free beside the bytes of a row for
-// its other columns and its encoding.
+// Limits of the layout. rowSpare leaves room for a row's other columns and its encoding.
 const (
 	maxRow   = 6<<20 - rowSpare
 	maxChunk = 252 << 10 // go-sql-driver makes a new buffer for each row that has more than 256 KiB
@@ -38,13 +36,13 @@ const (
 	maxList = 200 // keys of one statement, which fit into minPacket
 )
 
-// derive fills what follows. TiDB's defaults: a row of 6 MiB, a transaction of
-// 100 MiB, packets of 64 MiB. The row limit is the same everywhere else, too,
-// so that the layout does not depend on where an object was written.
+// derive computes Row, Chunk and Batch. TiDB's defaults are 6 MiB per row, 100 MiB per
+// transaction and 64 MiB per packet. The row limit applies to other servers too, so the
+// layout does not depend on the engine.
 func (l *Limits) derive() {
 	row := int64(maxRow)
-	// The answer to a read is one packet, and the driver sends a large
-	// parameter in packets of its own: a quarter is far from both edges.
+	// A row is read in one packet, and a large parameter is sent in its own packets. A quarter
+	// of a packet is safe for both.
 	chunk := min(maxChunk, l.Packet/4)
 	row = min(row, l.Packet/2)
 	if l.Entry > 0 {

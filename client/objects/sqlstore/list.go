@@ -9,17 +9,17 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// List merges two sorted ranges: the keys of data_table and the metadata. The
-// cursor is the last key that was given or passed over.
+// List merges two sorted ranges: the keys of data_table and those of the metadata. The
+// cursor is the last key that was returned or skipped.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	op, from := ">=", b.order.least(opts.Prefix)
 	metaOp, metaFrom := ">=", opts.Prefix
 	if opts.Cursor != "" {
 		op, from = ">", opts.Cursor
-		metaOp, metaFrom = b.order.objectsBehind(opts.Cursor)
+		metaOp, metaFrom = b.order.objectsAfter(opts.Cursor)
 	}
 	var page objects.Page
-	err := b.again(ctx, "list", func(ctx context.Context) error {
+	err := b.withRetries(ctx, "list", func(ctx context.Context) error {
 		rows, err := b.listRows(ctx, op, from, opts.Limit)
 		if err != nil {
 			return err
@@ -80,11 +80,11 @@ func (b *Backend) listMeta(ctx context.Context, op, from string, limit int) (met
 	return metas, now, rows.Err()
 }
 
-// merge walks over both ranges as far as both are known.
+// merge combines both ranges, and stops where either may be incomplete.
 type merge struct {
 	order  keyOrder
 	prefix string
-	last   string // the key that was given or passed over last
+	last   string // the last key returned or skipped
 	limit  int
 	now    int64
 	page   objects.Page
@@ -128,8 +128,8 @@ func (m *merge) run(rows []string, metas []listed) {
 	}
 }
 
-// add decides as resolve does, but believes metadata of a row: looking at the
-// bytes of each would read them all.
+// add follows the rules of resolve, but trusts a row's metadata. Checking it would read
+// every row.
 func (m *merge) add(key string, row bool, l *listed) {
 	inRow := l != nil && l.chunks == 0
 	switch {
@@ -171,7 +171,7 @@ func (b *Backend) sizeForeign(ctx context.Context, page *objects.Page) error {
 	return nil
 }
 
-// rowSizes adds the sizes of those rows that are there.
+// rowSizes adds the sizes of the existing rows to sizes.
 func (b *Backend) rowSizes(ctx context.Context, keys []any, sizes map[string]int64) error {
 	rows, err := b.db.QueryContext(ctx, "SELECT `key`, COALESCE(LENGTH(data), 0) FROM data_table WHERE `key` IN (?"+repeat(len(keys)-1)+")", keys...)
 	if err != nil {
@@ -189,5 +189,5 @@ func (b *Backend) rowSizes(ctx context.Context, keys []any, sizes map[string]int
 	return rows.Err()
 }
 
-// repeat gives n more parameters of a list.
+// repeat returns n additional placeholders for an SQL list.
 func repeat(n int) string { return strings.Repeat(", ?", n) }

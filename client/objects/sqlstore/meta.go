@@ -16,7 +16,7 @@ func newVersion() version {
 	return v
 }
 
-// meta is what is known of an object.
+// meta is the stored metadata of an object.
 type meta struct {
 	version     version
 	chunks      int // 0: the bytes are the row of data_table
@@ -46,7 +46,7 @@ func (m *meta) info(key objects.Key) objects.Info {
 	return info
 }
 
-// row is what the server says of a row of data_table.
+// row describes a row of data_table without its data.
 type row struct {
 	there  bool
 	padded bool // see isPadded
@@ -54,7 +54,7 @@ type row struct {
 	crc    uint32
 }
 
-// state is which object is under a key.
+// state is the kind of object stored under a key.
 type state int
 
 const (
@@ -64,12 +64,11 @@ const (
 	parts         // chunks
 )
 
-// resolve decides what is under a key. Another program knows data_table alone:
-// what it does there after a Put is the newer word. A row beside the metadata
-// of chunks was written after them, because a Put of chunks takes the row
-// away; a row that is gone was deleted; and one of another size or CRC-32 than
-// its metadata was overwritten. A padded row belongs to another key, but may
-// hold the object nevertheless: earlier versions of FrameDB wrote it there.
+// resolve determines the state of a key. Other programs change only data_table, so it wins
+// over metadata that disagrees. A row next to parts is newer than they are, because a Put
+// of parts deletes the row. A missing row was deleted, and a row with another size or
+// CRC-32 was overwritten. A padded row belongs to another key, but may still hold the
+// object if an earlier version of FrameDB wrote it there.
 func resolve(m *meta, r row, now int64) state {
 	switch {
 	case r.there && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:

@@ -23,7 +23,7 @@ import (
 //	string    content type
 //	uvarint   number of user entries, then name and value of each, two strings, sorted by name
 //
-// Nothing at all is no object: the row only holds a lock.
+// An empty value means no object: the row exists only to be locked.
 const metaFormat = 1
 
 const metaFixed = 1 + 16 + 16 + 4
@@ -49,7 +49,7 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// decodeMeta gives the zero value for nothing.
+// decodeMeta is the inverse of encode. Empty input yields the zero value.
 //
 // Errors: ErrCorrupt.
 func decodeMeta(b []byte) (m meta, err error) {
@@ -86,8 +86,7 @@ func (m *meta) plausible() bool {
 	return m.size > 0 && m.chunkSize > 0 && m.chunkSize <= 1<<30 && (m.size-1)/m.chunkSize+1 == int64(m.chunks)
 }
 
-// decoder takes values from the front of rest, and turns bad when they are not
-// there.
+// decoder consumes values from rest. It sets bad if one is truncated or invalid.
 type decoder struct {
 	rest []byte
 	bad  bool

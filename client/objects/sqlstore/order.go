@@ -7,10 +7,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// keyOrder is how the database sorts the keys of data_table. With pads, the
-// collation compares them as if the shorter one had spaces at its end: "a\t" is
-// before "a", and "a " is equal to it. No object has such a key, but rows of
-// other programs may. For keys of objects both orders are that of the bytes.
+// keyOrder is the sort order of data_table's keys. With pads, the collation pads the
+// shorter key with spaces, so "a\t" sorts before "a" and "a " equals it. Only other
+// programs' rows can have such keys. Valid object keys sort bytewise in both cases.
 type keyOrder struct{ pads bool }
 
 // compare orders the row "a " before the object "a", whose bytes may be in
@@ -31,7 +30,7 @@ func (o keyOrder) compare(a, b string) int {
 	return longer
 }
 
-// least is not behind any key that begins with the prefix.
+// least returns a lower bound for all keys with the prefix.
 func (o keyOrder) least(prefix string) string {
 	if !o.pads {
 		return prefix
@@ -39,8 +38,8 @@ func (o keyOrder) least(prefix string) string {
 	return prefix + strings.Repeat("\x00", max(objects.MaxKey-utf8.RuneCountInString(prefix), 0))
 }
 
-// objectsBehind gives the range of objects behind a key, by bytes.
-func (o keyOrder) objectsBehind(key string) (op, from string) {
+// objectsAfter returns the bytewise comparison that selects the objects after key.
+func (o keyOrder) objectsAfter(key string) (op, from string) {
 	if !o.pads {
 		return ">", key
 	}
@@ -54,7 +53,7 @@ func (o keyOrder) objectsBehind(key string) (op, from string) {
 	return ">", key
 }
 
-// padded reports whether a row is that of the key with spaces behind it.
+// padded reports whether row is key followed by spaces.
 func padded(row, key string) bool {
 	return len(row) > len(key) && strings.TrimRight(row, " ") == key
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Put reads up to one batch. What ends there and fits is stored as a row; the
-// rest goes in batches of parts, and the last step makes them visible.
+// Put stores an object as one row if it fits. A larger object is written in batches of
+// parts, which a final commit makes visible.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
 	defer u.release()
@@ -30,7 +30,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 			return info, err
 		}
 		// The server's limit is lower than it said, or was lowered since.
-		b.log.Warn("the server takes no row so large, storing parts", "bytes", len(u.buf), "error", err)
+		b.log.Warn("row too large for the server; storing the object in parts", "bytes", len(u.buf), "error", err)
 	}
 	info, err := u.putParts(ctx)
 	if err != nil {
@@ -39,7 +39,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	return info, err
 }
 
-// upload is one Put on its way.
+// upload is the state of one Put.
 type upload struct {
 	b       *Backend
 	key     objects.Key
@@ -76,8 +76,8 @@ func (u *upload) fill() error {
 	return nil
 }
 
-// first makes a buffer of the announced size and one byte more, in which the
-// reader can say io.EOF; or a small one that grows.
+// first returns the initial buffer. It has the announced size plus one byte, so that the
+// reader can report io.EOF. If the size is unknown, it starts small.
 func (u *upload) first(batch int) []byte {
 	n := int64(64 << 10)
 	if a := u.src.Announced(); a >= 0 {
@@ -100,7 +100,7 @@ func (u *upload) grow(batch int) {
 	u.buf = append(bigger(), u.buf...)
 }
 
-// takeBatch gives a buffer of one batch.
+// takeBatch returns a buffer for one batch.
 func (b *Backend) takeBatch() []byte {
 	if buf, ok := b.batches.Get().(*[]byte); ok {
 		return (*buf)[:0]
@@ -126,9 +126,9 @@ func (u *upload) putRow(ctx context.Context) (objects.Info, error) {
 	})
 }
 
-// tooLong finds out whether err, of a statement with n bytes, is that the server
-// takes less now than when it was asked: of what was sent in pieces, it says so
-// with its error of no kind.
+// tooLong converts err to ErrTooLarge if max_allowed_packet was lowered below n since
+// Open. For a parameter sent in pieces, the server reports that only as the generic error
+// 1105.
 func tooLong(ctx context.Context, tx *sql.Tx, n int, err error) error {
 	var me *mysql.MySQLError
 	if !errors.As(err, &me) || me.Number != 1105 {
@@ -136,7 +136,7 @@ func tooLong(ctx context.Context, tx *sql.Tx, n int, err error) error {
 	}
 	var packet int
 	if tx.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&packet) == nil && n > packet {
-		return typed(wire.CodeTooLarge, "the server takes no packet so large", err)
+		return typed(wire.CodeTooLarge, "the data exceeds the server's max_allowed_packet", err)
 	}
 	return err
 }
@@ -209,9 +209,8 @@ func (u *upload) putBatch(ctx context.Context) error {
 	return err
 }
 
-// enter writes the upload down with its first parts, and that it lives with
-// the others. It holds the upload's row against a sweep until the transaction
-// ends.
+// enter registers the upload with its first batch, and refreshes its timestamp with later
+// ones. The row lock excludes a sweep until the transaction ends.
 func (u *upload) enter(ctx context.Context, tx *sql.Tx) (sql.Result, error) {
 	stmt := u.b.stmt.touch
 	if u.chunks == 0 {
@@ -220,19 +219,19 @@ func (u *upload) enter(ctx context.Context, tx *sql.Tx) (sql.Result, error) {
 	return tx.StmtContext(ctx, stmt).ExecContext(ctx, u.version[:])
 }
 
-// claim is an ErrConflict when the upload is not there any more.
+// claim returns ErrConflict if the statement found no row for the upload.
 func (u *upload) claim(res sql.Result, err error) error {
 	if err != nil {
 		return err
 	}
 	n, err := res.RowsAffected()
 	if err == nil && n == 0 {
-		return wire.Errorf(wire.CodeConflict, "the upload of %q stood still for so long that it was swept", u.key)
+		return wire.Errorf(wire.CodeConflict, "the upload of %q was idle for too long and was discarded", u.key)
 	}
 	return err
 }
 
-// abandonWithin bounds the attempt to leave nothing behind.
+// abandonWithin limits the cleanup after a failed upload.
 const abandonWithin = 5 * time.Second
 
 // abandon hands the parts to the next sweep at once. If it fails, the sweep

@@ -19,10 +19,10 @@ type found struct {
 	data []byte // of the row, when it was asked for
 }
 
-// look asks for both tables at one moment: the row's size and CRC-32.
+// look reads a key's metadata and its row's size and CRC-32 in one statement.
 func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
 	var f found
-	err := b.again(ctx, "look", func(ctx context.Context) error {
+	err := b.withRetries(ctx, "look", func(ctx context.Context) error {
 		f = found{}
 		var text []byte
 		err := b.stmt.stat.QueryRowContext(ctx, []byte(key), string(key)).Scan(&f.now, &text, &f.row.there, &f.row.padded, &f.row.size, &f.row.crc)
@@ -35,8 +35,8 @@ func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
 	return f, err
 }
 
-// lookData asks for the row's bytes, and for what look gives when there is no
-// row: small reads are one short statement.
+// lookData reads the row's bytes and metadata, so a small read is one short statement. If
+// there is no row, it falls back to look.
 func (b *Backend) lookData(ctx context.Context, key objects.Key) (found, error) {
 	for range rereads {
 		f, err := b.readRow(ctx, key)
@@ -46,15 +46,15 @@ func (b *Backend) lookData(ctx context.Context, key objects.Key) (found, error) 
 		if f, err = b.look(ctx, key); err != nil || !f.row.there {
 			return f, err
 		}
-		// The row came into being between the two.
+		// The row was created between the two statements.
 	}
-	return found{}, wire.Errorf(wire.CodeConflict, "the object %q comes and goes all the time", key)
+	return found{}, wire.Errorf(wire.CodeConflict, "the object %q keeps being created and deleted; retry later", key)
 }
 
-// readRow gives sql.ErrNoRows when there is no row. The bytes are in a buffer
-// of rowBufs: the driver's own are gone with the next statement.
+// readRow returns sql.ErrNoRows if there is no row. It copies the bytes into a buffer from
+// rowBufs, because the driver reuses its own.
 func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err error) {
-	err = b.again(ctx, "read", func(ctx context.Context) error {
+	err = b.withRetries(ctx, "read", func(ctx context.Context) error {
 		rows, err := b.stmt.read.QueryContext(ctx, string(key), string(key))
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err er
 		return rows.Close()
 	})
 	if err == nil && f.meta.expires > 0 { // only what expires needs the clock
-		err = b.again(ctx, "read the clock", func(ctx context.Context) error {
+		err = b.withRetries(ctx, "read the clock", func(ctx context.Context) error {
 			return b.stmt.now.QueryRowContext(ctx).Scan(&f.now)
 		})
 	}
@@ -89,8 +89,8 @@ func (b *Backend) takeRow() []byte {
 	return nil
 }
 
-// Stat asks the server whether the row is the one that was stored, without its
-// bytes. Only of a row of another program are they read, for the checksum.
+// Stat compares the row's size and CRC-32, computed by the server, with the metadata. It
+// fetches the bytes only of a foreign row, to compute the checksum.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	f, err := b.look(ctx, key)
 	if err != nil {
@@ -113,13 +113,12 @@ func notFound(key objects.Key) error {
 	return wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
 }
 
-// rereads is how often a row that is not what was stored is read again before
-// it is believed.
+// rereads limits the repeated reads after a checksum mismatch.
 const rereads = 2
 
-// Open reads a row at once. One that is not what its metadata says is read
-// again: if it comes the same, then it is what the database holds; if not,
-// then it was damaged on its way, or is being written just now.
+// Open reads a row completely. It rereads a row that does not match its metadata. Two
+// equal reads show what the database holds; different ones mean damage in transit or a
+// concurrent write.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	var last objects.Sum
 	for try := 0; ; try++ {
@@ -146,7 +145,7 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 			info := objects.Info{Key: key, Size: int64(len(f.data)), Sum: sum, Foreign: true}
 			return &rowObject{b: b, buf: f.data, info: info, data: f.data}, nil
 		case try == rereads:
-			return nil, wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its row has another checksum than was stored", key)
+			return nil, wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its row does not match the stored checksum", key)
 		}
 		last = sum
 	}
@@ -183,9 +182,9 @@ func (o *rowObject) Close() error {
 	return nil
 }
 
-// partsObject reads parts, some at a time, and the next ones while those are
-// used. It holds no connection in between: a slow reader blocks nobody, and a
-// copy within one pool cannot lock itself.
+// partsObject reads an object's parts in batches, with read-ahead. It holds no connection
+// between statements, so a slow reader blocks no one and a copy within one pool cannot
+// deadlock.
 type partsObject struct {
 	b       *Backend
 	version version
@@ -193,21 +192,21 @@ type partsObject struct {
 	info    objects.Info
 	off     int64 // next byte of the object
 	end     int64
-	loaded  [][]byte // parts that were read, from the one with off on
-	last    *load    // that they are of
-	ahead   []*load  // what is being read, or was, in order
-	next    int      // the first part that is in none of these
+	loaded  [][]byte // fetched parts, starting with the one that contains off
+	last    *load    // the load that owns them
+	ahead   []*load  // read-ahead loads, in order
+	next    int      // the first part not yet requested
 }
 
-// load is some parts, read in one statement.
+// load is a range of parts that one statement reads.
 type load struct {
 	first, last int // parts first to last-1
 	bufs        [][]byte
-	good        int // so many are there and good
+	good        int // number of verified parts
 	damaged     bool
 	err         error
 	cancel      context.CancelFunc
-	done        chan struct{} // closed behind the last change
+	done        chan struct{} // closed when the fields are final
 }
 
 func (o *partsObject) Info() objects.Info { return o.info }
@@ -234,16 +233,15 @@ func (o *partsObject) Next(ctx context.Context) ([]byte, error) {
 	return part[from:to], nil
 }
 
-// loadBytes is how much is read by one statement, loads how many of those are
-// in memory. All but the one that is being used are being read, each on a
-// connection of its own.
+// loadBytes is the size of one load, and loads the number in memory. All except the one
+// being consumed are fetched concurrently, each on its own connection.
 const (
 	loadBytes = 4 << 20
 	loads     = 2
 )
 
-// load waits for the parts from off on and has others read into the buffers of
-// the last ones.
+// load waits for the parts that start at off. It reuses the previous load's buffers for
+// read-ahead.
 func (o *partsObject) load(ctx context.Context) error {
 	if o.last != nil {
 		o.begin(ctx, o.last)
@@ -290,9 +288,9 @@ func (o *partsObject) begin(ctx context.Context, l *load) {
 	}()
 }
 
-// query reads parts as far as they are there and good.
+// query reads the parts of l, up to the first missing or damaged one.
 func (o *partsObject) query(ctx context.Context, l *load) error {
-	return o.b.again(ctx, "read parts", func(ctx context.Context) error {
+	return o.b.withRetries(ctx, "read parts", func(ctx context.Context) error {
 		l.good, l.damaged = 0, false
 		rows, err := o.b.stmt.chunks.QueryContext(ctx, o.version[:], l.first, l.last)
 		if err != nil {
@@ -332,7 +330,7 @@ func (o *partsObject) partSize(n int) int64 {
 	return min(o.meta.chunkSize, o.meta.size-int64(n)*o.meta.chunkSize)
 }
 
-// missing finds out why parts are not there, or not good.
+// missing returns the reason why a load is incomplete.
 func (o *partsObject) missing(ctx context.Context, damaged bool) error {
 	f, err := o.b.look(ctx, o.info.Key)
 	if err != nil {
@@ -341,10 +339,10 @@ func (o *partsObject) missing(ctx context.Context, damaged bool) error {
 	if f.meta.version != o.version && !damaged {
 		return wire.Errorf(wire.CodeConflict, "object %q was replaced or deleted while it was read", o.info.Key)
 	}
-	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: a part of it is missing or has another checksum", o.info.Key)
+	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: a part of it is missing or has a different checksum", o.info.Key)
 }
 
-// Close ends what is being read ahead.
+// Close cancels the read-ahead and waits for it.
 func (o *partsObject) Close() error {
 	for _, l := range o.ahead {
 		l.cancel()

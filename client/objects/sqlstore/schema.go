@@ -15,36 +15,34 @@ var tables = [...]string{
 	"CREATE TABLE IF NOT EXISTS data_table (" +
 		"`key` VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL PRIMARY KEY, data LONGBLOB)",
 
-	// What is known of each object. version names the object's bytes and is
-	// new with each Put; all zero is never committed. expires is milliseconds
-	// since 1970 by the server's clock, 0 for never. meta is all that is known,
-	// these two included, in one value (metaformat.go): a row of many columns
-	// costs a small read a third of its time.
+	// The metadata of each object. version is new with each Put; zero is never committed.
+	// expires is in Unix milliseconds by the server's clock, or 0 for never. meta packs all
+	// metadata, including these two (metaformat.go), because separate columns slow down small
+	// reads.
 	"CREATE TABLE IF NOT EXISTS framedb_objects (" +
 		"k VARBINARY(255) NOT NULL PRIMARY KEY, version BINARY(16) NOT NULL, expires BIGINT NOT NULL, meta BLOB NOT NULL," +
 		" INDEX by_expiry (expires))",
 
-	// Parts of objects that are no row; sum is the checksum of data.
+	// The parts of objects too large for a row. sum is the checksum of data.
 	"CREATE TABLE IF NOT EXISTS framedb_chunks (" +
 		"version BINARY(16) NOT NULL, n INT UNSIGNED NOT NULL, sum BINARY(16) NOT NULL, data MEDIUMBLOB NOT NULL," +
 		" PRIMARY KEY (version, n))",
 
-	// Versions whose parts nobody can see: uploads on their way (dead 0), and
-	// what waits for the sweep (dead 1).
+	// Versions with invisible parts: uploads in progress (dead 0), and versions that wait for
+	// the sweep (dead 1).
 	"CREATE TABLE IF NOT EXISTS framedb_uploads (" +
 		"version BINARY(16) NOT NULL PRIMARY KEY, dead TINYINT NOT NULL, touched BIGINT NOT NULL," +
 		" INDEX by_age (touched))",
 }
 
-// byteCollations compare as bytes do, but for spaces at the end: see keyOrder.
+// byteCollations compare bytewise, except for trailing spaces; see keyOrder.
 var byteCollations = [...]string{mayPad, "utf8mb4_0900_bin", "utf8mb4_nopad_bin", "binary"}
 
 // mayPad ignores spaces at the end in MySQL, MariaDB, and TiDB unless that was
 // set up without new_collations_enabled_on_first_bootstrap.
 const mayPad = "utf8mb4_bin"
 
-// createTables makes the tables that are missing and tells how data_table is
-// sorted.
+// createTables creates the missing tables and returns data_table's sort order.
 func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 	for _, t := range tables {
 		if _, err := db.ExecContext(ctx, t); err != nil {
@@ -58,7 +56,7 @@ func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 		return o, err
 	}
 	if collation.Valid && !slices.Contains(byteCollations[:], collation.String) {
-		return o, wire.Errorf(wire.CodeConflict, "data_table compares keys by %s, which holds different keys for equal: "+
+		return o, wire.Errorf(wire.CodeConflict, "data_table compares keys by %s, which treats different keys as equal: "+
 			"ALTER TABLE data_table MODIFY `key` VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL", collation.String)
 	}
 	o.pads = o.pads && collation.String == mayPad
@@ -68,18 +66,17 @@ func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 // nowMS is the server's clock in milliseconds; the session's zone is UTC.
 const nowMS = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS SIGNED)"
 
-// both reads metadata and row in one statement, hence of one moment, each by
-// its primary key.
+// both joins metadata and row by primary key, so one statement reads them consistently.
 const both = " FROM (SELECT 1 AS one) o LEFT JOIN framedb_objects m ON m.k = ? LEFT JOIN data_table d ON d.`key` = ?"
 
-// isPadded tells of a row of data_table that was found by a key whether its own
-// has spaces at the end: no object has such a key, so it is another program's.
+// isPadded tests whether a row's key ends in a space. No object key does, so such a row
+// belongs to another program.
 const isPadded = "`key` LIKE '% '"
 
 // statements are prepared once for each connection, by database/sql.
 type statements struct {
 	read                           *sql.Stmt // a row's bytes with its metadata; nothing when there is no row
-	stat                           *sql.Stmt // metadata with the digest of the row, as far as they are there
+	stat                           *sql.Stmt // metadata and the row's digest; either may be missing
 	now                            *sql.Stmt
 	chunks                         *sql.Stmt
 	place, lock, lockRow, lockData *sql.Stmt
@@ -99,8 +96,8 @@ func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
 		{&s.now, "SELECT " + nowMS},
 		{&s.stat, "SELECT " + nowMS + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + both},
 		{&s.chunks, "SELECT n, sum, data FROM framedb_chunks WHERE version = ? AND n >= ? AND n < ? ORDER BY n"},
-		// place takes the lock of a key whether it is there or not: waiting
-		// for a row to come into being is what InnoDB makes deadlocks of.
+		// place locks a key by upserting its row. Locking a missing row would take a gap lock,
+		// which causes deadlocks in InnoDB.
 		{&s.place, "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, '') ON DUPLICATE KEY UPDATE k = k"},
 		{&s.lock, "SELECT " + nowMS + ", meta FROM framedb_objects WHERE k = ? FOR UPDATE"},
 		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ? FOR UPDATE"},
@@ -129,7 +126,7 @@ func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
 	return s, nil
 }
 
-// chunksAtOnce is how many parts one statement stores: it has 1 MiB then.
+// chunksAtOnce is the number of parts per statement, about 1 MiB.
 const chunksAtOnce = 4
 
 func putChunks(n int) string {

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Server is where a database is and how to log in.
+// Server holds the address and credentials of a database.
 type Server struct {
 	Address string // host:port
 	// Socket is the server's unix socket on this machine; "" for TCP.
@@ -21,8 +21,8 @@ type Server struct {
 	TLS bool
 }
 
-// DSN is the server for Connector. It holds the password. A socket whose path
-// has an '@' cannot be written in a DSN: OpenServer takes it nevertheless.
+// DSN returns the data source name for Connector, including the password. It cannot
+// express a socket path that contains '@'; OpenServer can.
 func (s Server) DSN() string { return s.config().FormatDSN() }
 
 func (s Server) config() *mysql.Config {
@@ -38,8 +38,8 @@ func (s Server) config() *mysql.Config {
 	return cfg
 }
 
-// OpenServer is Open for a Server. A database that is not there is made, if
-// the user may.
+// OpenServer is like Open, but connects to s. It creates a missing database if the user
+// has permission.
 //
 // Errors: those of Open, ErrInvalidArgument, ErrForbidden.
 func OpenServer(ctx context.Context, s Server, cfg Config) (*Backend, error) {
@@ -68,7 +68,7 @@ func (s Server) createDatabase(ctx context.Context) error {
 	})
 }
 
-// createDatabase is the statement by which a database is made, wherever.
+// createDatabase returns the CREATE DATABASE statement.
 func createDatabase(name string) string {
 	return "CREATE DATABASE IF NOT EXISTS " + backquoted(name) + " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin"
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // A database that is not there is made, over TCP and over the unix socket.
@@ -32,7 +33,7 @@ func TestOpenServer(t *testing.T) {
 			t.Errorf("%s holds %q", database, got)
 		}
 	}
-	gone := sqlstore.Server{Address: "127.0.0.1:1", User: "root", Database: "x"}
+	gone := sqlstore.Server{Address: proctest.Unreachable(t), User: "root", Database: "x"}
 	if _, err := sqlstore.OpenServer(t.Context(), gone, sqlstore.Config{}); wire.CodeOf(err) != wire.CodeUnavailable {
 		t.Errorf("a server that is not there: %v", err)
 	}

@@ -13,9 +13,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
-// TestTrailingSpaces: utf8mb4_bin holds "a" and "a " for equal, so that the row
-// "a " of another program keeps the object "a" out of data_table. It is neither
-// served as that object nor changed.
+// utf8mb4_bin treats "a" and "a " as equal, so another program's row "a " blocks the
+// object "a". The row is neither served as that object nor changed.
 func TestTrailingSpaces(t *testing.T) {
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// Bounds of one call of Sweep: what is left, the next one does.
+// Limits of one call of Sweep. The next call continues the work.
 const (
 	sweepExpired = 1000 // objects
 	sweepUploads = 1000 // versions
@@ -16,8 +16,8 @@ const (
 	pageStale    = maxList
 )
 
-// Sweep frees expired objects, then versions that nobody sees, then looks at
-// some of the metadata for what other programs overwrote or deleted.
+// Sweep frees expired objects and invisible versions. It then checks part of the metadata
+// for rows that other programs overwrote or deleted.
 func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
 	var s objects.Swept
 	for _, step := range []func(context.Context, objects.SweepAges, *objects.Swept) error{
@@ -33,7 +33,7 @@ func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Sw
 // list collects the first column of a query's rows.
 func list[T any](ctx context.Context, b *Backend, query string, args ...any) ([]T, error) {
 	var all []T
-	err := b.again(ctx, "sweep", func(ctx context.Context) error {
+	err := b.withRetries(ctx, "sweep", func(ctx context.Context) error {
 		all = nil
 		rows, err := b.db.QueryContext(ctx, query, args...)
 		if err != nil {
@@ -67,8 +67,8 @@ func (b *Backend) sweepExpired(ctx context.Context, _ objects.SweepAges, s *obje
 	return nil
 }
 
-// tidy drops metadata that nobody sees, and its bytes, and tells whether it
-// did. A row that another program wrote stays.
+// tidy removes expired or stale metadata and its data, and returns 1 if it did. It keeps
+// foreign rows.
 func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err error) {
 	err = b.inTx(ctx, b.waiting(ctx), "sweep", func(ctx context.Context, tx *sql.Tx, _ bool) error {
 		h, err := b.hold(ctx, tx, key)
@@ -87,7 +87,7 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 			if err := h.retireParts(ctx); err != nil {
 				return err
 			}
-		case st == foreign: // no metadata but that of hold
+		case st == foreign: // only the placeholder from hold
 			done = 0
 		default:
 			done = 0
@@ -117,8 +117,8 @@ func (b *Backend) sweepUploads(ctx context.Context, ages objects.SweepAges, s *o
 
 func milliseconds(d time.Duration) int64 { return max(d, 0).Milliseconds() }
 
-// sweepUpload first makes sure that its writer adds nothing any more: marking
-// it waits for a batch that is on its way, and later ones find the mark.
+// sweepUpload marks an upload as dead, then deletes its parts. Marking waits for a batch
+// in progress, and later batches see the mark and fail.
 func (b *Backend) sweepUpload(ctx context.Context, v []byte, old string, args []any, s *objects.Swept) error {
 	n, err := b.change(ctx, "UPDATE framedb_uploads SET dead = 1 WHERE version = ? AND touched <= "+old, append([]any{v}, args...)...)
 	if err != nil || n == 0 {
@@ -141,9 +141,9 @@ func (b *Backend) sweepUpload(ctx context.Context, v []byte, old string, args []
 	return nil
 }
 
-// change runs one statement that may run twice and tells how many rows it hit.
+// change runs an idempotent statement and returns the number of affected rows.
 func (b *Backend) change(ctx context.Context, query string, args ...any) (n int64, err error) {
-	err = b.again(ctx, "sweep", func(ctx context.Context) error {
+	err = b.withRetries(ctx, "sweep", func(ctx context.Context) error {
 		res, err := b.db.ExecContext(ctx, query, args...)
 		if err != nil {
 			return err
@@ -154,7 +154,7 @@ func (b *Backend) change(ctx context.Context, query string, args ...any) (n int6
 	return n, err
 }
 
-// sweepStale goes on where the sweep before it ended, and around.
+// sweepStale resumes where the previous sweep stopped, and wraps around at the end.
 func (b *Backend) sweepStale(ctx context.Context, _ objects.SweepAges, s *objects.Swept) error {
 	b.mu.Lock()
 	from := b.staleFrom
@@ -179,7 +179,7 @@ func (b *Backend) sweepStale(ctx context.Context, _ objects.SweepAges, s *object
 }
 
 func (b *Backend) stalePage(ctx context.Context, from string) (metas []listed, err error) {
-	err = b.again(ctx, "sweep", func(ctx context.Context) error {
+	err = b.withRetries(ctx, "sweep", func(ctx context.Context) error {
 		metas, _, err = b.listMeta(ctx, ">", from, pageStale)
 		return err
 	})

@@ -36,8 +36,7 @@ func TestTiDBOptimistic(t *testing.T) {
 	})
 }
 
-// TestTiDBEntryLowered: the server takes less than when it was opened, and says
-// so with its own error 8025.
+// TiDB's row limit is lowered after Open, which causes error 8025.
 func TestTiDBEntryLowered(t *testing.T) {
 	onTiDB(t, func(dsn string) {
 		db := plain(t, dsn)
@@ -72,8 +71,7 @@ func TestTiDBEntryLowered(t *testing.T) {
 	})
 }
 
-// TestTiDBWriteConflict: each of two writers of one key meets the other at
-// COMMIT (error 9007), and tries again until it has written.
+// Two writers of one key conflict at COMMIT (error 9007) and retry until both succeed.
 func TestTiDBWriteConflict(t *testing.T) {
 	onTiDB(t, func(dsn string) {
 		setGlobal(t, plain(t, dsn), "tidb_txn_mode", "optimistic")

@@ -6,7 +6,7 @@ import "context"
 // estimate: cheap to read, but it lags behind writes and excludes logs and replicas.
 func (b *Backend) Usage(ctx context.Context) (bytes int64, err error) {
 	const query = "SELECT CAST(COALESCE(SUM(data_length + index_length), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE()"
-	err = b.again(ctx, "usage", func(ctx context.Context) error {
+	err = b.withRetries(ctx, "usage", func(ctx context.Context) error {
 		return b.db.QueryRowContext(ctx, query).Scan(&bytes)
 	})
 	return bytes, err

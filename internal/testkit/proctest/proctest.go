@@ -218,6 +218,12 @@ func Listen(t testing.TB) net.Listener {
 	return l
 }
 
+// Unreachable returns an address that refuses connections until the test ends.
+func Unreachable(t testing.TB) string {
+	t.Helper()
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(reserve(t)))
+}
+
 // Serve serves HTTP at a port that is the test's until its end, whether or not
 // the test closes the server before.
 func Serve(t testing.TB, h http.Handler) *httptest.Server {
