@@ -37,7 +37,7 @@ WAYS = sorted({way for pair in PAIRS for way in pair})
 
 
 def read(place: Path) -> None:
-    """Read frames as stdin names them, and print after how many seconds they were there."""
+    """Read the frames named on stdin, and print each latency in seconds."""
     db = framedb.connect(f"unix://{place}/d/agent.sock")
     password = (place / "d/password").read_text().strip()
     plain = redis.Redis(unix_socket_path=f"{place}/d/sockets/bench-redis-node-0.sock", password=password)
@@ -68,7 +68,7 @@ def written(db: framedb.FrameDB, store: Any, way: str, size: str, data: bytes) -
 
 
 def measure(db: framedb.FrameDB, store: Any, name: str, readers: list[subprocess.Popen[str]]) -> None:
-    """Print how the ways compare for frames of one size."""
+    """Print the comparison for frames of one size."""
     width, height = SIZES[name]
     data = b"\7" * (width * height * 3)
     rounds: list[dict[str, float]] = []

@@ -57,7 +57,7 @@ def environment(version, program):
 
 
 def state(versions):
-    """Return a sum of all that a test run depends on."""
+    """Return a hash of all inputs of a test run."""
     total = hashlib.sha256(json.dumps(versions).encode())
     files = subprocess.run(
         ["git", "ls-files", "-co", "--exclude-standard", "."], cwd=HERE, capture_output=True, check=True, text=True

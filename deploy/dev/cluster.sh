@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs N agents on this machine that form one FrameDB, in the foreground: agent i
+# Runs N agents on this machine that form one deployment, in the foreground: agent i
 # on 127.0.0.i, API port 5000, node name and node tag node-i. Ctrl-C or SIGTERM
 # ends all of it, the Redis processes too, and removes the data.
 set -euo pipefail
@@ -9,12 +9,12 @@ cd "$(dirname "$0")/../.."
 n=${1:-5}
 [[ $n =~ ^[1-9][0-9]?$ ]] || { echo "give 1 to 99 agents: make cluster N=5" >&2; exit 2; }
 
-data=$(mktemp -d /tmp/framedb-XXXXXX) # short: unix socket paths end at 107 bytes
+data=$(mktemp -d /tmp/framedb-XXXXXX) # short: unix socket paths are limited to 107 bytes
 pids=()                                # of the agents, by their number; 0 for one that ended
 
 end() {
   trap '' INT TERM HUP PIPE
-  echo "ending $n agents and their Redis" || true
+  echo "stopping $n agents and their Redis" || true
   for pid in "${pids[@]}"; do
     [ "$pid" = 0 ] || kill -TERM "$pid" 2>/dev/null || true
     [ "$pid" = 0 ] || kill -CONT "$pid" 2>/dev/null || true # in case somebody stopped it
@@ -46,7 +46,7 @@ start() { # start i
     --node-name "node-$1" --node-tag "node-$1" --join 127.0.0.1:5002 --join 127.0.0.2:5002 --expect "$n" \
     >>"$data/$1.log" 2>&1 </dev/null &
   pids[$1]=$!
-  disown # or bash tells of a kill -9 with the whole command
+  disown # or bash would print the whole command after a kill -9
 }
 
 await() { # await i: until it is ready
@@ -65,7 +65,7 @@ await() { # await i: until it is ready
 not_started() {
   echo "agent $1 did not start:" >&2
   tail -n 20 "$data/$1.log" >&2
-  echo "If the address is taken by the agent of make run, end that one: make stop" >&2
+  echo "If the address is taken by the agent of make run, run make stop" >&2
 }
 
 tell_dead() {
@@ -73,13 +73,13 @@ tell_dead() {
   for i in "${!pids[@]}"; do
     if [ "${pids[$i]}" != 0 ] && ! alive "$i"; then
       pids[$i]=0
-      echo "agent $i ended; type $i and Enter to start it again"
+      echo "agent $i exited; type $i and Enter to restart it"
     fi
   done
 }
 
 start_again() { # start_again i
-  [[ $1 =~ ^[0-9]+$ ]] && [ "${pids[$1]:-}" = 0 ] || { echo "type the number of an agent that ended"; return; }
+  [[ $1 =~ ^[0-9]+$ ]] && [ "${pids[$1]:-}" = 0 ] || { echo "type the number of an agent that has exited"; return; }
   start "$1"
   echo "agent $1 starts (pid ${pids[$1]}, log $data/$1.log)"
 }
@@ -89,7 +89,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 trap 'exit 141' PIPE
 
-head -c 18 /dev/urandom | base64 | tr '+/' '-_' >"$data/password" # one for the whole FrameDB
+head -c 18 /dev/urandom | base64 | tr '+/' '-_' >"$data/password" # shared by all agents
 for i in $(seq "$n"); do start "$i"; done
 for i in $(seq "$n"); do await "$i"; done
 
@@ -112,7 +112,7 @@ Try it in another terminal:
 Type a number and Enter to start an agent again that ended. Ctrl-C ends everything.
 EOF
 while any_alive; do
-  sleep 0.5 # not read -t 0.5: bash 5.2 dies of a Ctrl-C in there, and leaves all behind
+  sleep 0.5 # not read -t 0.5: bash 5.2 would exit on Ctrl-C without cleaning up
   if [ -t 0 ] && read -r -t 0; then
     read -r line
     start_again "$line"

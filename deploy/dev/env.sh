@@ -1,5 +1,5 @@
 # Where `make run` keeps its agent; sourced by the scripts here.
-# A short path: unix socket paths end at 107 bytes.
+# A short path: unix socket paths are limited to 107 bytes.
 data="${FRAMEDB_RUN_DIR:-/tmp/framedb-$(id -u)}"
 pidfile="$data/run.pid"
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Starts a dev agent in the background unless it is up already, runs the main
-# job against it, and leaves the agent up.
+# Starts a dev agent in the background unless it is up already, runs the demo
+# against it, and leaves the agent up.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/dev/env.sh
 
 if pid=$(agent_pid); then
-  echo "agent is up already (pid $pid)${FRAMEDB_LISTEN:+; FRAMEDB_LISTEN counts when it starts: make stop first}"
+  echo "agent is up already (pid $pid)${FRAMEDB_LISTEN:+; to apply FRAMEDB_LISTEN, run make stop first}"
 else
   mkdir -p -m 700 "$data"
   FRAMEDB_STOP_PROCESSES_ON_EXIT=true setsid bin/framedb agent --dev --data-dir "$data" >"$data/agent.log" 2>&1 </dev/null &

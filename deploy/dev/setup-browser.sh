@@ -5,7 +5,7 @@ set -euo pipefail
 
 command -v chromium >/dev/null && exit 0
 if ! command -v apt-get >/dev/null; then
-  echo "missing: chromium. Install it by your system's package manager, so that a program of this name is on the PATH" >&2
+  echo "missing: chromium. Install it with your system's package manager, so that a program of this name is on the PATH" >&2
   exit 1
 fi
 as_root=()
@@ -13,7 +13,7 @@ if [ "$(id -u)" -ne 0 ]; then
   command -v sudo >/dev/null || { echo "missing: chromium. Run as root: apt-get install chromium" >&2; exit 1; }
   as_root=(sudo)
 fi
-echo "installing by apt-get: chromium"
+echo "installing with apt-get: chromium"
 export DEBIAN_FRONTEND=noninteractive
 "${as_root[@]}" apt-get update -q
 "${as_root[@]}" apt-get install -q -y --no-install-recommends chromium

@@ -17,7 +17,7 @@ command -v go >/dev/null || { echo "Go is missing: install Go 1.26 or later and 
 [ ${#need[@]} -eq 0 ] && exit 0
 
 command -v apt-get >/dev/null || {
-  echo "missing: ${need[*]}. This script installs with apt-get only; install them by your system's package manager and run this again" >&2
+  echo "missing: ${need[*]}. This script installs with apt-get only; install them with your system's package manager and run this again" >&2
   exit 1
 }
 as_root=()
@@ -25,7 +25,7 @@ if [ "$(id -u)" -ne 0 ]; then
   command -v sudo >/dev/null || { echo "missing: ${need[*]}. Run as root: apt-get install ${need[*]}" >&2; exit 1; }
   as_root=(sudo)
 fi
-echo "installing by apt-get: ${need[*]}"
+echo "installing with apt-get: ${need[*]}"
 export DEBIAN_FRONTEND=noninteractive
 "${as_root[@]}" apt-get update -q
 "${as_root[@]}" apt-get install -q -y --no-install-recommends "${need[@]}"

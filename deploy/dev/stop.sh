@@ -10,8 +10,8 @@ if pid=$(agent_pid); then
     agent_pid >/dev/null || break
     sleep 0.1
   done
-  agent_pid >/dev/null && { echo "agent $pid did not end within 15 s; see $data/agent.log" >&2; exit 1; }
-  echo "agent $pid ended"
+  agent_pid >/dev/null && { echo "agent $pid did not stop within 15 s; see $data/agent.log" >&2; exit 1; }
+  echo "agent $pid stopped"
 else
   echo "no agent is up"
 fi

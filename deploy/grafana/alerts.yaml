@@ -57,7 +57,7 @@ groups:
     for: 3m
     labels: {severity: critical}
     annotations:
-      summary: '{{ $value }} persistent FrameDBs are degraded.'
+      summary: '{{ $value }} persistent instances are degraded.'
       runbook: docs/runbook.md#framedbstoragedegraded
   - alert: FrameDBFramesLost
     expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900

@@ -1,13 +1,12 @@
-// Package apitest serves an agent's real REST API for tests, over a store of its
-// own without Raft, on a unix socket and on TCP. Nothing acts on what the store
-// says: tests report what they started.
+// Package apitest serves an agent's real REST API on a unix socket and on TCP. It has no
+// Raft and no actors, so tests register the servers that they start.
 //
 //	a := apitest.Start(t)
 //	db := a.Persistent("corpus", mysqltest.Start(t))
 //	a.Cluster("mem", redistest.StartCluster(t, 2))
 //	c := a.Client()
 //
-// The agent is that of node n1 and its password redistest.Password.
+// The agent's node is n1, and its password is redistest.Password.
 package apitest
 
 import (
@@ -35,7 +34,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// store is the replicated state; one mutex is the log.
+// store is the replicated state, with a mutex in place of the Raft log.
 type store struct {
 	*state.State
 	mu    sync.Mutex
@@ -74,11 +73,11 @@ func (idle) RaftStatus() wire.RaftStatus                             { return wi
 func (idle) TransferLeadership(context.Context, wire.NodeName) error { return nil }
 func (idle) Forget(context.Context, wire.NodeName) error             { return nil }
 
-// API is one agent's.
+// API is one agent's REST API.
 type API struct {
-	// Socket is the agent's, over which it tells passwords.
+	// Socket is the agent's unix socket, which also serves credentials.
 	Socket string
-	// URL is where it listens on TCP. With Far it does not tell of its socket.
+	// URL is the agent's TCP address.
 	URL string
 
 	t     testing.TB
@@ -88,8 +87,8 @@ type API struct {
 // Start serves until the test ends.
 func Start(t testing.TB) *API { return start(t, false) }
 
-// StartFar serves as an agent of another machine would: who reaches it over TCP
-// does not learn of its socket, and so gets no password.
+// StartFar imitates an agent on another machine. It hides its socket from TCP clients, so
+// they get no password.
 func StartFar(t testing.TB) *API { return start(t, true) }
 
 func start(t testing.TB, far bool) *API {
@@ -156,8 +155,8 @@ func (a *API) Propose(cmd state.Command) {
 	}
 }
 
-// Persistent adds a persistent FrameDB in an empty database of its own, which
-// it gives.
+// Persistent registers a persistent instance with a new, empty database, and returns that
+// database.
 func (a *API) Persistent(id wire.FrameDBID, s *mysqltest.Server) *sql.DB {
 	a.t.Helper()
 	dsn := s.Database()
@@ -177,7 +176,7 @@ func (a *API) Persistent(id wire.FrameDBID, s *mysqltest.Server) *sql.DB {
 	return db
 }
 
-// RunsAt reports where a persistent FrameDB is.
+// RunsAt records the address of a persistent instance.
 func (a *API) RunsAt(id wire.FrameDBID, s *mysqltest.Server) {
 	a.t.Helper()
 	a.Propose(state.ReportStorage{ID: id, Status: wire.StorageStatus{
@@ -187,7 +186,7 @@ func (a *API) RunsAt(id wire.FrameDBID, s *mysqltest.Server) {
 
 func address(s *mysqltest.Server) string { return net.JoinHostPort(s.Host, strconv.Itoa(s.Port)) }
 
-// Cluster adds a cluster that runs.
+// Cluster registers a running cluster.
 func (a *API) Cluster(name wire.ClusterName, c *redistest.Cluster) {
 	a.t.Helper()
 	members := c.Members(name)

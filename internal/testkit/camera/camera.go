@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -18,11 +19,11 @@ const (
 	frameBytes   = 4 << 10
 )
 
-// camera writes and reads the frames of one source. Both have a data path of
-// their own, as if they were two programs.
+// camera writes and reads the frames of one source. Writer and reader have separate
+// clients, like two programs.
 type camera struct {
 	source         wire.SourceID
-	restarts       uint64 // of this program: its keys are its own
+	restarts       uint64 // makes the keys unique to this process
 	writer, reader *client.FrameDB
 	journal        *journal
 	log            *slog.Logger
@@ -37,9 +38,8 @@ func picture(n uint64) []byte {
 	return bytes.Repeat(sum[:], frameBytes/len(sum))
 }
 
-// write writes one frame after the other. Each has to be in a replica, so that
-// the death of the master may lose none; one that was not acknowledged is
-// written again, which nobody sees because nobody knows of it yet.
+// write stores frames in sequence. Each waits for a replica, so it must survive the
+// master's death. An unacknowledged frame is written again before the reader learns of it.
 func (c *camera) write(ctx context.Context) {
 	for n := uint64(0); ; n++ {
 		for {
@@ -48,7 +48,7 @@ func (c *camera) write(ctx context.Context) {
 				break
 			}
 			c.failed("write", n, err)
-			if !pause(ctx, pauseBetween) {
+			if !retry.Sleep(ctx, pauseBetween) {
 				return
 			}
 		}
@@ -58,19 +58,19 @@ func (c *camera) write(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !pause(ctx, pauseBetween) {
+		if !retry.Sleep(ctx, pauseBetween) {
 			return
 		}
 	}
 }
 
-// read reads what was acknowledged, compares it and counts it down.
+// read verifies and decrements each acknowledged frame.
 func (c *camera) read(ctx context.Context) {
 	for {
 		select {
 		case n := <-c.written:
 			for !c.readOne(ctx, n) {
-				if !pause(ctx, pauseBetween) {
+				if !retry.Sleep(ctx, pauseBetween) {
 					return
 				}
 			}
@@ -80,7 +80,8 @@ func (c *camera) read(ctx context.Context) {
 	}
 }
 
-// readOne reports whether frame n was read, whatever came of it.
+// readOne reports whether the read of frame n completed, even if the frame was lost or
+// changed.
 func (c *camera) readOne(ctx context.Context, n uint64) bool {
 	cluster, _, err := c.reader.Cluster(ctx, c.source)
 	if err != nil {
@@ -113,16 +114,4 @@ func (c *camera) readOne(ctx context.Context, n uint64) bool {
 func (c *camera) failed(what string, n uint64, err error) {
 	c.log.Warn("cannot "+what, "frame", n, "err", err)
 	c.journal.failed(what, err)
-}
-
-// pause reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

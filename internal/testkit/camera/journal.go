@@ -7,20 +7,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Entry is how it went since the journal was begun.
+// Entry holds the statistics since the journal was last reset.
 type Entry struct {
 	Written, Read int
-	// Lost and Changed count frames that were acknowledged and then not there,
-	// or not as they were written.
+	// Lost and Changed count acknowledged frames that were missing or had other bytes.
 	Lost, Changed int
-	// LongestStop is the longest time between two acknowledged writes, that
-	// which lasts included.
+	// LongestStop is the longest gap between acknowledged writes, including the current one.
 	LongestStop time.Duration
-	// Master is where the last frame was read, and Socket the unix socket by
-	// which that was done; empty is TCP.
+	// Master served the last read, through Socket. Socket is empty for TCP.
 	Master wire.Endpoint
 	Socket string
-	// Failed is what failed last.
+	// Failed is the most recent error.
 	Failed string
 }
 
@@ -64,7 +61,7 @@ func (j *journal) failed(what string, err error) {
 	j.entry.Failed = what + ": " + err.Error()
 }
 
-// look is how it went up to now, and with anew begins to look from here.
+// look returns the statistics, and resets them if anew is true.
 func (j *journal) look(anew bool) Entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -1,7 +1,6 @@
-// Command camera is an application beside FrameDB, for tests: it writes a frame
-// each 50 ms, reads each that was acknowledged, and says over HTTP (:8080) how
-// that goes. What it is told is SOURCE, whose mapping has to be there, and what
-// every client reads from the environment.
+// Command camera is a test application. It writes a frame every 50 ms, reads it back, and
+// serves statistics on :8080. It is configured by the usual client variables and by
+// SOURCE, which must name a mapped source.
 package main
 
 import (
@@ -17,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 func main() {
@@ -45,8 +45,7 @@ func main() {
 	writing.Wait()
 }
 
-// open tries until the agent answers: after the start of a node this program
-// may be first.
+// open retries until the agent answers, because this program may start first.
 func open(ctx context.Context, log *slog.Logger) (*client.FrameDB, error) {
 	for {
 		db, err := client.Open(ctx, client.Config{Logger: log})
@@ -54,14 +53,13 @@ func open(ctx context.Context, log *slog.Logger) (*client.FrameDB, error) {
 			return db, nil
 		}
 		log.Warn("trying again", "err", err)
-		if !pause(ctx, pauseBetween) {
+		if !retry.Sleep(ctx, pauseBetween) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// serve answers GET / with the journal, and begins it anew after
-// GET /?anew=true.
+// serve answers GET / with the journal. GET /?anew=true also resets it.
 func serve(log *slog.Logger, j *journal) {
 	err := http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		now := j.look(r.URL.Query().Get("anew") != "")

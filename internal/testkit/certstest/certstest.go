@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/client/certs"
 )
 
-// Authority signs.
+// Authority is a certificate authority.
 type Authority struct {
 	t    testing.TB
 	cert *x509.Certificate
@@ -35,7 +35,8 @@ func New(t testing.TB) *Authority {
 	return a
 }
 
-// Agent writes an agent's files into dir, as change has its certificate.
+// Agent writes an agent's TLS files into dir. The change functions can modify the
+// certificate before it is signed.
 func (a *Authority) Agent(dir string, change ...func(*x509.Certificate)) certs.Files {
 	a.t.Helper()
 	cert := template()

@@ -13,14 +13,13 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long goroutines may take to end after the tests. goleak itself
-// gives them less than half a second, in which a loaded machine may not get to
-// them, and in which go-redis' look whether a server is back does not yet see
-// that its pool was closed. A right run does not wait for the end of patience.
+// patience is how long goroutines may take to end after the tests. goleak waits less than
+// half a second. That is too short on a busy machine, and for go-redis' reconnect loop to
+// notice a closed pool. Only a failing run waits this long.
 const patience = time.Minute
 
-// Main runs the tests and exits with their code, or with 1 if all passed and
-// goroutines of theirs stay.
+// Main runs the tests and exits with their code, or with 1 if they pass but leak
+// goroutines.
 func Main(m *testing.M) {
 	code := m.Run()
 	if code == 0 {

@@ -81,16 +81,15 @@ func (s *Server) exec(query string) error {
 	return err
 }
 
-// Settle stops the server in order and starts it again. A server that is
-// killed in its first moments has not yet written its own tables down and does
-// not start again; one that was settled does.
+// Settle shuts the server down cleanly and restarts it. Call it before Kill: a new server
+// that has not flushed its system tables cannot restart.
 func (s *Server) Settle() {
 	s.t.Helper()
 	s.Stop()
 	s.Restart()
 }
 
-// Database makes an empty database and gives its DSN, over the unix socket.
+// Database creates an empty database and returns its DSN, over the unix socket.
 func (s *Server) Database() string {
 	s.t.Helper()
 	name := fmt.Sprintf("t%d", s.databases.Add(1))

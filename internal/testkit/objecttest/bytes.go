@@ -26,7 +26,7 @@ func (e *env) sizes() []int64 {
 	return sizes
 }
 
-// testRoundTrip streams: what comes out is summed, not kept.
+// testRoundTrip streams objects and compares checksums, so it buffers none.
 func testRoundTrip(t *testing.T, e *env) {
 	for i, n := range e.sizes() {
 		opts := objects.PutOptions{}

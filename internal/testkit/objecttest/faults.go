@@ -99,7 +99,7 @@ type hook func()
 
 func (h hook) Read([]byte) (int, error) { h(); return 0, io.EOF }
 
-// testForeign is what old clients do beside, and to, our objects.
+// testForeign covers old clients that write directly to the database.
 func testForeign(t *testing.T, e *env) {
 	old := randomBytes("old", 5000)
 	e.Write(t, "f", old)
@@ -284,7 +284,7 @@ func testCopy(t *testing.T, e *env) {
 // maxLive is the promise of objects.Store.Put, for one transfer.
 const maxLive = 32 << 20
 
-// testMemory looks at what lives in the middle of transfers.
+// testMemory measures the live heap during transfers.
 func testMemory(t *testing.T, e *env) {
 	const size = 64 << 20
 	before := live()

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Step is the beginning or the end of what a writer does.
+// Step is the start or end of a writer's operation.
 type Step struct {
 	Writer, N int
 	Ended     bool
@@ -21,7 +21,7 @@ type Step struct {
 	Why       string
 }
 
-// String is one line, for a process that will be killed to print.
+// String formats the step as one line, which a child process prints.
 func (s Step) String() string {
 	if !s.Ended {
 		return fmt.Sprintf("step begins %d %d", s.Writer, s.N)
@@ -29,7 +29,7 @@ func (s Step) String() string {
 	return fmt.Sprintf("step ended %d %d %q %q", s.Writer, s.N, s.Code, s.Why)
 }
 
-// ParseStep reads what String gives; ok is false for another line.
+// ParseStep is the inverse of String. ok is false for any other line.
 func ParseStep(line string) (s Step, ok bool) {
 	if n, _ := fmt.Sscanf(line, "step begins %d %d", &s.Writer, &s.N); n == 2 {
 		return s, true
@@ -39,8 +39,8 @@ func ParseStep(line string) (s Step, ok bool) {
 	return s, n == 4
 }
 
-// Ledger keeps what the writers of a Pair were told, and so what may be under
-// their keys. Safe for concurrent use.
+// Ledger records the results of a Pair's writers, and derives the possible contents of
+// their keys. It is safe for concurrent use.
 type Ledger struct {
 	t  testing.TB
 	mu sync.Mutex
@@ -50,14 +50,14 @@ type Ledger struct {
 	next     int
 }
 
-// account is that of one key.
+// account is the state of one key.
 type account struct {
 	may   []int // numbers of the steps whose content may be there
 	begun int   // the step that has begun and not ended; 0 for none
 	acked int
 }
 
-// NewLedger begins with nothing under the keys.
+// NewLedger returns a ledger in which all keys are empty.
 func NewLedger(t testing.TB) *Ledger {
 	l := &Ledger{t: t, killed: map[Kind]int{}, next: 1}
 	for range writers {
@@ -66,15 +66,15 @@ func NewLedger(t testing.TB) *Ledger {
 	return l
 }
 
-// Next is the number of a step that was not taken yet.
+// Next returns an unused step number.
 func (l *Ledger) Next() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.next
 }
 
-// Hear notes a step. One that failed with an error that says so changed
-// nothing; of outcome_unknown both may be.
+// Hear records a step. A failed step changed nothing, except that after outcome_unknown
+// either content is possible.
 func (l *Ledger) Hear(s Step) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,9 +104,8 @@ func (l *Ledger) Hear(s Step) {
 	}
 }
 
-// Killed notes a kill in the middle of the steps that have begun and not ended;
-// only those that touch one of the stores count. A step whose process is gone
-// ends by it.
+// Killed records a kill during the unfinished steps that use one of the stores. If process
+// is true, the writers died and their steps end.
 func (l *Ledger) Killed(process bool, stores ...int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,17 +124,16 @@ func (l *Ledger) Killed(process bool, stores ...int) {
 	}
 }
 
-// Fewest is how many kills there were in the middle of the kind of step that
-// had fewest.
+// Fewest returns the lowest number of kills for any kind of step.
 func (l *Ledger) Fewest() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return min(l.killed[Puts], l.killed[Deletes], l.killed[Copies])
 }
 
-// Check sweeps at once all that can be swept, where that may be asked for, and
-// finds under each key what may be there, whole. With settled nothing is on its
-// way any more: what is there now stays.
+// Check sweeps where the backend allows it, then verifies that each key has one of its
+// possible contents. settled means that no change is in flight, so the content found is
+// final.
 func (l *Ledger) Check(p Pair, settled bool) {
 	l.t.Helper()
 	l.mu.Lock()
@@ -163,8 +161,8 @@ func (l *Ledger) Check(p Pair, settled bool) {
 	}
 }
 
-// End checks once more, that there is nothing else, and that no part is left
-// when all was swept.
+// End makes a final check, and verifies that no other objects and no orphaned parts
+// remain.
 func (l *Ledger) End(p Pair, under ...Under) {
 	l.t.Helper()
 	l.Check(p, true)

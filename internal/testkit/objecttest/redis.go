@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Redis is an old client of one, which knows strings, and a look behind.
+// Redis implements Under for Redis.
 type Redis struct{ *redis.Client }
 
 func (u Redis) Write(t testing.TB, key string, data []byte) {

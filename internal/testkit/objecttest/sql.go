@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// SQL is an old client of a MySQL-protocol server, which knows data_table alone, and a look behind.
+// SQL implements Under for a server with the MySQL protocol.
 type SQL struct{ DB *sql.DB }
 
 func (u SQL) Write(t testing.TB, key string, data []byte) {

@@ -2,8 +2,8 @@
 //
 //	objecttest.Run(t, objecttest.Backend{Open: …, Limits: …, Largest: …})
 //
-// Pair.Write and Ledger are for tests that kill something in the middle of
-// changes: what is there must be what was acknowledged.
+// Pair.Write and Ledger support tests that kill a process during changes, and then check
+// that acknowledged changes persist.
 //
 // Set FRAMEDB_TEST_LARGE to also store an object of 1 GiB.
 package objecttest
@@ -23,9 +23,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Backend is what the suite needs to know of one.
+// Backend describes the backend under test.
 type Backend struct {
-	// Open gives an empty one of its own for each test, and what is under it.
+	// Open returns a new, empty store and direct access to its database.
 	Open func(t testing.TB) (*objects.Store, Under)
 	// Limits are sizes at which the layout changes; each is tried, with one
 	// byte less and one more.
@@ -39,12 +39,12 @@ type Backend struct {
 	LosesAnswers bool
 }
 
-// Under is what is under a Store, as another program sees it.
+// Under accesses a Store's database directly, as another program would.
 type Under interface {
-	// Write and Remove are what an old client does.
+	// Write and Remove act like an old client.
 	Write(t testing.TB, key string, data []byte)
 	Remove(t testing.TB, key string)
-	// Read gives the bytes that an old client gets; nil when there are none.
+	// Read returns the bytes that an old client sees, or nil.
 	Read(t testing.TB, key string) []byte
 	// Damage changes a stored byte of a large object that no old client sees.
 	Damage(t testing.TB, key string)
@@ -52,7 +52,7 @@ type Under interface {
 	Hidden(t testing.TB) int
 }
 
-// Run runs all tests of the suite, the one that looks at memory alone.
+// Run runs the suite. The memory test does not run in parallel with the others.
 func Run(t *testing.T, b Backend) {
 	t.Run("Memory", func(t *testing.T) {
 		store, under := b.Open(t)
@@ -83,7 +83,7 @@ type env struct {
 	ctx context.Context
 }
 
-// random gives n bytes that depend on the seed alone.
+// random returns n bytes determined by the seed.
 func random(seed string, n int64) io.Reader {
 	return io.LimitReader(rand.NewChaCha8(sha256.Sum256([]byte(seed))), n)
 }
@@ -103,7 +103,7 @@ func (e *env) put(t testing.TB, key objects.Key, data []byte, opts objects.PutOp
 	return info
 }
 
-// expect reads an object whole and compares it, and what Stat says of it.
+// expect checks an object's content and the result of Stat.
 func (e *env) expect(t testing.TB, key objects.Key, want []byte) {
 	t.Helper()
 	got, info, err := e.ReadAll(e.ctx, key, 1<<40)
@@ -147,7 +147,7 @@ func (e *env) clean(t testing.TB) {
 // f's last error.
 func Eventually(t testing.TB, what string, f func() error) {
 	t.Helper()
-	const within = time.Minute // a right run does not wait for its end
+	const within = time.Minute // only a failing test waits this long
 	deadline := time.Now().Add(within)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Kind is what is done to an object.
+// Kind is a kind of operation.
 type Kind string
 
 const (
@@ -25,16 +25,15 @@ const (
 	Copies  Kind = "copy"
 )
 
-// Pair is two FrameDBs in which Write changes objects.
+// Pair is two stores in which Write changes objects.
 type Pair struct {
 	Stores [2]*objects.Store
-	// Copy copies an object from one to the other, or within one; nil has it
-	// done by objects.Copy.
+	// Copy copies an object between the stores or within one. The default is objects.Copy.
 	Copy func(ctx context.Context, to int, key objects.Key, from int, source objects.Key) error
 }
 
-// writers are those of a Pair, each with a key of its own. One that deletes
-// puts what it deletes, in turns.
+// writers lists the writers of a Pair. Each has its own key. A deleting writer alternates
+// between put and delete.
 var writers = []struct {
 	kind     Kind
 	to, from int // of Pair.Stores
@@ -54,8 +53,8 @@ func kindOf(writer, n int) Kind {
 	return Puts
 }
 
-// Sizes are of all layouts: rows, parts and several parts. What is going to be
-// deleted is smaller, so that as much time goes into deleting as into putting.
+// The sizes cover all layouts. Objects to be deleted are smaller, so that deletes take as
+// much of the time as puts.
 var (
 	writerSizes = []int64{0, 700, 90 << 10, 900 << 10, 3 << 20, 5 << 20}
 	deleteSizes = []int64{700, 90 << 10, 0, 3 << 20}
@@ -64,8 +63,8 @@ var (
 // sourceOf is the object that the n-th copy copies. Nobody changes it.
 func sourceOf(n int) objects.Key { return objects.Key(fmt.Sprint("source-", n%len(writerSizes))) }
 
-// contentOf gives the bytes that are under a writer's key after its n-th step;
-// none, with n 0 and behind a delete, is nil.
+// contentOf returns the content of a writer's key after step n. It is nil for step 0 and
+// after a delete.
 func contentOf(writer, n int) []byte {
 	if n == 0 || kindOf(writer, n) == Deletes {
 		return nil
@@ -85,7 +84,7 @@ func written(seed string, n int64) []byte {
 	return data
 }
 
-// Prepare puts what is copied into both.
+// Prepare stores the sources of copies in both stores.
 func (p Pair) Prepare(t testing.TB) {
 	t.Helper()
 	for i, size := range writerSizes {
@@ -97,10 +96,9 @@ func (p Pair) Prepare(t testing.TB) {
 	}
 }
 
-// Write puts, deletes and copies objects until it is stopped or the process is
-// killed, with all writers at one time. Their steps begin with the number from.
-// hear is told, by many goroutines, that a step begins before it does, and how
-// it ended. A writer whose step fails does no more.
+// Write runs all writers concurrently until stop is set, numbering their steps from from.
+// It calls hear, concurrently, before and after each step. A writer stops at its first
+// failure.
 func (p Pair) Write(ctx context.Context, from int, stop *atomic.Bool, hear func(Step)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -13,7 +13,7 @@ import (
 	"math/rand/v2"
 )
 
-// Noise is a picture whose JPEG has many bytes 0xff in it.
+// Noise returns an image whose JPEG encoding has many 0xff bytes.
 func Noise(w, h int) image.Image {
 	img := image.NewRGBA(image.Rect(0, 0, w, h))
 	r := rand.New(rand.NewPCG(1, uint64(w)))
@@ -31,7 +31,7 @@ func must(err error) {
 	}
 }
 
-// JPEG is a plain one.
+// JPEG returns a plain JPEG.
 func JPEG(w, h int) []byte {
 	var b bytes.Buffer
 	must(jpeg.Encode(&b, Noise(w, h), &jpeg.Options{Quality: 95}))
@@ -43,7 +43,7 @@ func segment(marker byte, data string) string {
 	return string([]byte{0xff, marker, byte((len(data) + 2) >> 8), byte(len(data) + 2)}) + data
 }
 
-// behindSOI puts segments behind the first marker of a JPEG.
+// behindSOI inserts segments after the first marker of a JPEG.
 func behindSOI(jpeg []byte, segments string) []byte {
 	return append([]byte("\xff\xd8"+segments), jpeg[2:]...)
 }
@@ -53,8 +53,7 @@ func WithThumbnail(w, h int) []byte {
 	return behindSOI(JPEG(w, h), segment(0xe1, "Exif\x00\x00"+string(JPEG(8, 6))))
 }
 
-// HDR is a phone's photo: a main picture, and a gain map of half the size behind
-// it.
+// HDR returns a phone's photo: the main picture followed by a half-size gain map.
 func HDR(w, h int) []byte {
 	main, gain := JPEG(w, h), JPEG(w/2, h/2)
 	entry := func(size, offset int) string {
@@ -77,7 +76,7 @@ func WithRestarts() []byte {
 	return append(b, segment(0xdc, "\x00\x14")+"\xff\xd9"...)
 }
 
-// GIF is a moving one.
+// GIF returns an animated GIF.
 func GIF(w, h int) []byte {
 	img := image.NewPaletted(image.Rect(0, 0, w, h), palette.WebSafe)
 	draw.Draw(img, img.Rect, Noise(w, h), image.Point{}, draw.Src)
@@ -86,7 +85,7 @@ func GIF(w, h int) []byte {
 	return b.Bytes()
 }
 
-// WebP is a lossless one without sense in its pixels.
+// WebP returns a lossless WebP with meaningless pixel data.
 func WebP(w, h int) []byte {
 	data := binary.LittleEndian.AppendUint32([]byte{0x2f}, uint32(w-1)|uint32(h-1)<<14)
 	data = append(data, bytes.Repeat([]byte{0xff, 0xd8, 3}, 99)...)

@@ -1,6 +1,6 @@
-// Package proctest runs the server processes of tests: real ones, each on a port
-// and a directory of its own, which can be killed and started again. The port is
-// the test's until its end: nobody else gets it while the process is down.
+// Package proctest runs real server processes that tests can kill and restart. Each has
+// its own directory and port. The port stays reserved until the test ends, even while the
+// process is down.
 //
 //	dir := proctest.TempDir(t)
 //	p := proctest.Start(t, proctest.Config{Name: "redis-server", Dir: dir, Command: …, Ready: …})
@@ -28,18 +28,17 @@ import (
 	"time"
 )
 
-// upWithin bounds one start, recovery of data included, and one orderly end; a
-// loaded machine is slow.
+// upWithin limits a start, including recovery, and a clean shutdown. It allows for a busy
+// machine.
 const upWithin = 60 * time.Second
 
-// Config says what runs.
+// Config describes a server process.
 type Config struct {
-	Name string // in failures
-	Dir  string // what the process writes is the file "log" in it
-	// Command makes the command of one start; not its outputs.
+	Name string // used in failure messages
+	Dir  string // the process's output goes to the file "log" here
+	// Command returns the command for one start. It need not set Stdout or Stderr.
 	Command func(port int) *exec.Cmd
-	// Ready returns nil when the server at the port answers. It is asked again
-	// and again.
+	// Ready is polled until it returns nil, meaning that the server answers.
 	Ready func(port int) error
 }
 
@@ -108,7 +107,7 @@ func (p *Process) Kill() {
 	}
 }
 
-// Restart starts a process that has ended again, on its port.
+// Restart starts a stopped process on the same port.
 func (p *Process) Restart() {
 	p.t.Helper()
 	if err := p.start(); err != nil {
@@ -116,7 +115,7 @@ func (p *Process) Restart() {
 	}
 }
 
-// Stop ends the process in order, with SIGTERM.
+// Stop shuts the process down with SIGTERM.
 func (p *Process) Stop() {
 	p.t.Helper()
 	p.Signal(syscall.SIGTERM)
@@ -145,7 +144,7 @@ func (p *Process) Running() bool {
 	}
 }
 
-// LogFailure writes the log to that of a test that has failed.
+// LogFailure logs the process's output if the test has failed.
 func (p *Process) LogFailure() {
 	if !p.t.Failed() {
 		return
@@ -157,7 +156,7 @@ func (p *Process) LogFailure() {
 	p.t.Logf("%s: %s\n%s", p.cfg.Name, state, p.Log())
 }
 
-// Log is the end of what the process wrote.
+// Log returns the end of the process's output.
 func (p *Process) Log() string {
 	log, _ := os.ReadFile(p.logFile())
 	if i := len(log) - 4000; i > 0 {
@@ -168,9 +167,8 @@ func (p *Process) Log() string {
 
 func (p *Process) logFile() string { return filepath.Join(p.cfg.Dir, "log") }
 
-// TempDir makes a directory that goes with the test. It is short, for unix
-// sockets, whose paths end at 107 bytes, and not t.TempDir: that may be in
-// memory.
+// TempDir creates a directory that is removed when the test ends. Its path is short enough
+// for unix sockets (107 bytes). It avoids t.TempDir, which may be in memory.
 func TempDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "f")
@@ -181,10 +179,9 @@ func TempDir(t testing.TB) string {
 	return dir
 }
 
-// reserve takes a free port of 127.0.0.1 until the end of the test. Who asks for
-// any port, to listen or to connect, gets another one; who listens at this one
-// can, as servers do, by SO_REUSEADDR, because the socket that is bound here does
-// not listen.
+// reserve binds a free port of 127.0.0.1, without listening, until the test ends. The
+// kernel then never picks it as an ephemeral port, but a server can still listen on it
+// with SO_REUSEADDR.
 func reserve(t testing.TB) int {
 	t.Helper()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
@@ -205,9 +202,8 @@ func reserve(t testing.TB) int {
 	return name.(*syscall.SockaddrInet4).Port
 }
 
-// Listen listens at a port that is the test's until its end. It is for listeners
-// that a test closes to see that nobody is there: at any other port another test
-// may listen a moment later.
+// Listen listens on a reserved port. After the test closes the listener, no other test can
+// get that port.
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(reserve(t))))
@@ -224,8 +220,7 @@ func Unreachable(t testing.TB) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(reserve(t)))
 }
 
-// Serve serves HTTP at a port that is the test's until its end, whether or not
-// the test closes the server before.
+// Serve serves HTTP on a port that stays reserved even if the test closes the server.
 func Serve(t testing.TB, h http.Handler) *httptest.Server {
 	t.Helper()
 	s := &httptest.Server{Listener: Listen(t), Config: &http.Server{Handler: h}}
@@ -234,9 +229,8 @@ func Serve(t testing.TB, h http.Handler) *httptest.Server {
 	return s
 }
 
-// Loopback is an address of this machine, one of 16 million. Servers that choose
-// their ports themselves belong on one of their own: there nobody else takes the
-// port of one that is down, or is taken for it.
+// Loopback returns a random loopback address, one of 16 million. Give one to servers that
+// choose their own ports, so that no other test can take a port while its server is down.
 func Loopback() string {
 	return net.IPv4(127, byte(1+rand.IntN(254)), byte(rand.IntN(256)), byte(1+rand.IntN(254))).String()
 }

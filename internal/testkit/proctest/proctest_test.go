@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestThePortStaysTheTests: a server can listen on it, and while none does
-// nobody gets it who asks for any port.
+// A server can listen on a reserved port, but the kernel never picks it as an ephemeral
+// port.
 func TestThePortStaysTheTests(t *testing.T) {
 	p := Start(t, Config{
 		Name: "sleep", Dir: TempDir(t),

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// DownAfter is after how long a cluster's Sentinels hold a member for down.
+// DownAfter is how long a member must be silent before Sentinels consider it down.
 const DownAfter = 500 * time.Millisecond
 
 // Cluster is one master with its replicas and a Sentinel for each.
@@ -26,9 +26,9 @@ type Cluster struct {
 	t       testing.TB
 }
 
-// StartCluster starts a cluster of so many members, with args for each of its
-// redis-servers, and returns when the replicas are in sync and the Sentinels
-// know them and each other. The quorum is a majority.
+// StartCluster starts a cluster and passes args to each redis-server. It returns when the
+// replicas are in sync and the Sentinels know them and each other. The quorum is a
+// majority.
 func StartCluster(t testing.TB, members int, args ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -50,8 +50,8 @@ func StartCluster(t testing.TB, members int, args ...string) *Cluster {
 	return c
 }
 
-// StartSentinel starts one Sentinel that takes the endpoint for the master of
-// "mymaster". With a wrong password for the members it believes that for ever.
+// StartSentinel starts a Sentinel that monitors master as "mymaster". With a wrong
+// password for the members, it never learns of another master.
 func StartSentinel(t testing.TB, master wire.Endpoint, quorum int, memberPassword string, lines ...string) *Server {
 	t.Helper()
 	dir := proctest.TempDir(t)
@@ -71,8 +71,8 @@ func StartSentinel(t testing.TB, master wire.Endpoint, quorum int, memberPasswor
 	}
 	s := &Server{t: t}
 	s.run(dir, "redis-sentinel", file)
-	// Sentinel asks every 10 s and says hello every 2 s; tests have less time.
-	// The ping period stays: replicas that are silent for five of it are unfit.
+	// Shorten Sentinel's INFO (10 s) and hello (2 s) periods. Keep the ping period: a replica
+	// that is silent for five periods cannot be promoted.
 	s.must("SENTINEL", "DEBUG", "INFO-PERIOD", "300", "PUBLISH-PERIOD", "200")
 	return s
 }
@@ -144,7 +144,7 @@ func (c *Cluster) Members(name wire.ClusterName) []wire.Instance {
 	return members
 }
 
-// Master is the server that says that it is the master, once exactly one does.
+// Master waits until exactly one server reports the master role, and returns it.
 func (c *Cluster) Master() *Server {
 	c.t.Helper()
 	var master *Server
@@ -178,7 +178,7 @@ func (c *Cluster) Failover() {
 		if c.Master() != was {
 			return nil
 		}
-		// Refused while one is under way; one that was given up is begun again.
+		// Sentinel refuses this during a failover, so it only restarts an aborted one.
 		err := sentry.Do(context.Background(), "SENTINEL", "FAILOVER", "mymaster").Err()
 		return fmt.Errorf("%s is still the master (%v)", was.Addr(), err)
 	})

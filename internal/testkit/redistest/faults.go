@@ -63,10 +63,9 @@ func NewProxy(t testing.TB, target wire.Endpoint) *Proxy {
 	return p
 }
 
-// LoseReplies breaks the connection instead of passing on the reply to each of
-// the next n requests that contain the word: the server does what it is asked,
-// and the client does not hear of it. The word must come at the beginning of a
-// request of the client ("MSET").
+// LoseReplies drops the replies to the next n requests that contain word, and closes their
+// connections. The server still runs the commands. The word, such as "MSET", must be at
+// the start of the request.
 func (p *Proxy) LoseReplies(word string, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,7 +79,7 @@ func (p *Proxy) Lost() int {
 	return p.lost
 }
 
-// Cut breaks all connections of now; both sides can see it when it returns.
+// Cut closes all current connections. Both sides can detect that once it returns.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,8 +88,8 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// end closes a connection; the other side can see it at once. Close alone does
-// that only when no read is under way.
+// end closes a connection so that the peer notices at once. Close alone does not while a
+// read is in progress.
 func end(c net.Conn) {
 	c.(*net.TCPConn).CloseWrite()
 	c.Close()
@@ -146,8 +145,7 @@ func (p *Proxy) loses(request []byte) bool {
 	return true
 }
 
-// pass copies from one connection to the other until one ends or breaks says
-// so.
+// pass copies data until a connection ends or breaks returns true.
 func (p *Proxy) pass(to, from net.Conn, breaks func([]byte) bool) {
 	defer func() {
 		end(to)

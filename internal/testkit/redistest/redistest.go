@@ -36,8 +36,8 @@ import (
 // Password is that of every server and Sentinel.
 const Password = "redistest"
 
-// within bounds what a test waits for: a right run does not wait for its end, and
-// a loaded machine is slow.
+// within limits every wait. It allows for a busy machine; only a failing test waits this
+// long.
 const within = time.Minute
 
 // Server is one redis-server or redis-sentinel process.
@@ -99,10 +99,10 @@ func (s *Server) Kill() {
 	})
 }
 
-// Pause stops the process without ending it (SIGSTOP); Resume goes on.
+// Pause suspends the process with SIGSTOP.
 func (s *Server) Pause() { s.Signal(syscall.SIGSTOP) }
 
-// Resume lets a paused process go on.
+// Resume continues a paused process.
 func (s *Server) Resume() { s.Signal(syscall.SIGCONT) }
 
 // Addr is host:port.

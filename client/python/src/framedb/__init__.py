@@ -1,4 +1,4 @@
-"""FrameDB: frames from cameras and other sources, for programs on the node where they are.
+"""The FrameDB client: frames from cameras and other sources, delivered on the node that stores them.
 
     import framedb
 

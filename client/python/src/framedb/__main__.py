@@ -14,7 +14,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m framedb", description="FrameDB from Python.")
     demo = parser.add_subparsers(required=True, metavar="COMMAND").add_parser(
         "demo",
-        help="do FrameDB's main job once, against a running agent",
+        help="write and consume test frames at a running agent",
         description="Write frames, and have two consumer groups of two programs each take them; one of the programs "
         "is killed in the middle. Exits with 1 if a frame was lost, changed or left over. "
         "FRAMEDB_ADDR names the agent; default: that of this machine.",

@@ -1,4 +1,4 @@
-"""A consumer for asyncio: a thread of its own waits for frames, the event loop goes on."""
+"""A consumer for asyncio. A separate thread waits for frames, so the event loop is never blocked."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ _Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
 
 
 class AsyncConsumer:
-    """What `async with framedb.consume(...)` gives: a `Consumer` whose methods are awaited.
+    """A `Consumer` with awaitable methods, returned by `async with framedb.consume(...)`.
 
-    A wait that was cancelled, by a timeout for instance, loses no frame: the next call returns what it got.
+    A cancelled wait, for example after a timeout, loses no frames: the next call returns them.
     """
 
     def __init__(self, consumer: Consumer) -> None:
@@ -27,7 +27,7 @@ class AsyncConsumer:
         self._loop = asyncio.get_running_loop()
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
         self._waiting: asyncio.Future[Any] | None = None  # a request for frames that was cancelled
-        self._rest: list[Frame] = []  # what it got beyond the wish of the next call
+        self._rest: list[Frame] = []  # its frames that the next call had no room for
         threading.Thread(target=self._work, daemon=True, name="framedb asyncio").start()
 
     def _work(self) -> None:
@@ -44,7 +44,7 @@ class AsyncConsumer:
                 return
 
     async def _frames(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
-        """Ask for frames, unless a request that was cancelled still does."""
+        """Request frames, or resume a cancelled request."""
         if self._waiting is not None:
             await asyncio.wait([self._waiting], timeout=timeout)
             if not self._waiting.done():
@@ -69,7 +69,7 @@ class AsyncConsumer:
             self._jobs.put((self._consumer._give_back, self._loop.create_future()))
 
     def __aiter__(self) -> AsyncIterator[Frame]:
-        """Yield frame after frame. What ends the loop otherwise gives the last one back."""
+        """Yield frames. Leaving the loop early returns the current frame to the group."""
         return _Loop(self, 1, 0.0, lambda batch: batch[0])
 
     async def until_left(self) -> AsyncIterator[Frame]:
@@ -89,15 +89,15 @@ class AsyncConsumer:
         return await self._frames(n, timeout, 0.0)
 
     async def ack(self, frame: Frame) -> None:
-        """Say that the group is done with the frame. It is for `auto_ack=False`."""
+        """Acknowledge the frame. Use this with `auto_ack=False`."""
         await asyncio.to_thread(frame.ack)
 
     async def nack(self, frame: Frame) -> None:
-        """Give the frame back."""
+        """Return the frame to the group for redelivery."""
         await asyncio.to_thread(frame.nack)
 
     async def close(self) -> None:
-        """End the consumer. What it did not acknowledge goes to others of its group."""
+        """Close the consumer. Its unacknowledged frames go to other consumers of the group."""
         if self._waiting is not None:
             self._waiting.add_done_callback(lambda f: f.exception())  # "closed" is expected
         self._consumer.close()

@@ -1,4 +1,4 @@
-"""Calls that any agent can answer: which one is asked, and what is tried again."""
+"""Requests that any agent can answer, with agent selection and retries."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ._settings import Address, Settings
 
 T = TypeVar("T")
 
-_REFRESH = 30.0  # seconds after which the best agent is looked for anew, and a failure is forgotten
+_REFRESH = 30.0  # seconds until the best agent is chosen again and failures are forgotten
 _PROBE = 1.0
 _AGAIN = ("no_leader", "outcome_unknown", "overloaded")
 
@@ -34,13 +34,13 @@ def path(*parts: str) -> str:
 
 
 class Pauses:
-    """The pauses between the tries of one call, longer and longer, until `limit` seconds have passed."""
+    """Backoff between the attempts of one call, for up to `limit` seconds."""
 
     def __init__(self, limit: float | None) -> None:
         self._limit, self._until, self._next = limit, 0.0, 0.05
 
     def wait(self, least: float = 0.0) -> bool:
-        """Wait before the next try; False says that there is none."""
+        """Wait for the next attempt. Return False if there is none."""
         now = time.monotonic()
         self._until = self._until or now + (self._limit if self._limit is not None else float("inf"))
         pause = least * random.uniform(1, 1.25) or self._next * random.uniform(0.5, 1.5)
@@ -52,7 +52,7 @@ class Pauses:
 
 
 class Client:
-    """Sends requests to an agent, that of this machine before others, and to another one when it fails."""
+    """Sends requests to an agent. It prefers the local one, and fails over to others."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -62,8 +62,8 @@ class Client:
         self._use: Agent | None = None
         self._due = 0.0
         self._lock = threading.RLock()
-        self._index = 0  # of the newest change that this client made: reads ask for an answer that has it
-        self.status: dict[str, Any] = {}  # of the agent in use, when it was last looked for
+        self._index = 0  # Raft index of this client's latest change; reads must include it
+        self.status: dict[str, Any] = {}  # of the current agent, from when it was chosen
         register(self)
 
     def ask(
@@ -81,8 +81,8 @@ class Client:
     ) -> Answer:
         """Send a request until an agent answers it, or `retry_for` seconds after its first failure.
 
-        `wait` is how long the agent may take on purpose. `once` is for a change that must not be
-        repeated; others carry an ID by which agents know a repetition, unless the body has `own_ids`.
+        `wait` is how long the agent may block on purpose. `once` is for a change that must not be repeated. Other
+        changes get an idempotency key, unless the body has `own_ids`.
         """
         q = {k: v for k, v in (query or {}).items() if v not in (None, "")}
         head = dict(headers or {})
@@ -104,7 +104,7 @@ class Client:
         return self.run(send, changes, once)
 
     def run(self, do: Callable[[Agent], T], changes: bool = False, once: bool = False) -> T:
-        """Call `do` with an agent, and with another one after what may pass, for `retry_for` seconds.
+        """Call `do` with an agent, and retry transient errors at other agents for `retry_for` seconds.
 
         With `once` it is not called again when a change may have happened. Raises Error.
         """
@@ -121,7 +121,7 @@ class Client:
             except Error as e:
                 if not passes(e):
                     raise
-                if e.code != "overloaded":  # to ask elsewhere at once would make that worse
+                if e.code != "overloaded":  # switching agents would spread the overload
                     self.leave(agent)
                 error, after = e, e.retry_after
                 unsure = unsure or e.code == "outcome_unknown"
@@ -144,13 +144,13 @@ class Client:
                 self._use = None
 
     def _ways(self) -> list[Agent]:
-        """Return all agents, best first; those that failed of late come last."""
+        """Return all agents, best first. Those that failed recently come last."""
         now = time.monotonic()
         ways = ([self._local] if self._local else []) + self._given + list(self._learned.values())
         return sorted(ways, key=lambda a: a.failed_at if now - a.failed_at < _REFRESH else 0.0)
 
     def _choose(self) -> None:
-        """Use the best agent that is ready, or else one that answers: it will say why it is not."""
+        """Choose the best ready agent, or else any that answers and can explain why it is not ready."""
         alive: Agent | None = None
         first: NoAnswerError | None = None
         for agent in self._ways():
@@ -198,7 +198,7 @@ class Client:
         return bool(self.current().address.socket)
 
     def pages(self, target: str, query: Mapping[str, Any], items: str, cursor: str = "cursor") -> Iterator[Any]:
-        """Yield the items of a list that comes by pages."""
+        """Yield the items of a paginated list."""
         at: Any = None
         while True:
             page = self.ask("GET", target, query={**query, cursor: at}).json()
@@ -214,14 +214,14 @@ class Client:
                 agent.close()
 
     def after_fork(self) -> None:
-        """Forget, in a child, the connections of its parent."""
+        """Drop the parent's connections in a forked child."""
         self._lock = threading.RLock()
         for agent in self._ways():
             agent.after_fork()
 
 
 def passes(error: Error) -> bool:
-    """Report whether the reason of a failure may be over soon."""
+    """Report whether an error is transient."""
     return error.code in _AGAIN or (error.code == "unavailable" and error.retry_after > 0)
 
 

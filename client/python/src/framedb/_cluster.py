@@ -13,13 +13,13 @@ from ._redis import Connection, RedisError
 
 T = TypeVar("T")
 
-_PASSING = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS")  # refused, and may be taken soon
+_TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS")  # transient refusals
 _FORBIDDEN = ("WRONGPASS", "NOAUTH", "NOPERM")
 _IDLE = 8
 
 
 class Cluster:
-    """The way to one cluster's master. Connections are kept, and shared by threads."""
+    """A thread-safe pool of connections to one cluster's master."""
 
     def __init__(self, name: str, password: str, retry_for: float) -> None:
         self.name = name
@@ -32,7 +32,7 @@ class Cluster:
         self.run_id = b""
 
     def run(self, do: Callable[[Connection], T], repeatable: bool = True) -> T:
-        """Call `do` with a connection to the master, again after what passes.
+        """Call `do` with a connection to the master, and retry transient errors.
 
         Raises UnavailableError, and OutcomeUnknownError when `do` is not repeatable and its answer was
         lost; refusals have the codes that agents give them.
@@ -44,7 +44,7 @@ class Cluster:
                 connection = self._take()
                 result = do(connection)
             except RedisError as e:
-                if e.code not in _PASSING:
+                if e.code not in _TRANSIENT:
                     if connection:
                         self._give(connection)
                     raise refused(e) from e
@@ -99,7 +99,7 @@ class Cluster:
         found = Connection((host, port), self._password)
         try:
             if found.execute("ROLE")[0] != b"master":
-                raise ConnectionError(f"{host}:{port} is no master any more")
+                raise ConnectionError(f"{host}:{port} is no longer the master")
             run_id = _run_id(found)
             local = self._by_socket(port, run_id)
         except BaseException:
@@ -154,7 +154,7 @@ class Cluster:
             connection.close()
 
     def after_fork(self) -> None:
-        """Forget, in a child, the connections of its parent."""
+        """Drop the parent's connections in a forked child."""
         self._lock = threading.Lock()
         self.close()
 
@@ -167,9 +167,9 @@ def _run_id(connection: Connection) -> bytes:
 
 
 def refused(error: RedisError) -> Error:
-    """Return what a refusal of Redis means to the caller."""
+    """Convert a Redis error to this package's exception."""
     if error.code == "OOM":
         return error_of({"code": "overloaded", "message": f"the cluster's memory is full: {error}"})
     if error.code in _FORBIDDEN:
-        return error_of({"code": "forbidden", "message": f"Redis does not take the password: {error}"})
+        return error_of({"code": "forbidden", "message": f"Redis rejected the password: {error}"})
     return error_of({"code": "internal", "message": str(error)})

@@ -27,21 +27,20 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("framedb")
 
-_LONGEST_WAIT = 10.0  # for frames in one request: so a silent agent is told from a silent camera
+_LONGEST_WAIT = 10.0  # seconds per request; distinguishes a silent agent from a silent camera
 _MOST_FRAMES = 1000
-_PASSING = ("overloaded", "unavailable", "outcome_unknown", "disk_full", "no_leader")
+_TRANSIENT = ("overloaded", "unavailable", "outcome_unknown", "disk_full", "no_leader")
 
 
 class Consumer:
     """Gets the frames of a group, with `for`, `batches` or `take`.
 
-    Asking for frames acknowledges what the former request returned, unless `auto_ack=False`. What
-    was not acknowledged goes to others of the group when the consumer is closed, by `close`, by the end of
-    `with`, or with the program. Each frame is delivered at least once: after a failure one may come again, with
-    the same `id`.
+    Each request acknowledges the frames of the previous one, unless `auto_ack=False`. Unacknowledged frames go to
+    other consumers of the group after `close`, at the end of `with`, or when the program exits. Delivery is at
+    least once: after a failure, a frame may arrive again with the same `id`.
 
-    One thread at a time asks for frames; `Frame.ack` and `Frame.nack` are for any thread. After a fork
-    the child needs a consumer of its own.
+    Only one thread at a time may request frames, but any thread may call `Frame.ack` and `Frame.nack`. After a
+    fork, the child needs its own consumer.
     """
 
     def __init__(
@@ -62,7 +61,7 @@ class Consumer:
         self._held: set[str] = set()  # frames that are not acknowledged
         self._last: list[str] = []  # those that the next request acknowledges
         self.notes: list[str] = []
-        """What may surprise, such as a pattern that matches no source yet."""
+        """Warnings from the agent, such as a pattern that matches no source yet."""
         self._trouble: Error | None = None  # why there is no connection
         self._end_frame = partial(_end, weakref.ref(self))
         register(self)
@@ -73,15 +72,15 @@ class Consumer:
             _log.warning("%s", note)
 
     def __iter__(self) -> Iterator[Frame]:
-        """Yield frame after frame. What ends the loop otherwise gives the last one back."""
+        """Yield frames. Leaving the loop early returns the current frame to the group."""
         for batch in self.batches(1):
             yield batch[0]
 
     def batches(self, n: int, linger: float = 0.0) -> Iterator[list[Frame]]:
         """Yield up to `n` frames at once, of several sources in turn.
 
-        A batch is there as soon as it has `n` frames, or `linger` seconds after the first one. No source
-        is waited for.
+        A batch is complete when it has `n` frames, or `linger` seconds after its first frame. It never waits for
+        a particular source.
         """
         try:
             while True:
@@ -100,14 +99,14 @@ class Consumer:
                 self._request({"nack": last}, time.monotonic() + 1)
 
     def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
-        """Return 1 to `n` frames: those that wait, else the next one; [] when `timeout` seconds are over."""
+        """Return up to `n` waiting frames, or wait for the next one. Return [] after `timeout` seconds."""
         return self._take(n, timeout, 0.0)
 
     def _take(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
         if not 1 <= n <= _MOST_FRAMES:
             raise invalid("n", f"{n} is out of range: give 1 to {_MOST_FRAMES}")
         if (timeout or 0) < 0 or linger < 0:
-            raise invalid("timeout" if linger >= 0 else "linger", "it is negative: give seconds from 0 on")
+            raise invalid("timeout" if linger >= 0 else "linger", "it is negative: give 0 or more seconds")
         until = None if timeout is None else time.monotonic() + timeout
         while True:
             wait = _LONGEST_WAIT if until is None else min(_LONGEST_WAIT, max(0.0, until - time.monotonic()))
@@ -119,9 +118,9 @@ class Consumer:
                 return frames
 
     def _request(self, request: dict[str, Any], until: float | None) -> list[Frame]:
-        """Repeat a request until an agent has answered it; nothing when the time is over.
+        """Retry a request until an agent answers. Return no frames after a timeout.
 
-        It is harmless to repeat: what was acknowledged is not held any more.
+        Retries are safe, because an acknowledged frame is no longer held.
         """
         pauses = Pauses(None)
         while True:
@@ -131,17 +130,17 @@ class Consumer:
             try:
                 return self._note(request, line.ask(request))
             except NoAnswerError as e:
-                _log.info("the consumer lost its agent and looks for another one: %s", e)
+                _log.info("the consumer lost its agent and is reconnecting: %s", e)
                 continue
             except Error as e:
-                if e.code not in _PASSING:
+                if e.code not in _TRANSIENT:
                     raise
                 _log.warning("the consumer gets no frames for now: %s", e)
                 if until is not None and time.monotonic() >= until:
                     return []
                 pauses.wait(e.retry_after)
                 continue
-            except BaseException:  # Ctrl-C: nobody may come back for the frames
+            except BaseException:  # after Ctrl-C, the frames may never be processed
                 self._let_go()
                 raise
 
@@ -157,7 +156,7 @@ class Consumer:
         return frames
 
     def _connect(self, until: float | None) -> Line | None:
-        """Return the connection, or make one; None when the time is over."""
+        """Return the connection, connecting if needed. Return None after a timeout."""
         pauses = Pauses(None)
         while True:
             self._check()
@@ -170,7 +169,7 @@ class Consumer:
                     self._client.leave(e.agent)
                     self._trouble = e
                 except Error as e:
-                    if e.code not in _PASSING:
+                    if e.code not in _TRANSIENT:
                         raise
                     self._trouble = e
             _log.info("the consumer has no agent: %s", self._trouble)
@@ -208,12 +207,12 @@ class Consumer:
             line.close()
 
     def close(self) -> None:
-        """End the consumer. What it did not acknowledge goes to others of its group."""
+        """Close the consumer. Its unacknowledged frames go to other consumers of the group."""
         self._closed = True
         self._let_go()
 
     def after_fork(self) -> None:
-        """Let go, in a child, of the parent's connection: the agent waits for its end."""
+        """Close the child's copy of the connection, so that the agent notices when the parent exits."""
         self._connecting, self._state = threading.Lock(), threading.Lock()
         if self._line:
             self._line.forget()
@@ -247,7 +246,7 @@ class Consumer:
 
 
 def _end(consumer: weakref.ref[Consumer], how: str, frame_id: str) -> None:
-    """Acknowledge a frame, or give it back. A frame that somebody keeps does not keep its consumer."""
+    """Acknowledge or reject a frame. A frame does not keep its consumer alive."""
     it = consumer()
     if it is None:
         raise UnavailableError("the frame's consumer is gone", remedy="keep the consumer for as long as its frames")
@@ -255,7 +254,7 @@ def _end(consumer: weakref.ref[Consumer], how: str, frame_id: str) -> None:
 
 
 def _stay(consumer: weakref.ref[Consumer], line: Line) -> None:
-    """Connect again when a connection breaks, also while nothing is asked for: the frames would go to others."""
+    """Reconnect after a broken connection, even between requests, so that the consumer keeps its frames."""
     line.wait_broken()
     line.release()
     pauses = Pauses(None)

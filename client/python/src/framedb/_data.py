@@ -1,4 +1,4 @@
-"""Frames in Redis: where sources write to, and how data get there and back, directly or by an agent."""
+"""The data path: routes of sources, and reads and writes of frames, directly or through an agent."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from ._share import Sharer
 
 _log = logging.getLogger("framedb")
 
-_ROUTE_AGE = 1.0  # seconds for which it is known where a source writes to
+_ROUTE_AGE = 1.0  # seconds for which routes are cached
 _ROUTE_WAIT = 0.5  # seconds after which the last known routes are used, if no agent answers
 _NO_MEMORY_FOR = 5.0  # the agent is not asked again after a failure
 _SIZES_AGE = 3600.0
@@ -35,7 +35,7 @@ _GROUP_LIBRARY = "framedb_groups_"
 
 
 class Route:
-    """One mapping of a source with the way to its cluster."""
+    """One mapping of a source, with its cluster's connections."""
 
     def __init__(self, told: Mapping[str, Any], cluster: Cluster) -> None:
         self.tag = str(told["node_tag"])
@@ -47,7 +47,7 @@ class Route:
 
 
 class Data:
-    """The data path: routes, clusters and the password, as one FrameDB needs them."""
+    """The routes, cluster connections and password of one `FrameDB`."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -189,7 +189,7 @@ class Data:
                 raise invalid("images", f"node tag {route.tag} wants the size {missing[0]}, which is not given")
             if told[2] and not route.groups:
                 raise ConflictError(
-                    f"source {source} has no consumer groups, so that nobody would see meta",
+                    f"source {source} has no consumer groups, so meta would never be delivered",
                     field="meta",
                     remedy=f"framedb source metadata {source} --groups",
                 )
@@ -221,7 +221,7 @@ class Data:
         announce: list[Argument] = [frame, when, ",".join(sizes), f"{format} {meta}"]
         learn = self._learn(route.cluster.name, source, sizes)
 
-        # Looked up before, so that a failure there is not taken for one of the write.
+        # Look this up first, so that its failure is not mistaken for a failed write.
         function = route.cluster.run(partial(self._announcer, route.cluster)) if route.groups else ""
 
         def write(connection: Connection) -> int:
@@ -230,7 +230,7 @@ class Data:
                 return 0
             call: list[Argument] = ["FCALL", function, 0, *announce]
             replies = connection.pipeline([["MULTI"], store, call, ["PEXPIRETIME", store[1]], ["EXEC"], *learn])[:5]
-            _raise_refusal(replies)  # of the command at fault, not of EXEC, which comes behind it
+            _raise_refusal(replies)  # the failed command's error rather than EXEC's
             stored, announced, mark = replies[-1]
             _raise_refusal([stored])
             if isinstance(announced, RedisError):  # the function is gone: the cluster came back empty
@@ -250,7 +250,7 @@ class Data:
             self.route(source).cluster.run(lambda c: c.execute(*command), repeatable=False)
 
     def _learn(self, cluster: str, source: str, sizes: Mapping[str, Any]) -> list[list[Argument]]:
-        """Return the commands by which Redis knows which data belong to a count."""
+        """Return the commands that record which sizes belong to a reference count."""
         now, key = time.monotonic(), f"framedb:sizes:{source}"
         new = [s for s in sizes if now - self._known_sizes.get((cluster + key, s), -_SIZES_AGE) >= _SIZES_AGE]
         if not new:
@@ -259,10 +259,10 @@ class Data:
         return [["SADD", key, *new], ["EXPIRE", key, 7 * 24 * 3600]]
 
     def _announcer(self, cluster: Cluster, connection: Connection) -> str:
-        """Return the name of the function that tells the groups of a frame, "" if the server has none.
+        """Return the name of the Redis function that announces frames, or "" if it is not loaded.
 
-        The agent loads it, in its own version, when it is asked for the groups. A frame that nobody
-        announces is announced by the agent that owns the cluster, without time and meta.
+        An agent loads its version of the function when it is asked for the groups. The cluster's owner announces
+        any frame that its writer did not, but without time and meta.
         """
         for may_load in (True, False):
             if name := cluster.functions.get(cluster.run_id):
@@ -280,8 +280,8 @@ class Data:
             return self._put_described(source, next(iter(sizes.items())), told)
         if any(told):
             raise PermissionDeniedError(
-                "with time, format or meta a frame in several sizes needs Redis' password, which the agent keeps",
-                remedy="name a file with it in FRAMEDB_PASSWORD_FILE, or give one size",
+                "a frame with several sizes and time, format or meta needs the Redis password",
+                remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, or give one size",
             )
         parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
         head = json.dumps({"id": secrets.token_hex(16), "sizes": parts}).encode()
@@ -296,10 +296,10 @@ class Data:
                 raise error_of(failure)
             if result.get("frame"):
                 return str(result["frame"])
-        raise error_of({"code": "outcome_unknown", "message": "the agent did not say what became of the frame"})
+        raise error_of({"code": "outcome_unknown", "message": "the agent returned no result for the frame"})
 
     def _put_described(self, source: str, one: tuple[str, bytes | memoryview], told: tuple[int, str, str]) -> str:
-        """Store a frame in one size by the agent, with what its consumers are told."""
+        """Store a frame with one size through the agent, including its time, format and meta."""
         frame, (size, data), (when, format, meta) = self.next_frame(source), one, told
         at = datetime.fromtimestamp(when / 1000, timezone.utc).isoformat() if when else ""
         headers = {"Content-Type": "application/octet-stream", **({"X-Framedb-Frame-Meta": meta} if meta else {})}
@@ -311,7 +311,7 @@ class Data:
         return frame
 
     def get(self, source: str, keys: list[str], fresh: bool = True) -> list[bytes | memoryview | None]:
-        """Return the values of keys where the source writes to on this node; None for what is not there.
+        """Return the values of keys in the source's cluster for this node, with None for missing keys.
 
         Without `fresh` they may be 0.6 s old: that is for keys which are written once.
         """
@@ -368,13 +368,13 @@ class Data:
             return None
 
     def close(self) -> None:
-        """Close all connections to Redis. That for shared memory lasts as long as a view that came by it."""
+        """Close all Redis connections. The shared memory connection stays open while its views exist."""
         self._memory, self._sharer = None, Sharer()
         for cluster in self._clusters.values():
             cluster.close()
 
     def after_fork(self) -> None:
-        """Forget, in a child, the connections of its parent, and number frames anew."""
+        """Drop the parent's connections in a forked child, and number frames anew."""
         self._lock = threading.Lock()
         self._prefix, self._sharer = "", Sharer()
         if self._memory:
@@ -391,28 +391,28 @@ def _raise_refusal(replies: Sequence[Any]) -> None:
 
 
 def announcement(when: float | datetime | None, format: str, meta: Any) -> tuple[int, str, str]:
-    """Return time in milliseconds, format and meta as the groups are told of them; 0 and "" for none."""
+    """Return the time in milliseconds, format and meta of an announcement, with 0 and "" for none."""
     if isinstance(when, datetime):
         when = when.timestamp()
     if when is not None and not 0 <= when < 1e11:
         raise invalid("time", f"{when} is out of range: give seconds since 1970, or a datetime")
     if any(not "!" <= c <= "~" for c in format):
-        raise invalid("format", f"{format!r} is no format: give one of ffmpeg's names, such as bgr24")
+        raise invalid("format", f"{format!r} is not a format: give one of ffmpeg's names, such as bgr24")
     return round((when or 0) * 1000), format, meta_text(meta)
 
 
 def encoded(images: Any, format: str) -> tuple[dict[str, bytes | memoryview], str]:
-    """Return the data of each size, and the format that Redis is to be told: where the data do not tell it."""
+    """Return the data of each size, and their format if it cannot be detected from the data."""
     given = images if isinstance(images, Mapping) else {"": images}
     if not given:
-        raise invalid("images", "there is none: give at least one size")
+        raise invalid("images", "it is empty: give at least one size")
     sizes: dict[str, bytes | memoryview] = {}
     raw = ""
     for size, picture in given.items():
         data, width, height = encode("images" if not size else f"images[{size!r}]", picture, format)
         name = size or (f"{width}x{height}" if width else "")
         if not name:
-            raise invalid("images", 'the data do not tell their size: give {"<width>x<height>": data}')
+            raise invalid("images", 'cannot detect the size: give {"<width>x<height>": data}')
         is_array = not isinstance(picture, (bytes, bytearray, memoryview))
         if is_array and name != f"{width}x{height}":
             raise invalid(f"images[{size!r}]", f"the array has {width}x{height}: resize it, or name that size")

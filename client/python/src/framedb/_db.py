@@ -23,7 +23,7 @@ class StoredFrame:
 
     key: str
     count: int
-    """How many uses are left; -1 if the frame has no count."""
+    """The reference count, or -1 if the frame has none."""
     sizes: dict[str, int]
     """The bytes of each size."""
 
@@ -50,7 +50,7 @@ class Cluster:
 
 
 class FrameDB:
-    """The way to FrameDB; `framedb.connect` makes one. Threads may share it."""
+    """A thread-safe client of a deployment, returned by `framedb.connect`."""
 
     def __init__(self, settings: Settings) -> None:
         self._client = Client(settings)
@@ -70,7 +70,7 @@ class FrameDB:
 
         `images` is a picture, or one for each size: `{"608x608": image}`. Arrays (uint8, BGR as in
         OpenCV) and Pillow images are stored as JPEG, or as `format` says: "png" or "bgr24". Bytes are
-        stored unchanged; `format` then names one that they do not tell by themselves.
+        stored unchanged; `format` then names their format if it cannot be detected.
 
         `time` is when the frame was taken, in seconds since 1970 or as a datetime. `meta` is data of your
         own for the consumers, up to 4 KiB of JSON.
@@ -108,7 +108,7 @@ class FrameDB:
             yield StoredFrame(told["frame"], told["count"], told.get("sizes") or {})
 
     def ack(self, key: str, uses: int = 1) -> int:
-        """Count a frame down, for a program that reads by key; return what is left. At 0 the frame goes.
+        """Decrement the reference count of a frame that was read by key, and return it. At 0 the frame is deleted.
 
         Frames of a consumer are acknowledged by the consumer instead.
         """
@@ -137,7 +137,7 @@ class FrameDB:
         a group of its own.
 
         `keep_last` is how many frames of a source may wait for the group; 1 always gives the newest. `last`
-        lets a new group begin with so many frames that were written before. `size` is the one that is read,
+        lets a new group start with this many frames that were written before. `size` is the one that is read,
         else the largest. `spread` lets several consumers have frames of one source at the same time, out of order.
         `auto_ack=False` leaves acknowledging to `Frame.ack`. A consumer that does not acknowledge a frame
         within `ack_within` seconds loses its frames and sources to others, until it asks again. `tag` chooses
@@ -172,11 +172,11 @@ class FrameDB:
             raise
 
     def objects(self, framedb_id: str) -> Objects:
-        """Return the objects of a FrameDB: a persistent one, or a cluster by its name."""
+        """Return the objects of a persistent instance or of a cluster."""
         return Objects(self._client, framedb_id)
 
     def sources(self, prefix: str = "") -> Iterator[Mapping]:
-        """Yield where sources write to, in order of their names."""
+        """Yield the mappings, sorted by source."""
         after = ""
         while page := self._client.ask("GET", path("sources"), query={"prefix": prefix, "after": after}).json():
             for told in page:
@@ -196,9 +196,9 @@ class FrameDB:
     ) -> Mapping:
         """Make a source write to a cluster: the one given, or the least loaded one on the node tag.
 
-        With `groups` consumers get its frames. `ref_count` is how many programs read by key and count each
-        frame down by `ack`. `sizes` are those that are stored there; default: all that are put.
-        `history` is how many of the newest frames are kept for `consume(last=...)`.
+        `groups` enables consumer groups. `ref_count` is the number of programs that read by key and call `ack`.
+        `sizes` limits the sizes that are stored; the default is all. `history` is the number of newest frames
+        kept for `consume(last=...)`.
         """
         if not node_tag:
             node_tag = self.cluster(cluster).node_tag if cluster else self._own_tag()
@@ -213,7 +213,7 @@ class FrameDB:
         return _mapping(self._client.ask("POST", path("sources", source, "mappings"), json_body=body).json())
 
     def unmap(self, source: str, node_tag: str = "") -> None:
-        """End a source's writing, on one node tag or on all."""
+        """Remove a source's mapping for one node tag, or all its mappings."""
         for route in self._client.ask("GET", path("sources", source)).json()["routes"]:
             if node_tag in ("", route["node_tag"]):
                 self._client.ask("DELETE", path("sources", source, "mappings", route["node_tag"]))
@@ -237,7 +237,7 @@ class FrameDB:
         return _cluster(self._client.ask("GET", path("clusters", name)).json())
 
     def create_cluster(self, name: str, *, node_tag: str = "", replicas: int = 1, wait: float = 120.0) -> Cluster:
-        """Create a cluster of so many Redis servers, and wait until it is ready."""
+        """Create a cluster with `replicas` members, and wait until it is ready."""
         spec = {
             "name": name,
             "node_tag": node_tag or self._own_tag(),
@@ -252,11 +252,11 @@ class FrameDB:
         self._client.ask("DELETE", path("clusters", name), query={"wait": f"{round(wait * 1000)}ms"}, wait=wait)
 
     def groups(self) -> list[dict[str, Any]]:
-        """Return the consumer groups, what waits for them, and who consumes, as `GET /v1/groups` has them."""
+        """Return the groups with their backlogs and consumers, as `GET /v1/groups` does."""
         return list(self._client.ask("GET", path("groups")).json()["groups"])
 
     def status(self) -> dict[str, Any]:
-        """Return what `GET /v1/status` tells of the whole deployment."""
+        """Return the deployment's status, as `GET /v1/status` does."""
         return dict(self._client.ask("GET", path("status")).json())
 
     def close(self) -> None:
@@ -290,14 +290,16 @@ def connect(
     timeout: float = 30.0,
     retry_for: float = 10.0,
 ) -> FrameDB:
-    """Return the way to FrameDB. Without arguments it finds the agent of this machine.
+    """Return a client. Without arguments it finds the local agent.
 
-    `addr` is http://host:port or unix:///path, or several of them; any agent answers for all of FrameDB. Default:
-    FRAMEDB_ADDR, else the first that answers among the unix sockets FRAMEDB_SOCKET, /run/framedb/agent.sock
-    and /var/lib/framedb/agent.sock, and http://127.0.0.1:5000. `ca_file` (FRAMEDB_CACERT) has the authority of
-    agents that speak TLS, `token_file` (FRAMEDB_TOKEN_FILE) an API token. `password` is Redis'; default: the
-    file FRAMEDB_PASSWORD_FILE, else the agent is asked. `timeout` bounds one attempt, `retry_for` is how long
-    after its first failure a call is tried again, both in seconds.
+    `addr` is one or more addresses, http://host:port or unix:///path. Any agent serves the whole deployment. The
+    default is FRAMEDB_ADDR, or else the first that answers of FRAMEDB_SOCKET, /run/framedb/agent.sock,
+    /var/lib/framedb/agent.sock and http://127.0.0.1:5000.
+
+    `ca_file` (FRAMEDB_CACERT) holds the agents' CA, and `token_file` (FRAMEDB_TOKEN_FILE) an API token.
+    `password` is the Redis password; by default it comes from FRAMEDB_PASSWORD_FILE or from the agent.
+
+    `timeout` limits one attempt, and `retry_for` the retries after the first failure. Both are in seconds.
     """
     return FrameDB(
         Settings.make(

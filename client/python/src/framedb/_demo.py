@@ -1,4 +1,4 @@
-"""FrameDB's main job, once: a writer, two consumer groups of two programs each, one of which is killed."""
+"""A demo with a writer and two groups of two consumers, one of which is killed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from ._errors import ConflictError, Error, NotFoundError
 
 _GROUPS = ("python-detector", "python-recorder")
 _SIZE = 608
-_KEEP = 10_000  # frames may wait: none is to be dropped
+_KEEP = 10_000  # large enough that no frame is dropped
 _PATIENCE = 30.0
 
 
@@ -47,7 +47,7 @@ def picture(seed: int) -> bytes:
 
 
 def consume(source: str, group: str) -> None:
-    """Tell of each frame of the group on stdout, until stdin ends."""
+    """Print a line for each frame of the group, until stdin closes."""
     with connect().consume(source, group=group, keep_last=_KEEP) as frames:
         threading.Thread(target=_end_with_stdin, args=(frames,), daemon=True).start()
         _tell({"ready": True})
@@ -91,11 +91,11 @@ class Program:
             tally.sums[event["key"]] = event["sum"]
 
     def kill(self) -> None:
-        """End the program without a word."""
+        """Kill the process."""
         self._process.kill()
 
     def end(self) -> None:
-        """End the program in order."""
+        """Stop the process gracefully."""
         with self._process:
             assert self._process.stdin
             self._process.stdin.close()
@@ -104,7 +104,7 @@ class Program:
 
 @contextmanager
 def _stage(db: FrameDB, source: str) -> Iterator[None]:
-    """Make a cluster, if there is none, and the source; take away what was made."""
+    """Map the source, creating a cluster if there is none, and undo both afterwards."""
     made = None
     if not db.clusters():
         made = db.create_cluster("demo-python").name
@@ -112,7 +112,7 @@ def _stage(db: FrameDB, source: str) -> Iterator[None]:
         try:
             db.map(source)
         except ConflictError as e:
-            e.remedy = f"give another --source, or end its use by framedb source unmap {source}"
+            e.remedy = f"give another --source, or run framedb source unmap {source}"
             raise
         try:
             yield
@@ -124,7 +124,7 @@ def _stage(db: FrameDB, source: str) -> Iterator[None]:
 
 
 def run(source: str, frames: int, fps: float) -> bool:
-    """Do the main job and print what came of it; return whether no frame was lost, changed or left over."""
+    """Run the demo and print the results. Return True if no frame was lost, changed or left over."""
     pictures = [picture(n) for n in range(8)]
     written: dict[str, str] = {}
     tallies: dict[str, Tally] = defaultdict(Tally)
@@ -151,7 +151,7 @@ def run(source: str, frames: int, fps: float) -> bool:
 
 
 def _left_over(db: FrameDB, source: str) -> int:
-    """Count the frames that are still in memory, without the newest, which is kept for late comers."""
+    """Count the frames still in memory, except the newest, which is kept as history."""
     until = time.monotonic() + _PATIENCE
     while True:
         try:

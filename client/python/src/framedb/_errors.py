@@ -7,16 +7,15 @@ from typing import Any
 _REMEDIES = {
     "unauthorized": "name a file with an API token in FRAMEDB_TOKEN_FILE",
     "forbidden": "use a token with a higher role, or run as the agent's user on its node",
-    "no_leader": "look at `framedb status`: most agents that vote must be up",
+    "no_leader": "look at `framedb status`: a majority of the voters must be up",
 }
 
 
 class Error(Exception):
     """A call that failed.
 
-    `code` is the stable word for the reason, such as "not_found"; docs and agents use the same ones.
-    `field` names the argument at fault, or is empty. `remedy` says what to do about it, where the
-    message does not say it by itself.
+    `code` is the agent's stable error code, such as "not_found". `field` names the argument at fault, or is
+    empty. `remedy` says what to do, if the message does not.
     """
 
     code = "internal"
@@ -55,7 +54,7 @@ class NotFoundError(Error, LookupError):
 
 
 class ConflictError(Error):
-    """It exists in a state that forbids this, or exists already."""
+    """The resource already exists, or its state does not allow the call."""
 
     code = "conflict"
 
@@ -73,7 +72,7 @@ class TooLargeError(Error):
 
 
 class UnavailableError(Error):
-    """No agent, or not the database behind it, answers. Nothing was changed."""
+    """The agents or the database are unavailable. Nothing was changed."""
 
     code = "unavailable"
 

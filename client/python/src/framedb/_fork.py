@@ -11,14 +11,14 @@ class Forkable(Protocol):
     """An object with connections."""
 
     def after_fork(self) -> None:
-        """Close, in the child, what belongs to the parent, without a word to the other side."""
+        """Close the child's copies of the parent's connections, without sending anything."""
 
 
 _all: weakref.WeakSet[Forkable] = weakref.WeakSet()
 
 
 def register(thing: Forkable) -> None:
-    """Have `after_fork` be called in each child process."""
+    """Arrange for `after_fork` to be called in each child process."""
     _all.add(thing)
 
 

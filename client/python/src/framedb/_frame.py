@@ -1,4 +1,4 @@
-"""What programs hold in their hands: a frame in one size."""
+"""The frame objects that programs receive."""
 
 from __future__ import annotations
 
@@ -20,19 +20,18 @@ _KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(
 
 
 def split_key(key: str) -> tuple[str, str, str]:
-    """Return frame, source and size of a key: <source>?<updates>?<restarts>__<n>, and __<size> behind it."""
+    """Return the frame, source and size of a key: <source>?<updates>?<restarts>__<n>[__<size>]."""
     match = _KEY.fullmatch(key)
     if not match:
-        raise invalid("key", f"{key!r} is no key of a frame: give what put() returned, or frame.key")
+        raise invalid("key", f"{key!r} is not a frame key: give what put() returned, or frame.key")
     return match["frame"], match["source"], match["size"] or ""
 
 
 class FrameData:
     """The data of a frame in one size.
 
-    `data` is a read-only view of the bytes as they were stored. `format` is one of ffmpeg's names,
-    such as "jpeg" or "bgr24", and empty if it is unknown; `width` and `height` are 0 then, unless
-    the size's name tells.
+    `data` is a read-only view of the stored bytes. `format` is an ffmpeg name such as "jpeg" or "bgr24", or empty
+    if unknown. `width` and `height` are 0 if neither the data nor the size's name gives them.
     """
 
     def __init__(self, key: str, data: memoryview, format: str = "", width: int = 0, height: int = 0) -> None:
@@ -48,14 +47,14 @@ class FrameData:
     def numpy(self, copy: bool = True) -> NDArray[np.uint8]:
         """Return the picture as an array: height x width x 3, BGR as in OpenCV.
 
-        The array is the caller's own. With `copy=False` one of raw pixels (bgr24) is a read-only view
-        of the frame, which stays right as long as it, or any array made from it, is alive.
+        The array is a writable copy. With `copy=False`, raw pixels (bgr24) yield a read-only view instead. It
+        stays valid as long as it, or any array derived from it, is referenced.
         """
         picture: NDArray[np.uint8] = decode(self.data, self.format, self.width, self.height, copy)
         return picture
 
     def __getstate__(self) -> dict[str, Any]:
-        """Return what goes to another process, or into a file: the data are copied."""
+        """Return the state for pickling, with a copy of the data."""
         return {**self.__dict__, "data": bytes(self.data)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -78,7 +77,7 @@ class Frame(FrameData):
     """A frame that a consumer was given."""
 
     id: str
-    """The same at each delivery, never used again, fit for a file's name."""
+    """Unique, the same on every delivery, and safe as a file name."""
     time: float
     """When the frame was taken, in seconds since 1970, as its writer says; else when it was stored."""
     meta: Any
@@ -101,7 +100,7 @@ class Frame(FrameData):
         self._end = end
 
     def __getstate__(self) -> dict[str, Any]:
-        """Return what goes to another process, which cannot acknowledge the frame."""
+        """Return the state for pickling. The copy cannot be acknowledged."""
         return {**super().__getstate__(), "_end": _elsewhere}
 
     @property
@@ -110,11 +109,11 @@ class Frame(FrameData):
         return clock.time() - self.time
 
     def ack(self) -> None:
-        """Say that the group is done with the frame. It is for `auto_ack=False`."""
+        """Acknowledge the frame. Use this with `auto_ack=False`."""
         self._end("ack", self.id)
 
     def nack(self) -> None:
-        """Give the frame back: a consumer of the group gets it again, at most three times in all."""
+        """Return the frame to the group. It is delivered at most three times in total."""
         self._end("nack", self.id)
 
 
@@ -123,7 +122,7 @@ def _elsewhere(how: str, frame_id: str) -> None:
 
 
 def seconds(text: str) -> float:
-    """Read a time in RFC 3339, of which Python 3.10 does not know all forms."""
+    """Parse an RFC 3339 time, including the forms that Python 3.10 rejects."""
     match = re.fullmatch(r"(\S+?)(\.\d+)?(Z|[-+]\d\d:\d\d)", text)
     if not match:
         raise ValueError(f"{text!r} is no time")

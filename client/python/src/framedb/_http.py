@@ -1,4 +1,4 @@
-"""One agent over HTTP: connections that are kept, and answers with the agent's errors."""
+"""HTTP requests to one agent, with connection reuse and error decoding."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Answer:
 
 
 class _Connection(http.client.HTTPConnection):
-    """Knows no Agent: with a cycle of references the garbage collector would have to close it."""
+    """An HTTP connection. It has no reference to its Agent, because a cycle would delay closing it."""
 
     def __init__(self, address: Address, ca_file: str, timeout: float) -> None:
         super().__init__("agent" if address.socket else address.host, address.port or 80)
@@ -86,11 +86,11 @@ def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
 
 
 class Agent:
-    """One way to an agent."""
+    """One address of an agent, with its idle connections."""
 
     def __init__(self, address: Address, settings: Settings, deployment: str = "") -> None:
         self.address = address
-        self.deployment = deployment  # of an agent that another one named; "" if the user did
+        self.deployment = deployment  # expected at a discovered address; "" for one from the user
         self.failed_at = 0.0
         self._settings = settings
         self.token = read_token(settings.token_file)
@@ -154,7 +154,7 @@ class Agent:
         raise self.refusal(response.status, response.headers, failure)
 
     def refusal(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> Exception:
-        """Return the error that a failed response tells of."""
+        """Return the error in a failed response."""
         try:
             failure = json.loads(body)
             ours = isinstance(failure, dict) and bool(failure.get("code"))
@@ -230,6 +230,6 @@ class Agent:
             self.close()
 
     def after_fork(self) -> None:
-        """Forget, in a child, the connections of its parent."""
+        """Drop the parent's connections in a forked child."""
         self._lock = threading.Lock()
         self.close()

@@ -11,11 +11,11 @@ from ._errors import Error, invalid
 _SIZE = re.compile(r"(\d{1,5})x(\d{1,5})")
 _RAW_CHANNELS = {"bgr24": 3, "rgb24": 3, "gray": 1, "bgra": 4, "rgba": 4}  # ffmpeg's names
 _YUV = {"nv12": "COLOR_YUV2BGR_NV12", "nv21": "COLOR_YUV2BGR_NV21", "yuv420p": "COLOR_YUV2BGR_I420"}
-_JPEG_NO_SIZE = (0xC4, 0xC8, 0xCC)  # markers among those of frame headers that are something else
+_JPEG_NO_SIZE = (0xC4, 0xC8, 0xCC)  # in the range of SOF markers, but not frame headers
 
 
 def optional(*names: str) -> Any:
-    """Import the first module that is installed. Raises Error with what to install."""
+    """Import the first installed module, or raise an Error that says what to install."""
     for name in names:
         try:
             return importlib.import_module(name)
@@ -67,7 +67,7 @@ def decode(data: memoryview, format: str, width: int, height: int, copy: bool) -
     picture = codec.imdecode(flat, codec.IMREAD_COLOR) if is_cv2 else _with_pillow(codec, data)
     if picture is None:
         raise Error(
-            f"the frame is no picture that can be decoded (format {format or 'unknown'}, {len(flat)} bytes)",
+            f"cannot decode the frame as a picture (format {format or 'unknown'}, {len(flat)} bytes)",
             code="invalid_argument",
             remedy="use frame.data, or have the writer give its format",
         )
@@ -116,7 +116,7 @@ def encode(field: str, picture: Any, format: str) -> tuple[bytes | memoryview, i
     if array.dtype != np.uint8 or array.ndim not in (2, 3) or (array.ndim == 3 and array.shape[2] != 3):
         raise invalid(
             field,
-            f"an array of {array.dtype} with shape {array.shape} is no picture: "
+            f"an array of {array.dtype} with shape {array.shape} is not a picture: "
             "give bytes, or uint8 of height x width x 3 (BGR) or height x width",
         )
     height, width = array.shape[:2]
@@ -124,7 +124,7 @@ def encode(field: str, picture: Any, format: str) -> tuple[bytes | memoryview, i
         array = array if array.ndim == 3 else np.repeat(array[:, :, None], 3, axis=2)
         return memoryview(array).cast("B"), width, height
     if format not in ("jpeg", "png"):
-        raise invalid("format", f'{format!r} is not made of arrays: give "jpeg", "png" or "bgr24", or bytes')
+        raise invalid("format", f'cannot encode an array as {format!r}: give "jpeg", "png" or "bgr24", or bytes')
     return _compress(array, format), width, height
 
 
@@ -133,7 +133,7 @@ def _compress(array: Any, format: str) -> bytes:
     if codec.__name__ == "cv2":
         done, data = codec.imencode("." + format, array)
         if not done:
-            raise Error(f"OpenCV cannot make {format} of it")
+            raise Error(f"OpenCV cannot encode the array as {format}")
         return data.tobytes()  # type: ignore[no-any-return]
     import io
 

@@ -1,4 +1,4 @@
-"""The connection of a consumer to its agent: requests and answers in JSON lines, frames behind them."""
+"""A consumer's connection to its agent: JSON lines, with frame data after each response."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class Line:
         try:
             self._memory = Memory(self.agent.address.socket, self.agent.token, _SPARE)
         except OSError as e:
-            _log.debug("the agent sends frames, and does not share them: %s", e)
+            _log.debug("shared memory is unavailable, so frames are copied: %s", e)
 
     def _upgrade(self) -> None:
         self.agent.has_new_token()
@@ -90,10 +90,10 @@ class Line:
         return cast("dict[str, Any]", json.loads(line))
 
     def ask(self, request: dict[str, Any]) -> list[tuple[dict[str, Any], memoryview]]:
-        """Send a request and return its frames, each as it is described and its data.
+        """Send a request, and return the description and data of each frame.
 
-        Raises Error for a refusal, and NoAnswerError when the connection breaks. After whatever else ends the
-        wait, such as Ctrl-C, the caller must close the connection: a part of the answer may have been read.
+        Raises Error for a refusal, and NoAnswerError if the connection breaks. After any other exception, such as
+        Ctrl-C, the response may be partly read, so the caller must close the connection.
         """
         try:
             with self._writing:
@@ -118,7 +118,7 @@ class Line:
         return frames
 
     def _frames(self, told: list[dict[str, Any]]) -> list[tuple[dict[str, Any], memoryview]]:
-        """Read the data behind the answer, and find those in shared memory."""
+        """Read the frame data that follows the response, or locate it in shared memory."""
         data = {t["key"]: self._data(t) for t in told if "memory" not in t}
         if self._memory and len(data) < len(told):
             data |= self._memory.frames([t for t in told if "memory" in t], self._master_of)
@@ -127,20 +127,20 @@ class Line:
     def _data(self, told: dict[str, Any]) -> memoryview:
         length = told["length"]
         if not 0 <= length <= _MOST:
-            raise ConnectionError(f"a frame of {length} bytes")
+            raise ConnectionError(f"invalid frame length {length}")
         return read_exactly(self._in, length)
 
     def wait_broken(self) -> None:
-        """Wait until the connection has ended. Meanwhile the agent hears of views that have."""
+        """Wait until the connection closes. Meanwhile, report released views to the agent."""
         poll = select.poll()
-        poll.register(self._socket, getattr(select, "POLLRDHUP", 0))  # elsewhere than on Linux POLLHUP says so
+        poll.register(self._socket, getattr(select, "POLLRDHUP", 0))  # other systems report POLLHUP
         while not poll.poll(TIDY * 1000 if self._memory else None):
             if self._memory:
                 with contextlib.suppress(OSError):  # the next frame finds out
                     self._memory.tidy()
 
     def close(self) -> None:
-        """End the connection. The agent hands to others what was not acknowledged."""
+        """Close the connection. The agent redelivers the unacknowledged frames."""
         with self._turn:
             self.broken = True
             self._turn.notify_all()
@@ -148,7 +148,7 @@ class Line:
             self._socket.shutdown(socket.SHUT_RDWR)  # ends what threads read and wait for
 
     def release(self) -> None:
-        """Give the descriptor back. It is for the thread that waits for the end, which needs it until then."""
+        """Close the descriptor. The thread in `wait_broken` calls this, because it uses the descriptor last."""
         self.close()
         self._in.close()
         self._socket.close()

@@ -30,13 +30,13 @@ _MAX_RELEASED = 1024
 _DESCRIPTORS = 253
 _WITHIN = 1.0  # seconds for an answer, where the caller can read from Redis instead
 _IN_MEMORY, _MISSING = 1, 2  # statuses of a key
-_FRESH = 1  # flag of a request: not as the agent read it up to 0.6 s ago
+_FRESH = 1  # request flag: bypass the agent's cache, which may be 0.6 s old
 _COPY_BELOW = 256 << 10  # bytes
-TIDY = 0.5  # seconds after which the agent hears of views that have ended, when nothing else is asked
+TIDY = 0.5  # seconds until an idle connection reports released views
 
 
 class Place(NamedTuple):
-    """Where a frame lies."""
+    """The location of a frame in shared memory."""
 
     segment: int
     offset: int
@@ -44,7 +44,7 @@ class Place(NamedTuple):
 
 
 class Master(NamedTuple):
-    """The server that has a frame: the agent gives none of another one."""
+    """The Redis server that has a frame. The agent returns no frames from another server."""
 
     cluster: str
     host: str
@@ -52,7 +52,7 @@ class Master(NamedTuple):
 
 
 def dial(agent_socket: str, token: str, number: int, within: float) -> socket.socket:
-    """Connect as the reader with this number. Raises OSError when the agent gives no shared memory."""
+    """Connect as the reader with this number. Raises OSError when shared memory is unavailable."""
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         connection.settimeout(within)
@@ -60,10 +60,10 @@ def dial(agent_socket: str, token: str, number: int, within: float) -> socket.so
         connection.send(struct.pack("<BHQ", 1, _VERSION, number) + text(token))
         welcome = connection.recv(_MAX_PACKET)
         if not welcome or welcome[0] != 2:
-            raise ConnectionError("the agent gives no shared memory")
+            raise ConnectionError("shared memory is unavailable")
         (length,) = struct.unpack_from("<H", welcome, 3)
         if length:
-            raise ConnectionError(f"the agent gives no shared memory: {welcome[5:].decode(errors='replace')}")
+            raise ConnectionError(f"shared memory is unavailable: {welcome[5:].decode(errors='replace')}")
     except BaseException:
         connection.close()
         raise
@@ -71,10 +71,10 @@ def dial(agent_socket: str, token: str, number: int, within: float) -> socket.so
 
 
 class Memory:
-    """A connection for shared memory. It lasts as long as a view that came by it."""
+    """A connection for shared memory. It stays open while any of its views exists."""
 
     def __init__(self, agent_socket: str, token: str, within: float = _WITHIN) -> None:
-        """Connect. Raises OSError when the agent gives no shared memory."""
+        """Connect. Raises OSError when shared memory is unavailable."""
         self.number = secrets.randbits(63) + 1
         self._lock = threading.Lock()
         self._segments: dict[int, mmap.mmap] = {}
@@ -85,7 +85,7 @@ class Memory:
     def frames(
         self, told: Iterable[dict[str, Any]], master_of: Callable[[str], Master | None]
     ) -> dict[str, memoryview]:
-        """Return the data, by key, of frames that a consumer was told of and has not acknowledged."""
+        """Return the data of a consumer's unacknowledged frames, by key."""
         places: dict[str, Place] = {}
         large: dict[Master, list[str]] = {}
         for frame in told:
@@ -100,7 +100,7 @@ class Memory:
         return {k: views[k] if k in views else memoryview(bytes(self._at(place))) for k, place in places.items()}
 
     def _pin(self, master: Master, keys: list[str], places: dict[str, Place]) -> dict[str, memoryview]:
-        """Return views that stay right until they and all made from them are gone, of frames that can be pinned."""
+        """Pin frames where possible. Each returned view stays valid while it or a derived view exists."""
         views = {}
         for key, (status, pin, place) in zip(keys, self._ask(keys, master, []), strict=True):
             if status == _IN_MEMORY:
@@ -113,7 +113,7 @@ class Memory:
         """Return the values of keys, None for those that Redis does not have now.
 
         Without `fresh` a value may be up to 0.6 s old, which does not matter for keys that are written once.
-        A key is missing in the answer if the agent cannot give it. Views stay right as those of `frames`.
+        A key is missing in the answer if the agent cannot give it. Views stay valid as in `frames`.
         """
         views: dict[str, memoryview | None] = {}
         for start in range(0, len(keys), MAX_KEYS):
@@ -133,7 +133,7 @@ class Memory:
         start, end = place.offset, place.offset + place.length
         memory = self._segments[place.segment]
         if not 0 <= start <= end <= len(memory):
-            raise ConnectionError(f"a frame at {start} to {end} of {len(memory)} bytes")
+            raise ConnectionError(f"frame at {start} to {end} is outside its segment of {len(memory)} bytes")
         return memoryview(memory)[start:end]
 
     def _ask(
@@ -142,8 +142,8 @@ class Memory:
         """Send a request, and return status, pin and place of each key."""
         with self._lock:
             if self._failed:
-                raise ConnectionError("the agent gives no shared memory any more")
-            self._failed = True  # until the answer was read; the connection stays, for the agent drops pins with it
+                raise ConnectionError("shared memory is no longer available")
+            self._failed = True  # until the response is read; closing instead would drop the pins
             released = [self._released.popleft() for _ in range(min(len(self._released), _MAX_RELEASED))]
             request = [struct.pack(f"<BBH{len(released)}I", 3, flags, len(released), *released)]
             request += [text(master.cluster), text(master.host)] if master else [text(""), text("")]
@@ -180,16 +180,16 @@ class Memory:
         return [(status, pin, Place(*place)) for status, pin, *place in found]
 
     def release(self, pin: int) -> None:
-        """End a pin, with the next request. The garbage collector may call this at any moment."""
+        """Release a pin with the next request. The garbage collector may call this at any moment."""
         self._released.append(pin)
 
     def tidy(self) -> None:
-        """Tell the agent which pins have ended, if it was not told yet."""
+        """Report the released pins to the agent."""
         if self._released:
             self._ask([], None, [])
 
     def tidy_soon(self) -> None:
-        """Tidy every now and then, in a thread that ends with the last user of this connection."""
+        """Call `tidy` periodically, in a thread that ends with the last user of this connection."""
         threading.Thread(target=_tidy, args=(weakref.ref(self),), daemon=True, name="framedb memory").start()
 
     def __del__(self) -> None:
@@ -211,9 +211,9 @@ def _tidy(memory: weakref.ref[Memory]) -> None:
 
 
 class _Pin:
-    """Keeps a frame where it is for as long as a view refers to it, also by slices and reshaped arrays.
+    """Keeps a frame in shared memory while any view, slice or reshaped array refers to it.
 
-    A finalizer of the view itself would run too early: slices refer to what is below it.
+    A finalizer on the view would run too early, because slices refer to the underlying buffer.
     """
 
     def __init__(self, memory: Memory, number: int, data: memoryview) -> None:
@@ -244,6 +244,6 @@ class _Pin:
 
 
 def text(value: str) -> bytes:
-    """Return a string as packets carry it."""
+    """Encode a string for a packet."""
     data = value.encode()
     return struct.pack("<H", len(data)) + data

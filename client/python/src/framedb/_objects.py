@@ -1,4 +1,4 @@
-"""Objects by key in one FrameDB, over the agent: put, get, list and delete, with streams and progress."""
+"""The objects of one instance, accessed through an agent."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Content: TypeAlias = "bytes | bytearray | memoryview | os.PathLike[str] | IO[byt
 
 @dataclass(frozen=True)
 class ObjectInfo:
-    """What is known of an object. Times are in RFC 3339; `checksum` is its xxh3-128."""
+    """An object's metadata. Times are in RFC 3339; `checksum` is its xxh3-128."""
 
     key: str
     size: int
@@ -44,7 +44,7 @@ class ObjectInfo:
 
 
 class Objects:
-    """The objects of one FrameDB: a persistent one, a member of a cluster, or a cluster by its name."""
+    """The objects of a persistent instance, or of a cluster given by its name or a member's ID."""
 
     def __init__(self, client: Client, framedb_id: str) -> None:
         self._client = client
@@ -52,7 +52,7 @@ class Objects:
 
     def _at(self, key: str) -> str:
         if not key or any(part in (".", "..") for part in key.split("/")):
-            raise invalid("key", f'{key!r} is no key: give 1 to 255 bytes without a part "." or ".."')
+            raise invalid("key", f'{key!r} is not a valid key: give 1 to 255 bytes without a part "." or ".."')
         return f"{self._base}/{quote(key)}"
 
     def put(
@@ -65,13 +65,13 @@ class Objects:
         meta: Mapping[str, str] | None = None,
         progress: Progress | None = None,
     ) -> ObjectInfo:
-        """Store an object: bytes, a file by its path, an open binary file, or pieces of bytes.
+        """Store an object from bytes, a path, an open binary file or an iterable of bytes.
 
-        It becomes visible when all of it has come, or not at all. It is sent again when an agent goes
-        away, unless the content can be read only once. `ttl` is after how many seconds it goes.
+        The object becomes visible atomically. If an agent fails, the upload is repeated, unless the content can
+        be read only once. `ttl` is the object's lifetime in seconds.
         """
         if isinstance(content, str):
-            raise invalid("content", "a text may be a file's name or the content: give a pathlib.Path or bytes")
+            raise invalid("content", "a str could be a file name or the content: give a pathlib.Path or bytes")
         headers = {"Content-Type": content_type}
         if ttl is not None:
             headers["X-Framedb-Ttl"] = f"{ttl}s"
@@ -101,7 +101,7 @@ class Objects:
         return b"".join(self.stream(key))
 
     def download(self, key: str, target: os.PathLike[str] | IO[bytes], progress: Progress | None = None) -> None:
-        """Write an object to a file, given by its path or open. A path is replaced when all of it has come."""
+        """Write an object to a path or an open file. A path is replaced only after a complete download."""
         if hasattr(target, "write"):
             for piece in self.stream(key, progress=progress):
                 target.write(piece)
@@ -120,8 +120,7 @@ class Objects:
     ) -> Iterator[bytes]:
         """Yield the bytes of an object from `start` to before `end` in pieces.
 
-        It goes on where it was when an agent goes away. Raises ConflictError when the object is replaced
-        meanwhile.
+        The download resumes if an agent fails. Raises ConflictError if the object is replaced meanwhile.
         """
         if start < 0 or (end is not None and end < start):
             raise invalid("start", f"there are no bytes from {start} to {end}")
@@ -146,7 +145,7 @@ class Objects:
                     response.read()
                     return
             except (OSError, http.client.HTTPException):
-                pass  # it goes on from here
+                pass  # resume at this offset
             finally:
                 agent.keep(connection, response)
             self._client.leave(agent)
@@ -155,7 +154,7 @@ class Objects:
         return agent, *agent.open("GET", self._at(key), None, headers, self._client.settings.timeout)
 
     def stat(self, key: str) -> ObjectInfo:
-        """Return what is known of an object. Raises NotFoundError."""
+        """Return an object's metadata. Raises NotFoundError."""
         headers = self._client.ask("HEAD", self._at(key)).headers
         user = {
             name.lower().removeprefix("x-framedb-meta-"): value
@@ -177,7 +176,7 @@ class Objects:
 
 
 def _measure(content: Any) -> tuple[int | None, int | None]:
-    """Return where the content begins, None if it can be read only once, and its size, None if unknown."""
+    """Return the content's start (None if it can be read only once) and its size (None if unknown)."""
     if isinstance(content, (bytes, bytearray, memoryview)):
         return 0, memoryview(content).nbytes
     if hasattr(content, "read") and hasattr(content, "seekable") and content.seekable():

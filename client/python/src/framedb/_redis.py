@@ -9,7 +9,7 @@ from typing import Any, BinaryIO, TypeAlias, cast
 
 Argument: TypeAlias = "str | int | bytes | bytearray | memoryview"
 
-_LARGE = 16 << 10  # values from here on are sent, and received, where they are
+_LARGE = 16 << 10  # values of this size or more are sent and received without a copy
 _MOST = 512 << 20
 
 
@@ -112,13 +112,13 @@ class Connection:
         if kind == b"*":
             n = int(rest)
             return None if n < 0 else [self._reply() for _ in range(n)]
-        raise ConnectionError(f"this is no Redis server: it sent {line[:20]!r}")
+        raise ConnectionError(f"not a Redis server: it sent {line[:20]!r}")
 
     def _value(self, size: int) -> bytes | memoryview | None:
         if size < 0:
             return None
         if size > _MOST:
-            raise ConnectionError(f"a value of {size} bytes, which Redis does not have")
+            raise ConnectionError(f"invalid value length {size} in a Redis reply")
         value = read_exactly(self._in, size)
         self._in.read(2)
         return value if size >= _LARGE else bytes(value)

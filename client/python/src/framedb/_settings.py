@@ -39,7 +39,7 @@ class Address:
                 url, port = urlsplit(""), 0
             if url.scheme in ("http", "https") and url.hostname and url.path in ("", "/") and not url.query:
                 return cls(host=url.hostname, port=port, tls=url.scheme == "https")
-        raise invalid("addr", f"{text!r} is no address of an agent: give http://host:port or unix:///path")
+        raise invalid("addr", f"{text!r} is not an agent's address: give http://host:port or unix:///path")
 
     def __str__(self) -> str:
         if self.socket:
@@ -50,7 +50,7 @@ class Address:
 
 @dataclass(frozen=True)
 class Settings:
-    """What `connect` was given, with the environment in place of what was not."""
+    """The arguments of `connect`, with defaults from the environment."""
 
     addresses: tuple[Address, ...]
     ca_file: str
@@ -72,7 +72,7 @@ class Settings:
         timeout: float = 30.0,
         retry_for: float = 10.0,
     ) -> Settings:
-        """Fill what is left open. Raises InvalidArgumentError with the field."""
+        """Fill in the defaults. Raises InvalidArgumentError with the field."""
         env = os.environ
         ca = ca_file or env.get("FRAMEDB_CACERT", "")
         texts = [addr] if isinstance(addr, str) else list(addr or ())

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Env:
-    """The arguments of `framedb.connect`; what is left open comes from the environment.
+    """The arguments of `framedb.connect`. Missing ones come from the environment.
 
-    Any other object serves as well: of the attributes below those count that it has.
+    Any object with some of these attributes works too.
     """
 
     addr: str | list[str] | None = None

@@ -22,8 +22,8 @@ from .env import Env
 FramesCallback: TypeAlias = Callable[..., Any]
 """Called with (is_not_error, frame_data, frame_keys, **k); frame_data is the error's text after a failure."""
 
-_WAITING = 1024  # calls that wait in a channel; the next one waits for room
-_LAST_WORDS = 5.0  # seconds that a program's end waits for decrements
+_WAITING = 1024  # capacity of a channel; further calls block
+_EXIT_WAIT = 5.0  # seconds to wait for pending decrements at exit
 
 
 class RedisConn:
@@ -102,21 +102,21 @@ class FrameDB:
             success, result = self.get_frames_from(source, keys)
             try:
                 call(success, result, keys, **extra)
-            except Exception as e:  # the program's own: the next read goes on
+            except Exception as e:  # a failing callback must not stop later reads
                 self._logger.error(f"the callback for frames of {source} failed: {e!r}")
 
     def _FrameDB__handle_new_connection(self, sourceID: str) -> tuple[bool, Any]:  # noqa: N802, N803
         """Return True and a connection for `push_sync`, or False and the error."""
         try:
             if not self._data.is_direct:
-                return False, "the agent does not give Redis' password: name a file with it in FRAMEDB_PASSWORD_FILE"
+                return False, "the Redis password is unavailable: set FRAMEDB_PASSWORD_FILE to a file that holds it"
             self._data.routes(sourceID)
             return True, RedisConn(sourceID, self._data)
         except framedb.Error as e:
             return self._failed("connect", sourceID, e)
 
     def set_output_serializer(self, cb: Callable[[dict[str, Any]], tuple[bool, Any]] | None) -> None:
-        """Set what `push_sync` does to outputs before it stores them: it returns success and the new ones."""
+        """Set the function that `push_sync` applies to outputs. It returns success and the new outputs."""
         self._serializer = cb
 
     def push_sync(self, connection: RedisConn, outputs: dict[str, Any]) -> tuple[bool, str]:
@@ -132,14 +132,14 @@ class FrameDB:
         return True, f"stored {len(outputs)}"
 
     def register_frame_delete_channel(self, sourceID: str) -> tuple[bool, str]:  # noqa: N803
-        """Have `decr_batch_keys` of the source return at once."""
+        """Make `decr_batch_keys` asynchronous for the source."""
         if sourceID in self._deleters:
             return False, f"source {sourceID} has a delete channel"
         self._deleters[sourceID] = queue.Queue(_WAITING)
         return True, "registered"
 
     def decr_batch_keys(self, sourceID: str, keys: dict[str, tuple[int, list[str]]]) -> tuple[bool, str]:  # noqa: N803
-        """Count frames down: `{"ref__<frame>": (by, sizes)}`. At zero the count goes, and the data of the sizes.
+        """Decrement frames: `{"ref__<frame>": (by, sizes)}`. At zero, the count and these sizes are deleted.
 
         With a delete channel that is done in the background, and before the program ends.
         """
@@ -173,4 +173,4 @@ class FrameDB:
 
 def _finish(waiting: queue.Queue[Any], worker: threading.Thread) -> None:
     waiting.put(None)
-    worker.join(_LAST_WORDS)
+    worker.join(_EXIT_WAIT)
