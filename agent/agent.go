@@ -37,7 +37,7 @@ import (
 	"github.com/framedb/framedb/raftstore"
 )
 
-// version is set by the linker; else it is that of the module which go install was given.
+// version is set by the linker. Otherwise it is the module version from go install.
 var version string
 
 func init() {
@@ -47,7 +47,7 @@ func init() {
 	version = cmp.Or(version, "dev")
 }
 
-// Version is this build's.
+// Version returns the version of this build.
 func Version() string { return version }
 
 // agent is a running agent. Its parts start in the order of start and stop in
@@ -64,35 +64,35 @@ type agent struct {
 	node      wire.NodeName
 	password  string
 	passwords passwordFiles
-	certs     *certs.Certs    // nil: connections are plain
-	tokens    *httpapi.Tokens // nil: everybody may do everything
+	certs     *certs.Certs    // nil without TLS
+	tokens    *httpapi.Tokens // nil without authentication
 	listeners []net.Listener
 	store     *raftstore.Store
 	gossip    *cluster.Cluster
 	peers     *peers
 	driver    deploy.Driver
-	kube      *kubernetes.Driver // driver, when it is that one
+	kube      *kubernetes.Driver // nil unless driver is the Kubernetes driver
 	storage   deploy.StorageDriver
 	sentinels *sentinel.Client
 	objects   *pool.Pool
 	backups   *backups
-	ingest    frontDoor
+	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
 	consumers *groups.Hub
 	actors    *actors.Actors
-	// registered is true once the log is replayed and this node is in the
-	// store with its tags; what the store shows before that is out of date.
+	// registered is true once the log is replayed and this node is in the store with its tags.
+	// Until then the store is stale.
 	registered atomic.Bool
 	waiting    atomic.Pointer[string] // why the agent has not joined yet; nil if unknown
-	failed     chan error             // a part ended by itself
+	failed     chan error             // receives the error of a part that stopped unexpectedly
 }
 
-// Run runs an agent until ctx ends or one of its parts fails, and returns when
-// all of it has stopped. onReady, if not nil, is called once the agent answers,
-// with the configuration as it is in force.
+// Run runs an agent until ctx ends or one of its parts fails, and returns when all parts
+// have stopped. Once the agent serves requests, it calls onReady, if not nil, with the
+// effective configuration.
 //
-// Errors: those of starting, each a *wire.Error that names the key at fault and
-// the remedy; nil after ctx ended.
+// A startup error is a *wire.Error that names the configuration key and the remedy. The
+// end of ctx is not an error.
 func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
 	if err := cfg.makeTemporary(); err != nil {
 		return err
@@ -121,7 +121,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 		}
 	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		err = nil // told to stop while starting
+		err = nil // stopped during startup
 	}
 	return errors.Join(err, a.life.stop())
 }
@@ -196,17 +196,17 @@ func (c *Config) tlsFiles() certs.Files {
 	return certs.Files{Cert: c.TLSCertFile, Key: c.TLSKeyFile, CA: c.TLSCAFile}
 }
 
-// plainHTTP is what a caller hears who does not speak TLS.
+// plainHTTP is the response to a plaintext request on a TLS listener.
 const plainHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n" +
 	`{"success":false,"code":"invalid_argument","field":"addr","message":"this agent speaks TLS: ask https://, and trust its authority (FRAMEDB_CACERT)"}` + "\n"
 
-// network is how this agent and others reach each other.
+// network returns the transport for connections between agents.
 func (a *agent) network() certs.Network {
 	return certs.Network{Certs: a.certs, Optional: a.cfg.TLSOptional}
 }
 
-// listen takes the addresses first, so that a second agent on them ends before
-// it touched anything; nobody is answered until serve.
+// listen binds the addresses early, so that a second agent on them fails before it changes
+// anything. Requests wait in the backlog until serve.
 func (a *agent) listen(context.Context) error {
 	network := a.network()
 	network.Refusal = plainHTTP
@@ -227,8 +227,7 @@ func (a *agent) listen(context.Context) error {
 	return nil
 }
 
-// listenUnix also makes the socket's directory, which may be the one of Redis'
-// sockets.
+// listenUnix also creates the socket's directory, which Redis may share.
 func listenUnix(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, asInvalid(err)
@@ -306,8 +305,8 @@ func (a *agent) openGossip(context.Context) error {
 	return nil
 }
 
-// startActors has the actors begin once the log is replayed: before that the
-// store shows clusters as they were at some time in the past.
+// startActors runs the actors once the log is replayed. Until then the store shows
+// outdated clusters.
 func (a *agent) startActors(context.Context) error {
 	var err error
 	namespace := "" // only Kubernetes resolves the clusters' services
@@ -327,7 +326,7 @@ func (a *agent) startActors(context.Context) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("actors", func() error {
 		if a.store.WaitReady(ctx) != nil {
-			return nil // told to stop
+			return nil // shutting down
 		}
 		return a.actors.Run(ctx)
 	})
@@ -338,8 +337,8 @@ func (a *agent) startActors(context.Context) error {
 	return nil
 }
 
-// announced is the host that others are told of what listens on bind, with any
-// port: an agent that is alone listens where nobody else comes.
+// announced returns the address to advertise for a listener on bind, with port 0 in place
+// of the listener's port. A standalone agent binds to loopback and advertises that.
 func (c *Config) announced(bind string) string {
 	host, _, err := net.SplitHostPort(bind)
 	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
@@ -353,7 +352,7 @@ func (a *agent) leads() (bool, uint64) {
 	return raft.IsLeader, raft.Term
 }
 
-// alive are the nodes whose agents gossip or Raft sees, and this one.
+// alive returns this node and the nodes that gossip or Raft sees as alive.
 func (a *agent) alive() map[wire.NodeName]bool {
 	alive := map[wire.NodeName]bool{a.node: true}
 	for _, s := range a.store.RaftStatus().Servers {
@@ -384,7 +383,7 @@ func (a *agent) serve(context.Context) error {
 	return nil
 }
 
-// background runs f until it returns; an error ends the agent.
+// background runs f in a goroutine. An error from f stops the agent.
 func (a *agent) background(name string, f func() error) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
@@ -405,8 +404,8 @@ func wait(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// reachable is the API's address for others: a host that stands for all of
-// this machine's addresses is replaced by the one that is advertised.
+// reachable returns the API address for other agents. It replaces a wildcard host by the
+// advertised one.
 func (a *agent) reachable() string {
 	host, port, err := net.SplitHostPort(a.cfg.Listen)
 	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
@@ -415,8 +414,8 @@ func (a *agent) reachable() string {
 	return net.JoinHostPort(a.cfg.Advertise, port)
 }
 
-// ownAddress is the first address of this machine that others can reach,
-// loopback if there is none.
+// ownAddress returns this machine's first global unicast IPv4 address, or loopback if
+// there is none.
 func ownAddress() string {
 	all, _ := net.InterfaceAddrs()
 	for _, a := range all {

@@ -8,15 +8,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// answers reports whether the agent of a node answers, over Raft's port or at its
-// REST API. Gossip may miss an agent that is well: it has other keys, or its port
-// for gossip is closed.
+// answers reports whether a node's agent responds on its Raft port or its REST API. Gossip
+// can miss a healthy agent that has other keys or a blocked gossip port.
 func (a *agent) answers(ctx context.Context, node *wire.Node) bool {
 	return a.store.Answers(ctx, node.Name) || a.apiAnswers(ctx, node)
 }
 
-// apiAnswers takes any answer of an agent of this deployment, ready or not, for a
-// sign of life, unless another node has the address by now.
+// apiAnswers reports whether an agent of this deployment, ready or not, responds at the
+// node's address. It returns false if another node now has that address.
 func (a *agent) apiAnswers(ctx context.Context, node *wire.Node) bool {
 	for _, other := range a.store.View().Nodes() {
 		if other.Name != node.Name && other.Address == node.Address {
@@ -35,10 +34,10 @@ func (a *agent) askReady(ctx context.Context, addr string) int {
 	}
 	req.Header.Set(wire.HeaderDeployment, a.store.Deployment())
 	network := a.network()
-	way := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return network.Dial(ctx, addr)
 	}}
-	res, err := way.RoundTrip(req)
+	res, err := transport.RoundTrip(req)
 	if err != nil {
 		return 0
 	}

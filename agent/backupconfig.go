@@ -16,8 +16,8 @@ import (
 
 const backupTargetsKey = "backup_targets"
 
-// takeBackupTargets takes the targets out of what was read, because koanf
-// neither refuses what is unknown inside of a list nor a number for a text.
+// takeBackupTargets removes the targets from k and decodes them strictly. Inside a list,
+// koanf would accept unknown keys, and numbers in place of strings.
 //
 // Errors: ErrInvalidArgument and CodeUnknownField, with the key.
 func takeBackupTargets(k *koanf.Koanf) ([]backup.Target, error) {
@@ -71,7 +71,7 @@ func readTarget(given any, to *backup.Target) error {
 	return nil
 }
 
-// targetKeys are the keys of a target, with spaces between them.
+// targetKeys returns the keys of a target, separated by spaces.
 func targetKeys() string {
 	var keys []string
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[backup.Target]()) {
@@ -81,7 +81,7 @@ func targetKeys() string {
 	return strings.Join(keys, " ")
 }
 
-// inTarget names the key of the configuration that is at fault.
+// inTarget prefixes the field of err with the configuration key of target i.
 func inTarget(i int, err error) error {
 	at := fmt.Sprintf("%s[%d]", backupTargetsKey, i)
 	e := *wire.AsError(err)
@@ -93,8 +93,8 @@ func inTarget(i int, err error) error {
 	return wire.InField(at, &e)
 }
 
-// checkBackupTargets looks at the form, at names that stand twice, and at the
-// files, and dials nothing.
+// checkBackupTargets validates the targets, their key files and the uniqueness of their
+// names. It opens no connections.
 func checkBackupTargets(targets []backup.Target) []error {
 	var wrong []error
 	seen := map[string]bool{}

@@ -13,21 +13,20 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// planned is the job of backups that are made as a plan says. A FrameDB has one
-// plan at a time; what was made under a former one counts for Keep, too.
+// planned is the job name of scheduled backups. An instance has one plan at a time, and
+// backups from earlier plans also count towards Keep.
 const planned backup.JobName = "planned"
 
-// maxPlanned bounds the planned backups that run on an agent at one time; the
-// others wait. Each takes up to 32 MiB of memory for each of its
-// backup.DefaultParallel transfers.
+// maxPlanned limits the concurrent scheduled backups of an agent; others wait. Each uses
+// up to 32 MiB for each of its backup.DefaultParallel transfers.
 const maxPlanned = 2
 
-// backups are the backup targets of the configuration, and make what is planned.
+// backups holds the configured backup targets and runs scheduled backups.
 type backups struct {
 	targets []backup.Target
 	repos   map[wire.BackupTargetName]*backup.Repository
 	store   func(wire.FrameDBID) *objects.Store
-	slots   chan struct{} // one element for each planned backup that runs
+	slots   chan struct{} // semaphore for maxPlanned
 	now     func() time.Time
 }
 
@@ -36,8 +35,8 @@ var (
 	_ httpapi.Backups = (*backups)(nil)
 )
 
-// newBackups dials nothing. Errors: those of backup.New, with the key of the
-// configuration.
+// newBackups opens no connections. It returns the errors of backup.New with the
+// configuration key added.
 func newBackups(targets []backup.Target, cfg backup.Config, store func(wire.FrameDBID) *objects.Store) (*backups, error) {
 	b := &backups{
 		targets: targets, repos: map[wire.BackupTargetName]*backup.Repository{},
@@ -60,8 +59,7 @@ func (b *backups) close() {
 	}
 }
 
-// openBackups dials nothing either: that a target does not answer keeps no
-// agent from starting.
+// openBackups opens no connections, so an unreachable target cannot prevent a start.
 func (a *agent) openBackups(context.Context) error {
 	metrics, err := backup.NewMetrics(a.metrics)
 	if err != nil {
@@ -101,9 +99,9 @@ func (b *backups) Repository(target wire.BackupTargetName) (*backup.Repository, 
 	return nil, wire.InField("target", wire.Errorf(wire.CodeNotFound, "%.100q is not a backup target of this agent; there is %s", target, there))
 }
 
-// Due is true at once for a FrameDB without a backup: it gets the one of the
-// instant before. From then on an instant that was missed is made up for as
-// soon as that can be, the latest of several.
+// Due reports whether a backup should run now. An instance without a backup is due at
+// once, for the most recent scheduled time. A missed backup is made as soon as possible;
+// of several missed ones, only the latest.
 func (b *backups) Due(_ wire.FrameDBID, plan wire.BackupPlan, last, now time.Time) (bool, error) {
 	schedule, err := b.schedule(plan)
 	if err != nil {
@@ -127,7 +125,7 @@ func (b *backups) schedule(plan wire.BackupPlan) (backup.Schedule, error) {
 	return schedule, nil
 }
 
-// inPlan is what is wrong with a plan, wherever it was found.
+// inPlan turns err into a validation error for a field of the backup plan.
 func inPlan(field string, err error) error {
 	e := *wire.AsError(err)
 	e.Code, e.Field = wire.CodeInvalidArgument, "backup."+field
@@ -135,9 +133,9 @@ func inPlan(field string, err error) error {
 	return &e
 }
 
-// Run makes the backup of the latest instant, or finds that there is one. The
-// name of it is that of its instant, so that two agents that both believe that
-// they own a FrameDB make one backup.
+// Run makes the backup for the latest scheduled time, unless it exists. The backup is
+// named after that time, so two agents that both consider themselves the owner make only
+// one.
 func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPlan) (name string, at time.Time, err error) {
 	select {
 	case b.slots <- struct{}{}:

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// check prints the configuration in force, with what a start would choose.
+// check prints the effective configuration, including values chosen at startup.
 //
 // Errors: those of a start that can be found beforehand: a node name that differs from
 // the data directory's, missing Redis programs, unusable TLS files.

@@ -9,10 +9,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// clean deletes data directories, all or, when one must not be, none.
+// clean deletes data directories. If any of them is refused, it deletes none.
 //
-// Errors: ErrConflict (an agent runs there), ErrInvalidArgument (it is no data
-// directory, or cannot be deleted).
+// Errors: ErrConflict (an agent runs there), ErrInvalidArgument (not a data directory, or
+// deletion failed).
 func clean(paths []string) error {
 	var held []*dataDir
 	defer func() {
@@ -37,8 +37,8 @@ func clean(paths []string) error {
 	return nil
 }
 
-// openForRemoval locks a data directory; nil when there is nothing. Without the
-// files that each agent makes first it is somebody else's.
+// openForRemoval locks a data directory, or returns nil if it does not exist. It refuses a
+// directory without the lock file, which every agent creates first.
 func openForRemoval(path string) (*dataDir, error) {
 	entries, err := os.ReadDir(path)
 	switch {
@@ -54,8 +54,8 @@ func openForRemoval(path string) (*dataDir, error) {
 	return openDataDir(path)
 }
 
-// onlySockets says that no agent was ever there: Redis' pods alone make the
-// directory of the sockets.
+// onlySockets reports whether a directory is empty except for the socket directory. Redis
+// pods create that one even if no agent ever ran on the node.
 func onlySockets(entries []fs.DirEntry) bool {
 	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == socketsDir && entries[0].IsDir()
 }

@@ -33,7 +33,7 @@ wins over the environment, which wins over the file.`,
 			if checkOnly {
 				return check(cmd.OutOrStdout(), cfg)
 			}
-			signal.Ignore(syscall.SIGHUP) // of a terminal that closes; changes need a restart
+			signal.Ignore(syscall.SIGHUP) // sent when the terminal closes; there is no reload
 			return Run(cmd.Context(), cfg, NewLogger(cfg, os.Stderr), nil)
 		},
 	}

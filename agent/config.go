@@ -29,17 +29,16 @@ import (
 	"github.com/framedb/framedb/raftstore"
 )
 
-// Config is what an agent runs with. Every key can stand in the file and, but
-// for BackupTargets, in upper case behind FRAMEDB_ in the environment; those
-// that Flags lists are flags as well. A flag wins over the environment, which wins over the file.
-// Lists are separated by commas in the environment. No key holds a secret:
-// secrets are in the files that the *_file keys name.
+// Config is the agent's configuration. Every key can be set in the file. All except
+// BackupTargets can be set in the environment, in upper case with the prefix FRAMEDB_ and
+// with commas between list elements. [Flags] defines flags for some. Flags override the
+// environment, which overrides the file. No key holds a secret: secrets are in the files
+// that the *_file keys name.
 type Config struct {
-	// Dev runs one node for a developer: loopback only unless Listen or
-	// Advertise says otherwise, the process driver, data in a temporary
-	// directory unless DataDir is given.
+	// Dev runs a single development node with the process driver. It listens on loopback
+	// unless Listen or Advertise is set, and uses a temporary directory unless DataDir is set.
 	Dev bool `koanf:"dev"`
-	// DataDir holds everything that must outlive the agent. One agent at a time.
+	// DataDir holds the agent's persistent state. Only one agent may use it at a time.
 	DataDir string `koanf:"data_dir"`
 	// Listen is the host:port of the REST API; an empty host listens on all
 	// addresses, which lets anyone who reaches the port change FrameDB unless
@@ -54,7 +53,7 @@ type Config struct {
 	NodeName wire.NodeName `koanf:"node_name"`
 	// NodeTags are the tags that this node carries.
 	NodeTags []wire.NodeTag `koanf:"node_tag"`
-	// Namespace stands in service names (C-redis.<namespace>.svc.cluster.local).
+	// Namespace is part of service names (C-redis.<namespace>.svc.cluster.local).
 	Namespace string `koanf:"namespace"`
 	// Driver deploys clusters: "process" on this machine, "kubernetes" as pods.
 	Driver string `koanf:"driver"`
@@ -71,42 +70,39 @@ type Config struct {
 	// Redis listens there too. Default: this machine's first one that is not
 	// loopback, and loopback with Dev.
 	Advertise string `koanf:"advertise"`
-	// Join are gossip addresses of other agents: host:port, a name that stands
-	// for many (each of its addresses is tried), or file:/path with one a line.
+	// Join lists gossip addresses of other agents. An entry is host:port, where every address
+	// of a DNS name is tried, or file:/path with one address per line.
 	Join []string `koanf:"join"`
-	// Expect is how many agents found a FrameDB together, once, when none of
-	// them has state. Default: 1 without Join, which founds it alone; 0 with
-	// Join, which waits to be taken up by those who are there.
+	// Expect is the number of agents that bootstrap a new deployment. It only matters while
+	// none of them has state. The default is 1 without Join. With Join it is 0: the agent
+	// waits to be admitted to an existing deployment.
 	Expect int `koanf:"expect"`
-	// MaxVoters bounds the agents that vote in Raft, odd; the others follow.
+	// MaxVoters limits the Raft voters and must be odd. Further agents are non-voters.
 	MaxVoters int `koanf:"max_voters"`
-	// RaftBind and GossipBind are host:port; port 0 picks a free one. Default:
-	// ports 5001 and 5002 of Advertise; free ones of loopback for an agent that
-	// is alone.
+	// RaftBind and GossipBind are host:port; port 0 picks a free one. Default: ports 5001 and
+	// 5002 of Advertise, or free loopback ports for a standalone agent.
 	RaftBind   string `koanf:"raft_bind"`
 	GossipBind string `koanf:"gossip_bind"`
-	// GossipLabel keeps FrameDBs apart that share a network.
+	// GossipLabel separates deployments that share a network.
 	GossipLabel string `koanf:"gossip_label"`
 	// GossipKeyFile holds a base64 key of 16, 24 or 32 bytes that encrypts gossip.
 	GossipKeyFile string `koanf:"gossip_key_file"`
-	// GossipEncryption is required, or a step on the way there while the agents of
-	// a FrameDB get their keys one after the other: accepted sends plain gossip
-	// and takes both, sent sends encrypted gossip and takes both. Default: required
-	// with a GossipKeyFile.
+	// GossipEncryption is "required", the default with a GossipKeyFile, or a step of a rolling
+	// migration: "accepted" sends plaintext and "sent" sends encrypted gossip. Both steps
+	// accept either kind.
 	GossipEncryption string `koanf:"gossip_encryption"`
-	// TLSCertFile, TLSKeyFile and TLSCAFile have the REST API and Raft speak TLS:
-	// the agent's certificate for the DNS name framedb-agent, its key, and the
-	// authority that signed it and those of the other agents. Raft's port answers
-	// agents alone then. Files that are replaced count within seconds.
+	// TLSCertFile, TLSKeyFile and TLSCAFile enable TLS for the REST API and Raft. They hold
+	// the agent's certificate for the DNS name framedb-agent, its key, and the authority that
+	// signed all agents' certificates. The Raft port then accepts only agents. Replaced files
+	// take effect within seconds.
 	TLSCertFile string `koanf:"tls_cert_file"`
 	TLSKeyFile  string `koanf:"tls_key_file"`
 	TLSCAFile   string `koanf:"tls_ca_file"`
-	// TLSOptional also takes and makes connections without TLS, while the agents
-	// of a FrameDB get their certificates one after the other.
+	// TLSOptional also allows plaintext connections in both directions, for a rolling
+	// migration to TLS.
 	TLSOptional bool `koanf:"tls_optional"`
-	// APITokensFile has the REST API ask for tokens: one on each line, as NAME
-	// ROLE TOKEN. Give all agents the same ones. The file is read again every few
-	// seconds.
+	// APITokensFile makes the REST API require tokens. Each line is NAME ROLE TOKEN. All
+	// agents need the same tokens. The file is reloaded every few seconds.
 	APITokensFile string `koanf:"api_tokens_file"`
 	// PageHosts are further host names under which browsers may open the page,
 	// such as that of an ingress.
@@ -118,22 +114,19 @@ type Config struct {
 	// runs; default: looked up in PATH.
 	RedisServer   string `koanf:"redis_server"`
 	RedisSentinel string `koanf:"redis_sentinel"`
-	// RedisPort and SentinelPort are the first ports that members take; each
-	// next member takes the next free one. RedisPort 0 takes any free ones.
+	// RedisPort and SentinelPort are where the search for a member's free ports starts.
+	// RedisPort 0 picks arbitrary free ports.
 	RedisPort    int `koanf:"redis_port"`
 	SentinelPort int `koanf:"sentinel_port"`
-	// TiDBServer and MariaDB are the programs that hold persistent FrameDBs with
-	// the process driver; default: tidb-server in PATH, or else mariadbd. They
-	// are looked for when one is created.
+	// TiDBServer and MariaDB are the database programs of the process driver. They are looked
+	// up when a persistent instance is created. Default: tidb-server in PATH, or else
+	// mariadbd.
 	TiDBServer string `koanf:"tidb_server"`
 	MariaDB    string `koanf:"mariadbd"`
-	// StoragePort is the first port that persistent FrameDBs take; each next
-	// one takes the next free one.
+	// StoragePort is where the search for a persistent instance's free port starts.
 	StoragePort int `koanf:"storage_port"`
-	// StopProcessesOnExit ends Redis, and what holds persistent FrameDBs, when
-	// the agent ends. Frames are in memory:
-	// they are gone then, unless the cluster has backup. Default: only with Dev
-	// in a temporary directory.
+	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without
+	// backup then lose their frames. Default: true only with Dev in a temporary directory.
 	StopProcessesOnExit bool `koanf:"stop_processes_on_exit"`
 
 	// Kubeconfig is the file by which the kubernetes driver finds the API
@@ -142,8 +135,8 @@ type Config struct {
 	Kubeconfig string `koanf:"kubeconfig"`
 	// ClusterDomain is the DNS domain of the Kubernetes cluster.
 	ClusterDomain string `koanf:"cluster_domain"`
-	// RedisImage and ExporterImage are the images of members; another one
-	// restarts all of them, one at a time.
+	// RedisImage and ExporterImage are the members' images. Changing one causes a rolling
+	// restart of all members.
 	RedisImage    string `koanf:"redis_image"`
 	ExporterImage string `koanf:"exporter_image"`
 	// ImagePullPolicy is Always, IfNotPresent or Never; default: Kubernetes
@@ -151,50 +144,49 @@ type Config struct {
 	// of StorageNamespace for persistent FrameDBs.
 	ImagePullPolicy  string   `koanf:"image_pull_policy"`
 	ImagePullSecrets []string `koanf:"image_pull_secret"`
-	// BackupStorageClass and BackupStorageSize are those of the volumes of
-	// clusters with backup; others have none.
+	// BackupStorageClass and BackupStorageSize configure the volumes of clusters with backup.
+	// Other clusters have no volumes.
 	BackupStorageClass string `koanf:"backup_storage_class"`
 	BackupStorageSize  string `koanf:"backup_storage_size"`
-	// StorageNamespace holds what persistent FrameDBs are made of.
+	// StorageNamespace holds the Kubernetes objects of persistent instances.
 	StorageNamespace string `koanf:"storage_namespace"`
-	// TiDBVersion is what persistent FrameDBs run, or a newer one if they do
-	// already.
+	// TiDBVersion is the version of persistent instances. Instances that already run a newer
+	// one are not downgraded.
 	TiDBVersion string `koanf:"tidb_version"`
-	// StorageClass is that of the volumes of persistent FrameDBs; default: the
-	// cluster's default one.
+	// StorageClass is used for the volumes of persistent instances. Default: the Kubernetes
+	// cluster's default class.
 	StorageClass string `koanf:"storage_class"`
 
-	// IngestMemoryBytes bounds the frames that are on their way in in memory.
-	// More rides out longer pauses without the disk.
+	// IngestMemoryBytes limits the memory for incoming frames. A larger value bridges longer
+	// outages without using the disk.
 	IngestMemoryBytes int64 `koanf:"ingest_memory_bytes"`
-	// IngestSpoolBytes, IngestSpoolAge and IngestSpoolMinFree bound the frames
-	// that wait on disk while their FrameDB is down or slow: their bytes, the age
-	// of the oldest one of a source, and what they leave of the disk.
+	// IngestSpoolBytes, IngestSpoolAge and IngestSpoolMinFree limit the spool, where frames
+	// wait on disk while their target is down or slow. They are its total size, the age of a
+	// source's oldest frame, and the disk space to leave free.
 	IngestSpoolBytes   int64         `koanf:"ingest_spool_bytes"`
 	IngestSpoolAge     time.Duration `koanf:"ingest_spool_age"`
 	IngestSpoolMinFree int64         `koanf:"ingest_spool_min_free"`
-	// IngestSyncEvery has the disk be synced so often, rather than before a frame
-	// is acknowledged: faster, and a power cut loses what was acknowledged since.
+	// IngestSyncEvery syncs the spool at this interval instead of before each acknowledgement.
+	// That is faster, but a power cut loses the frames acknowledged since the last sync.
 	IngestSyncEvery time.Duration `koanf:"ingest_sync_every"`
-	// IngestSpillAfter is how long a frame waits for a slow FrameDB before it
-	// goes to disk.
+	// IngestSpillAfter is how long a frame waits for a slow target before it is spooled.
 	IngestSpillAfter time.Duration `koanf:"ingest_spill_after"`
 
-	// SharedMemoryBytes bounds the memory in which programs of this node look at
-	// frames without copying them; 0 for none. Less is taken where the process'
-	// memory limit leaves less: at most half of what is above GOMEMLIMIT.
+	// SharedMemoryBytes limits the shared memory in which local programs read frames without
+	// copying; 0 disables it. The agent uses at most half of the difference between its memory
+	// limit and GOMEMLIMIT.
 	SharedMemoryBytes int64 `koanf:"shared_memory_bytes"`
 
-	// BackupTargets are places in S3-compatible storage for backups of FrameDBs;
-	// in the file alone. Give all agents the same ones: the owner of a FrameDB
-	// makes the backups that are planned.
+	// BackupTargets are S3-compatible locations for backups, and can only be set in the file.
+	// All agents need the same targets, because an instance's owner makes its scheduled
+	// backups.
 	BackupTargets []backup.Target `koanf:"backup_targets"`
 
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `koanf:"log_level"`
 	LogFormat string `koanf:"log_format"`
 
-	// temporary says that DataDir was made by this process and goes with it.
+	// temporary is true if this process creates DataDir and removes it on exit.
 	temporary bool
 	forwarder string // process.Config.Forwarder
 	former    former
@@ -207,12 +199,12 @@ const envPrefix = "FRAMEDB_"
 type field struct {
 	key  string
 	list bool // split at commas in the environment
-	// inFile says that its value is no text: it stands in the file alone.
+	// inFile is true for a structured value, which only the file can set.
 	inFile bool
 	index  int
 }
 
-// fields are the keys of Config in the order of their declaration.
+// fields returns the keys of Config in declaration order.
 func fields() []field {
 	var all []field
 	for i, f := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
@@ -238,8 +230,8 @@ func findField(key string) (field, bool) {
 // with framedb.
 var foreignEnv = regexp.MustCompile(`^FRAMEDB_(ADDR|CACERT|TOKEN_FILE|CONFIG|(TEST|RUN)_.*|(.+_)?SERVICE_(HOST|PORT.*)|(.+_)?PORT(_\d+_.*)?)$`)
 
-// Flags defines the agent's flags; their environment twins are
-// FRAMEDB_CONFIG, FRAMEDB_DATA_DIR and so on.
+// Flags defines the agent's flags. The matching environment variables are FRAMEDB_CONFIG,
+// FRAMEDB_DATA_DIR and so on.
 func Flags(f *pflag.FlagSet) {
 	f.String("config", "", "configuration file, YAML (FRAMEDB_CONFIG)")
 	f.Bool("dev", false, "one node for trying things out, loopback only unless --listen or --advertise says otherwise (FRAMEDB_DEV)")
@@ -304,7 +296,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	return c, c.Validate()
 }
 
-// wrongType says of a value that cannot be read what its key takes.
+// wrongType turns a decoding error into one that names the key and its expected type.
 func wrongType(err error) error {
 	var at interface { // mapstructure.DecodeError
 		error
@@ -432,7 +424,7 @@ func (c *Config) applyDefaults(stopGiven bool) {
 	}
 }
 
-// fillMembership sets what follows from being alone or one of many.
+// fillMembership sets the defaults that depend on whether the agent is standalone.
 func (c *Config) fillMembership() {
 	fill(&c.MaxVoters, raftstore.DefaultMaxVoters)
 	if len(c.Join) == 0 && c.Expect <= 1 {
@@ -470,8 +462,8 @@ func fill[T comparable](to *T, value T) {
 	}
 }
 
-// YAML is the effective configuration as a file that gives it again. It holds
-// no secrets because no key does.
+// YAML returns the effective configuration as a loadable file. It contains no secrets,
+// because no key does.
 func (c Config) YAML() string {
 	values := yaml.MapSlice{}
 	for _, f := range fields() {
@@ -484,7 +476,7 @@ func (c Config) YAML() string {
 	return string(b)
 }
 
-// makeTemporary makes the data directory of a dev agent that was given none.
+// makeTemporary creates the data directory of a dev agent that has none configured.
 func (c *Config) makeTemporary() error {
 	if !c.temporary || c.DataDir != "" {
 		return nil

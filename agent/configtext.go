@@ -42,13 +42,13 @@ func formerText(value any) string {
 	return fmt.Sprint(value)
 }
 
-// asTyped replaces the scalars of the file's own keys by their text.
+// asTyped replaces the file's top-level scalars by their literal text.
 //
 // Errors: ErrInvalidArgument with the key.
 func asTyped(own *koanf.Koanf, text []byte, old *former) error {
 	file, err := parser.ParseBytes(text, 0)
 	if err != nil || len(file.Docs) == 0 {
-		return nil // koanf's parser has taken it
+		return nil // koanf's parser has already accepted the file
 	}
 	var values []*ast.MappingValueNode
 	switch body := file.Docs[0].Body.(type) {
@@ -100,7 +100,7 @@ func typedList(list *ast.SequenceNode, read any, old *former) []any {
 	return all
 }
 
-// typedScalar is the text of a value; none of null, lists and maps.
+// typedScalar returns the literal text of a scalar, and false for null, lists and maps.
 func typedScalar(n ast.Node) (string, bool) {
 	switch n := n.(type) {
 	case *ast.StringNode:
@@ -113,8 +113,8 @@ func typedScalar(n ast.Node) (string, bool) {
 
 var leadingZeros = regexp.MustCompile(`^([+-]?)0+([0-9])`)
 
-// wholeNumber brings a number into the form that Go reads. One with a fraction
-// stays as it is, and is refused; so is a duration without a unit.
+// wholeNumber normalizes an integer for Go's parser. It rejects fractions, and durations
+// without a unit.
 func wholeNumber(f field, typed string) (string, error) {
 	t := reflect.TypeFor[Config]().Field(f.index).Type
 	if t == reflect.TypeFor[time.Duration]() {

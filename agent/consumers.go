@@ -6,8 +6,8 @@ import (
 	"github.com/framedb/framedb/actors/groups"
 )
 
-// openConsumers gives frames to consumers. It ends behind the API, through which they
-// are connected, and before the paths to the clusters, which are those of ingestion.
+// openConsumers starts the hub that delivers frames to consumers. It stops after the API,
+// which holds their connections, and before ingestion, whose cluster connections it uses.
 func (a *agent) openConsumers(context.Context) error {
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: a.ingest.intake.Cluster, Memory: a.frames, Logger: a.log, Registerer: a.metrics,

@@ -49,7 +49,7 @@ const (
 	socketsDir   = "sockets"
 )
 
-// openDataDir makes the directory where needed and locks it.
+// openDataDir creates the directory if necessary and locks it.
 //
 // Errors: ErrConflict (another agent has it), ErrDiskFull, ErrInvalidArgument
 // (it cannot be made or written to).
@@ -72,7 +72,7 @@ func openDataDir(path string) (*dataDir, error) {
 	return &dataDir{path: path, lock: lock}, nil
 }
 
-// dirError says what to do about an error at the data directory.
+// dirError adds the remedy to an error from the data directory.
 func dirError(path string, err error) error {
 	code := wire.CodeInvalidArgument
 	remedy := "give a directory that the agent may write to"
@@ -82,8 +82,7 @@ func dirError(path string, err error) error {
 	return wire.InField("data_dir", fmt.Errorf("%w: %s: %w", wire.Errorf(code, "%s", remedy), path, err))
 }
 
-// close unlocks the directory and, when it was made for this run only, removes
-// it.
+// close unlocks the directory and optionally removes it.
 func (d *dataDir) close(remove bool) error {
 	err := d.lock.Close()
 	if remove {
@@ -94,15 +93,15 @@ func (d *dataDir) close(remove bool) error {
 
 func (d *dataDir) join(name string) string { return filepath.Join(d.path, name) }
 
-// keeps reports whether the agent has files of its own in dir. Other directories
-// in the data directory are whose they are: it may be all that a container has.
+// keeps reports whether the agent stores its own files in dir. Other subdirectories are
+// left to the user, because the data directory may be a container's only volume.
 func (d *dataDir) keeps(dir string) bool {
 	within, err := filepath.Rel(realPath(d.path), realPath(dir))
 	part, _, _ := strings.Cut(within, string(filepath.Separator))
 	return err == nil && slices.Contains([]string{".", raftDir, processDir, storageDir, spoolDir, socketsDir}, part)
 }
 
-// realPath is an absolute path, without symbolic links where it exists.
+// realPath makes path absolute and, if it exists, resolves symbolic links.
 func realPath(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
@@ -113,10 +112,10 @@ func realPath(path string) string {
 	return path
 }
 
-// nodeName returns the identity that the directory belongs to, and keeps it at
-// the first start. The Raft log is bound to it.
+// nodeName returns the directory's node name and stores it at the first start. The Raft
+// log is bound to that name.
 //
-// Errors: ErrConflict (another name is asked for than the directory has).
+// Errors: ErrConflict (the requested name differs from the stored one).
 func (d *dataDir) nodeName(asked wire.NodeName) (wire.NodeName, error) {
 	name, kept, err := d.chooseName(asked)
 	if err != nil || kept {
@@ -128,7 +127,7 @@ func (d *dataDir) nodeName(asked wire.NodeName) (wire.NodeName, error) {
 	return name, d.write(d.join(nameFile), string(name)+"\n")
 }
 
-// chooseName is nodeName without keeping it.
+// chooseName is like nodeName but stores nothing.
 func (d *dataDir) chooseName(asked wire.NodeName) (name wire.NodeName, kept bool, err error) {
 	b, err := os.ReadFile(d.join(nameFile))
 	switch {
@@ -173,8 +172,7 @@ func (d *dataDir) password(file string) (string, error) {
 	return parsePassword(file, b)
 }
 
-// keptPassword reads the directory's own file, without making it; none is
-// empty.
+// keptPassword reads the directory's own password file. It returns "" if there is none.
 func (d *dataDir) keptPassword(file string) (string, error) {
 	b, err := textfile.Read(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -195,7 +193,7 @@ func parsePassword(file string, b []byte) (string, error) {
 	return password, nil
 }
 
-// write makes a file that is there whole or not at all.
+// write replaces a file atomically.
 func (d *dataDir) write(file, content string) error {
 	tmp := file + ".tmp"
 	err := os.WriteFile(tmp, []byte(content), 0o600)

@@ -66,7 +66,7 @@ labels, rbac (the agent's rights) and crd (TiDB Operator).`,
 	return cmd
 }
 
-// authority is the agent's, or that of who asks agents.
+// authority returns the agent's TLS files, or else the command line's CA file.
 func authority(cfg *Config) certs.Files {
 	if cfg.TLSCertFile == "" {
 		return certs.Files{CA: os.Getenv(client.EnvCACert)}
@@ -74,7 +74,7 @@ func authority(cfg *Config) certs.Files {
 	return cfg.tlsFiles()
 }
 
-// bounded, addrs and wantsJSON are the command line's global flags.
+// bounded, addrs and wantsJSON read the command line's global flags.
 func bounded(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 	if d, err := cmd.Flags().GetDuration("timeout"); err == nil && d > 0 {
 		return context.WithTimeout(cmd.Context(), d)

@@ -13,23 +13,23 @@ import (
 	"github.com/framedb/framedb/httpapi"
 )
 
-// ingestFlush is how long frames in memory are written at the end before they
-// go to disk, so that both fit in stopTimeout.
+// ingestFlush is how long shutdown keeps writing buffered frames before it spools the
+// rest. Both steps must fit in stopTimeout.
 const ingestFlush = 2 * time.Second
 
-// frontDoor is what takes frames in.
-type frontDoor struct {
+// ingestAdapter connects the ingest service to the REST API.
+type ingestAdapter struct {
 	*ingest.Service
 	node   wire.NodeName
 	intake *intake.Intake
-	keep   func(fields int) bool // whether all agents keep so many additions to the store
+	keep   func(fields int) bool // reports whether all agents support this feature level
 }
 
-var _ httpapi.Ingest = frontDoor{}
+var _ httpapi.Ingest = ingestAdapter{}
 
-// openIngest takes frames in once the log is replayed: before that the store
-// shows where sources wrote at some time in the past. It ends behind the API,
-// by which most frames come, and before what it writes through.
+// openIngest starts ingestion once the log is replayed; until then the store shows
+// outdated mappings. Ingestion stops after the API, which delivers most frames, and before
+// the connections that it writes to.
 func (a *agent) openIngest(context.Context) error {
 	a.ingest.node = a.node
 	a.ingest.keep = func(fields int) bool { return allKeep(fields, a.node, a.gossip.Members(), a.store.View().Nodes()) }
@@ -50,7 +50,7 @@ func (a *agent) openIngest(context.Context) error {
 	fetching, unplug := context.WithCancel(ctx)
 	served := a.background("ingest", func() error {
 		if a.store.WaitReady(ctx) != nil {
-			return nil // told to stop
+			return nil // shutting down
 		}
 		return a.ingest.Run(ctx)
 	})
@@ -72,13 +72,13 @@ func (a *agent) openIngest(context.Context) error {
 }
 
 // Known implements httpapi.Ingest.
-func (f frontDoor) Known(source wire.SourceID) error {
+func (f ingestAdapter) Known(source wire.SourceID) error {
 	_, err := f.intake.Route(source)
 	return err
 }
 
 // Hold implements httpapi.Ingest.
-func (f frontDoor) Hold(n int64) (httpapi.Hold, error) {
+func (f ingestAdapter) Hold(n int64) (httpapi.Hold, error) {
 	g, err := f.Admit(n)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (f frontDoor) Hold(n int64) (httpapi.Hold, error) {
 	return &hold{f.Service, g}, nil
 }
 
-// hold is memory for a body.
+// hold is the memory reserved for a request body.
 type hold struct {
 	service *ingest.Service
 	*ingest.Grant
@@ -95,15 +95,15 @@ type hold struct {
 func (h *hold) Grow(b []byte, n int) ([]byte, error) { return h.service.Grow(h.Grant, b, n) }
 
 // KeepSubfolders implements httpapi.Ingest.
-func (f frontDoor) KeepSubfolders() bool { return f.keep(fieldsSubfolders) }
+func (f ingestAdapter) KeepSubfolders() bool { return f.keep(fieldsSubfolders) }
 
 // Take implements httpapi.Ingest.
-func (f frontDoor) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {
+func (f ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {
 	return f.Ingest(ctx, source, frames, ingest.Options{Level: level, Grant: held.(*hold).Grant})
 }
 
 // IngestStatus implements httpapi.Ingest.
-func (f frontDoor) IngestStatus() wire.IngestStatus {
+func (f ingestAdapter) IngestStatus() wire.IngestStatus {
 	st := f.Service.Status()
 	out := wire.IngestStatus{Node: f.node, MemoryBytes: st.MemoryBytes, SpoolFrames: st.SpoolFrames, SpoolBytes: st.SpoolBytes, Lanes: []wire.IngestLane{}, Inputs: f.intake.Inputs()}
 	for _, l := range f.Lanes() {
@@ -120,11 +120,11 @@ func (f frontDoor) IngestStatus() wire.IngestStatus {
 	return out
 }
 
-// maxTroubles bounds what the status says of single sources.
+// maxTroubles limits the sources that the status lists individually.
 const maxTroubles = 20
 
-// degraded tells which sources' frames do not get on, or do not come in.
-func (f frontDoor) degraded() []string {
+// degraded describes the sources whose frames cannot be fetched or stored.
+func (f ingestAdapter) degraded() []string {
 	var wrong []string
 	for _, in := range f.intake.Inputs() {
 		if in.Trouble != "" {

@@ -19,16 +19,16 @@ const (
 )
 
 const (
-	// secretTimeout bounds the question for the password. An API server that is
-	// away longer does not keep an agent from starting that had it before.
+	// secretTimeout limits reading the password Secret. After that, an agent with a cached
+	// password starts with it.
 	secretTimeout = 10 * time.Second
-	// labelTimeout is how long a start waits for the node's label. Longer: fewer
-	// requests meet an agent that does not know its tag yet; shorter: one that
-	// cannot ask for it answers sooner.
+	// labelTimeout is how long startup waits for the node's label. With a longer wait, fewer
+	// requests reach an agent that does not know its tag. With a shorter one, an agent that
+	// cannot read the label is ready sooner.
 	labelTimeout = 5 * time.Second
 )
 
-// layout is what the kubernetes driver makes objects by.
+// layout returns the Kubernetes driver's settings for clusters.
 func (c *Config) layout() kubernetes.Layout {
 	return kubernetes.Layout{
 		Namespace: c.Namespace, ClusterDomain: c.ClusterDomain, SocketDir: c.SocketDir,
@@ -38,7 +38,7 @@ func (c *Config) layout() kubernetes.Layout {
 	}
 }
 
-// tidbLayout is what the kubernetes driver makes persistent FrameDBs by.
+// tidbLayout returns the Kubernetes driver's settings for persistent instances.
 func (c *Config) tidbLayout() kubernetes.TiDBLayout {
 	return kubernetes.TiDBLayout{
 		Namespace: c.StorageNamespace, ClusterDomain: c.ClusterDomain, Version: c.TiDBVersion, StorageClass: c.StorageClass,
@@ -91,14 +91,14 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 	return nil
 }
 
-// shared says that the password is in a Secret that the agents make: nobody
-// named a file. The data directory's own file is a copy then.
+// shared reports whether the password is in a Secret that the agents create, because no
+// password_file is set. The file in the data directory is then a cache.
 func (a *agent) shared() bool {
 	return a.cfg.Driver == kubernetesDriver && a.cfg.PasswordFile == filepath.Join(a.cfg.DataDir, passwordFile)
 }
 
-// sharePassword asks for the deployment's password and keeps a copy, with which
-// an agent starts while the API server is away, and makes a Secret that is gone.
+// sharePassword reads the deployment's password and caches it. The cache lets the agent
+// start while the API server is down, and recreate a deleted Secret.
 func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context, kept string) (string, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, secretTimeout)
 	defer cancel()
@@ -119,8 +119,8 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 	return a.dir.write(a.cfg.PasswordFile, password+"\n")
 }
 
-// followLabel brings the node's label into the store, now and whenever it
-// changes; then the agent is ready.
+// followLabel copies the node's label into the store, now and on every change. The agent
+// is ready when it returns.
 func (a *agent) followLabel(ctx context.Context) error {
 	defer a.registered.Store(true)
 	if a.kube == nil {
@@ -129,14 +129,14 @@ func (a *agent) followLabel(ctx context.Context) error {
 	if len(a.cfg.NodeTags) > 0 {
 		a.log.Warn("members run where the node's label framedb says so: node_tag adds tags that no pod is placed by", "node_tag", a.cfg.NodeTags)
 	}
-	told := make(chan struct{}, 1)
+	labeled := make(chan struct{}, 1)
 	following, cancel := context.WithCancel(context.Background())
 	done := a.background("node label", func() error {
 		return a.kube.FollowTag(following, func(ctx context.Context, tag wire.NodeTag) error {
 			err := a.setLabel(ctx, tag)
 			if err == nil {
 				select {
-				case told <- struct{}{}:
+				case labeled <- struct{}{}:
 				default:
 				}
 			}
@@ -148,7 +148,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 		return wait(stop, done)
 	})
 	select {
-	case <-told:
+	case <-labeled:
 	case <-time.After(labelTimeout):
 		a.log.Warn("the node's label is not known yet; going on with the tags of before", "node", a.node)
 	case <-ctx.Done():
@@ -156,7 +156,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 	return nil
 }
 
-// setLabel proposes what the store does not have yet.
+// setLabel proposes the label unless the store already has it.
 func (a *agent) setLabel(ctx context.Context, tag wire.NodeTag) error {
 	if now, ok := a.store.View().Node(a.node); ok && now.Label == tag {
 		return nil
@@ -168,7 +168,7 @@ func (a *agent) setLabel(ctx context.Context, tag wire.NodeTag) error {
 	return err
 }
 
-// nodes is Kubernetes for the API, nil with another driver.
+// nodes returns the API's access to Kubernetes nodes, or nil with another driver.
 func (a *agent) nodes() httpapi.Nodes {
 	if a.kube == nil {
 		return nil
@@ -176,7 +176,7 @@ func (a *agent) nodes() httpapi.Nodes {
 	return kubeNodes{a.kube}
 }
 
-// kubeNodes translates between the driver's words and the API's.
+// kubeNodes adapts the Kubernetes driver to httpapi.Nodes.
 type kubeNodes struct{ driver *kubernetes.Driver }
 
 var _ httpapi.Nodes = kubeNodes{}

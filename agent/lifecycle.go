@@ -8,35 +8,33 @@ import (
 	"time"
 )
 
-// lifecycle stops what was started, in the opposite order.
+// lifecycle stops the started parts in reverse order.
 type lifecycle struct {
 	log   *slog.Logger
 	parts []part
 }
 
-// part is something that runs. One whose stop does not return when its ctx
-// ends is left behind; the process is about to end.
+// part is a running component. If stop outlasts its context, the part is abandoned, since
+// the process is about to exit.
 type part struct {
 	name string
 	stop func(context.Context) error
 }
 
-// started notes that a part runs; it is stopped before all that were noted
-// earlier.
+// started registers a running part. It is stopped before the parts registered earlier.
 func (l *lifecycle) started(name string, stop func(context.Context) error) {
 	l.log.Debug("started", "part", name)
 	l.parts = append(l.parts, part{name, stop})
 }
 
-// stopTimeout bounds the end of one part and stopTotal of all, so that SIGTERM
-// ends the agent within 10 s whatever hangs.
+// stopTimeout limits stopping one part and stopTotal all parts, so that the agent exits
+// within 10 s of SIGTERM even if a part hangs.
 const (
 	stopTimeout = 4 * time.Second
 	stopTotal   = 9 * time.Second
 )
 
-// stop ends every part, the last first; one that fails does not keep the
-// others from ending.
+// stop stops all parts in reverse order and continues after failures.
 func (l *lifecycle) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTotal)
 	defer cancel()

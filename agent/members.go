@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/raftstore"
 )
 
-// peers tells Raft what gossip knows. Raft starts first, because gossip tells
-// the others where it listens.
+// peers gives Raft the gossip membership. Raft starts first, because gossip advertises the
+// Raft address.
 type peers struct {
 	mu     sync.Mutex
 	gossip *cluster.Cluster // guarded by mu; nil until follow
@@ -49,7 +49,7 @@ func (p *peers) Peers() []raftstore.Peer {
 	return all
 }
 
-// namesakes are agents that gossip saw under the name of another one.
+// namesakes returns the agents that use the name of another agent in gossip.
 func (p *peers) namesakes() []raftstore.Peer {
 	gossip := p.known()
 	if gossip == nil {
@@ -70,8 +70,8 @@ func (p *peers) Changed() <-chan struct{} {
 	return p.begun
 }
 
-// members joins what gossip, Raft and the store know of the agents, by name.
-// One that the store alone knows is gone.
+// members merges the agents known to gossip, Raft and the store, sorted by name. An agent
+// that only the store knows is dead.
 func (a *agent) members() []wire.Member {
 	view := a.store.View()
 	all := map[wire.NodeName]*wire.Member{}

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// defaultSharedMemory is the most that frames take in shared memory, in bytes.
+	// defaultSharedMemory is the default of shared_memory_bytes.
 	defaultSharedMemory = 1 << 30
-	// leastSharedMemory is what is of use: less would hold a few frames.
+	// leastSharedMemory is the smallest useful size. Less would hold only a few frames.
 	leastSharedMemory = 64 << 20
 )
 
@@ -22,9 +22,9 @@ type memory struct {
 	heap    int64 // GOMEMLIMIT
 }
 
-// sharedMemoryLimit is how much of the wanted bytes frames may take: at most half
-// of what the process may use beside its heap, and nothing where that is too
-// little. Without GOMEMLIMIT the heap is taken for half of the process' limit.
+// sharedMemoryLimit caps wanted at half of the memory that the process may use outside its
+// heap. It returns 0 if that is too little. Without GOMEMLIMIT it assumes that the heap
+// takes half of the process limit.
 func sharedMemoryLimit(wanted int64, m memory) int64 {
 	if m.process < math.MaxInt64 {
 		heap := m.heap
@@ -47,8 +47,8 @@ func memoryLimits() memory {
 	return memory{process: cgroupLimit(string(groups), os.ReadFile), heap: debug.SetMemoryLimit(-1)}
 }
 
-// cgroupLimit is the lowest memory limit of the cgroups that a process is in, by
-// /proc/<pid>/cgroup, and of those above them.
+// cgroupLimit returns the lowest memory limit of a process's cgroups and their ancestors.
+// groups is the content of /proc/<pid>/cgroup.
 func cgroupLimit(groups string, read func(string) ([]byte, error)) int64 {
 	least := int64(math.MaxInt64)
 	for line := range strings.Lines(groups) {
@@ -62,8 +62,8 @@ func cgroupLimit(groups string, read func(string) ([]byte, error)) int64 {
 		} else if parts[1] != "" {
 			continue
 		}
-		// In a container the path may be the host's; what is mounted begins at the
-		// container's own group then.
+		// In a container the path may be the host's, while the mount starts at the container's own
+		// group.
 		for group := path.Join("/", parts[2]); ; group = path.Dir(group) {
 			if text, err := read(path.Join(root, group, file)); err == nil {
 				if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
@@ -75,7 +75,7 @@ func cgroupLimit(groups string, read func(string) ([]byte, error)) int64 {
 			}
 		}
 	}
-	if least > 1<<60 { // how version 1 says that there is none
+	if least > 1<<60 { // version 1 reports "unlimited" as a huge number
 		return math.MaxInt64
 	}
 	return least

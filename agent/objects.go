@@ -8,12 +8,12 @@ import (
 	"github.com/framedb/framedb/httpapi"
 )
 
-// openObjects opens no FrameDB yet: who uses one does.
+// openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
 	a.objects = pool.New(pool.Config{
 		Locator:   httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View},
 		Sentinels: a.sentinels, Logger: a.log,
-		// A store that is open at the next sweep goes on where the last one ended.
+		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,
 	})
 	a.life.started("objects", func(context.Context) error { return a.objects.Close() })

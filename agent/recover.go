@@ -42,7 +42,7 @@ them: start them with empty ones.`,
 			if err != nil {
 				return err
 			}
-			if cfg.DataDir == "" { // a dev agent's
+			if cfg.DataDir == "" { // a dev configuration has no default
 				return wire.InField("data_dir", wire.Errorf(wire.CodeMissingField, "give --data-dir"))
 			}
 			servers, err := parseServers(voters, readers)

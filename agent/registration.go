@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// registerPause is between tries to register; elections take a second or two.
+	// registerPause separates attempts to register. An election takes a second or two.
 	registerPause = 250 * time.Millisecond
-	// versionsPause is how often an agent looks whether an upgrade has come to its
-	// end, where gossip does not tell.
+	// versionsPause is the interval for checking whether an upgrade has finished, in case
+	// gossip reports no change.
 	versionsPause = 10 * time.Second
 )
 
-// What an agent does not know it drops from the rows of the store. So an addition
-// to them is proposed only once every registered agent keeps it, which each tells
-// by gossip as cluster.Meta.Fields. These are the additions, in their order.
+// Feature levels, in order. An agent drops unknown fields from the store's rows, so a new
+// field is proposed only when every registered agent supports it. Each agent gossips its
+// level as cluster.Meta.Fields.
 const (
 	fieldsMemory       = 1 // wire.Node.Memory and wire.ClusterSpec.MaxMemoryDefault
 	fieldsSubfolders   = 2 // wire.IngestDirectory.Subfolders
@@ -32,8 +32,8 @@ const (
 	fieldsKept         = fieldsFailoverUser
 )
 
-// register tells the others what this node is, once there is a leader. Until
-// then the API answers and /readyz does not.
+// register records this node in the store once there is a leader. Until then the API
+// responds, but /readyz fails.
 func (a *agent) register(ctx context.Context) error {
 	for _, note := range a.cfg.notes {
 		a.log.Warn(note)
@@ -60,7 +60,7 @@ func (a *agent) register(ctx context.Context) error {
 	return nil
 }
 
-// propose registers the node with so much memory, 0 for none.
+// propose registers the node. A memory of 0 omits that field.
 func (a *agent) propose(ctx context.Context, memory int64) error {
 	self := state.RegisterNode{Node: wire.Node{
 		Name: a.node, Address: a.reachable(), Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir,
@@ -89,8 +89,8 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 	}
 }
 
-// nodeTags are those of the configuration. One that earlier versions read as a
-// number keeps that name where clusters go by it.
+// nodeTags returns the configured tags. A tag that earlier versions parsed as a number
+// keeps its former spelling while clusters use it.
 func (a *agent) nodeTags() (tags []wire.NodeTag) {
 	view := a.store.View()
 	for _, tag := range a.cfg.NodeTags {
@@ -140,9 +140,9 @@ func (a *agent) allHaveFailoverUser() bool {
 	return allKeep(fieldsFailoverUser, a.node, a.gossip.Members(), a.store.View().Nodes())
 }
 
-// allKeep reports whether this agent and all that are registered keep so many
-// additions. A node that has registered its memory kept that then; one that
-// gossip has not seen may be of any version.
+// allKeep reports whether all registered agents support a feature level. An agent that
+// gossip has not seen may have any version, except that a registered memory size proves
+// fieldsMemory.
 func allKeep(fields int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) bool {
 	keeps := map[wire.NodeName]bool{self: true}
 	for _, m := range members {
@@ -151,8 +151,8 @@ func allKeep(fields int, self wire.NodeName, members []cluster.Member, nodes []*
 	return !slices.ContainsFunc(nodes, func(n *wire.Node) bool { return !keeps[n.Name] && (n.Memory == 0 || fields > fieldsMemory) })
 }
 
-// nodeMemory is what the FrameDBs of this node can use, in bytes; 0 if unknown.
-// Processes of the agent's are in its cgroup, pods are not.
+// nodeMemory returns the bytes available to this node's instances, or 0 if unknown. Child
+// processes share the agent's cgroup; pods do not.
 func (a *agent) nodeMemory() int64 {
 	memory := process.MachineMemory()
 	if a.driver.Name() != kubernetesDriver {

@@ -7,9 +7,8 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 )
 
-// openFrameCache lets programs of this node look at frames in shared memory. What
-// it needs may be missing; programs then read from Redis, and the agent starts all
-// the same.
+// openFrameCache lets local programs read frames from shared memory. If shared memory is
+// unavailable, the agent still starts and programs read from Redis.
 func (a *agent) openFrameCache(context.Context) error {
 	limit := sharedMemoryLimit(a.cfg.SharedMemoryBytes, memoryLimits())
 	if limit == 0 {

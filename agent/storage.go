@@ -11,8 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// database is what persistent FrameDBs are held by: all that the agent knows of
-// SQL is that sqlstore does.
+// database implements storage.Database with sqlstore, which keeps SQL out of the agent.
 type database struct{}
 
 var _ storage.Database = database{}
@@ -30,7 +29,7 @@ func (database) Ask(ctx context.Context, at storage.Login) (wire.Engine, string,
 
 func (database) Prepare(ctx context.Context, at storage.Login) error { return server(at).Prepare(ctx) }
 
-// sweeper sweeps what the pool opens.
+// sweeper implements sweep.Objects with the pool's stores.
 type sweeper struct{ pool *pool.Pool }
 
 var _ sweep.Objects = sweeper{}

@@ -18,12 +18,12 @@ import (
 	"github.com/framedb/framedb/httpapi"
 )
 
-// maxSocketPath is how long a unix socket path may be on Linux (sun_path is
-// 108 bytes with the NUL behind it).
+// maxSocketPath is the longest unix socket path on Linux: sun_path has 108 bytes,
+// including the terminating NUL.
 const maxSocketPath = 107
 
-// Validate returns an ErrInvalidArgument whose Field is the first key at fault
-// and whose message names all of them, one on a line.
+// Validate returns an ErrInvalidArgument if any key is invalid. Field is the first such
+// key, and the message has one line for each.
 func (c *Config) Validate() error {
 	checks := []struct {
 		key string
@@ -76,7 +76,7 @@ func (c *Config) Validate() error {
 	return errors.Join(append(wrong, checkBackupTargets(c.BackupTargets)...)...)
 }
 
-// checkTLS: the files are given together.
+// checkTLS requires either all TLS files or none.
 func (c *Config) checkTLS() (wrong []error) {
 	files := []struct{ key, path string }{{certs.CertField, c.TLSCertFile}, {certs.KeyField, c.TLSKeyFile}, {certs.CAField, c.TLSCAFile}}
 	given := slices.ContainsFunc(files, func(f struct{ key, path string }) bool { return f.path != "" })
@@ -93,7 +93,7 @@ func (c *Config) checkTLS() (wrong []error) {
 	return wrong
 }
 
-// asInvalid gives foreign errors the code of a bad value.
+// asInvalid gives CodeInvalidArgument to an error without a code.
 func asInvalid(err error) error {
 	var e *wire.Error
 	if errors.As(err, &e) {
@@ -171,8 +171,8 @@ func checkJoin(addr string) error {
 	return checkHostPort(addr)
 }
 
-// maxSpoolAge is less than the time for which FrameDBs remember how far an
-// agent's frames have come.
+// maxSpoolAge is shorter than the time for which instances remember an agent's ingest
+// position.
 const maxSpoolAge = 29 * 24 * time.Hour
 
 func checkRange[T int64 | time.Duration](n, least, most T) error {
@@ -196,7 +196,7 @@ func checkSocket(path string) error {
 	return nil
 }
 
-// checkSocketDir sees to it that <dir>/<tag>.sock fits for every tag.
+// checkSocketDir checks that <dir>/<tag>.sock is short enough for every tag.
 func checkSocketDir(dir string, tags []wire.NodeTag) error {
 	for _, tag := range tags {
 		if err := checkSocket(dir + "/" + string(tag) + ".sock"); err != nil {
@@ -219,8 +219,7 @@ func checkEach[T any](values []T, check func(T) error) error {
 	return nil
 }
 
-// checkPassword leaves the data directory's own file to the start, which makes
-// it.
+// checkPassword skips the data directory's own file, which the first start creates.
 func checkPassword(file, dir string) error {
 	if file == filepath.Join(dir, passwordFile) {
 		return nil
@@ -233,7 +232,7 @@ func checkTokens(file string) error {
 	return err
 }
 
-// checkReadable sees to it that a file can be opened; no file is no error.
+// checkReadable checks that a file can be opened. An empty path is valid.
 func checkReadable(path string) error {
 	if path == "" {
 		return nil

@@ -12,33 +12,33 @@ import (
 )
 
 const (
-	// lookTimeout bounds the time in which a cluster tells what happens in it.
+	// lookTimeout limits one activity query to a cluster.
 	lookTimeout = 3 * time.Second
-	// lookAgain is how long an answer serves everybody who asks.
+	// lookAgain is the minimum time for which a result is cached.
 	lookAgain = 800 * time.Millisecond
-	// lookShare bounds the part of a master's time that looking takes: after a look that took
-	// one second, the next one may begin lookShare seconds later.
+	// lookShare limits the load on a master: a result is cached for lookShare times as long as
+	// its query took.
 	lookShare = 20
 	// lookAtOnce bounds the clusters that are asked at the same time.
 	lookAtOnce = 16
 )
 
-// activities keep what clusters told last of what happens in them. Redis is asked
-// when somebody looks, and once for all who look at the same time. There is no timer.
+// activities caches the latest activity of each cluster. Redis is queried on demand, once
+// for all concurrent callers. There is no timer.
 type activities struct {
 	server *Server
 
 	mu       sync.Mutex
-	clusters map[wire.ClusterName]*watched // guarded by mu
+	clusters map[wire.ClusterName]*activityEntry // guarded by mu
 }
 
-// watched is a cluster that somebody looked at.
-type watched struct {
+// activityEntry is the cache entry of one cluster.
+type activityEntry struct {
 	mu   sync.Mutex // held while Redis is asked
 	last activity   // guarded by mu
 }
 
-// activity is what happened in one cluster. It is not changed after it was made.
+// activity is an immutable sample of one cluster.
 type activity struct {
 	at      time.Time
 	took    time.Duration
@@ -48,13 +48,13 @@ type activity struct {
 	ends    []frames.GroupEnd
 	// used and limit are the master's memory in bytes; a limit of 0 is none.
 	used, limit int64
-	// err is why the cluster could not be asked; the rest is as it was before.
+	// err is why the query failed. The other fields then keep their previous values.
 	err error
 }
 
-// good is how long the answer serves. A cluster that did not answer is asked again as soon as
-// that keeps callers waiting for half of the time at most.
-func (a *activity) good() time.Duration {
+// validFor returns how long the sample is cached. A failure is cached for as long as it
+// took, so callers wait for an unreachable cluster at most half of the time.
+func (a *activity) validFor() time.Duration {
 	if a.err != nil {
 		return a.took
 	}
@@ -64,7 +64,8 @@ func (a *activity) good() time.Duration {
 // newestFrame is the frame that a source wrote last.
 type newestFrame struct {
 	frame wire.FrameKey
-	// at is when the frame was taken; zero when nobody told, and nobody looked before it came.
+	// at is the capture time. It is zero for an unannounced frame that predates the first
+	// scan.
 	at     time.Time
 	sizes  map[string]int64 // bytes of each
 	format string           // as announced
@@ -78,15 +79,15 @@ func (n *newestFrame) bytes() (all int64) {
 }
 
 func newActivities(s *Server) *activities {
-	return &activities{server: s, clusters: map[wire.ClusterName]*watched{}}
+	return &activities{server: s, clusters: map[wire.ClusterName]*activityEntry{}}
 }
 
-// of returns what happens in a cluster, asking it if the last answer is too old.
+// of returns a cluster's activity, and queries the cluster if the cache is stale.
 func (a *activities) of(ctx context.Context, v *state.View, name wire.ClusterName) activity {
 	w := a.watch(v, name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.last.at) < w.last.good() {
+	if time.Since(w.last.at) < w.last.validFor() {
 		return w.last
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -106,8 +107,8 @@ func (a *activities) of(ctx context.Context, v *state.View, name wire.ClusterNam
 	return next
 }
 
-// watch finds the cluster's place, and forgets clusters that are gone.
-func (a *activities) watch(v *state.View, name wire.ClusterName) *watched {
+// watch returns the cluster's cache entry and drops the entries of removed clusters.
+func (a *activities) watch(v *state.View, name wire.ClusterName) *activityEntry {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	w := a.clusters[name]
@@ -119,18 +120,18 @@ func (a *activities) watch(v *state.View, name wire.ClusterName) *watched {
 			delete(a.clusters, other)
 		}
 	}
-	w = &watched{}
+	w = &activityEntry{}
 	a.clusters[name] = w
 	return w
 }
 
-// all asks all clusters, several at a time.
+// all returns the activity of all clusters, querying several at a time.
 func (a *activities) all(ctx context.Context, v *state.View) map[wire.ClusterName]activity {
 	var (
-		asking sync.WaitGroup
-		mu     sync.Mutex
-		told   = map[wire.ClusterName]activity{}
-		turns  = make(chan struct{}, lookAtOnce)
+		asking  sync.WaitGroup
+		mu      sync.Mutex
+		samples = map[wire.ClusterName]activity{}
+		turns   = make(chan struct{}, lookAtOnce)
 	)
 	for _, c := range v.Clusters() {
 		turns <- struct{}{}
@@ -139,9 +140,9 @@ func (a *activities) all(ctx context.Context, v *state.View) map[wire.ClusterNam
 			one := a.of(ctx, v, c.Name)
 			mu.Lock()
 			defer mu.Unlock()
-			told[c.Name] = one
+			samples[c.Name] = one
 		})
 	}
 	asking.Wait()
-	return told
+	return samples
 }

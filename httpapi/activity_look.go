@@ -20,8 +20,8 @@ import (
 // pipelined is how many commands go to Redis at once.
 const pipelined = 1000
 
-// look asks a cluster's master for its memory, its groups and the newest frame of each
-// source. Of sources that announce their frames Redis has a list; for the others it scans.
+// look queries a cluster's master for its memory, its groups and each source's newest
+// frame. Announced frames are in a Redis list; other sources need a key scan.
 func (s *Server) look(ctx context.Context, v *state.View, name wire.ClusterName, last activity) (activity, error) {
 	to, err := s.paths.to(v, name)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Server) look(ctx context.Context, v *state.View, name wire.ClusterName,
 	return next, measure(ctx, rdb, maps.Values(next.sources))
 }
 
-// infoNumber is a number of INFO; 0 if it is not there.
+// infoNumber returns a numeric field of an INFO reply, or 0 if it is missing.
 func infoNumber(info, name string) int64 {
 	_, rest, _ := strings.Cut(info, "\n"+name+":")
 	text, _, _ := strings.Cut(rest, "\r")

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// rateStep is the least time between two points of the rates.
+	// rateStep is the minimum time between two rate points.
 	rateStep = 10 * time.Second
-	// ratesKept is how far back they go.
+	// ratesKept is how long rate points are kept.
 	ratesKept = 15 * time.Minute
 )
 
-// ratePoint is how much was moved in the time that ends at Until, each second.
+// ratePoint holds the per-second rates of the interval that ends at Until.
 type ratePoint struct {
 	Until    time.Time `json:"until"`
 	Duration int64     `json:"duration_ms"`
@@ -24,8 +24,8 @@ type ratePoint struct {
 	Acknowledged float64 `json:"acknowledged"`
 }
 
-// rates are those of the last minutes. Frames have numbers and groups have counters, so two
-// looks tell what happened between them: while nobody looks, nothing has to count.
+// rates holds the recent rate points. They are differences of frame numbers and group
+// counters between two samples, so they cost nothing while nobody requests them.
 type rates struct {
 	mu     sync.Mutex
 	points []ratePoint                // guarded by mu
@@ -33,7 +33,7 @@ type rates struct {
 	at     time.Time                  // of last; guarded by mu
 }
 
-// tally is how far the sources and the groups of a cluster were.
+// tally records the progress of a cluster's sources and groups.
 type tally struct {
 	frames       map[wire.SourceID]wire.FrameKey
 	acknowledged map[groupSource]int64
@@ -57,14 +57,14 @@ func tallyOf(a *activity) tally {
 	return t
 }
 
-// add takes what clusters tell now, and returns the points of the last minutes.
-func (r *rates) add(now time.Time, told map[wire.ClusterName]activity) []ratePoint {
+// add records the current samples and returns the recent points.
+func (r *rates) add(now time.Time, samples map[wire.ClusterName]activity) []ratePoint {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	passed := now.Sub(r.at)
 	if passed >= rateStep {
 		next, moved := map[wire.ClusterName]tally{}, ratePoint{Until: now, Duration: passed.Milliseconds()}
-		for name, a := range told {
+		for name, a := range samples {
 			next[name] = tallyOf(&a)
 			moved.count(r.last[name], next[name], &a, passed.Seconds())
 		}
@@ -79,8 +79,8 @@ func (r *rates) add(now time.Time, told map[wire.ClusterName]activity) []ratePoi
 	return append([]ratePoint{}, r.points...)
 }
 
-// count adds what happened in one cluster. A source or group that began anew since counts
-// from the next time on.
+// count adds one cluster's progress. It skips a source or group that has restarted since
+// the previous sample.
 func (p *ratePoint) count(before, now tally, a *activity, seconds float64) {
 	for source, frame := range now.frames {
 		was := before.frames[source]

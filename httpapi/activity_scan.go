@@ -9,19 +9,18 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// scan is what a look at every key of a cluster found: the newest frame of each source.
+// scan is the result of scanning all keys of a cluster: each source's newest frame.
 type scan struct {
 	at     time.Time
 	took   time.Duration
 	newest map[wire.SourceID]newestFrame
 }
 
-// scanAgain is how long a scan serves at least.
+// scanAgain is the minimum time for which a scan is cached.
 const scanAgain = 2 * time.Second
 
-// scan looks at the cluster's keys, for sources that do not announce their frames. The last
-// scan is good enough while a new one would take too much of the master's time, or while
-// other lists of frames are made.
+// scan finds the newest frames of sources that do not announce them. It reuses the last
+// result if a new scan would exceed lookShare or maxListings.
 func (s *Server) scan(ctx context.Context, rdb *redis.Client, last scan) (scan, error) {
 	if time.Since(last.at) < max(scanAgain, lookShare*last.took) {
 		return last, nil

@@ -17,16 +17,15 @@ const (
 	contentRaw  = "application/octet-stream"
 )
 
-// largeAnswer is from which size on an answer that is made in one piece counts:
-// it has to be taken at frameRate, and all of them together are bounded.
+// largeAnswer is the size above which a buffered response counts against maxAnswerBytes
+// and must be read at frameRate.
 const largeAnswer = 64 << 10
 
-// envelope is how the first FrameDB tells a success.
+// envelope is the first FrameDB's format of a successful response.
 type envelope struct {
 	Success bool `json:"success"`
 	Result  any  `json:"result"`
-	// Data is a list, and Port that of a FrameDB, where the callers of /framedb look for
-	// them.
+	// Data repeats a list and Port an instance's port, where clients of /framedb expect them.
 	Data any `json:"data,omitempty"`
 	Port int `json:"port,omitempty"`
 }
@@ -34,7 +33,7 @@ type envelope struct {
 // wrap puts an answer into its envelope.
 func wrap(c *gin.Context, body any) envelope {
 	e := envelope{Success: true, Result: body}
-	if strings.HasPrefix(c.FullPath(), laterPrefix) {
+	if strings.HasPrefix(c.FullPath(), framedbPrefix) {
 		switch body := body.(type) {
 		case []memoryInfo, []storageInfo:
 			e.Data = body
@@ -47,12 +46,12 @@ func wrap(c *gin.Context, body any) envelope {
 	return e
 }
 
-// laterPrefix is that of the routes which came later than the others of the first
-// FrameDB, and whose callers expect some things in other places.
-const laterPrefix = "/framedb/"
+// framedbPrefix marks the first FrameDB's later routes, whose clients expect some fields
+// in different places.
+const framedbPrefix = "/framedb/"
 
-// laterFailure has the message under the name that those callers know, too.
-type laterFailure struct {
+// framedbFailure repeats the message under the name that clients of /framedb expect.
+type framedbFailure struct {
 	wire.Failure
 	Text string `json:"error"`
 }
@@ -79,7 +78,7 @@ func (s *Server) succeed(c *gin.Context, r route, rep reply) {
 	}
 	if len(b) > largeAnswer {
 		hold, err := s.answers.take(min(int64(len(b)), maxAnswerBytes))
-		if err != nil && !c.GetBool(changed) { // what was changed cannot be refused
+		if err != nil && !c.GetBool(changed) { // a completed change must not be reported as refused
 			s.fail(c, r, err)
 			return
 		}
@@ -88,7 +87,7 @@ func (s *Server) succeed(c *gin.Context, r route, rep reply) {
 	writeBody(c, rep.status, contentJSON, b)
 }
 
-// marshal leaves to a body how it is written, where it knows it better.
+// marshal encodes body as JSON, using its AppendJSON method if it has one.
 func marshal(body any) ([]byte, error) {
 	if own, quicker := body.(interface{ AppendJSON(b []byte) []byte }); quicker {
 		return own.AppendJSON(nil), nil
@@ -103,13 +102,13 @@ func writeFailure(c *gin.Context, e *wire.Error) {
 	if e.Code == wire.CodeUnauthorized {
 		c.Header("WWW-Authenticate", "Bearer")
 	}
-	if c.Request.Method == http.MethodHead { // whose answers have no body
+	if c.Request.Method == http.MethodHead { // a HEAD response has no body
 		c.Header(wire.HeaderCode, string(e.Code))
 		c.Header(wire.HeaderField, e.Field)
 	}
 	var failure any = wire.FailureOf(e)
-	if strings.HasPrefix(c.FullPath(), laterPrefix) {
-		failure = laterFailure{wire.FailureOf(e), e.Message}
+	if strings.HasPrefix(c.FullPath(), framedbPrefix) {
+		failure = framedbFailure{wire.FailureOf(e), e.Message}
 	}
 	b, err := json.Marshal(failure)
 	if err != nil {
@@ -118,7 +117,7 @@ func writeFailure(c *gin.Context, e *wire.Error) {
 	writeBody(c, e.Code.HTTPStatus(), contentJSON, b)
 }
 
-// unwrap is the server's own writer, which gin's hides.
+// unwrap returns the net/http writer underneath gin's.
 func unwrap(w http.ResponseWriter) http.ResponseWriter {
 	if u, hidden := w.(interface{ Unwrap() http.ResponseWriter }); hidden {
 		return u.Unwrap()
@@ -126,7 +125,7 @@ func unwrap(w http.ResponseWriter) http.ResponseWriter {
 	return w
 }
 
-// startBody says what the body is.
+// startBody sets the content type and the status.
 func startBody(c *gin.Context, status int, contentType string) {
 	h := c.Writer.Header()
 	h["Content-Type"] = []string{contentType}
@@ -143,11 +142,10 @@ func writeBody(c *gin.Context, status int, contentType string, b []byte) {
 		writePaced(c, b)
 		return
 	}
-	c.Writer.Write(b) // whoever has gone does not hear it
+	c.Writer.Write(b) // an error means that the client has disconnected
 }
 
-// seedSpelling is how the first FrameDB's callers spell the fields that errors
-// of the store name.
+// seedSpelling maps field names in the store's errors to the first FrameDB's spelling.
 var seedSpelling = map[string]string{
 	"name":      "clusterName",
 	"node_tag":  "nodeTag",
@@ -169,7 +167,7 @@ func respell(err error, spelling map[string]string) *wire.Error {
 	return &c
 }
 
-// clip keeps what a caller sent readable in a message.
+// clip shortens user input for an error message.
 func clip(s string) string {
 	const limit = 80
 	if len(s) <= limit {

@@ -11,38 +11,37 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-// Backups are the places for backups that the agent's configuration names.
+// Backups gives access to the agent's configured backup targets.
 type Backups interface {
-	// Targets tells of them, and no secrets.
+	// Targets describes the targets, without secrets.
 	Targets() []wire.BackupTarget
-	// Repository gives the backups at one of them.
+	// Repository returns the repository of a target.
 	//
-	// Errors: ErrNotFound with Field "target", which names those that there are.
+	// Errors: ErrNotFound with Field "target"; the message lists the known targets.
 	Repository(wire.BackupTargetName) (*backup.Repository, error)
 }
 
-// backupProbe is asked for to see whether a FrameDB is there before anything
-// is written to S3.
+// backupProbe is looked up to check an instance before anything is written to S3.
 const backupProbe objects.Key = "framedb.probe"
 
-// isThere tells whether a FrameDB is there and can be reached.
-func isThere(ctx context.Context, store *objects.Store) error {
+// checkReachable returns an error unless the instance exists and responds.
+func checkReachable(ctx context.Context, store *objects.Store) error {
 	_, err := store.Stat(ctx, backupProbe)
 	if wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "" {
-		return nil // nobody needs the object
+		return nil // the probe object need not exist
 	}
 	return err
 }
 
-// backupsAt are the backups of one FrameDB at one target.
+// backupsAt identifies the backups of one instance at one target.
 type backupsAt struct {
 	id   wire.FrameDBID
 	repo *backup.Repository
-	name wire.BackupName // where one is meant
+	name wire.BackupName // empty unless the request names a backup
 }
 
-// backupsOf needs no FrameDB to be there: its backups outlive it. Whichever
-// member of a cluster is named, the cluster's are meant.
+// backupsOf does not require the instance to exist, because backups outlive it. A member's
+// ID refers to its cluster's backups.
 func (s *Server) backupsOf(id wire.FrameDBID, target wire.BackupTargetName) (backupsAt, error) {
 	switch {
 	case target == "":
@@ -57,7 +56,7 @@ func (s *Server) backupsOf(id wire.FrameDBID, target wire.BackupTargetName) (bac
 	return backupsAt{id: id, repo: repo}, err
 }
 
-// backupNamed is one of backupsOf, by the path.
+// backupNamed is like backupsOf for the single backup that the path names.
 func (s *Server) backupNamed(c *gin.Context, target wire.BackupTargetName) (backupsAt, error) {
 	id, err := pathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
@@ -77,11 +76,11 @@ func queryTarget(c *gin.Context) (wire.BackupTargetName, error) {
 	return wire.BackupTargetName(q.Get("target")), err
 }
 
-// ofBackup names what is at fault as an HTTP caller knows it. What is wrong at
-// S3 is a field of the target.
-func ofBackup(err error) error {
+// backupError translates an error's field to its name in the API. S3 errors refer to
+// fields of the target.
+func backupError(err error) error {
 	if err == nil || wire.CodeOf(err) == wire.CodeInternal {
-		return err // a foreign error stays what it is
+		return err // errors without a code pass through
 	}
 	e := respell(err, map[string]string{
 		"endpoint": "target.endpoint", "bucket": "target.bucket", "region": "target.region", "ca_file": "target.ca_file",
@@ -117,7 +116,7 @@ func (s *Server) v1ListBackups(c *gin.Context) (reply, error) {
 	}
 	all, err := at.repo.List(c.Request.Context(), at.id)
 	if err != nil {
-		return reply{}, ofBackup(err)
+		return reply{}, backupError(err)
 	}
 	list := make([]wire.Backup, len(all))
 	for i := range all {
@@ -126,8 +125,7 @@ func (s *Server) v1ListBackups(c *gin.Context) (reply, error) {
 	return ok(list)
 }
 
-// v1DeleteBackup also marks the bytes that are of no use any more, which a
-// later sweep drops.
+// v1DeleteBackup also marks unreferenced data, which a later sweep deletes.
 func (s *Server) v1DeleteBackup(c *gin.Context) (reply, error) {
 	target, err := queryTarget(c)
 	if err != nil {
@@ -138,13 +136,14 @@ func (s *Server) v1DeleteBackup(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	if err := at.repo.Delete(c.Request.Context(), at.id, at.name); err != nil {
-		return reply{}, ofBackup(err)
+		return reply{}, backupError(err)
 	}
 	s.sweepBackups(c.Request.Context(), at)
 	return emptyReply(c, 204)
 }
 
-// sweepBackups is not what the caller asked for: what fails, the next one does.
+// sweepBackups only logs failures: the caller did not ask for a sweep, and the next one
+// retries.
 func (s *Server) sweepBackups(ctx context.Context, at backupsAt) {
 	if _, err := at.repo.Sweep(ctx, at.id); err != nil {
 		s.cfg.Logger.Warn("backups could not be swept", "framedb_id", at.id, "err", err)
@@ -167,18 +166,18 @@ func (s *Server) v1CreateBackup(c *gin.Context, in *wire.CreateBackup) (reply, e
 		return reply{}, err
 	}
 	store := s.cfg.Objects.Store(id)
-	if err := isThere(c.Request.Context(), store); err != nil {
+	if err := checkReachable(c.Request.Context(), store); err != nil {
 		return reply{}, err
 	}
 	opts := backup.Options{Name: in.Name, Selection: selectionOf(in.Prefixes, in.Keys), SkipDamaged: in.SkipDamaged}
-	return working(s, c, in.Name, func(ctx context.Context, progress func(backup.Progress)) (wire.BackupReport, error) {
+	return streamJob(s, c, in.Name, func(ctx context.Context, progress func(backup.Progress)) (wire.BackupReport, error) {
 		opts.Progress = progress
 		report, err := at.repo.Backup(ctx, at.id, store, opts)
 		switch e := wire.AsError(err); {
 		case err == nil:
 			s.sweepBackups(ctx, at)
 		case e.Code == wire.CodeNotFound && e.Field == "":
-			err = wire.InField("keys", err) // all else that is not there has a field
+			err = wire.InField("keys", err) // every other not-found error has a field
 		}
 		return wire.BackupReport{Backup: backupRow(&report.Summary), Sent: report.Sent, Gone: report.Gone}, err
 	})
@@ -197,11 +196,11 @@ func (s *Server) v1RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (reply,
 		to, field = at.id, "framedb_id"
 	}
 	store := s.cfg.Objects.Store(to)
-	if err := isThere(c.Request.Context(), store); err != nil {
+	if err := checkReachable(c.Request.Context(), store); err != nil {
 		return reply{}, respell(err, map[string]string{"framedb_id": field})
 	}
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
-	return working(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
+	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
 		opts.Progress = progress
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)
 		return wire.RestoreReport{
@@ -215,7 +214,7 @@ func (s *Server) v1VerifyBackup(c *gin.Context, in *wire.VerifyBackup) (reply, e
 	if err != nil {
 		return reply{}, err
 	}
-	return working(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.VerifyReport, error) {
+	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.VerifyReport, error) {
 		found, err := at.repo.Verify(ctx, at.id, at.name, backup.VerifyOptions{Progress: progress})
 		return wire.VerifyReport{
 			Objects: found.Objects, Bytes: found.Bytes, Damaged: found.Damaged, FirstDamaged: skippedRows(found.FirstDamaged),
@@ -223,10 +222,10 @@ func (s *Server) v1VerifyBackup(c *gin.Context, in *wire.VerifyBackup) (reply, e
 	})
 }
 
-// checkPlan checks schedule and target, which the store does not know.
+// checkPlan validates the schedule and the target, which the store cannot do.
 func (s *Server) checkPlan(plan *wire.BackupPlan) error {
 	if plan == nil || plan.Schedule == "" {
-		return nil // the store refuses what is half empty
+		return nil // the store rejects an incomplete plan
 	}
 	if _, err := backup.ParseSchedule(plan.Schedule); err != nil {
 		return respell(err, map[string]string{"schedule": "backup.schedule"})
@@ -256,7 +255,7 @@ func backupRow(s *backup.Summary) wire.Backup {
 	}
 }
 
-// givenPrefixes leaves out the empty one, which stands for no selection.
+// givenPrefixes drops a lone empty prefix, which selects everything.
 func givenPrefixes(all []string) []string {
 	if len(all) == 1 && all[0] == "" {
 		return nil

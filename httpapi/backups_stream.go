@@ -14,19 +14,18 @@ import (
 )
 
 const (
-	// maxBackupWork bounds the backups, restores and verifications that callers
-	// have an agent do at one time. Each takes up to 32 MiB of memory for each
-	// of its backup.DefaultParallel transfers.
+	// maxBackupWork limits the concurrent backups, restores and verifications requested from
+	// an agent. Each uses up to 32 MiB for each of its backup.DefaultParallel transfers.
 	maxBackupWork = 2
-	// progressEvery is how often progress is told. What ends before the first
-	// time has an answer with a status of its own.
+	// progressEvery is the interval of progress lines. A job that fails before the first line
+	// gets an HTTP error status.
 	progressEvery = 500 * time.Millisecond
 )
 
-// working does what takes long, and answers with lines of wire.BackupLine. It
-// ends early when the caller goes away, takes no lines, or the server stops:
-// what was done stays, and is not done again when somebody asks again.
-func working[Report any](s *Server, c *gin.Context, name wire.BackupName, work func(context.Context, func(backup.Progress)) (Report, error)) (reply, error) {
+// streamJob runs a long job and responds with wire.BackupLine lines. The job is canceled
+// if the client disconnects or stops reading, or if the server stops. Finished work is
+// kept, so a repeated request resumes it.
+func streamJob[Report any](s *Server, c *gin.Context, name wire.BackupName, work func(context.Context, func(backup.Progress)) (Report, error)) (reply, error) {
 	hold, err := s.backupWork.take(1)
 	if err != nil {
 		return reply{}, err
@@ -38,34 +37,34 @@ func working[Report any](s *Server, c *gin.Context, name wire.BackupName, work f
 		cancel(later(wire.CodeUnavailable, "the agent is stopping: ask again, and it goes on"))
 	})()
 	out := &workStream{c: c, last: wire.BackupProgress{Name: name}}
-	report, err := during(out, cancel, func() (Report, error) { return work(ctx, out.progress) })
+	report, err := withProgress(out, cancel, func() (Report, error) { return work(ctx, out.progress) })
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	line := wire.BackupLine[Report]{Result: &report}
 	if err != nil {
-		if err = ofBackup(err); !out.begun {
+		if err = backupError(err); !out.begun {
 			return reply{}, err
 		}
 		failure := wire.FailureOf(s.toWire(c, route{path: c.FullPath()}, err))
 		line.Failure = &failure
 		if failure.Code != wire.CodeCorrupt {
-			line.Result = nil // only a verification tells something then
+			line.Result = nil // only a failed verification has a result
 		}
 	}
 	return reply{written: true}, out.write(line)
 }
 
-// workStream is the answer.
+// workStream writes the response of a job.
 type workStream struct {
 	c     *gin.Context
-	begun bool // for whoever writes
+	begun bool // used by one writer at a time
 
 	mu   sync.Mutex
 	last wire.BackupProgress // guarded by mu
 }
 
-// progress hears of every step; it never blocks for long.
+// progress records each step of the job. It blocks only briefly.
 func (w *workStream) progress(p backup.Progress) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,25 +79,25 @@ func (w *workStream) latest() wire.BackupProgress {
 	return w.last
 }
 
-// during tells of progress while f runs. A caller who does not take it ends f.
-func during[Report any](w *workStream, cancel context.CancelCauseFunc, f func() (Report, error)) (Report, error) {
+// withProgress reports progress while f runs, and cancels f if the client stops reading.
+func withProgress[Report any](w *workStream, cancel context.CancelCauseFunc, f func() (Report, error)) (Report, error) {
 	done := make(chan struct{})
-	var telling sync.WaitGroup
-	telling.Go(func() {
-		if err := w.tell(done); err != nil {
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		if err := w.report(done); err != nil {
 			cancel(err)
 		}
 	})
-	defer telling.Wait()
+	defer reporter.Wait()
 	defer close(done)
 	return f()
 }
 
-// tell writes what is new, and at each heartbeat, until done is closed.
-func (w *workStream) tell(done <-chan struct{}) error {
+// report writes the progress when it changes and at each heartbeat, until done is closed.
+func (w *workStream) report(done <-chan struct{}) error {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
-	var told wire.BackupProgress
+	var sent wire.BackupProgress
 	var at time.Time
 	for {
 		select {
@@ -106,18 +105,18 @@ func (w *workStream) tell(done <-chan struct{}) error {
 			return nil
 		case now := <-tick.C:
 			p := w.latest()
-			if p == told && now.Sub(at) < heartbeat {
+			if p == sent && now.Sub(at) < heartbeat {
 				continue
 			}
 			if err := w.write(wire.BackupLine[struct{}]{Progress: &p}); err != nil {
 				return err
 			}
-			told, at = p, now
+			sent, at = p, now
 		}
 	}
 }
 
-// write writes one line, which has to be taken soon.
+// write sends one line within eventWriteTimeout.
 func (w *workStream) write(line any) error {
 	b, err := json.Marshal(line)
 	if err != nil {

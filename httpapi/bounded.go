@@ -6,15 +6,13 @@ import (
 	"syscall"
 )
 
-// maxConnections bounds the open connections of a listener when Config does not
-// say otherwise: as many calls as event streams, and then as many again. Each
-// costs about 20 KiB.
+// maxConnections is the default limit of open connections per listener: room for all event
+// streams and as many other requests. Each costs about 20 KiB.
 const maxConnections = 2 * maxStreams
 
-// connections is how many connections each listener may have open: at most a
-// quarter of the descriptors that the process may have, so that with a listener
-// for TCP and one for the unix socket half of them stay for the agent's own
-// work: its log, gossip, Redis and the processes that it heals.
+// connections returns the connection limit of each listener. It is at most a quarter of
+// the file descriptor limit, so the TCP and unix listeners leave half of the descriptors
+// for the Raft log, gossip, Redis and process supervision.
 func (cfg *Config) connections() int {
 	most := cfg.MaxConnections
 	if most == 0 {
@@ -27,8 +25,8 @@ func (cfg *Config) connections() int {
 	return most
 }
 
-// bounded is a listener with a bound of open connections. Further callers wait
-// in the kernel until one closes; idle connections are closed after idleTimeout.
+// bounded is a listener with a limit on open connections. Further clients wait in the
+// kernel's backlog. Idle connections are closed after idleTimeout.
 type bounded struct {
 	net.Listener
 	slots  chan struct{} // one element for each open connection
@@ -59,7 +57,7 @@ func (l *bounded) Close() error {
 	return l.Listener.Close()
 }
 
-// boundedConn gives its slot back when it is closed.
+// boundedConn frees its slot when it is closed.
 type boundedConn struct {
 	net.Conn
 	free func()
@@ -70,8 +68,8 @@ func (c *boundedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite lets the server say that nothing follows, and a caller who still
-// sends read why.
+// CloseWrite half-closes the connection, so that a client that is still sending can read
+// the error response.
 func (c *boundedConn) CloseWrite() error {
 	if half, can := c.Conn.(interface{ CloseWrite() error }); can {
 		return half.CloseWrite()

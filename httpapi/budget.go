@@ -7,17 +7,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of what the agent has in hand for all its callers. More serves more of
-// them at once; all of it is memory that a node shares with its Redis, or work
-// that its Redis does beside its own.
+// Limits on the work in progress for all clients together. Higher limits serve more
+// clients at once, but take memory and processor time from the node's Redis.
 const (
-	// maxFrameBytes bounds the frames that are on their way through, in or out.
+	// maxFrameBytes limits the frames being uploaded or downloaded.
 	maxFrameBytes = 4 * wire.MaxFrame
-	// maxAnswerBytes bounds the large answers that are made in one piece and not
-	// read yet. Lists of rows are not among them: see rows.
+	// maxAnswerBytes limits large buffered responses that are not yet read. Streamed lists do
+	// not count; see rows.
 	maxAnswerBytes = 64 << 20
-	// maxListings bounds the lists of frames: each looks at every key of a
-	// cluster, on the one thread that serves its readers and writers too.
+	// maxListings limits concurrent frame listings. Each scans all keys of a cluster, on the
+	// Redis thread that also serves readers and writers.
 	maxListings = 2
 	// maxSweeps bounds the sweeps that callers wait for.
 	maxSweeps = 2
@@ -25,7 +24,7 @@ const (
 	maxStreams = 4096
 )
 
-// budget admits bytes, or whatever it counts, up to a bound.
+// budget is a weighted semaphore that fails instead of blocking.
 type budget struct {
 	mu   sync.Mutex
 	left int64 // guarded by mu
@@ -33,20 +32,20 @@ type budget struct {
 
 func newBudget(most int64) *budget { return &budget{left: most} }
 
-// take reserves n, or gives ErrOverloaded with a time to try again.
+// take reserves n units, or returns ErrOverloaded with a retry delay.
 func (b *budget) take(n int64) (*share, error) {
 	s := &share{from: b}
 	return s, s.resize(n)
 }
 
-// share is what one request holds of a budget; for one goroutine.
+// share is one request's part of a budget. It is not safe for concurrent use.
 type share struct {
 	from *budget
 	held int64
 }
 
-// resize makes the share n in all, or gives ErrOverloaded and leaves it as it
-// is. To become smaller never fails.
+// resize sets the share to n units, or returns ErrOverloaded and leaves it unchanged.
+// Shrinking never fails.
 func (s *share) resize(n int64) error {
 	b := s.from
 	b.mu.Lock()
@@ -59,10 +58,10 @@ func (s *share) resize(n int64) error {
 	return nil
 }
 
-// release gives everything back.
+// release frees the whole share.
 func (s *share) release() { s.resize(0) }
 
-// later is an error that asks the caller to try again in a second.
+// later returns an error that asks the client to retry in a second.
 func later(code wire.Code, format string, args ...any) *wire.Error {
 	e := wire.Errorf(code, format, args...)
 	e.RetryAfter = time.Second

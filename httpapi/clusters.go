@@ -18,7 +18,7 @@ import (
 // included.
 const proposeTimeout = 30 * time.Second
 
-// propose is change, and this agent's view has the change when it returns.
+// propose is like change, but also waits until the local view contains the change.
 func propose[R any](s *Server, c *gin.Context, cmd state.Command) (value R, index uint64, err error) {
 	if value, index, err = change[R](s, c, cmd); err != nil {
 		return value, 0, err
@@ -27,10 +27,9 @@ func propose[R any](s *Server, c *gin.Context, cmd state.Command) (value R, inde
 	return value, index, nil
 }
 
-// proposeMapping has a change of a mapping applied and answers with its result,
-// as the store has it. It waits as propose does, but for a caller that gives
-// HeaderMinIndex: it carries the indexes of its own changes to its reads, and
-// need not wait here until a follower has what the leader has.
+// proposeMapping applies a mapping command and responds with the store's encoded result.
+// It waits like propose, unless the client sends HeaderMinIndex. Such a client passes the
+// indexes of its writes to its reads, so it need not wait for a follower to catch up.
 func (s *Server) proposeMapping(c *gin.Context, cmd state.Command) (reply, error) {
 	res, err := s.apply(c, cmd)
 	if err != nil {
@@ -42,7 +41,7 @@ func (s *Server) proposeMapping(c *gin.Context, cmd state.Command) (reply, error
 	return reply{contentType: contentJSON, raw: res.Value}, nil
 }
 
-// change has cmd applied and decodes its result; HeaderIndex tells the index.
+// change applies cmd, sets HeaderIndex and decodes the result.
 func change[R any](s *Server, c *gin.Context, cmd state.Command) (value R, index uint64, err error) {
 	res, err := s.apply(c, cmd)
 	if err != nil {
@@ -54,18 +53,17 @@ func change[R any](s *Server, c *gin.Context, cmd state.Command) (value R, index
 	return value, res.Index, err
 }
 
-// apply has cmd applied; HeaderIndex tells the index.
+// apply proposes cmd and sets HeaderIndex.
 //
-// The command's request ID is made of the caller's Idempotency-Key and the
-// command: a call that needs several commands can be repeated, and a key that
-// a caller uses for two different requests by mistake does not give the second
-// one the answer of the first.
+// The request ID is a hash of the Idempotency-Key and the command. A request with several
+// commands can therefore be retried, and a key that is reused by mistake does not return
+// another request's result.
 func (s *Server) apply(c *gin.Context, cmd state.Command) (state.Result, error) {
 	return s.applyAs(c, cmd, cmd)
 }
 
-// applyAs is apply of a command that was made from what was asked: the request
-// ID is made of that.
+// applyAs applies cmd, but derives the request ID from asked, the command before the
+// server added its defaults.
 func (s *Server) applyAs(c *gin.Context, asked, cmd state.Command) (state.Result, error) {
 	key, err := requestID(c)
 	if err != nil {
@@ -86,9 +84,9 @@ func (s *Server) applyAs(c *gin.Context, asked, cmd state.Command) (state.Result
 	return res, nil
 }
 
-// catchUp waits until this node's view contains the index, so that what the
-// answer and the caller's next question read is not older than the change. When
-// that takes too long the answer is old, and the change is made all the same.
+// catchUp waits until the local view contains index, so that the response and the client's
+// next read reflect the change. After a timeout the response may be stale, but the change
+// is still committed.
 func (s *Server) catchUp(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -111,7 +109,7 @@ func commandID(key wire.RequestID, cmd state.Command) (wire.RequestID, error) {
 	return derivedID(key, string(cmd.Type()), cmd)
 }
 
-// derivedID is the caller's key made one of what exactly was asked.
+// derivedID hashes the client's key together with the content of the request.
 func derivedID(key wire.RequestID, what string, body any) (wire.RequestID, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -125,8 +123,8 @@ func derivedID(key wire.RequestID, what string, body any) (wire.RequestID, error
 	return wire.RequestID(hex.EncodeToString(h.Sum(nil))), nil
 }
 
-// createClusters creates clusters with one spec, all or none, and waits until
-// they are ready or ?wait= has passed; the work goes on then.
+// createClusters atomically creates clusters with one spec. It waits until they are ready
+// or ?wait= has passed; creation then continues in the background.
 func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec, metadata json.RawMessage) ([]wire.Cluster, error) {
 	p, cancel, err := s.pauseOf(c)
 	if err != nil {
@@ -154,7 +152,7 @@ func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec w
 	if err := s.checkSupported(&spec, &cmd.Spec); err != nil {
 		return nil, err
 	}
-	res, err := s.applyAs(c, asked, cmd) // a repetition is known though the default may differ
+	res, err := s.applyAs(c, asked, cmd) // a retry is recognized even if the default has changed
 	if err != nil {
 		return nil, err
 	}
@@ -166,8 +164,8 @@ func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec w
 	return s.awaitReady(p, list)
 }
 
-// checkNewCluster also refuses what may be a member's ID: whoever means the
-// cluster would be led to that member's, as soon as there is one.
+// checkNewCluster also rejects a name in the form of a member ID. Once that member
+// existed, the name would resolve to the member's cluster.
 func checkNewCluster(name wire.ClusterName) error {
 	if _, _, member := wire.FrameDBID(name).SplitMember(); member {
 		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a cluster's member: give another", name))
@@ -175,16 +173,16 @@ func checkNewCluster(name wire.ClusterName) error {
 	return check("name", name)
 }
 
-// taken reports whether a cluster or a persistent FrameDB has the name. That is
-// for the store to refuse, or to answer again when this is a retry.
+// taken reports whether a cluster or persistent instance has the name. The store then
+// rejects the request, or repeats its result if this is a retry.
 func taken(v *state.View, id wire.FrameDBID) bool {
 	_, memory := v.Cluster(wire.ClusterName(id))
 	_, storage := v.Persistent(id)
 	return memory || storage
 }
 
-// checkAlive refuses a tag that no live node carries: nobody would own what is
-// created there.
+// checkAlive rejects a tag that no live node carries, since a new instance there would
+// have no owner.
 func (s *Server) checkAlive(v *state.View, tag wire.NodeTag) error {
 	for _, n := range v.NodesWithTag(tag) {
 		if s.alive(n.Name) {
@@ -203,8 +201,8 @@ func (s *Server) alive(name wire.NodeName) bool {
 	return false
 }
 
-// updateCluster changes a spec and waits until the change is brought about or
-// ?wait= has passed; the work goes on then.
+// updateCluster changes a spec. It waits until the change takes effect or ?wait= has
+// passed; the update then continues in the background.
 func (s *Server) updateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.Cluster, error) {
 	p, cancel, err := s.pauseOf(c)
 	if err != nil {
@@ -232,9 +230,8 @@ func (s *Server) updateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.Cl
 	return row, err
 }
 
-// awaitReady waits until each cluster is ready in at least the generation that
-// it has in list, or the pause is over, and returns the clusters as they are
-// then. One that was removed meanwhile is returned as it was.
+// awaitReady waits until each cluster is ready at its generation in list or later, or
+// until p ends. It returns the current rows, and the last known row of a removed cluster.
 func (s *Server) awaitReady(p pause, list []wire.Cluster) ([]wire.Cluster, error) {
 	for i := range list {
 		if err := s.awaitOne(p, &list[i]); err != nil {
@@ -256,7 +253,7 @@ func (s *Server) awaitOne(p pause, c *wire.Cluster) error {
 	})
 }
 
-// await waits until the store is as it should be, or the pause is over.
+// await waits until done returns true or p ends.
 func (s *Server) await(p pause, done func(*state.View) bool) error {
 	for {
 		v := s.cfg.Store.View()
@@ -273,7 +270,7 @@ func isReady(c *wire.Cluster, generation uint64) bool {
 	return c.Status.Phase == wire.PhaseReady && c.Status.ObservedGeneration >= generation
 }
 
-// removeCluster has a cluster removed and tells where its sources went; see
+// removeCluster starts a cluster's removal and returns where its sources moved. See
 // awaitGone.
 func (s *Server) removeCluster(c *gin.Context, name wire.ClusterName) (res wire.RemovedCluster, index uint64, err error) {
 	if err := check("name", name); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// dataPaths keeps one data path for each cluster that frames are asked of.
+// dataPaths caches a frames.Cluster for each cluster whose frames were requested.
 type dataPaths struct {
 	cfg Config
 
@@ -20,14 +20,14 @@ type dataPaths struct {
 
 type dataPath struct {
 	*frames.Cluster
-	members []wire.Instance // as it was last told
+	members []wire.Instance // as last passed to the Cluster
 }
 
 func newDataPaths(cfg Config) *dataPaths {
 	return &dataPaths{cfg: cfg, known: map[wire.ClusterName]*dataPath{}}
 }
 
-// to returns the data path to a cluster, with the members as the view has them.
+// to returns the data path to a cluster, updated with the members in v.
 func (d *dataPaths) to(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {
 	members := rowsOf(v.InstancesOf(name))
 	d.mu.Lock()
@@ -51,8 +51,8 @@ func (d *dataPaths) to(v *state.View, name wire.ClusterName) (*frames.Cluster, e
 	return p.Cluster, nil
 }
 
-// sweepLocked forgets clusters that are gone. It runs when a new one is asked
-// for, so that what is kept stays within what exists.
+// sweepLocked drops removed clusters. It runs whenever a cluster is added, which bounds
+// the cache.
 func (d *dataPaths) sweepLocked(v *state.View) {
 	for name, p := range d.known {
 		if _, exists := v.Cluster(name); !exists {

@@ -24,26 +24,24 @@ const (
 	eagerBody = 16 << 10
 )
 
-// lenient makes a handler of the first FrameDB's: unknown fields are ignored
-// and of a field that stands twice the last one counts, as it was there. need
-// lists the required fields.
+// lenient wraps a handler with the first FrameDB's decoding: unknown fields are ignored,
+// and the last duplicate wins. need lists the required fields.
 func lenient[In any](f func(*gin.Context, *In) (reply, error), need ...string) handler {
-	return takes(newDecoder[In](false, need), nil, f)
+	return withBody(newDecoder[In](false, need), nil, f)
 }
 
-// strict makes a handler of the v1 API: an unknown field is refused, and so is
-// one that stands twice.
+// strict wraps a handler with v1 decoding, which rejects unknown and duplicate fields.
 func strict[In any](f func(*gin.Context, *In) (reply, error), need ...string) handler {
-	return takes(newDecoder[In](true, need), nil, f)
+	return withBody(newDecoder[In](true, need), nil, f)
 }
 
-// quick is strict for bodies of which there are many large ones: read knows
-// them as programs write them, and leaves the others to the decoder.
+// quick is strict with a fast path for hot routes. read decodes the common form of the
+// body and leaves all others to the decoder.
 func quick[In any](read func(body []byte) (in In, plain bool), f func(*gin.Context, *In) (reply, error), need ...string) handler {
-	return takes(newDecoder[In](true, need), read, f)
+	return withBody(newDecoder[In](true, need), read, f)
 }
 
-func takes[In any](d decoder, read func([]byte) (In, bool), f func(*gin.Context, *In) (reply, error)) handler {
+func withBody[In any](d decoder, read func([]byte) (In, bool), f func(*gin.Context, *In) (reply, error)) handler {
 	return func(c *gin.Context) (reply, error) {
 		body, err := readBody(c, wire.MaxBody, eagerBody)
 		if err != nil {
@@ -62,19 +60,19 @@ func takes[In any](d decoder, read func([]byte) (In, bool), f func(*gin.Context,
 	}
 }
 
-// limitBody gives a body its deadline, also one that nobody will read: the
-// server reads on behind a short answer, to keep the connection.
+// limitBody sets the body's read deadline. Even an unused body needs one, because net/http
+// drains it to reuse the connection.
 func limitBody(c *gin.Context, timeout time.Duration) {
 	http.NewResponseController(unwrap(c.Writer)).SetReadDeadline(time.Now().Add(timeout))
 }
 
-// readBody reads at most limit bytes. It goes to the server's own writer,
-// because only that closes the connection of a caller who sends on and on. The
-// server lifts the deadline once a body has come whole, for what follows may
-// wait, and closes the connection behind any other.
+// readBody reads at most limit bytes. It passes the net/http writer to MaxBytesReader,
+// because only that one closes the connection of a client that keeps sending. net/http
+// clears the deadline after a complete body, so the handler may block. It closes the
+// connection after an incomplete one.
 //
-// Eager bounds what is allocated before it has come: a caller who only promises
-// a large body costs no memory.
+// At most eager bytes are allocated in advance, so a large Content-Length alone costs no
+// memory.
 func readBody(c *gin.Context, limit, eager int64) ([]byte, error) {
 	size := c.Request.ContentLength
 	if size > limit {
@@ -106,9 +104,9 @@ func tooLarge(limit int64) error {
 	return wire.Errorf(wire.CodeTooLarge, "the body is too large: at most %d bytes are allowed", limit)
 }
 
-// decoder reads one JSON object into a struct. encoding/json alone matches
-// names in any case, does not say where an unknown field stands, and cannot
-// tell a missing field from a zero one.
+// decoder reads one JSON object into a struct. encoding/json alone matches names
+// case-insensitively, does not report the position of an unknown field, and cannot
+// distinguish a missing field from a zero one.
 type decoder struct {
 	shape  *shape
 	strict bool
@@ -122,9 +120,9 @@ func newDecoder[In any](strict bool, need []string) decoder {
 // decode fills the struct that in points at. A field that is null counts as
 // absent.
 //
-// Errors: CodeMalformed (empty, not UTF-8, not JSON, something behind it, no
-// object, too deep; with the offset), CodeInvalidArgument (wrong type),
-// CodeUnknownField, CodeMissingField.
+// Errors: CodeMalformed with the offset (empty, invalid UTF-8 or JSON, trailing data, not
+// an object, nested too deeply), CodeInvalidArgument (wrong type), CodeUnknownField,
+// CodeMissingField.
 func (d *decoder) decode(body []byte, in any) error {
 	if err := checkJSON(body); err != nil {
 		return err
@@ -142,7 +140,7 @@ func (d *decoder) decode(body []byte, in any) error {
 	return nil
 }
 
-// checkJSON refuses what is not exactly one JSON object.
+// checkJSON requires body to be exactly one JSON object.
 func checkJSON(body []byte) error {
 	start := bytes.TrimLeft(body, " \t\r\n")
 	if len(start) == 0 {
@@ -176,12 +174,12 @@ func validPrefix(b []byte) int {
 	return n
 }
 
-// shape is what a decoder knows of a struct type.
+// shape describes the JSON fields of a struct type.
 type shape struct{ fields map[string]field }
 
 type field struct {
 	index []int
-	want  string // what a caller is told to send
+	want  string // the expected type, for error messages
 	elem  *shape // of a list of structs
 	inner *shape // of a struct, or a pointer to one
 }
@@ -205,7 +203,7 @@ func shapeOf(t reflect.Type) *shape {
 	return s
 }
 
-// structIn is the struct that a type is, or points at; nil when it is none.
+// structIn returns the struct type that t is or points to, or nil.
 func structIn(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -216,7 +214,7 @@ func structIn(t reflect.Type) reflect.Type {
 	return t
 }
 
-// wants tells in words which JSON a Go type takes.
+// wants describes the JSON that a Go type accepts.
 func wants(t reflect.Type) string {
 	if t == reflect.TypeFor[json.RawMessage]() {
 		return "any JSON"

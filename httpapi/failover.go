@@ -28,7 +28,7 @@ func (s *Server) v1FailoverCluster(c *gin.Context, in *wire.FailoverCluster) (re
 	return reply{body: row}, err
 }
 
-// failover has the cluster's owner do it.
+// failover runs the failover on the cluster's owner.
 func (s *Server) failover(c *gin.Context, p pause, name wire.ClusterName, in *wire.FailoverCluster) error {
 	local, err := isLocal(c)
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *Server) failover(c *gin.Context, p pause, name wire.ClusterName, in *wi
 	var changed wire.Cluster
 	err = s.passOn(c.Request.WithContext(p), owner, "/v1/clusters/"+url.PathEscape(string(name))+"/failover", in, &changed)
 	if errors.Is(err, wire.ErrNotFound) {
-		return s.tooOld(p, owner, name, err)
+		return s.explainNotFound(p, owner, name, err)
 	}
 	if err != nil {
 		return err
@@ -53,9 +53,9 @@ func (s *Server) failover(c *gin.Context, p pause, name wire.ClusterName, in *wi
 	return s.follow(p, changed.ModifyIndex)
 }
 
-// tooOld says what it means that the owner does not find the cluster or the
-// route: agents before this one have no such route.
-func (s *Server) tooOld(ctx context.Context, owner wire.NodeName, name wire.ClusterName, notFound error) error {
+// explainNotFound interprets a 404 from the owner: either the cluster was removed, or the
+// owner is too old to have the failover route.
+func (s *Server) explainNotFound(ctx context.Context, owner wire.NodeName, name wire.ClusterName, notFound error) error {
 	if err := s.catchUpWithLeader(ctx); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *Server) tooOld(ctx context.Context, owner wire.NodeName, name wire.Clus
 	return wire.Errorf(wire.CodeUnavailable, "node %q owns cluster %q and runs FrameDB %s, which cannot change a master on request: upgrade the agent there", owner, name, version)
 }
 
-// explain says what the end of the pause means for a request that ends with it.
+// explain replaces err by the reason why the pause ended, if it has.
 func (p pause) explain(err error, name wire.ClusterName) error {
 	switch {
 	case p.over() != nil:

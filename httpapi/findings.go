@@ -55,7 +55,7 @@ func (s *Server) v1NodeFindings(*gin.Context) (reply, error) {
 	return ok(nodeReport{findings.Merge(s.nodeFindings(), findings.OfOwner(s.cfg.Node, s.cfg.Sync.Degraded())), s.passwordCheck(s.cfg.Password)})
 }
 
-// knownFindings are those that this agent knows without asking anybody.
+// knownFindings returns the findings that need no network requests.
 func (s *Server) knownFindings(status *wire.Status) []wire.Finding {
 	return append(s.nodeFindings(), findings.OfStatus(status, s.cfg.Sync.Degraded())...)
 }

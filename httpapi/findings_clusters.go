@@ -63,7 +63,7 @@ func stuckConsumers(g wire.Group) (list []wire.Finding) {
 	return list
 }
 
-// eachSource is the most silent sources that get a finding each.
+// eachSource is the number of silent sources above which they share one finding.
 const eachSource = 5
 
 func (a *activity) silentSources(v *state.View, cluster wire.ClusterName, now time.Time) []wire.Finding {
@@ -87,7 +87,7 @@ func (a *activity) silentSources(v *state.View, cluster wire.ClusterName, now ti
 		Command: "framedb source list"}}
 }
 
-// groupFindings are about groups for which frames wait too long, each with its worst source.
+// groupFindings reports each lagging group with the source on which it lags most.
 func (a *activity) groupFindings(cluster wire.ClusterName, now time.Time) []wire.Finding {
 	var list []wire.Finding
 	for _, end := range a.ends {

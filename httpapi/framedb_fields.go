@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// place is how callers of /framedb say where a FrameDB is to be.
+// place holds the placement fields of a /framedb request.
 type place struct {
 	// Selector is a node tag, or {"framedb": tag} as Kubernetes selects nodes.
 	Selector json.RawMessage `json:"node_selector"`
@@ -22,9 +22,8 @@ type place struct {
 	Node *string `json:"node_id"`
 }
 
-// tag is the node tag that the place means, and which of the fields said so.
-// The selector decides where it is given, then the tag. None is a
-// CodeMissingField of the field want.
+// tag returns the requested node tag and the field that it came from. The selector takes
+// precedence, then the tag. If no field is set, it returns CodeMissingField for want.
 func (p *place) tag(s *Server, v *state.View, want string) (tag wire.NodeTag, field string, err error) {
 	switch {
 	case len(p.Selector) > 0 && !selectsNothing(p.Selector):
@@ -49,7 +48,8 @@ func (p *place) tag(s *Server, v *state.View, want string) (tag wire.NodeTag, fi
 	return tag, field, err
 }
 
-// selectsNothing is true of {}, which callers send who leave the choice to node_id.
+// selectsNothing reports whether the selector is {}, which clients send along with
+// node_id.
 func selectsNothing(selector json.RawMessage) bool {
 	var labels map[string]json.RawMessage
 	return json.Unmarshal(selector, &labels) == nil && len(labels) == 0
@@ -67,12 +67,11 @@ func selected(selector json.RawMessage) (wire.NodeTag, error) {
 	return labels[nodeLabel], nil
 }
 
-// tagOfNode is the node's tag that the fewest nodes carry, of several the
-// first, so that it leads to this node as surely as a tag can. What is no
-// node's name may be a tag that a node carries.
+// tagOfNode returns the node's most specific tag: the first among those that the fewest
+// nodes carry. If id is not a node name, it may be a tag that some node carries.
 //
-// Errors: ErrInvalidArgument (it is neither by its form), ErrNotFound,
-// ErrNoLiveNode (the node is dead, or carries no tag).
+// Errors: ErrInvalidArgument (malformed id), ErrNotFound, ErrNoLiveNode (the node is dead
+// or has no tag).
 func (s *Server) tagOfNode(v *state.View, id string) (wire.NodeTag, error) {
 	if err := wire.NodeTag(id).Validate(); err != nil && wire.NodeName(id).Validate() != nil {
 		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is no name of a node and no node tag", clip(id))
@@ -93,8 +92,8 @@ func (s *Server) tagOfNode(v *state.View, id string) (wire.NodeTag, error) {
 	}), nil
 }
 
-// redisConfig are parameters of redis.conf as callers of /framedb give them: a
-// value is a string, a number, or true or false for yes or no.
+// redisConfig holds the redis.conf parameters of a /framedb request. A value is a string,
+// a number, or a boolean for yes or no.
 type redisConfig map[string]json.RawMessage
 
 // UnmarshalJSON also reads lines as in redis.conf: ["maxmemory 256mb"].
@@ -121,8 +120,7 @@ func (r *redisConfig) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// update is the change that the parameters ask for. Errors name the parameter
-// behind the field.
+// update converts the parameters to a cluster update. Errors name field.parameter.
 func (r redisConfig) update(field string) (wire.UpdateCluster, error) {
 	settings := wire.RedisSettings{}
 	for name, raw := range r {
@@ -147,7 +145,7 @@ func (r redisConfig) update(field string) (wire.UpdateCluster, error) {
 	return u, nil
 }
 
-// filter is what callers send in the body of a GET to see some of a list.
+// filter is the optional body of a GET that narrows a list.
 type filter struct {
 	ID  wire.FrameDBID `json:"framedb_id"`
 	Tag wire.NodeTag   `json:"node_tag"`
@@ -174,12 +172,12 @@ func (f *filter) matches(id wire.FrameDBID, tag wire.NodeTag, node wire.NodeName
 		(f.Node == "" || f.Node == string(node) || f.Node == string(tag))
 }
 
-// redisSpelling is how callers spell what the store finds wrong with settings.
+// redisSpelling maps the store's field names to Redis parameter names.
 func redisSpelling(field string) map[string]string {
 	return map[string]string{"max_memory": join(field, "maxmemory"), "max_memory_policy": join(field, "maxmemory-policy")}
 }
 
-// redisConfigOf are all parameters that are set by a spec.
+// redisConfigOf returns all Redis parameters that a spec sets.
 func redisConfigOf(spec *wire.ClusterSpec) map[string]any {
 	all := map[string]any{
 		"maxmemory": spec.MaxMemory, "maxmemory-policy": spec.MaxMemoryPolicy,

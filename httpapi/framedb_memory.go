@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// This file serves /framedb/instances: FrameDBs in memory, each of which is a
-// cluster that has the FrameDB's ID for its name. One that is made here has one
-// member; those of other clusters are answered under their IDs as well.
+// This file serves /framedb/instances. Each in-memory instance is a cluster named after
+// its FrameDB ID. Clusters created here have one member. Members of other clusters can
+// also be looked up by their IDs.
 
 // newMemory is the body of POST /framedb/instances.
 type newMemory struct {
@@ -22,8 +22,8 @@ type newMemory struct {
 	RedisConfig redisConfig     `json:"redis_config"`
 }
 
-// memoryInfo describes one. Where it was asked for by the ID of a member, and
-// in Instances, role, health and address are that member's, else the master's.
+// memoryInfo describes an in-memory instance. Role, health and address are those of the
+// requested member, or of the master if the request named the cluster.
 type memoryInfo struct {
 	ID       wire.FrameDBID          `json:"framedb_id"`
 	Cluster  wire.ClusterName        `json:"cluster_name"`
@@ -43,7 +43,7 @@ type memberRow struct {
 	memberInfo
 }
 
-// memberInfo is where one member is; zero until it was started.
+// memberInfo locates one member. It is zero until the member has started.
 type memberInfo struct {
 	Node         wire.NodeName `json:"node_id"`
 	Role         wire.Role     `json:"role"`
@@ -61,7 +61,7 @@ func memberInfoOf(r wire.Resolved) memberInfo {
 	}
 }
 
-// memoryInfoOf describes a cluster under an ID from the store alone.
+// memoryInfoOf describes a cluster as id, using only the store.
 func (s *Server) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
 	info := memoryInfo{
 		ID: id, Cluster: row.Name, NodeTag: row.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: row.NodeTag},
@@ -80,7 +80,7 @@ func (s *Server) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluste
 	return info
 }
 
-// memoryInfoNow asks Sentinel for the role of what has the ID, and describes it.
+// memoryInfoNow is like memoryInfoOf, but asks Sentinel for the current role.
 func (s *Server) memoryInfoNow(ctx context.Context, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
 	v := s.cfg.Store.View()
 	info := s.memoryInfoOf(v, id, row)
@@ -106,7 +106,7 @@ func (s *Server) seedListMemory(c *gin.Context) (reply, error) {
 }
 
 func (s *Server) seedCreateMemory(c *gin.Context, in *newMemory) (reply, error) {
-	if err := check("framedb_id", wire.ClusterName(in.ID)); err != nil { // which is shorter
+	if err := check("framedb_id", wire.ClusterName(in.ID)); err != nil { // cluster names have a lower length limit
 		return reply{}, err
 	}
 	tag, where, err := in.tag(s, s.cfg.Store.View(), "node_id")
@@ -158,8 +158,8 @@ type removedMemory struct {
 	wire.RemovedCluster
 }
 
-// seedRemoveMemory removes the whole cluster, so it takes a member's ID only
-// where there is no other member.
+// seedRemoveMemory removes the whole cluster, so it accepts a member's ID only if that is
+// the only member.
 func (s *Server) seedRemoveMemory(c *gin.Context) (reply, error) {
 	p, cancel, err := s.pauseOf(c)
 	if err != nil {
@@ -215,7 +215,7 @@ func (s *Server) seedConfigMemory() handler {
 			if err := json.Unmarshal(body, &config); err != nil {
 				return reply{}, wire.Errorf(wire.CodeMalformed, "the body is not JSON: %v", err)
 			}
-			delete(config, "redis_config") // each is null
+			delete(config, "redis_config") // null if present
 			delete(config, "config")
 			delete(config, "metadata")
 		}

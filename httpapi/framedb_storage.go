@@ -13,8 +13,8 @@ import (
 
 // This file serves /framedb/persistent-instances.
 
-// storageParts are what callers say of a persistent FrameDB, in any of the
-// spellings that are in use.
+// storageParts holds the request fields of a persistent instance, in all accepted
+// spellings.
 type storageParts struct {
 	Size        *string         `json:"storage_size"`
 	SizeCamel   *string         `json:"storageSize"`
@@ -31,8 +31,8 @@ type newStorage struct {
 	storageParts
 }
 
-// update is the change that the parts ask for, and how the caller spelled the
-// fields that the store may find wrong.
+// update converts the fields to a storage update. spelling maps the field names in the
+// store's errors to those that the client used.
 func (p *storageParts) update() (u wire.UpdateStorage, spelling map[string]string, err error) {
 	spelling = map[string]string{}
 	u.Password = p.Password
@@ -65,8 +65,7 @@ func (p *storageParts) update() (u wire.UpdateStorage, spelling map[string]strin
 	return u, spelling, nil
 }
 
-// replicationOf reads a number, which is how many TiKV keep the data, or
-// {"pd", "tikv", "tidb"}.
+// replicationOf reads the number of TiKV servers, or {"pd", "tikv", "tidb"}.
 func replicationOf(raw json.RawMessage) (*wire.StorageReplicas, error) {
 	r := new(wire.StorageReplicas)
 	if raw[0] == '{' {
@@ -102,7 +101,7 @@ func parametersOf(raw json.RawMessage) (*wire.StorageParameters, error) {
 // storageInfo describes a persistent FrameDB.
 type storageInfo struct {
 	ID          wire.FrameDBID          `json:"framedb_id"`
-	Node        wire.NodeName           `json:"node_id"` // where it is, if on one node
+	Node        wire.NodeName           `json:"node_id"` // empty unless it runs on a single node
 	NodeTag     wire.NodeTag            `json:"node_tag"`
 	Selector    map[string]wire.NodeTag `json:"node_selector"`
 	Size        string                  `json:"storage_size"`
@@ -111,11 +110,11 @@ type storageInfo struct {
 	URL         string                  `json:"url"`
 	Status      wire.Phase              `json:"status"`
 	Reason      string                  `json:"reason,omitempty"`
-	Engine      wire.Engine             `json:"engine"` // empty until it was asked
+	Engine      wire.Engine             `json:"engine"` // empty until the database was queried
 	Version     string                  `json:"version"`
 }
 
-// port is that of the URL, or 0 while there is none.
+// port returns the URL's port, or 0 if there is none yet.
 func (i storageInfo) port() (port int) {
 	if u, err := url.Parse(i.URL); err == nil {
 		port, _ = strconv.Atoi(u.Port())
@@ -131,12 +130,12 @@ func (s *Server) storageInfoOf(p *wire.PersistentInstance) storageInfo {
 	}
 }
 
-// kubernetesDriver is the name of the driver under which a persistent FrameDB
-// has its URL before anything of it runs: that of its Service.
+// kubernetesDriver names the driver with which a persistent instance's URL is known in
+// advance, from its Service.
 const kubernetesDriver = "kubernetes"
 
-// storageURL is what the owner reported. Callers of the first FrameDB make the
-// URL on Kubernetes themselves, and may compare.
+// storageURL returns the URL that the owner reported. On Kubernetes it falls back to the
+// URL that clients of the first FrameDB construct themselves and may compare.
 func (s *Server) storageURL(p *wire.PersistentInstance) string {
 	if p.Status.URL == "" && p.External == nil && s.cfg.Driver == kubernetesDriver {
 		return fmt.Sprintf("mysql://%s.framedb-storage.svc.cluster.local:4000", p.ID)

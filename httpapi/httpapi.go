@@ -20,12 +20,12 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Bounds of a connection. Bodies, large answers and pieces of event streams
-// have deadlines of their own, which are much shorter.
+// Connection limits. Bodies, large responses and event stream chunks have their own, much
+// shorter deadlines.
 const (
 	readHeaderTimeout = 10 * time.Second
-	// writeTimeout bounds a request as a whole, for a caller who does not read
-	// small answers: the longest wait, a proposal and some more.
+	// writeTimeout limits a whole request, in case the client does not read a small response.
+	// It covers the longest wait, a proposal and a margin.
 	writeTimeout   = maxWait + 5*time.Minute
 	idleTimeout    = 2 * time.Minute
 	maxHeaderBytes = 64 << 10
@@ -40,17 +40,17 @@ type Store interface {
 	// CatchUp returns once View contains everything that was acknowledged by
 	// any agent before.
 	CatchUp(ctx context.Context) error
-	// Staleness is how long ago this agent heard of the leader.
+	// Staleness returns the time since the last contact with the leader.
 	Staleness() time.Duration
 }
 
-// Raft is what operators do with Raft.
+// Raft provides the operator's Raft actions.
 type Raft interface {
 	RaftStatus() wire.RaftStatus
-	// TransferLeadership gives the lead to a voter, or to the most up to date
-	// one when to is empty.
+	// TransferLeadership makes a voter the leader. If to is empty, it picks the most
+	// up-to-date one.
 	TransferLeadership(ctx context.Context, to wire.NodeName) error
-	// Forget takes an agent that is gone for good out of Raft.
+	// Forget removes a permanently lost agent from Raft.
 	Forget(ctx context.Context, name wire.NodeName) error
 }
 
@@ -58,24 +58,24 @@ type Raft interface {
 type Synchronizer interface {
 	Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error)
 	SynchronizeCluster(ctx context.Context, name wire.ClusterName) error
-	// Failover has another member become master, any if to is empty.
+	// Failover promotes a member to master. If to is empty, any replica may be chosen.
 	Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
 	Degraded() []string
 }
 
-// Nodes is where node tags are kept, and nodes and pods are known, outside the
-// store, as Kubernetes does.
+// Nodes gives access to the nodes, labels and pods that Kubernetes keeps outside the
+// store.
 type Nodes interface {
 	// Nodes lists all nodes by name, also those without an agent.
 	Nodes(ctx context.Context) ([]KubeNode, error)
-	// LabelNode gives a node the tag, none when it is empty. Its agent brings
-	// that into the store.
+	// LabelNode sets a node's tag, or removes it if tag is empty. The node's agent copies the
+	// change into the store.
 	LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (KubeNode, error)
 	// PodsOn lists the members on a node by name, with their addresses.
 	PodsOn(ctx context.Context, name wire.NodeName) ([]KubePod, error)
 }
 
-// KubeNode is a node as Nodes knows it. Tag is what Labels say.
+// KubeNode is a Kubernetes node. Tag is derived from Labels.
 type KubeNode struct {
 	Name              wire.NodeName
 	Tag               wire.NodeTag
@@ -89,8 +89,7 @@ type KubePod struct {
 	IP   string
 }
 
-// Config is what a Server serves. All fields are required unless they say
-// otherwise.
+// Config configures a Server. Fields are required unless noted otherwise.
 type Config struct {
 	Node      wire.NodeName
 	Version   string
@@ -107,15 +106,15 @@ type Config struct {
 	Sentinels *sentinel.Client
 	Objects   Objects
 	Backups   Backups // nil where there are no backup targets
-	Ingest    Ingest  // nil where no frames are taken in
+	Ingest    Ingest  // nil disables ingestion
 	Consumers Consumers
 	Counters  Counters // nil for none
-	Nodes     Nodes    // nil where the store is all there is
+	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // of Redis, for /v1/credentials and the frames routes
-	Tokens    *Tokens  // nil where everybody may do everything
+	Tokens    *Tokens  // nil disables authentication
 	// PageHosts are further host names under which browsers may use the agent. Optional.
 	PageHosts []string
-	// Members tells the agents as gossip and Raft know them now.
+	// Members returns the agents currently known to gossip and Raft.
 	Members func() []wire.Member
 	// AuditFile is the path of the audit log; empty for none.
 	AuditFile string
@@ -123,26 +122,23 @@ type Config struct {
 	OtherPasswords func() []string
 	// Findings returns the problems that only this agent can see; it may be nil.
 	Findings func() []wire.Finding
-	// Ready returns nil when the agent can answer, else why not. Until it did so
-	// once, every route but /healthz, /readyz, /metrics and /openapi.json gives
-	// its error.
+	// Ready returns why the agent cannot serve requests, or nil. Until its first success, all
+	// routes except /healthz, /readyz, /metrics and /openapi.json return its error.
 	Ready func() error
-	// Dial connects to the host:port of another agent's API, through TLS where
-	// they speak it; nil is TCP.
+	// Dial connects to another agent's API, with TLS if configured. Nil means plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	Logger *slog.Logger
-	// MaxConnections bounds the open connections of each listener; 0 means
-	// 8,192. More serves more callers at once. Whatever it is, a listener takes
-	// at most a quarter of the process' file descriptors (RLIMIT_NOFILE), and
-	// event streams half of that.
+	// MaxConnections limits the open connections of each listener; 0 means 8,192. In any case
+	// a listener uses at most a quarter of RLIMIT_NOFILE, and event streams at most half of
+	// its connections.
 	MaxConnections int
 
-	Gatherer   prometheus.Gatherer   // behind /metrics
+	Gatherer   prometheus.Gatherer   // served at /metrics
 	Registerer prometheus.Registerer // the handlers' own metrics
 }
 
-// Server is the REST API. Serve any number of listeners.
+// Server serves the REST API on any number of listeners.
 type Server struct {
 	cfg     Config
 	http    *http.Server
@@ -152,25 +148,25 @@ type Server struct {
 	// refusalLogged is when refused frames were last logged.
 	refusalLogged atomic.Pointer[time.Time]
 	paths         *dataPaths
-	budget        *budget // bytes of frames in hand
+	budget        *budget // bytes of frames in transit
 	answers       *budget // bytes of large answers
 	listings      *budget // lists of frames
 	sweeps        *budget // sweeps of clusters
 	streams       *budget // event streams
 
-	transfers      *budget // bytes of memory for objects on their way
+	transfers      *budget // bytes of memory for object transfers
 	objectListings *budget // lists of objects
 	backupWork     *budget // backups, restores and verifications
 	ingestStreams  *budget // streams of frames
 
-	activities *activities // of clusters, for people who look
+	activities *activities // cached cluster activity
 	rates      rates
 	storage    storageUses
 	pictures   pictures
 
 	others *http.Client                // to other agents
 	origin *http.CrossOriginProtection // of checkBrowser
-	// stopping ends when Shutdown begins; whoever waits on purpose waits on it.
+	// stopping is canceled when Shutdown begins, which ends streams and blocking requests.
 	stopping context.Context
 	stop     context.CancelFunc
 }
@@ -198,7 +194,7 @@ func New(cfg Config) (*Server, error) {
 		ingestStreams: newBudget(min(maxIngestStreams, int64(cfg.connections())/2)),
 		others: &http.Client{
 			Transport:     &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // no agent does: a token goes nowhere else
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect, and the token must not leak
 		},
 		origin: http.NewCrossOriginProtection(),
 	}
@@ -223,13 +219,13 @@ func (cfg *Config) dialOther(ctx context.Context, network, addr string) (net.Con
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// engine is gin with our routes and none of its defaults.
+// engine returns a gin router with the API's routes and no default middleware.
 func (s *Server) engine() *gin.Engine {
 	gin.SetMode(gin.ReleaseMode)
 	e := gin.New()
 	e.RedirectTrailingSlash = false
 	e.HandleMethodNotAllowed = true
-	e.UseRawPath = true // a name may hold %2F; it is refused then, not routed elsewhere
+	e.UseRawPath = true // a name with %2F is rejected instead of being routed elsewhere
 	if err := e.SetTrustedProxies(nil); err != nil {
 		panic(err) // nil is always allowed
 	}
@@ -252,8 +248,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Shutdown ends event streams and blocking queries, lets calls under way end,
-// and returns when all did or ctx ends.
+// Shutdown ends event streams and blocking queries, then waits until the other requests
+// finish or ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
 	err := s.http.Shutdown(ctx)

@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxSocketPath is what fits into sockaddr_un with its closing zero.
+// maxSocketPath is the longest path that fits in sockaddr_un with its terminating NUL.
 const maxSocketPath = 107
 
-// ListenUnix listens on a unix socket path with mode 0666: whoever may enter
-// the directory may ask. A stale socket file is removed, one that answers is
-// left alone and gives ErrConflict, and so does a file that is no socket.
+// ListenUnix listens on a unix socket with mode 0666, so the directory's permissions
+// control access. It replaces a stale socket. It returns ErrConflict if path is a live
+// socket or another kind of file.
 func ListenUnix(path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "socket path %q has %d bytes: at most %d are allowed, choose a shorter directory", path, len(path), maxSocketPath)

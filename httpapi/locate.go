@@ -9,8 +9,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Locator tells a pool of objects where FrameDBs are, from the store of the
-// agent on a node.
+// Locator resolves FrameDB IDs for an object pool, using the local agent's store.
 type Locator struct {
 	Node     wire.NodeName
 	Password string // the deployment's
@@ -19,11 +18,11 @@ type Locator struct {
 
 var _ pool.Locator = Locator{}
 
-// Locate takes the ID of a member of a cluster, of a persistent FrameDB, or
-// else the name of a cluster. Whichever member is named, its cluster's master
-// is meant: the others take no writes and may be behind.
+// Locate resolves a member ID, the ID of a persistent instance or a cluster name, in that
+// order. Any member resolves to its cluster's master, because replicas reject writes and
+// may lag.
 //
-// Errors: as pool.Locator has them.
+// Errors: see pool.Locator.
 func (l Locator) Locate(_ context.Context, id wire.FrameDBID) (pool.Place, error) {
 	if err := check("framedb_id", id); err != nil {
 		return pool.Place{}, err
@@ -75,8 +74,8 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	return place, nil
 }
 
-// passwords are the new one and, while it is changed, the one before; where
-// there is none, the deployment's.
+// passwords returns an instance's password, followed by the former one during a change.
+// Each defaults to the deployment's password.
 func (l Locator) passwords(v *state.View, id wire.FrameDBID) []string {
 	secret, found := v.Secret(id)
 	if !found {

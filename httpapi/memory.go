@@ -5,11 +5,10 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// withBound gives a new cluster without max_memory a quarter of what its smallest
-// node has, shared by the members on one node: frames without a reader are
-// refused then before the machine has no memory left. While some agent does not
-// register its node's memory, its version may not know MaxMemoryDefault either,
-// and the cluster stays without bound.
+// withBound sets the default max_memory of a new cluster: a quarter of its smallest node's
+// memory, divided among the members on one node. Unread frames then cause refused writes
+// before the machine runs out of memory. If any agent has not registered its memory, it
+// may not know MaxMemoryDefault either, and the cluster gets no limit.
 func withBound(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec {
 	spec.MaxMemoryDefault = false
 	if spec.MaxMemory != 0 {
@@ -36,5 +35,5 @@ func withBound(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec {
 	return spec
 }
 
-// leastBound is the least max_memory that is allowed.
+// leastBound is the smallest valid max_memory.
 const leastBound = 1 << 20

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// metrics are the handlers' own. Routes are templates, so their number is
-// bounded by the table of routes; what no route matches is one, "unknown".
+// metrics holds the HTTP metrics. The route label is a path template, which bounds its
+// cardinality. Unmatched requests use "unknown".
 type metrics struct {
 	requests *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
@@ -44,11 +44,11 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, nil
 }
 
-// Counters tell what decrement batches did to the counts of a cluster, by the
-// way that they came: "http" or "socket".
+// Counters records the results of decrement batches per cluster and transport ("http" or
+// "socket").
 type Counters interface {
 	Decremented(cluster wire.ClusterName, by string, results []wire.Decremented)
-	// Forget is for a cluster that is gone.
+	// Forget drops the series of a removed cluster.
 	Forget(cluster wire.ClusterName, by ...string)
 }
 
@@ -57,7 +57,7 @@ type noCounters struct{}
 func (noCounters) Decremented(wire.ClusterName, string, []wire.Decremented) {}
 func (noCounters) Forget(wire.ClusterName, ...string)                       {}
 
-// decremented tells of a batch; one that failed has no results.
+// decremented records a batch. A failed batch has no results.
 func (s *Server) decremented(c *gin.Context, at *frames.Cluster, results []wire.Decremented) {
 	by := "http"
 	if _, local := c.Request.Context().Value(peerKey{}).(peer); local {

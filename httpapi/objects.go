@@ -14,10 +14,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Objects opens FrameDBs; pool.Pool is one.
+// Objects opens the object stores of instances. pool.Pool implements it.
 type Objects interface {
-	// Store gives the objects of a FrameDB. It always succeeds: what is wrong
-	// with the ID, the methods tell.
+	// Store returns an instance's object store. It never fails; the store's methods report an
+	// invalid or unknown ID.
 	Store(wire.FrameDBID) *objects.Store
 	// Usage estimates the bytes that a persistent instance uses.
 	Usage(context.Context, wire.FrameDBID) (int64, error)
@@ -49,11 +49,11 @@ func (s *Server) objectOf(c *gin.Context) (objectAt, error) {
 	return objectAt{s.cfg.Objects.Store(id), key}, nil
 }
 
-// ofObject names what is at fault as an HTTP caller spells it, and tells an
-// object that is not there from a FrameDB that is not.
-func ofObject(err error) error {
+// objectError translates an error's field to its HTTP name, and distinguishes a missing
+// object from a missing instance.
+func objectError(err error) error {
 	if err == nil || wire.CodeOf(err) == wire.CodeInternal {
-		return err // a foreign error stays what it is
+		return err // errors without a code pass through
 	}
 	e := respell(err, map[string]string{
 		"size": "Content-Length", "checksum": wire.HeaderChecksum, "ttl": wire.HeaderTTL,
@@ -106,7 +106,7 @@ func (s *Server) v1HeadObject(c *gin.Context) (reply, error) {
 	}
 	info, err := at.store.Stat(c.Request.Context(), at.key)
 	if err != nil {
-		return reply{}, ofObject(err)
+		return reply{}, objectError(err)
 	}
 	if err := (objects.Condition{IfMatch: ask.IfMatch}).Check(true, info.Sum); err != nil || ask.neverMatches {
 		return reply{}, noMatch()
@@ -138,7 +138,7 @@ func (s *Server) v1DeleteObject(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	if err := at.store.Delete(c.Request.Context(), at.key, cond); err != nil {
-		return reply{}, ofObject(err)
+		return reply{}, objectError(err)
 	}
 	return emptyReply(c, http.StatusNoContent)
 }
@@ -171,12 +171,12 @@ func (s *Server) v1PutObject(c *gin.Context) (reply, error) {
 	return objectStored(c, info, err)
 }
 
-// objectStored answers an upload or a copy, for which there is time again
-// however long it took.
+// objectStored responds to an upload or a copy. It renews the write deadline, which a long
+// transfer may have passed.
 func objectStored(c *gin.Context, info objects.Info, err error) (reply, error) {
 	http.NewResponseController(unwrap(c.Writer)).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if err != nil {
-		return reply{}, ofObject(err)
+		return reply{}, objectError(err)
 	}
 	c.Set(changed, true)
 	c.Header("ETag", info.Sum.ETag())
@@ -186,11 +186,11 @@ func objectStored(c *gin.Context, info objects.Info, err error) (reply, error) {
 	return ok(info)
 }
 
-// eagerObject is the upload up to which a condition is checked only in the step
-// that stores it. Before a larger one is sent it is looked at first.
+// eagerObject is the upload size up to which a precondition is checked only on commit. For
+// larger uploads it is also checked before the body is read.
 const eagerObject = 64 << 10
 
-// refuseEarly spares the caller an upload that would be refused behind it.
+// refuseEarly checks the precondition in advance, to spare the client a futile upload.
 func refuseEarly(r *http.Request, at objectAt, cond objects.Condition) error {
 	small := r.ContentLength >= 0 && r.ContentLength <= eagerObject && r.Header["Expect"] == nil
 	if small || cond.Always() {
@@ -204,8 +204,8 @@ func refuseEarly(r *http.Request, at objectAt, cond objects.Condition) error {
 	return cond.Check(found, info.Sum)
 }
 
-// copyObject copies from the object that a header names. Nothing is read of a
-// caller, so there is no pace that it has to keep.
+// copyObject copies the object that HeaderCopySource names. There is no request body, so
+// no minimum rate applies.
 func (s *Server) copyObject(c *gin.Context, to objectAt) (reply, error) {
 	from, err := s.copySource(c.Request)
 	if err != nil {
@@ -244,7 +244,7 @@ func (s *Server) v1GetObject(c *gin.Context) (reply, error) {
 		if errors.Is(err, wire.ErrRange) {
 			c.Header("Content-Range", "bytes */"+strconv.FormatInt(got.info.Size, 10))
 		}
-		return reply{}, ofObject(err)
+		return reply{}, objectError(err)
 	}
 	if got.reader == nil {
 		objectHeaders(c.Writer.Header(), &got.info)
@@ -254,5 +254,5 @@ func (s *Server) v1GetObject(c *gin.Context) (reply, error) {
 	if err := hold.resize(min(got.info.Size+leastMemory, downloadMemory)); err != nil {
 		return reply{}, err
 	}
-	return reply{written: true}, ofObject(got.send(c))
+	return reply{written: true}, objectError(got.send(c))
 }

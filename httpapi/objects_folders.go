@@ -9,27 +9,27 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// folderPages bounds the pages of objects that one answer with folders is made of.
+// folderPages limits the object pages that are read for one folder listing.
 const folderPages = 10
 
-// folderPage is a page of objects of which those with the delimiter behind the prefix are
-// put together.
+// folderPage is a page in which keys with the delimiter after the prefix are grouped into
+// folders.
 type folderPage struct {
 	objects.Page
-	// Folders are what their keys begin with, up to the delimiter, sorted. A folder that goes
-	// on behind Next comes again.
+	// Folders are the sorted key prefixes up to the delimiter. A folder may appear again on
+	// the next page.
 	Folders []string `json:"folders"`
 }
 
-// isFrame reports whether a key is a frame's: in memory those stand beside the objects, and
-// nobody looks for them among folders.
+// isFrame reports whether key belongs to a frame. Frames share the Redis keyspace with
+// objects, but folder listings omit them.
 func isFrame(key string) bool {
 	_, _, data := wire.ParseDataKey(key)
 	_, count := wire.ParseCountKey(key)
 	return data || count
 }
 
-// listFolders reads pages until there is something to fill one with, or folderPages were read.
+// listFolders reads object pages until the result is full or folderPages is reached.
 func listFolders(ctx context.Context, store *objects.Store, ask objects.ListOptions, delimiter string) (folderPage, error) {
 	if strings.Contains(delimiter, "\x00") || len(delimiter) > 16 {
 		return folderPage{}, wire.InField("delimiter", wire.Errorf(wire.CodeInvalidArgument, "%q is none: give one such as /", clip(delimiter)))

@@ -18,12 +18,12 @@ import (
 // download is an answer to GET.
 type download struct {
 	info    objects.Info
-	reader  *objects.Reader // nil when the caller has these bytes already
+	reader  *objects.Reader // nil if the client's copy is current
 	partial bool
 }
 
-// open finds the bytes to answer with. With ErrRange the info is of the object.
-func (at objectAt) open(ctx context.Context, ask getAsk) (got download, err error) {
+// open opens the requested bytes. With ErrRange, got.info still describes the object.
+func (at objectAt) open(ctx context.Context, ask getRequest) (got download, err error) {
 	opts := ask.GetOptions
 	if ask.neverMatches || ask.unless != nil || ask.ifRange != nil {
 		if got.info, err = at.store.Stat(ctx, at.key); err != nil {
@@ -41,7 +41,7 @@ func (at objectAt) open(ctx context.Context, ask getAsk) (got download, err erro
 		if !slices.Contains(ask.ifRange.strong, got.info.Sum) { // RFC 9110: by strong comparison
 			opts.Range, guarded = nil, false
 		} else {
-			opts.IfMatch = []objects.Sum{got.info.Sum} // as the range is of these bytes
+			opts.IfMatch = []objects.Sum{got.info.Sum} // the range applies to this version only
 		}
 	}
 	got.reader, err = at.store.Get(ctx, at.key, opts)
@@ -60,8 +60,8 @@ func (at objectAt) open(ctx context.Context, ask getAsk) (got download, err erro
 	return got, err
 }
 
-// check is If-Match.
-func (ask *getAsk) check(sum objects.Sum) error {
+// check evaluates If-Match.
+func (ask *getRequest) check(sum objects.Sum) error {
 	if ask.neverMatches {
 		return noMatch()
 	}
@@ -72,9 +72,9 @@ func noMatch() error {
 	return wire.Errorf(wire.CodePrecondition, "the object under this key has another checksum")
 }
 
-// send streams the bytes. It begins the answer with the first ones, so that an
-// object that is found to be damaged before is answered as such; later the
-// connection is cut off, short of the announced length.
+// send streams the object. The headers go out with the first bytes, so corruption found
+// before that gets an error status. Corruption found later closes the connection before
+// Content-Length is reached.
 func (d *download) send(c *gin.Context) error {
 	out := &sender{c: c, patience: newPatience(), begin: func() { d.begin(c) }}
 	_, err := d.reader.WriteTo(out)
@@ -85,8 +85,8 @@ func (d *download) send(c *gin.Context) error {
 	return err
 }
 
-// wantsStoredBytes recognizes reststore of versions that did not know of
-// encodings. Go's HTTP client would decode the bytes before it sees them.
+// wantsStoredBytes detects reststore versions that predate content encodings. Go's HTTP
+// client would decompress the body before they see it.
 func wantsStoredBytes(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == "gzip" && r.Header["If-Match"] != nil
 }

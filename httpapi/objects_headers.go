@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// badHeader names a header at fault.
+// badHeader returns a validation error for a header.
 func badHeader(name, format string, args ...any) error {
 	return wire.InField(name, wire.Errorf(wire.CodeInvalidArgument, format, args...))
 }
 
-// oneHeader is a header that may stand once.
+// oneHeader returns a header that must not be repeated.
 func oneHeader(h http.Header, name string) (string, error) {
 	if len(h[name]) > 1 {
 		return "", badHeader(name, "it stands twice: give it once")
@@ -108,7 +108,7 @@ func metaOf(h http.Header) (map[string]string, error) {
 	return user, nil
 }
 
-// conditionOf reads what must hold for a change.
+// conditionOf reads the preconditions of a write.
 func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 	if r.Header["If-Unmodified-Since"] != nil {
 		return cond, badHeader("If-Unmodified-Since", "times are not compared: use If-Match with the object's ETag")
@@ -130,7 +130,7 @@ func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 	}
 	cond.IfPresent, cond.IfMatch = match.any, match.strong
 	if !match.any && len(match.strong) == 0 {
-		return cond, noMatch() // tags that no object of ours ever had
+		return cond, noMatch() // none of the tags is a valid checksum
 	}
 	if cond.IfAbsent {
 		return cond, badHeader("If-Match", "it cannot hold together with If-None-Match: give one of them")
@@ -138,16 +138,16 @@ func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 	return cond, nil
 }
 
-// getAsk is what a GET or HEAD asks for.
-type getAsk struct {
+// getRequest holds the options of a GET or HEAD.
+type getRequest struct {
 	objects.GetOptions
-	// neverMatches says that If-Match names only tags that no object ever had.
+	// neverMatches is true if no tag in If-Match is a valid checksum.
 	neverMatches bool
 	unless       *etags // If-None-Match
 	ifRange      *etags
 }
 
-func getOptions(r *http.Request) (ask getAsk, err error) {
+func getOptions(r *http.Request) (ask getRequest, err error) {
 	if r.Header["If-Unmodified-Since"] != nil {
 		return ask, badHeader("If-Unmodified-Since", "times are not compared: use If-Match with the object's ETag")
 	}
@@ -169,7 +169,7 @@ func getOptions(r *http.Request) (ask getAsk, err error) {
 	}
 	if since := r.Header.Get("If-Range"); since != "" && ask.Range != nil {
 		if ask.ifRange, err = etagsOf(r.Header, "If-Range"); err != nil {
-			ask.ifRange, err = &etags{}, nil // a date, which never holds here: the whole object is right
+			ask.ifRange, err = &etags{}, nil // a date never matches, so send the whole object
 		}
 	}
 	return ask, err
@@ -200,16 +200,16 @@ func (s *Server) copySource(r *http.Request) (objectAt, error) {
 	return objectAt{s.cfg.Objects.Store(wire.FrameDBID(id)), objects.Key(key)}, nil
 }
 
-// objectHeaders tells what is known of an object. A browser that opens one runs
-// nothing of it: it would run as a page of the agent.
+// objectHeaders sets an object's response headers. They stop browsers from running its
+// content, which would have the agent's origin.
 func objectHeaders(h http.Header, info *objects.Info) {
 	h.Set("ETag", info.Sum.ETag())
 	h.Set(wire.HeaderChecksum, info.Sum.String())
 	h.Set("Accept-Ranges", "bytes")
-	h.Set("Cache-Control", "no-cache") // it may be replaced at any time: ask again with the ETag
+	h.Set("Cache-Control", "no-cache") // the object may change at any time; revalidate with the ETag
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	h["Content-Type"] = nil // none is guessed
+	h["Content-Type"] = nil // disables content sniffing
 	if info.ContentType != "" {
 		h.Set("Content-Type", info.ContentType)
 	}

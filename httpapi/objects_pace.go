@@ -13,19 +13,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What one transfer of an object holds in memory at most, as client/objects has
-// it, with what a database driver copies; and what all of them together do.
+// Memory limits of one object transfer and of all together. They include the buffers of
+// client/objects and the database driver's copies.
 const (
 	leastMemory       = 64 << 10
 	downloadMemory    = 16 << 20
 	maxUploadMemory   = 24 << 20
 	maxTransferMemory = 384 << 20
-	// maxObjectListings bounds the listings: one of a FrameDB in memory looks
-	// at every key of it.
+	// maxObjectListings limits concurrent listings, which scan all keys of an in-memory
+	// instance.
 	maxObjectListings = 8
 )
 
-// uploadMemory is what an upload of a length holds; a negative one is unknown.
+// uploadMemory returns the memory that an upload needs. A negative length means unknown.
 func uploadMemory(length int64) int64 {
 	if length < 0 || length > maxUploadMemory {
 		return maxUploadMemory
@@ -33,16 +33,14 @@ func uploadMemory(length int64) int64 {
 	return length + leastMemory
 }
 
-// An object takes as long as it takes, so a transfer has no deadline. But who
-// keeps it waiting holds memory of all callers' budget: each of them has so
-// much patience to use up, and gets a second of it back for each objectRate
-// bytes that move. So nothing stands still for longer than objectPatience, and
-// at objectRate a transfer goes on for ever. Time in which the database keeps
-// us waiting does not count.
+// An object transfer has no overall deadline, but a slow client ties up shared memory.
+// Each transfer therefore has a time allowance. Waiting for the client uses it up, and
+// every objectRate bytes restore one second. A stalled transfer ends after objectPatience,
+// and one at objectRate can run indefinitely. Waiting for the database does not count.
 const (
 	objectPatience = 60 * time.Second
 	objectRate     = 64 << 10 // bytes
-	// sendPiece is what is written at once.
+	// sendPiece is the size of one write.
 	sendPiece = 256 << 10
 )
 
@@ -52,7 +50,7 @@ func newPatience() patience { return patience{objectPatience} }
 
 func (p *patience) deadline(now time.Time) time.Time { return now.Add(p.left) }
 
-// moved notes that so many bytes took so long.
+// moved updates the allowance after a transfer of n bytes.
 func (p *patience) moved(n int, took time.Duration) {
 	p.left = min(p.left-took+time.Duration(n)*time.Second/objectRate, objectPatience)
 }
@@ -62,7 +60,7 @@ type upload struct {
 	req      *http.Request
 	control  *http.ResponseController
 	patience patience
-	trailer  bool // the checksum comes behind the body
+	trailer  bool // the checksum is sent as a trailer
 }
 
 func newUpload(c *gin.Context) *upload {
@@ -70,8 +68,8 @@ func newUpload(c *gin.Context) *upload {
 	return &upload{req: c.Request, control: http.NewResponseController(unwrap(c.Writer)), patience: newPatience(), trailer: trailer}
 }
 
-// Read gives what came. Errors: CodeMalformed (it came too slowly, or not to its
-// end).
+// Read implements io.Reader. It returns CodeMalformed if the body is too slow or
+// truncated.
 func (u *upload) Read(p []byte) (int, error) {
 	start := time.Now()
 	u.control.SetReadDeadline(u.patience.deadline(start))
@@ -86,8 +84,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// checksum is the one that stands behind the body, if it came: proxies may drop
-// what stands there.
+// checksum returns the checksum from the trailer, or nil. Proxies may drop trailers.
 func (u *upload) checksum() (*objects.Sum, error) {
 	text := u.req.Trailer.Get(wire.HeaderChecksum)
 	if text == "" {
@@ -96,7 +93,7 @@ func (u *upload) checksum() (*objects.Sum, error) {
 	return checksumOf(text)
 }
 
-// sender writes the body of a GET, begun with its first bytes.
+// sender writes the body of a GET and calls begin before the first bytes.
 type sender struct {
 	c        *gin.Context
 	patience patience

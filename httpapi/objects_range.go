@@ -15,7 +15,7 @@ import (
 // rangeOf reads a Range header; nil asks for the whole object. RFC 9110 lets a
 // server ignore what it does not serve: other units, and several ranges at once.
 //
-// Errors: ErrRange with the field named, for a byte range that is none.
+// Errors: ErrRange for a malformed byte range.
 func rangeOf(header string) (*objects.Range, error) {
 	unit, spec, found := strings.Cut(header, "=")
 	if !found || !strings.EqualFold(strings.TrimSpace(unit), "bytes") || strings.Contains(spec, ",") {
@@ -47,7 +47,7 @@ func rangeOf(header string) (*objects.Range, error) {
 	return &objects.Range{Offset: from, Length: to - from + 1}, nil
 }
 
-// position reads digits; what is too large is as large as can be.
+// position parses a byte position and saturates on overflow.
 func position(s string) (int64, error) {
 	n, err := strconv.ParseUint(s, 10, 63)
 	if errors.Is(err, strconv.ErrRange) || n == math.MaxInt64 {
@@ -56,15 +56,15 @@ func position(s string) (int64, error) {
 	return int64(n), err
 }
 
-// etags are those of a conditional header. Tags that are no checksum of ours
-// can belong to no object and are left out.
+// etags holds the tags of a conditional header. Tags that are not valid checksums cannot
+// match and are dropped.
 type etags struct {
 	any    bool // *
 	strong []objects.Sum
 	weak   []objects.Sum
 }
 
-// has compares weakly, as If-None-Match does: caches weaken tags on their way.
+// has uses weak comparison, as If-None-Match requires, because caches may weaken tags.
 func (e *etags) has(sum objects.Sum) bool {
 	return e != nil && (e.any || slices.Contains(e.strong, sum) || slices.Contains(e.weak, sum))
 }

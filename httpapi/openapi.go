@@ -14,8 +14,8 @@ import (
 //go:embed openapi.yaml
 var openapiYAML []byte
 
-// openapiPage serves the document. It is converted when it is first asked for:
-// most agents are never asked.
+// openapiPage serves the document as JSON. It converts lazily, because most agents never
+// get this request.
 func openapiPage() handler {
 	document := sync.OnceValues(func() ([]byte, error) { return yaml.YAMLToJSON(openapiYAML) })
 	return func(*gin.Context) (reply, error) {

@@ -1349,7 +1349,7 @@ paths:
               schema: {type: object, required: [frames, deleted], properties: {frames: {type: integer}, deleted: {type: integer}}}
         default: *failure
   /v1/framedbs/{framedb_id}/objects:
-    parameters: [&framedbPath {name: framedb_id, in: path, required: true, description: 'a member of a cluster, a persistent FrameDB, or the name of a cluster; whichever member is named, its master is meant', schema: {$ref: '#/components/schemas/FrameDBID'}}]
+    parameters: [&framedbParameter {name: framedb_id, in: path, required: true, description: 'a member of a cluster, a persistent FrameDB, or the name of a cluster; whichever member is named, its master is meant', schema: {$ref: '#/components/schemas/FrameDBID'}}]
     get:
       operationId: listObjects
       tags: [objects]
@@ -1368,7 +1368,7 @@ paths:
         default: *failure
   /v1/framedbs/{framedb_id}/objects/{key}:
     parameters:
-    - *framedbPath
+    - *framedbParameter
     - name: key
       in: path
       required: true
@@ -1783,7 +1783,7 @@ components:
     minIndex: {name: X-Framedb-Min-Index, in: header, description: 'an answer that is not older than this index, such as that of your own last change at another agent', schema: {type: integer, minimum: 0}}
   headers:
     Staleness: {description: 'how long ago the agent heard of the leader, in milliseconds; 0 on the leader', schema: {type: integer, minimum: 0}}
-    Index: {description: the index of the state that the answer is of; give it back as ?index=, schema: {type: integer, minimum: 0}}
+    Index: {description: "the index of the state that the answer is of; give it back as ?index=", schema: {type: integer, minimum: 0}}
   requestBodies:
     SeedClusterName:
       required: true

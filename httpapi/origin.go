@@ -51,7 +51,7 @@ func (s *Server) advertised() string {
 	return ""
 }
 
-// hostname is a host, with or without a port, as names are compared.
+// hostname strips the port from host and normalizes it for comparison.
 func hostname(host string) string {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
@@ -59,8 +59,8 @@ func hostname(host string) string {
 	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 }
 
-// checkDeployment refuses what is meant for another FrameDB: this agent listens
-// where one of that listened before.
+// checkDeployment rejects a request for another deployment, whose agent previously had
+// this address.
 func (s *Server) checkDeployment(r *http.Request) error {
 	meant := r.Header.Get(wire.HeaderDeployment)
 	if meant == "" {

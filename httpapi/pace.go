@@ -10,28 +10,25 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A frame that is on its way, and any large answer that is made in one piece,
-// holds memory of all callers' budget. So it has to move: at frameRate, on the
-// whole, after frameGrace. A frame of wire.MaxFrame has 138 s.
+// Frames in transit and large buffered responses use shared memory budgets, so they must
+// average frameRate after frameGrace. That allows 138 s for a frame of wire.MaxFrame.
 const (
 	frameGrace = 10 * time.Second
 	frameRate  = 512 << 10 // bytes a second
-	// framePiece is the step in which memory is reserved at first, and what is
-	// written at once.
+	// framePiece is the size of the first reservation and of each write.
 	framePiece = 64 << 10
 )
 
-// due is when more than moved bytes must have passed.
+// due returns the deadline for the next byte after moved bytes.
 func due(start time.Time, moved int) time.Time {
 	return start.Add(frameGrace + time.Duration(moved)*time.Second/frameRate)
 }
 
-// readFrame reads the body, which is a frame. It reserves and takes memory as
-// the bytes come: a frame that is only promised costs a piece. The share holds
-// what it took, also after an error.
+// readFrame reads a frame from the body. It reserves and allocates memory as bytes arrive,
+// so a Content-Length alone costs one framePiece. hold keeps the reservation, even after
+// an error.
 //
-// Errors: ErrTooLarge, ErrOverloaded, CodeMalformed (it came too slowly, or not
-// to its end).
+// Errors: ErrTooLarge, ErrOverloaded, CodeMalformed (too slow or truncated).
 func readFrame(c *gin.Context, hold *share) ([]byte, error) {
 	size := c.Request.ContentLength
 	if size > wire.MaxFrame {
@@ -39,7 +36,7 @@ func readFrame(c *gin.Context, hold *share) ([]byte, error) {
 	}
 	most := size
 	if size < 0 {
-		most = wire.MaxFrame + 1 // with the byte that is too much
+		most = wire.MaxFrame + 1 // one more byte, to detect an oversized frame
 	}
 	body := http.MaxBytesReader(unwrap(c.Writer), c.Request.Body, wire.MaxFrame)
 	rc, start := http.NewResponseController(unwrap(c.Writer)), time.Now()
@@ -65,14 +62,14 @@ func readFrame(c *gin.Context, hold *share) ([]byte, error) {
 	return b, nil
 }
 
-// writePaced sends a body. Who takes it too slowly is cut off.
+// writePaced sends a body and disconnects a client that reads too slowly.
 func writePaced(c *gin.Context, b []byte) {
 	rc, start := http.NewResponseController(unwrap(c.Writer)), time.Now()
 	for sent := 0; sent < len(b); {
 		rc.SetWriteDeadline(due(start, sent))
 		n, err := c.Writer.Write(b[sent:min(sent+framePiece, len(b))])
 		if err != nil {
-			return // whoever has gone does not hear it
+			return // the client has disconnected
 		}
 		sent += n
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/gin-gonic/gin"
 )
 
-// pageFiles are the page that browsers get at /, as they are sent. There is no
-// build step.
+// pageFiles holds the web page at /. The files are served unchanged; there is no build
+// step.
 //
 //go:embed page
 var pageFiles embed.FS
@@ -25,14 +25,13 @@ var pageFiles embed.FS
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// pageFile is a file of the page with what its headers say.
+// pageFile is a file of the page with its header values.
 type pageFile struct {
 	contentType, etag string
 	body              []byte
 }
 
-// pageIndex has the files of the page by their path below /; that of the page
-// itself is empty.
+// pageIndex maps paths below / to files. The path of index.html is empty.
 var pageIndex = sync.OnceValue(func() map[string]pageFile {
 	files := map[string]pageFile{}
 	err := fs.WalkDir(pageFiles, "page", func(name string, entry fs.DirEntry, err error) error {
@@ -50,8 +49,8 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 	return files
 })
 
-// noRoute answers what no route does: a browser that opens / gets the page, and
-// the page its files. Programs hear that there is nothing.
+// noRoute handles unmatched requests. It serves the page's files, and the page itself to
+// browsers. Everything else gets 404.
 func (s *Server) noRoute(c *gin.Context) (reply, error) {
 	if c.Request.Method != http.MethodGet && c.Request.Method != http.MethodHead {
 		return noRoute(c)
@@ -83,5 +82,5 @@ func (f pageFile) send(c *gin.Context) (reply, error) {
 	if c.Request.Header.Get("If-None-Match") == f.etag {
 		return emptyReply(c, http.StatusNotModified)
 	}
-	return reply{status: http.StatusOK, contentType: f.contentType, raw: f.body}, nil // gin has 404 ready
+	return reply{status: http.StatusOK, contentType: f.contentType, raw: f.body}, nil // overrides gin's preset 404
 }

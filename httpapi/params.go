@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Waits on purpose.
+// Limits of blocking requests.
 const (
 	// defaultWait is how long creating, scaling and removing wait.
 	defaultWait = 2 * time.Minute
@@ -24,7 +24,7 @@ const (
 // validator is a named type with rules.
 type validator interface{ Validate() error }
 
-// check names the field at fault.
+// check validates v and attributes an error to field.
 func check(field string, v validator) error {
 	if err := v.Validate(); err != nil {
 		return wire.InField(field, err)
@@ -32,7 +32,7 @@ func check(field string, v validator) error {
 	return nil
 }
 
-// firstError is the first of several checks that failed.
+// firstError returns the first non-nil error.
 func firstError(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {
@@ -57,7 +57,7 @@ func requestID(c *gin.Context) (wire.RequestID, error) {
 	return id, check(wire.HeaderRequestID, id)
 }
 
-// queryOf parses the query; what cannot be parsed is refused, not dropped.
+// queryOf parses the query. It rejects malformed parameters instead of dropping them.
 func queryOf(c *gin.Context) (url.Values, error) {
 	if c.Request.URL.RawQuery == "" {
 		return nil, nil
@@ -69,7 +69,7 @@ func queryOf(c *gin.Context) (url.Values, error) {
 	return q, nil
 }
 
-// pauseOf is the pause that ?wait= of a mutation asks for.
+// pauseOf starts the pause that a mutation's ?wait= requests.
 func (s *Server) pauseOf(c *gin.Context) (pause, context.CancelFunc, error) {
 	q, err := queryOf(c)
 	if err != nil {
@@ -99,7 +99,7 @@ func parseWait(q url.Values, absent time.Duration) (time.Duration, error) {
 	return d, nil
 }
 
-// parseFlag reads a parameter that says yes or no, with or without a value.
+// parseFlag reads a boolean parameter. Without a value it is true.
 func parseFlag(q url.Values, name string) (bool, error) {
 	if !q.Has(name) {
 		return false, nil
@@ -127,7 +127,7 @@ func parseUint(q url.Values, name string, absent, least, most uint64) (uint64, e
 	return n, nil
 }
 
-// checkOptional lets an absent name be absent.
+// checkOptional is like check but accepts an empty name.
 func checkOptional[T interface {
 	~string
 	validator

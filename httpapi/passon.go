@@ -15,19 +15,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What only one agent can see, its own processes, any other one asks it for.
-// The question goes to that agent's /v1 with ?local, so that it goes no further.
+// Only an agent itself can see its processes, so other agents forward such requests to it.
+// They add ?local to prevent further forwarding.
 
-// passOnTimeout bounds an answer of another agent.
+// passOnTimeout limits a forwarded request.
 const passOnTimeout = 2 * time.Minute
 
-// isLocal reports whether another agent asks, which wants this one's answer.
+// isLocal reports whether the request must be handled here, without forwarding.
 func isLocal(c *gin.Context) (bool, error) {
 	q, err := queryOf(c)
 	return q.Has("local"), err
 }
 
-// synchronizeCluster has the cluster's owner do it.
+// synchronizeCluster runs the synchronization on the cluster's owner.
 func (s *Server) synchronizeCluster(c *gin.Context, name wire.ClusterName) error {
 	local, err := isLocal(c)
 	if err != nil {
@@ -44,8 +44,8 @@ func (s *Server) synchronizeCluster(c *gin.Context, name wire.ClusterName) error
 	return s.follow(c.Request.Context(), synced.ModifyIndex)
 }
 
-// synchronize has every live agent do it and joins what they find. Agents that
-// cannot be asked are named; what the others found stands all the same.
+// synchronize runs on every live agent and merges the results. The error names unreachable
+// agents; the results of the others are still returned.
 func (s *Server) synchronize(c *gin.Context, adopt bool) ([]wire.ClusterName, error) {
 	found, err := s.cfg.Sync.Synchronize(c.Request.Context(), adopt)
 	local, badQuery := isLocal(c)
@@ -67,8 +67,8 @@ func (s *Server) synchronize(c *gin.Context, adopt bool) ([]wire.ClusterName, er
 	return slices.Compact(found), errors.Join(problems...)
 }
 
-// passOn asks the agent of another node on behalf of a caller. Errors: that
-// agent's, ErrUnavailable.
+// passOn forwards a request to another agent on behalf of caller. It returns that agent's
+// error or ErrUnavailable.
 func (s *Server) passOn(caller *http.Request, to wire.NodeName, path string, body, answer any) error {
 	node, known := s.cfg.Store.View().Node(to)
 	if !known {

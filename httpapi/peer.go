@@ -7,13 +7,13 @@ import (
 	"os"
 )
 
-// peer is who stands at the other end of a unix socket.
+// peer identifies the user at the other end of a unix socket.
 type peer struct{ uid uint32 }
 
 type peerKey struct{}
 
-// withPeer notes who connected, once a connection. On TCP there is nobody to
-// note, and nothing that a request says of itself can change that.
+// withPeer records the peer once per connection. A TCP connection has none, and no request
+// header can supply one.
 func withPeer(ctx context.Context, c net.Conn) context.Context {
 	if b, ok := c.(*boundedConn); ok {
 		c = b.Conn

@@ -7,5 +7,5 @@ import (
 	"net"
 )
 
-// peerUID is not known here, so nobody gets credentials.
+// peerUID is unsupported on this platform, so no caller is trusted.
 func peerUID(*net.UnixConn) (uint32, error) { return 0, errors.ErrUnsupported }

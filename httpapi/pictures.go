@@ -16,27 +16,26 @@ import (
 )
 
 const (
-	// smallPicture is up to how many bytes a picture is sent as it is.
+	// smallPicture is the size up to which an undecodable picture is sent unchanged.
 	smallPicture = 32 << 10
-	// maxPixels bounds what is decoded of a JPEG: 8K has 33 million, 50 to 100 MB of memory.
-	// Other formats may take four times as much for a pixel.
+	// maxPixels limits the JPEGs that are decoded. 8K has 33 million pixels and needs 50 to
+	// 100 MB. Other formats may need four times as much per pixel.
 	maxPixels = 36_000_000
-	// pictureQuality is that of JPEG, 1 to 100.
+	// pictureQuality is the JPEG quality, from 1 to 100.
 	pictureQuality = 72
 	// pictureWait is how long a caller waits for its turn.
 	pictureWait = 5 * time.Second
 )
 
-// pictures makes small pictures of frames, one at a time: people who look take at most one
-// core from what else the node does.
+// pictures makes thumbnails one at a time, so that viewers use at most one core.
 type pictures struct{ turn chan struct{} }
 
 func newPictures() pictures { return pictures{make(chan struct{}, 1)} }
 
-// make returns a picture of at most the given width with its content type. What is small
-// enough stays as it is.
+// make returns a picture of at most the given width, and its content type. A picture that
+// is small enough is returned unchanged.
 //
-// Errors: ErrConflict (a browser shows no such format), ErrOverloaded, ctx's.
+// Errors: ErrConflict (browsers cannot show the format), ErrOverloaded, ctx.Err().
 func (p pictures) make(ctx context.Context, data []byte, width int) (picture []byte, contentType string, err error) {
 	kind := http.DetectContentType(data)
 	if !strings.HasPrefix(kind, "image/") {
@@ -76,7 +75,7 @@ func noPicture(why string) error {
 	return wire.Errorf(wire.CodeConflict, "the frame cannot be shown as a picture: %s", why)
 }
 
-// shrink makes an image as wide as asked. Each pixel is the mean of those that it stands for.
+// shrink scales an image down to width with a box filter.
 func shrink(src image.Image, width int) *image.RGBA {
 	b := src.Bounds()
 	height := max(1, b.Dy()*width/b.Dx())

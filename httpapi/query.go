@@ -15,16 +15,16 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// catchUpTimeout bounds waiting for the leader's word, and for what it says.
+// catchUpTimeout limits getting the leader's index and applying the log up to it.
 const catchUpTimeout = 5 * time.Second
 
-// look answers a question from one view of the store. An error is an answer
-// too: a question about what does not exist waits until it does.
+// look evaluates a query on one view of the store. An error is also a result: a blocking
+// query for a missing row waits until the row exists.
 type look func(*state.View) (any, error)
 
-// reads makes a handler of a question to the store. prepare checks the
-// parameters. With ?index=N the answer waits until one of the tables changed
-// after N, or until ?wait= has passed; HeaderIndex tells what to ask with next.
+// reads turns a store query into a handler. prepare validates the parameters. With
+// ?index=N the response waits until one of the tables changes after N, or until ?wait= has
+// passed. HeaderIndex gives the index for the next request.
 func (s *Server) reads(prepare func(*gin.Context) (look, error), tables ...wire.Table) handler {
 	return func(c *gin.Context) (reply, error) {
 		ask, err := prepare(c)
@@ -50,9 +50,8 @@ func (s *Server) reads(prepare func(*gin.Context) (look, error), tables ...wire.
 	}
 }
 
-// freshen says how old an answer of this agent may be, and catches up first
-// where the caller asks for that: with ?consistent for a linearizable answer,
-// with HeaderMinIndex for one that is not older than an index.
+// freshen sets HeaderStaleness. It first catches up with the leader if the client asks for
+// a linearizable read (?consistent) or a minimum index (HeaderMinIndex).
 func (s *Server) freshen(c *gin.Context, r route) error {
 	header := c.Writer.Header()
 	if err := s.catchUpAsAsked(c, r); err != nil {
@@ -92,9 +91,9 @@ func asksConsistent(c *gin.Context, r route) (bool, error) {
 	return parseFlag(q, "consistent")
 }
 
-// follow catches up with the leader when an index is ahead of this agent: it
-// came from one that is quicker. One that still is ahead comes from another
-// life of the store.
+// follow catches up with the leader if index is ahead of this agent, as when it came from
+// a faster one. An index that is still ahead belongs to an earlier incarnation of the
+// store.
 func (s *Server) follow(ctx context.Context, index uint64) error {
 	if index <= s.cfg.Store.View().Index() {
 		return nil
@@ -102,10 +101,9 @@ func (s *Server) follow(ctx context.Context, index uint64) error {
 	return s.catchUpWithLeader(ctx)
 }
 
-// catchUpWithLeader has the store contain all that was acknowledged before.
+// catchUpWithLeader waits until the store contains all acknowledged changes.
 //
-// Errors: ErrNoLeader with a time to try again, here or at another agent; the
-// caller's.
+// Errors: ErrNoLeader with a retry delay, for this or another agent; caller.Err().
 func (s *Server) catchUpWithLeader(caller context.Context) error {
 	ctx, cancel := context.WithTimeout(caller, catchUpTimeout)
 	defer cancel()
@@ -133,13 +131,13 @@ func blockOf(c *gin.Context) (after uint64, wait time.Duration, err error) {
 	return after, wait, err
 }
 
-// awaitChange returns when a table changed after the index, or what ask looks
-// at may have, or wait has passed, or the server stops; or with ctx's error.
+// awaitChange blocks until the result of ask may have changed after the given index, wait
+// has passed, or the server stops. It returns an error only if the caller's context ends.
 //
-// It waits on exactly what ask looked at, so that a change of one source does
-// not wake everybody who waits on another. The tables' indexes come from a
-// second view, or the first would watch the whole tables; being taken later it
-// misses nothing. An index from another life of the store does not wait.
+// It watches only the rows that ask read, so a change of one source does not wake the
+// clients of another. The table indexes come from a second view, because the first would
+// otherwise watch whole tables. That view is newer, so it misses nothing. An index from an
+// earlier incarnation of the store returns at once.
 func (s *Server) awaitChange(caller context.Context, ask look, after uint64, wait time.Duration, tables []wire.Table) error {
 	p, cancel := s.pause(caller, wait)
 	defer cancel()
@@ -164,8 +162,8 @@ func newest(v *state.View, tables []wire.Table) uint64 {
 	return index
 }
 
-// pause is a wait on purpose. It ends when its time has passed, the server
-// stops or the caller has gone.
+// pause is the context of a blocking request. It ends on timeout, on shutdown, or when the
+// client disconnects.
 type pause struct {
 	context.Context
 	caller context.Context
@@ -177,5 +175,6 @@ func (s *Server) pause(caller context.Context, wait time.Duration) (pause, conte
 	return pause{ctx, caller}, func() { stop(); cancel() }
 }
 
-// over is what the end of the pause means: nothing, unless the caller has gone.
+// over returns the error for an ended pause, which is nil unless the client has
+// disconnected.
 func (p pause) over() error { return p.caller.Err() }

@@ -7,16 +7,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// routes is the whole API. Each begins with the role that a caller needs. What a
-// source writes where is for admins to say: the first FrameDB's writers ask for
-// their mapping and follow its changes, and its metadata counts the readers,
-// whom no writer knows.
+// routes lists the whole API. Each entry starts with the required role. Changing a mapping
+// needs admin: the first FrameDB's writers only read and follow their mapping, and its
+// metadata counts the consumers, which writers do not know.
 func (s *Server) routes() []route {
 	return slices.Concat(s.seedRoutes(), s.v1Routes(), s.agentRoutes())
 }
 
-// seedRoutes are the first FrameDB's. With each stand the fields that it
-// requires. All are POST but one, and those under /framedb, which came later.
+// seedRoutes lists the first FrameDB's routes with their required fields. All use POST,
+// except getNodes and the later routes under /framedb.
 func (s *Server) seedRoutes() []route {
 	routes := []route{
 		admin.post("/cluster/createCluster", lenient(s.seedCreateCluster, specFields("clusterName")...)),

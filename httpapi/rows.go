@@ -11,20 +11,19 @@ import (
 )
 
 const (
-	// piece is how many bytes of an answer of any length are made at once.
+	// piece is the chunk size of a streamed response.
 	piece = 64 << 10
-	// listTimeout bounds how long a reader may take over a list. Until then it
-	// keeps the view that the rows come from.
+	// listTimeout limits how long a client may take to read a list, and thus how long it pins
+	// the underlying view.
 	listTimeout = 2 * time.Minute
 )
 
-// rows is the body of an answer that is a list of any length. Its rows are
-// encoded when the reader has taken those before, so that a slow one costs a
-// piece and not a copy of them all; a view of the store, from which they come,
-// costs next to nothing.
+// rows is a list response of any length. Rows are encoded as the client reads, so a slow
+// client costs one chunk instead of a full copy. Holding the underlying view of the store
+// costs almost nothing.
 type rows iter.Seq[any]
 
-// rowsIn are rows of a list.
+// rowsIn returns the elements of list as rows.
 func rowsIn[T any](list []T) rows {
 	return func(yield func(any) bool) {
 		for _, row := range list {
@@ -35,8 +34,7 @@ func rowsIn[T any](list []T) rows {
 	}
 }
 
-// writeRows answers with a list: in one piece where it fits, else in as many as
-// it takes.
+// writeRows sends a list, in chunks if it does not fit in one.
 func (s *Server) writeRows(c *gin.Context, r route, status int, list rows) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
@@ -64,8 +62,7 @@ func (s *Server) writeRows(c *gin.Context, r route, status int, list rows) {
 	writePiece(c, status, &buf)
 }
 
-// writePiece sends what there is and empties the buffer. It is false when the
-// reader has gone.
+// writePiece sends and resets buf. It returns false if the client has disconnected.
 func writePiece(c *gin.Context, status int, buf *bytes.Buffer) bool {
 	if !c.Writer.Written() {
 		startBody(c, status, contentJSON)

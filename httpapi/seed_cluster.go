@@ -83,7 +83,8 @@ func (s *Server) seedCreateClusters(c *gin.Context, in *seedCreateClusters) (rep
 	return ok(infos)
 }
 
-// createMissing leaves the clusters as they are that exist. When all do, it says so.
+// createMissing creates the clusters that do not exist yet. If all exist, it returns the
+// store's error for that.
 func (s *Server) createMissing(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec) ([]wire.Cluster, error) {
 	v := s.cfg.Store.View()
 	var list []wire.Cluster
@@ -103,7 +104,7 @@ func (s *Server) createMissing(c *gin.Context, names []wire.ClusterName, spec wi
 	return list, err
 }
 
-// maxStartIndex keeps startIndex + i a number.
+// maxStartIndex keeps startIndex + i from overflowing.
 const maxStartIndex = 1_000_000_000
 
 // names are <clusterPrefix>-<startIndex + i>.
@@ -128,7 +129,7 @@ func (in *seedCreateClusters) names() ([]wire.ClusterName, error) {
 	return names, nil
 }
 
-// stateRemoved is what is said of what is gone.
+// stateRemoved is the state reported after a completed removal.
 const stateRemoved = "removed"
 
 // removedInfo is the answer of removeCluster: what became of the cluster and
@@ -161,7 +162,7 @@ func (s *Server) seedRemoveCluster(c *gin.Context, in *seedCluster) (reply, erro
 type removedList struct {
 	Removed int                `json:"nClustersRemoved"`
 	Failed  []wire.ClusterName `json:"failedRemovals"`
-	// Errors tell why, by name.
+	// Errors maps each failed name to its error.
 	Errors map[wire.ClusterName]*wire.Error `json:"errors"`
 }
 
@@ -226,8 +227,8 @@ func (s *Server) seedCreateReplication(c *gin.Context, in *seedReplication) (rep
 	return ok(res)
 }
 
-// scaleError blames the field that the caller gave, where the store can only
-// see that the two do not fit.
+// scaleError attributes a quorum error to replicas, the field that the client sent. The
+// store only sees that the two conflict.
 func scaleError(err error, replicas, quorum int) error {
 	e := wire.AsError(err)
 	if e.Code != wire.CodeInvalidArgument || e.Field != "quorum" {

@@ -9,8 +9,8 @@ import (
 // metricsPort is where a cluster's metrics service listens.
 const metricsPort = 9121
 
-// clusterInfo is getClusterInfo's result. The fields down to Pods are the
-// first FrameDB's; those behind are ours.
+// clusterInfo is the result of getClusterInfo. The fields up to Pods come from the first
+// FrameDB; the rest are extensions.
 type clusterInfo struct {
 	ID           wire.ClusterName `json:"_id"`
 	NodeTag      wire.NodeTag     `json:"node_tag"`
@@ -58,7 +58,7 @@ func metricsService(name wire.ClusterName, namespace string) string {
 	return string(name) + "-redis-metrics." + namespace + ".svc.cluster.local"
 }
 
-// podsOf are the members that there are, or will be when none was seen yet.
+// podsOf returns the observed members, or the expected ones if none was observed yet.
 func podsOf(c *wire.Cluster, members []*wire.Instance) []wire.FrameDBID {
 	pods := make([]wire.FrameDBID, 0, c.Replicas)
 	for _, m := range members {

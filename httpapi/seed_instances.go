@@ -55,8 +55,7 @@ func nodeSourcesOf(v *state.View, tag wire.NodeTag) nodeSources {
 	return res
 }
 
-// checkTag refuses a tag that is no name, or that neither a cluster nor a node
-// carries.
+// checkTag rejects a malformed tag, and one that no cluster or node carries.
 func checkTag(v *state.View, tag wire.NodeTag) error {
 	if err := check("nodeTag", tag); err != nil {
 		return err
@@ -71,7 +70,7 @@ func (s *Server) seedSourcesByNode(_ *gin.Context, in *seedTag) (reply, error) {
 	if err := check("nodeTag", in.NodeTag); err != nil {
 		return reply{}, err
 	}
-	return ok(nodeSourcesOf(s.cfg.Store.View(), in.NodeTag)) // nothing of an unknown tag
+	return ok(nodeSourcesOf(s.cfg.Store.View(), in.NodeTag)) // empty for an unknown tag
 }
 
 func (s *Server) seedReassignInstance(c *gin.Context, in *seedReassign) (reply, error) {

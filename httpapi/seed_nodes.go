@@ -26,8 +26,8 @@ type (
 	}
 )
 
-// nodeInfo is one node. The fields down to Name are the first FrameDB's, which
-// took them from Kubernetes; those behind are ours.
+// nodeInfo describes a node. The fields up to Name come from the first FrameDB, which took
+// them from Kubernetes; the rest are extensions.
 type nodeInfo struct {
 	Labels   map[string]string `json:"labels"`
 	Info     map[string]string `json:"node_info"`
@@ -39,8 +39,8 @@ type nodeInfo struct {
 	Alive    bool           `json:"alive"`
 }
 
-// nodeLabel is the Kubernetes label that carries a node's tag; the first one
-// that is configured, when the users set none.
+// nodeLabel is the Kubernetes label for a node's tag. An unlabeled node reports its first
+// configured tag under this name.
 const nodeLabel = "framedb"
 
 func (s *Server) nodeInfoOf(n *wire.Node) nodeInfo {
@@ -63,7 +63,7 @@ func (s *Server) nodeInfoOf(n *wire.Node) nodeInfo {
 	return info
 }
 
-// kubeInfo joins what Kubernetes knows of a node with what its agent told.
+// kubeInfo merges a Kubernetes node with its agent's registration.
 func (s *Server) kubeInfo(v *state.View, k KubeNode) nodeInfo {
 	info := nodeInfo{Labels: map[string]string{}, Info: map[string]string{}, NodeTags: []wire.NodeTag{}}
 	if n, ok := v.Node(k.Name); ok {
@@ -87,7 +87,7 @@ func (s *Server) seedGetNodes(c *gin.Context) (reply, error) {
 		}
 		return ok(list)
 	}
-	nodes, err := outside(c, s.cfg.Nodes.Nodes)
+	nodes, err := askKubernetes(c, s.cfg.Nodes.Nodes)
 	for _, n := range nodes {
 		list = append(list, s.kubeInfo(v, n))
 	}
@@ -119,12 +119,12 @@ func (s *Server) seedSetLabel(c *gin.Context, node wire.NodeName, label wire.Nod
 	return ok(s.nodeInfoOf(&row))
 }
 
-// label sets a node's label where labels are kept. On Kubernetes the node's
-// agent follows it anyway; the store is told here so that the answer, and what
-// the caller asks next, is not older. A node without an agent has no row.
+// label sets a node's label in Kubernetes, if used, and in the store. The node's agent
+// would copy it anyway, but the response and the client's next read must not be stale. A
+// node without an agent has no row.
 func (s *Server) label(c *gin.Context, node wire.NodeName, label wire.NodeTag) (row wire.Node, kube *KubeNode, err error) {
 	if s.cfg.Nodes != nil {
-		k, err := outside(c, func(ctx context.Context) (KubeNode, error) { return s.cfg.Nodes.LabelNode(ctx, node, label) })
+		k, err := askKubernetes(c, func(ctx context.Context) (KubeNode, error) { return s.cfg.Nodes.LabelNode(ctx, node, label) })
 		if err != nil {
 			return row, nil, err
 		}
@@ -137,12 +137,12 @@ func (s *Server) label(c *gin.Context, node wire.NodeName, label wire.NodeTag) (
 	return row, kube, err
 }
 
-// outsideTimeout bounds a question to Kubernetes' API server.
-const outsideTimeout = 10 * time.Second
+// kubernetesTimeout limits a request to the Kubernetes API server.
+const kubernetesTimeout = 10 * time.Second
 
-// outside asks Nodes. Its silence is the API server's failure, not the caller's.
-func outside[T any](c *gin.Context, ask func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(c.Request.Context(), outsideTimeout)
+// askKubernetes calls ask and reports a timeout as unavailability of the API server.
+func askKubernetes[T any](c *gin.Context, ask func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(c.Request.Context(), kubernetesTimeout)
 	defer cancel()
 	got, err := ask(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -162,7 +162,7 @@ func (s *Server) seedGetPods(c *gin.Context, in *seedNode) (reply, error) {
 	}
 	v, list := s.cfg.Store.View(), []podInfo{}
 	if s.cfg.Nodes != nil {
-		pods, err := outside(c, func(ctx context.Context) ([]KubePod, error) { return s.cfg.Nodes.PodsOn(ctx, in.Node) })
+		pods, err := askKubernetes(c, func(ctx context.Context) ([]KubePod, error) { return s.cfg.Nodes.PodsOn(ctx, in.Node) })
 		for _, p := range pods {
 			list = append(list, podInfo(p))
 		}

@@ -14,14 +14,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// pressed is the payload of a message that has writers wait, or go on. The first FrameDB
-// also sent cluster_name, which its writers compare the wrong way round; a source has one
-// cluster on a tag anyway.
-type pressed struct {
+// pressurePayload is the payload of a message that pauses or resumes writers. It omits the
+// first FrameDB's cluster_name, because its writers invert that comparison and a source
+// has only one cluster per tag.
+type pressurePayload struct {
 	NodeTag wire.NodeTag `json:"nodeTag,omitempty"`
 }
 
-// pressureInfo says how many sources' writers were told.
+// pressureInfo counts the sources whose writers were notified.
 type pressureInfo struct {
 	Sources int `json:"sources"`
 }
@@ -37,7 +37,7 @@ func either(first bool, a, b wire.RoutingCommand) wire.RoutingCommand {
 	return b
 }
 
-// seedPressure tells the writers of a source to wait, on one node tag or on all.
+// seedPressure pauses or resumes a source's writers, on one node tag or on all.
 func (s *Server) seedPressure(on bool) func(*gin.Context, *seedMapping) (reply, error) {
 	return func(c *gin.Context, in *seedMapping) (reply, error) {
 		if err := firstError(check("sourceId", in.Source), checkOptional("nodeTag", in.NodeTag)); err != nil {
@@ -59,22 +59,22 @@ func (s *Server) seedPressure(on bool) func(*gin.Context, *seedMapping) (reply, 
 		if in.NodeTag == "" {
 			command = either(on, wire.CommandWait, wire.CommandGoOn)
 		}
-		return s.press(c.Request.Context(), v, mappings, command, pressed{NodeTag: in.NodeTag})
+		return s.publishPressure(c.Request.Context(), v, mappings, command, pressurePayload{NodeTag: in.NodeTag})
 	}
 }
 
-// seedNodePressure does so for all sources that write to a node tag.
+// seedNodePressure pauses or resumes all sources that write to a node tag.
 func (s *Server) seedNodePressure(on bool) func(*gin.Context, *seedTag) (reply, error) {
 	return func(c *gin.Context, in *seedTag) (reply, error) {
 		v := s.cfg.Store.View()
 		if err := checkTag(v, in.NodeTag); err != nil {
 			return reply{}, err
 		}
-		return s.press(c.Request.Context(), v, v.MappingsOnTag(in.NodeTag), onTag(on), pressed{NodeTag: in.NodeTag})
+		return s.publishPressure(c.Request.Context(), v, v.MappingsOnTag(in.NodeTag), onTag(on), pressurePayload{NodeTag: in.NodeTag})
 	}
 }
 
-// seedInstancePressure does so for all sources that write to a cluster.
+// seedInstancePressure pauses or resumes all sources that write to a cluster.
 func (s *Server) seedInstancePressure(on bool) func(*gin.Context, *seedInstance) (reply, error) {
 	return func(c *gin.Context, in *seedInstance) (reply, error) {
 		if err := check("framedb", in.FrameDB); err != nil {
@@ -89,20 +89,21 @@ func (s *Server) seedInstancePressure(on bool) func(*gin.Context, *seedInstance)
 		if err != nil {
 			return reply{}, err
 		}
-		return s.press(c.Request.Context(), v, v.MappingsTo(name), onTag(on), pressed{row.NodeTag})
+		return s.publishPressure(c.Request.Context(), v, v.MappingsTo(name), onTag(on), pressurePayload{row.NodeTag})
 	}
 }
 
 const (
-	// pressedAtOnce bounds the messages of one step in Redis.
-	pressedAtOnce = 1000
-	// pressWithin bounds the time until a cluster has all of its messages. Without a
-	// master nobody listens there.
-	pressWithin = time.Second
+	// publishBatch limits the messages in one Redis pipeline.
+	publishBatch = 1000
+	// publishTimeout limits publishing to a cluster. It is short, because a cluster without a
+	// master has no subscribers.
+	publishTimeout = time.Second
 )
 
-// press sends a message to the writers of each mapping, who listen at its cluster.
-func (s *Server) press(ctx context.Context, v *state.View, mappings []*wire.Mapping, command wire.RoutingCommand, payload pressed) (reply, error) {
+// publishPressure publishes a message on each mapping's cluster, where its writers
+// subscribe.
+func (s *Server) publishPressure(ctx context.Context, v *state.View, mappings []*wire.Mapping, command wire.RoutingCommand, payload pressurePayload) (reply, error) {
 	text, err := json.Marshal(wire.RoutingMessage{Command: command, Payload: payload})
 	if err != nil {
 		return reply{}, err
@@ -112,11 +113,11 @@ func (s *Server) press(ctx context.Context, v *state.View, mappings []*wire.Mapp
 		sources[m.Source] = true
 		clusters[m.Cluster] = append(clusters[m.Cluster], m.Source)
 	}
-	ctx, cancel := context.WithTimeout(ctx, pressWithin)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	errs := make(chan error, len(clusters))
 	for name, list := range clusters {
-		go func() { errs <- s.pressAt(ctx, v, name, list, text) }()
+		go func() { errs <- s.publishTo(ctx, v, name, list, text) }()
 	}
 	for range clusters {
 		err = errors.Join(err, <-errs)
@@ -124,13 +125,13 @@ func (s *Server) press(ctx context.Context, v *state.View, mappings []*wire.Mapp
 	return reply{body: pressureInfo{len(sources)}}, err
 }
 
-func (s *Server) pressAt(ctx context.Context, v *state.View, name wire.ClusterName, sources []wire.SourceID, text []byte) error {
+func (s *Server) publishTo(ctx context.Context, v *state.View, name wire.ClusterName, sources []wire.SourceID, text []byte) error {
 	to, err := s.paths.to(v, name)
 	var rdb *redis.Client
 	if err == nil {
 		rdb, err = to.Redis(ctx)
 	}
-	for some := range slices.Chunk(sources, pressedAtOnce) {
+	for some := range slices.Chunk(sources, publishBatch) {
 		if err != nil {
 			break
 		}

@@ -36,15 +36,15 @@ type (
 	}
 )
 
-// mappingInfo is getMapping's result, and that of every endpoint that changes
-// a mapping: what holds afterwards.
+// mappingInfo is the result of getMapping. Endpoints that change a mapping return it with
+// the new state.
 type mappingInfo struct {
 	Source   wire.SourceID    `json:"sourceId"`
 	NodeTags []wire.NodeTag   `json:"nodeTags"`
 	Nodes    []wire.NodeEntry `json:"framedbNodes"`
 }
 
-// mappingInfoOf describes where a source writes to; nowhere gives empty lists.
+// mappingInfoOf describes a source's mappings. The lists are empty for an unmapped source.
 func (s *Server) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo {
 	mappings := v.MappingsOf(source)
 	info := mappingInfo{
@@ -83,8 +83,7 @@ func (in *seedMapping) check() error {
 	return firstError(check("sourceId", in.Source), check("nodeTag", in.NodeTag))
 }
 
-// changeMapping proposes a change and answers what the source's mappings are
-// then.
+// changeMapping proposes a change and responds with the source's resulting mappings.
 func (s *Server) changeMapping(c *gin.Context, source wire.SourceID, cmd state.Command) (reply, error) {
 	if _, _, err := propose[wire.Mapping](s, c, cmd); err != nil {
 		return reply{}, err

@@ -16,19 +16,18 @@ import (
 // handler answers one request.
 type handler func(c *gin.Context) (reply, error)
 
-// reply is a success.
+// reply is a successful response.
 type reply struct {
 	status int // 0 means 200
-	body   any // sent as JSON; rows as a list of any length
-	// With a contentType raw is sent instead of body.
+	body   any // sent as JSON; a rows value is streamed
+	// If contentType is set, raw is sent instead of body.
 	contentType string
 	raw         []byte
-	// written says that the handler has answered by itself.
+	// written is true if the handler has already sent the response.
 	written bool
 }
 
-// changed is the key in a request's context by which a handler says that it has
-// changed something.
+// changed is the context key that a handler sets after it has changed state.
 const changed = "changed"
 
 func ok(body any) (reply, error) { return reply{body: body}, nil }
@@ -37,19 +36,18 @@ func created(body any) (reply, error) { return reply{status: http.StatusCreated,
 
 // route is one line of the table of routes.
 type route struct {
-	role         role // that a caller needs
+	role         role // the minimum role of the caller
 	method, path string
-	// seed routes speak the first FrameDB's dialect: the answer stands in an
-	// envelope and errors name fields as its callers spell them.
+	// seed routes use the first FrameDB's conventions: results are wrapped in an envelope, and
+	// errors use its field names.
 	seed bool
 	// early routes answer before the agent is ready.
 	early  bool
 	handle handler
 }
 
-// serve is all that stands between gin and a handler: one place for panics,
-// errors, metrics and the access log, and nothing that a hot route pays for
-// without using it.
+// serve wraps a handler with panic recovery, error responses, metrics and the access log.
+// It replaces a middleware chain, so hot routes pay only for what they use.
 func (s *Server) serve(r route) gin.HandlerFunc {
 	m := s.metrics.of(r.method, r.path)
 	return func(c *gin.Context) {
@@ -71,9 +69,8 @@ func (s *Server) serve(r route) gin.HandlerFunc {
 	}
 }
 
-// run lets the handler answer, unless a web page of another site asks, or
-// somebody who may not, or the agent was never ready: until its log is replayed
-// the store shows rows that were changed or removed later.
+// run calls the handler after checking origin, deployment and role. It also requires that
+// the agent has been ready once, because a partly replayed log shows outdated rows.
 func (s *Server) run(c *gin.Context, r route) (reply, error) {
 	if c.Request.ContentLength != 0 {
 		limitBody(c, bodyTimeout)
@@ -109,7 +106,7 @@ func (s *Server) recovered(c *gin.Context, p any) {
 	}
 }
 
-// internalFault is all that a caller hears of a fault of ours.
+// internalFault returns the error for a server bug. It reveals no details.
 func internalFault() *wire.Error {
 	return wire.Errorf(wire.CodeInternal, "internal fault: the agent's log has more")
 }
@@ -130,7 +127,7 @@ func (s *Server) fail(c *gin.Context, r route, err error) {
 	}
 	e := s.toWire(c, r, err)
 	if e.Code == wire.CodeUnavailable && e.RetryAfter == 0 && s.stopping.Err() != nil {
-		again := *e // another agent answers, or this one when it is back
+		again := *e // another agent, or this one after its restart, can serve it
 		again.RetryAfter = time.Second
 		e = &again
 	}
@@ -140,8 +137,8 @@ func (s *Server) fail(c *gin.Context, r route, err error) {
 	writeFailure(c, e)
 }
 
-// toWire gives err its code. What no part of FrameDB gave a code is a fault of
-// ours: its text goes to the log only.
+// toWire converts err to a wire error. An error without a code is a server bug, and its
+// text goes only to the log.
 func (s *Server) toWire(c *gin.Context, r route, err error) *wire.Error {
 	var e *wire.Error
 	switch {

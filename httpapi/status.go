@@ -29,7 +29,7 @@ func (s *Server) metricsPage() handler {
 	}
 }
 
-// briefStatus is a wire.Status without what grows with the deployment.
+// briefStatus is a wire.Status without the lists that grow with the deployment.
 type briefStatus struct {
 	wire.Status
 	Clusters *struct{} `json:"clusters,omitempty"`

@@ -7,8 +7,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// createStorage creates a persistent FrameDB and waits until it is ready or
-// ?wait= has passed; the work goes on then.
+// createStorage creates a persistent instance. It waits until the instance is ready or
+// ?wait= has passed; creation then continues in the background.
 func (s *Server) createStorage(c *gin.Context, in wire.CreateStorage) (wire.PersistentInstance, error) {
 	p, cancel, err := s.pauseOf(c)
 	if err != nil {
@@ -40,8 +40,8 @@ func (s *Server) updateStorage(c *gin.Context, id wire.FrameDBID, in wire.Update
 	return s.changeStorage(c, p, state.UpdateStorage{ID: id, UpdateStorage: in})
 }
 
-// changeStorage waits until what cmd asked for is brought about, the FrameDB is
-// gone or being removed, or the pause is over.
+// changeStorage proposes cmd and waits until it takes effect, the instance's removal
+// begins, or p ends.
 func (s *Server) changeStorage(c *gin.Context, p pause, cmd state.Command) (wire.PersistentInstance, error) {
 	row, _, err := propose[wire.PersistentInstance](s, c, cmd)
 	if err != nil {
@@ -59,8 +59,8 @@ func (s *Server) changeStorage(c *gin.Context, p pause, cmd state.Command) (wire
 	})
 }
 
-// removeStorage has a persistent FrameDB removed with its data and waits until
-// nothing of it is left or ?wait= has passed. It returns what it was.
+// removeStorage removes a persistent instance with its data, and waits until it is gone or
+// ?wait= has passed. It returns the instance's last row.
 func (s *Server) removeStorage(c *gin.Context, id wire.FrameDBID) (row wire.PersistentInstance, gone bool, err error) {
 	p, cancel, err := s.pauseOf(c)
 	if err != nil {

@@ -16,17 +16,17 @@ import (
 	"github.com/framedb/framedb/internal/textfile"
 )
 
-// role is what a caller may do; each may also do what those before it may.
+// role is a caller's permission level. Each role includes the lower ones.
 type role int
 
 const (
 	anyone role = iota + 1 // without a token
-	reader                 // what changes nothing
+	reader                 // read-only requests
 	writer                 // data: frames, their counts and leases, objects
-	admin                  // what there is to be, and where
+	admin                  // configuration and placement
 )
 
-// roleNames are those that a token can have.
+// roleNames lists the roles that a token can have.
 var roleNames = map[string]role{"reader": reader, "writer": writer, "admin": admin}
 
 func (r role) String() string {
@@ -39,24 +39,25 @@ func (r role) String() string {
 }
 
 const (
-	// tokensCheck is how often the file is read. Lower: who was taken out is out
-	// sooner; higher: less work.
+	// tokensCheck is the reload interval. A shorter one revokes tokens sooner but costs more
+	// work.
 	tokensCheck = 5 * time.Second
-	// minToken is from how many bytes on a token cannot be guessed, if it is random.
+	// minToken is the minimum token length in bytes, at which a random token cannot be
+	// guessed.
 	minToken = 16
 )
 
-// Tokens are who may call, as a file says it. Only their hashes are kept.
+// Tokens holds the API tokens from a file. Only their hashes stay in memory.
 type Tokens struct {
 	file string
 	log  *slog.Logger
 	now  atomic.Pointer[callers]
 }
 
-// callers are what the file held when it could be used last.
+// callers holds the tokens of the last valid file.
 type callers struct {
 	known map[[sha256.Size]byte]caller
-	// failure is why the file could not be used since; "" if it could.
+	// failure is why the latest reload failed, or "".
 	failure string
 }
 
@@ -65,10 +66,10 @@ type caller struct {
 	role role
 }
 
-// OpenTokens reads the file, one token on a line: NAME ROLE TOKEN. Without a
-// file it returns nil, which lets everybody in.
+// OpenTokens reads a file with one NAME ROLE TOKEN per line. If file is empty it returns
+// nil, which disables authentication.
 //
-// Errors: ErrInvalidArgument with file and line; none shows what a line holds.
+// Errors: ErrInvalidArgument with the file and line number, but never the line's content.
 func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
 	if file == "" {
 		return nil, nil
@@ -82,7 +83,7 @@ func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
 	return t, nil
 }
 
-// Follow reads the file again and again until ctx ends.
+// Follow reloads the file periodically until ctx ends.
 func (t *Tokens) Follow(ctx context.Context) {
 	next := time.NewTicker(tokensCheck)
 	defer next.Stop()
@@ -113,7 +114,7 @@ func (t *Tokens) reload() {
 	t.now.Store(now)
 }
 
-// failure says why the file does not count any more; "" if it does.
+// failure returns why the latest reload failed, or "".
 func (t *Tokens) failure() string {
 	if t == nil {
 		return ""
@@ -135,15 +136,15 @@ func hashed(lines []line) map[[sha256.Size]byte]caller {
 	return known
 }
 
-// readTokens reads the file. Its errors never show what a line holds: words may
-// have changed places.
+// readTokens parses the file. Errors never quote a line, because the token may be in any
+// column of a malformed one.
 func readTokens(file string) ([]line, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
 	var lines []line
-	seen := map[string]int{} // names and tokens, and in which line
+	seen := map[string]int{} // line numbers of names and tokens
 	for i, row := range strings.Split(string(text), "\n") {
 		words := strings.Fields(row)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
@@ -184,8 +185,8 @@ func checkToken(words []string, seen map[string]int) string {
 // authorization is the header that a token comes in, as "Bearer TOKEN".
 const authorization = "Authorization"
 
-// callerOf finds who asks. Root and the agent's own user need no token on the
-// unix socket; a token that is given counts there, too.
+// callerOf authenticates a request. On the unix socket, root and the agent's user need no
+// token, but a token that they send is used.
 //
 // Errors: ErrUnauthorized.
 func (t *Tokens) callerOf(r *http.Request) (caller, error) {
@@ -205,7 +206,7 @@ func (t *Tokens) callerOf(r *http.Request) (caller, error) {
 	return who, nil
 }
 
-// checkRole refuses who may not use a route that needs a role.
+// checkRole rejects a caller without the required role.
 //
 // Errors: ErrUnauthorized, ErrForbidden.
 func (s *Server) checkRole(r *http.Request, need role) error {
@@ -219,7 +220,7 @@ func (s *Server) checkRole(r *http.Request, need role) error {
 	return err
 }
 
-// logged names the token that a request came with.
+// logged returns the name of the request's token as a log attribute.
 func (t *Tokens) logged(r *http.Request) slog.Attr {
 	if t == nil {
 		return slog.Attr{}
@@ -234,7 +235,7 @@ func (t *Tokens) passOn(r *http.Request) []string {
 	if given := r.Header[authorization]; t == nil || len(given) > 0 {
 		return given
 	}
-	lines, _ := readTokens(t.file) // without one the other agent says so
+	lines, _ := readTokens(t.file) // without a token, the other agent reports the error
 	if len(lines) == 0 {
 		return nil
 	}

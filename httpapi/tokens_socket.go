@@ -12,7 +12,7 @@ import (
 // agent may read frames there, and write them. The rules are those of the API's own
 // socket: root and the agent's own user need no token.
 //
-// Errors: ErrUnauthorized (no token, or none that is known).
+// Errors: ErrUnauthorized (missing or unknown token).
 func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
 	if t == nil {
 		return true, nil

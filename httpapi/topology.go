@@ -8,17 +8,17 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Bounds of asking Sentinel.
+// Timeouts of Sentinel queries.
 const (
-	// sentinelTimeout is for answers that nobody else can give.
+	// sentinelTimeout applies to queries without a fallback.
 	sentinelTimeout = 5 * time.Second
-	// glanceTimeout is for answers that fall back to the last known.
+	// glanceTimeout applies to queries that can fall back to the stored state.
 	glanceTimeout = time.Second
 )
 
 // topology asks the cluster's Sentinels who is master now.
 //
-// Errors: ErrUnavailable (none is known yet, or none gives an answer).
+// Errors: ErrUnavailable (no Sentinel is known yet, or none responds).
 func (s *Server) topology(ctx context.Context, v *state.View, name wire.ClusterName) (wire.Topology, error) {
 	members := v.InstancesOf(name)
 	sentinels := sentinelsOf(members)
@@ -45,8 +45,8 @@ func (s *Server) master(ctx context.Context, members []*wire.Instance) (wire.End
 	return s.cfg.Sentinels.Master(ctx, sentinelsOf(members))
 }
 
-// unavailable says which cluster could not be asked; running out of time is
-// the backend's failure here, not the caller's.
+// unavailable wraps a Sentinel error with the cluster's name. A timeout also counts as
+// unavailability of the backend.
 func unavailable(err error, name wire.ClusterName) error {
 	e := *wire.Errorf(wire.CodeUnavailable, "cluster %q: Sentinel gives no answer: %v", name, err)
 	e.RetryAfter = wire.AsError(err).RetryAfter

@@ -15,7 +15,7 @@ import (
 type activityReport struct {
 	Clusters []clusterUse `json:"clusters"`
 	Storage  []storageUse `json:"storage"`
-	// Rates are those of the last minutes, as far as somebody has asked: the oldest first.
+	// Rates covers the last minutes, oldest first. Points are only sampled on request.
 	Rates []ratePoint `json:"rates"`
 }
 
@@ -30,11 +30,11 @@ type clusterUse struct {
 }
 
 func (s *Server) v1Activity(c *gin.Context) (reply, error) {
-	told := s.activities.all(c.Request.Context(), s.cfg.Store.View())
-	report := activityReport{Clusters: []clusterUse{}, Rates: s.rates.add(time.Now(), told)}
-	for _, name := range slices.Sorted(maps.Keys(told)) {
-		use := clusterUse{Cluster: name, Used: told[name].used, Limit: told[name].limit}
-		if err := told[name].err; err != nil {
+	samples := s.activities.all(c.Request.Context(), s.cfg.Store.View())
+	report := activityReport{Clusters: []clusterUse{}, Rates: s.rates.add(time.Now(), samples)}
+	for _, name := range slices.Sorted(maps.Keys(samples)) {
+		use := clusterUse{Cluster: name, Used: samples[name].used, Limit: samples[name].limit}
+		if err := samples[name].err; err != nil {
 			use.Unreachable = wire.AsError(err).Message
 		}
 		report.Clusters = append(report.Clusters, use)
@@ -52,18 +52,18 @@ type newestReport struct {
 	Cluster wire.ClusterName `json:"cluster"`
 	// Frame is empty when there is none in memory.
 	Frame string `json:"frame,omitempty"`
-	// At is when the frame was taken, and Age how long ago that was, in milliseconds; absent
-	// when nobody knows.
+	// At is the capture time and Age the milliseconds since then. Both are absent if unknown.
 	At  *time.Time `json:"at,omitempty"`
 	Age *int64     `json:"age_ms,omitempty"`
 	// Sizes are the bytes of each size of the frame.
 	Sizes  map[string]int64 `json:"sizes,omitempty"`
 	Format string           `json:"format,omitempty"`
-	// Unreachable is why the cluster could not be asked; the rest is the last known then.
+	// Unreachable is why the query failed. The other fields then hold the last known values.
 	Unreachable string `json:"unreachable,omitempty"`
 }
 
-// v1Newest tells the newest frame of the sources that ?source= names, else of a page of all.
+// v1Newest returns the newest frame of each source in ?source=, or of a page of all
+// sources.
 func (s *Server) v1Newest(c *gin.Context) (reply, error) {
 	q, err := queryOf(c)
 	if err != nil {
@@ -92,13 +92,13 @@ func (s *Server) v1Newest(c *gin.Context) (reply, error) {
 }
 
 func (s *Server) newestOf(c *gin.Context, v *state.View, sources []wire.SourceID) []newestReport {
-	told, list, now := map[wire.ClusterName]activity{}, []newestReport{}, time.Now()
+	samples, list, now := map[wire.ClusterName]activity{}, []newestReport{}, time.Now()
 	for _, source := range sources {
 		for _, m := range v.MappingsOf(source) {
-			a, asked := told[m.Cluster]
+			a, asked := samples[m.Cluster]
 			if !asked {
 				a = s.activities.of(c.Request.Context(), v, m.Cluster)
-				told[m.Cluster] = a
+				samples[m.Cluster] = a
 			}
 			list = append(list, newestIn(&a, m, now))
 		}

@@ -91,7 +91,7 @@ type syncBody struct {
 	Adopt bool `json:"adopt"`
 }
 
-// syncResult is its answer: what was found in the deployment.
+// syncResult lists the clusters that POST /v1/sync found.
 type syncResult struct {
 	Clusters []wire.ClusterName `json:"clusters"`
 }

@@ -14,11 +14,10 @@ import (
 
 // Consumers is what the handlers need of groups.Hub.
 type Consumers interface {
-	// Serve speaks with a consumer until its connection closes or ctx ends, and closes
-	// it.
+	// Serve runs the consumer protocol until conn closes or ctx ends. It closes conn.
 	Serve(ctx context.Context, conn net.Conn, in *bufio.Reader)
-	// Each gives a consumer frame after frame, count in all or 0 for no end, and
-	// acknowledges each when f has returned without an error.
+	// Each calls f for count frames, or indefinitely if count is 0. It acknowledges each frame
+	// for which f returns nil.
 	Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error
 	// PrepareMove copies the groups of a source to the cluster that it is about to move to.
 	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
@@ -32,8 +31,8 @@ func (s *Server) prepareMove(c *gin.Context, source wire.SourceID, tag wire.Node
 	return s.cfg.Consumers.PrepareMove(c.Request.Context(), source, tag, to)
 }
 
-// v1Consume hands the connection over to the consumer groups, or sends frames where
-// nobody asks for that.
+// v1Consume upgrades the connection to the consumer protocol. Without an Upgrade header it
+// streams frames over plain HTTP.
 func (s *Server) v1Consume(c *gin.Context) (reply, error) {
 	if !strings.EqualFold(c.GetHeader("Upgrade"), wire.ConsumeProtocol) {
 		return s.v1ConsumeStream(c)

@@ -16,15 +16,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// boundary is between the parts of a stream of frames. Browsers that show one in an
-// <img> take each part for the next picture.
+// boundary separates the parts of a frame stream. In an <img>, browsers show each part as
+// the next picture.
 const boundary = "framedb"
 
 // maxCount bounds ?count=.
 const maxCount = 1 << 30
 
-// v1ConsumeStream sends frame after frame: for curl, browsers, and programs that need
-// nothing else.
+// v1ConsumeStream streams frames over plain HTTP, for curl, browsers and simple programs.
 func (s *Server) v1ConsumeStream(c *gin.Context) (reply, error) {
 	in, count, err := consumeQuery(c)
 	if err != nil {
@@ -43,7 +42,7 @@ func (s *Server) v1ConsumeStream(c *gin.Context) (reply, error) {
 	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(unwrap(c.Writer)), count: count}
 	err = s.cfg.Consumers.Each(ctx, in, count, out.frame)
 	if out.n > 0 {
-		return reply{written: true}, nil // whoever reads sees that the stream has ended
+		return reply{written: true}, nil // the client sees the end of the stream
 	}
 	if err == nil {
 		err = wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
@@ -51,7 +50,7 @@ func (s *Server) v1ConsumeStream(c *gin.Context) (reply, error) {
 	return reply{}, err
 }
 
-// consumeQuery reads what is asked for, and how many frames.
+// consumeQuery reads the subscription and the frame count from the query.
 func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 	q, err := queryOf(c)
 	if err != nil {
@@ -59,7 +58,7 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 	}
 	in = wire.Consume{
 		Group: wire.GroupName(q.Get("group")), Size: q.Get("size"), NodeTag: wire.NodeTag(q.Get("node_tag")), Client: "http " + c.ClientIP(),
-		Consumer: strings.Repeat("x", 16), // only to be valid: the agent makes one
+		Consumer: strings.Repeat("x", 16), // placeholder for validation; the agent assigns the ID
 	}
 	for _, list := range q["source"] {
 		in.Sources = append(in.Sources, strings.Split(list, ",")...)
@@ -88,8 +87,8 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 type frameWriter struct {
 	w     gin.ResponseWriter
 	rc    *http.ResponseController
-	count int // 0 for no end
-	n     int // written, or begun
+	count int // 0 means unlimited
+	n     int // frames started so far
 }
 
 var mediaTypes = map[string]string{"jpeg": "image/jpeg", "png": "image/png", "gif": "image/gif", "bmp": "image/bmp", "webp": "image/webp"}
@@ -114,8 +113,8 @@ func (o *frameWriter) frame(f wire.ConsumedFrame, data []byte) error {
 	return o.rc.Flush()
 }
 
-// begin returns what stands before and behind a frame's data. The next boundary comes
-// along, so that nobody waits for another frame to know that this one is complete.
+// begin returns the bytes to send before and after a frame's data. tail includes the next
+// boundary, so the client knows at once that the frame is complete.
 func (o *frameWriter) begin(h http.Header) (head, tail []byte) {
 	if o.count == 1 {
 		maps.Copy(o.w.Header(), h)

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// v1Credentials is the one answer that has a password in it.
+// v1Credentials is the only route that returns a password.
 func (s *Server) v1Credentials(c *gin.Context) (reply, error) {
 	if !trusted(c.Request) {
 		return reply{}, wire.Errorf(wire.CodeForbidden, "only root and the agent's own user may ask, on the agent's unix socket")
@@ -24,7 +24,7 @@ func (s *Server) v1Credentials(c *gin.Context) (reply, error) {
 	return reply{body: creds}, err
 }
 
-// credentialsOf are those of one FrameDB.
+// credentialsOf returns the credentials of one instance.
 func (s *Server) credentialsOf(v *state.View, id wire.FrameDBID) (wire.Credentials, error) {
 	if err := check("framedb_id", id); err != nil {
 		return wire.Credentials{}, err

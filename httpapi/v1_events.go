@@ -19,17 +19,16 @@ import (
 )
 
 const (
-	// heartbeat is how often a silent stream says that it is alive.
+	// heartbeat is the keepalive interval of an idle stream.
 	heartbeat = 15 * time.Second
-	// eventWriteTimeout is how long a reader may leave a piece unread. One who
-	// is slower is cut off and goes on from the last index that it has.
+	// eventWriteTimeout is how long a client may leave a chunk unread. A slower client is
+	// disconnected and resumes from its last index.
 	eventWriteTimeout = 15 * time.Second
 )
 
-// v1Events streams changes as server-sent events. Each event's data is a
-// wire.Event. Behind the last event of one index comes an "index" message,
-// which alone has an id: whoever goes on from a Last-Event-ID has seen whole
-// commits.
+// v1Events streams changes as server-sent events, each with a wire.Event as data. An
+// "index" message follows the last event of each commit. Only that message has an id, so a
+// client that resumes with Last-Event-ID has seen whole commits.
 func (s *Server) v1Events(c *gin.Context) (reply, error) {
 	q, err := queryOf(c)
 	if err != nil {
@@ -71,7 +70,7 @@ func tablesOf(q url.Values) ([]wire.Table, error) {
 	return tables, nil
 }
 
-// eventIndex is where the stream begins: behind Last-Event-ID, else behind
+// eventIndex returns the index after which the stream starts: Last-Event-ID, or else
 // ?index=.
 func eventIndex(c *gin.Context, q url.Values) (uint64, error) {
 	const header = "Last-Event-ID"
@@ -127,9 +126,8 @@ func (e *eventWriter) comment(text string) error {
 	return e.flush()
 }
 
-// commit writes all events of one index, each made when the reader has taken
-// those before, and the message that ends them. What it needed for that it gives
-// back: a stream is silent most of the time.
+// commit writes all events of one index, encoding them as the client reads, and then the
+// "index" message. It frees its buffer, because streams are mostly idle.
 func (e *eventWriter) commit(events iter.Seq[wire.Event]) error {
 	defer func() { e.buf = bytes.Buffer{} }()
 	var index uint64

@@ -13,8 +13,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// frameList is how many frames a page holds when ?limit= does not say; each
-// costs Redis a few calls.
+// frameList is the default page size for frames. Each frame costs a few Redis calls.
 const frameList = 100
 
 // destination is where a request's frames are.
@@ -96,8 +95,8 @@ func (s *Server) v1GetFrame(c *gin.Context) (reply, error) {
 	return reply{written: true}, s.getFrame(c, to, key)
 }
 
-// getFrame answers with the value of a key. Its memory is reserved before it is
-// read, and again where a larger one took its place meanwhile.
+// getFrame responds with the value of a key. It reserves the memory before reading, and
+// reserves more if the value has grown in between.
 func (s *Server) getFrame(c *gin.Context, to destination, key string) error {
 	ctx := c.Request.Context()
 	size, err := to.Footprint(ctx, key)
@@ -226,7 +225,7 @@ func refCount(metadata json.RawMessage) uint64 {
 func (s *Server) v1Decrement(c *gin.Context, in *wire.DecrementFrames) (reply, error) {
 	source := wire.SourceID(c.Param("source"))
 	if len(in.Decrements) == 0 {
-		return reply{}, nothing("decrements")
+		return reply{}, emptyBatch("decrements")
 	}
 	if err := frames.CheckDecrements(source, in.Decrements); err != nil {
 		return reply{}, err
@@ -243,7 +242,7 @@ func (s *Server) v1Decrement(c *gin.Context, in *wire.DecrementFrames) (reply, e
 
 func (s *Server) v1Retain(c *gin.Context, in *wire.RetainFrames) (reply, error) {
 	if len(in.Uses) == 0 {
-		return reply{}, nothing("uses")
+		return reply{}, emptyBatch("uses")
 	}
 	if err := frames.CheckUses(wire.SourceID(c.Param("source")), in.Uses); err != nil {
 		return reply{}, err
@@ -257,11 +256,11 @@ func (s *Server) v1Retain(c *gin.Context, in *wire.RetainFrames) (reply, error) 
 	return reply{body: wire.UseResults{Results: used}}, err
 }
 
-func nothing(field string) error {
+func emptyBatch(field string) error {
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "there are none: give 1 to %d", wire.MaxDecrements))
 }
 
-// destinationFor is destinationOf for a batch, with its token.
+// destinationFor is like destinationOf and also returns the batch's idempotency token.
 func (s *Server) destinationFor(c *gin.Context, what string, tag wire.NodeTag) (destination, wire.RequestID, error) {
 	key, err := requestID(c)
 	if err != nil {
@@ -275,9 +274,9 @@ func (s *Server) destinationFor(c *gin.Context, what string, tag wire.NodeTag) (
 	return to, token, err
 }
 
-// batchToken is the token under which Redis remembers a batch: made of the
-// caller's key and of where the caller asked it to go. The batch itself is in
-// what Redis remembers. Without a key it is one that nobody has.
+// batchToken derives the token by which Redis deduplicates a batch from the client's key
+// and the requested destination. Redis also compares the batch's content. Without a key
+// the token is random.
 func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, error) {
 	if key == "" {
 		return wire.RequestID(rand.Text()), nil
@@ -285,14 +284,14 @@ func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, err
 	return derivedID(key, what, where)
 }
 
-// checkMetadata refuses more sizes than a decrement can name. Mappings of before
-// may have them.
+// checkMetadata rejects more sizes than a decrement can name. Existing mappings may exceed
+// that limit.
 func checkMetadata(metadata json.RawMessage) error {
 	var m struct {
 		Sizes []string `json:"sizes"`
 	}
 	if json.Unmarshal(metadata, &m) != nil {
-		return nil // it is of another kind, which only its writers know
+		return nil // an application-specific format
 	}
 	if n := len(m.Sizes); n > wire.MaxIngestSizes {
 		return wire.InField("metadata.sizes", wire.Errorf(wire.CodeInvalidArgument, "%d are too many: give at most %d, or none for all", n, wire.MaxIngestSizes))

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// askGroupsFor bounds the time in which a cluster tells of its groups.
+	// askGroupsFor limits the query for one cluster's groups.
 	askGroupsFor = 3 * time.Second
 	// askGroupsAtOnce bounds the clusters that are asked at the same time.
 	askGroupsAtOnce = 16
@@ -125,7 +125,7 @@ func describeGroup(cluster *wire.Cluster, end frames.GroupEnd, s frames.GroupSta
 	}
 	for id, info := range s.Consumers {
 		c := wire.GroupConsumer{}
-		json.Unmarshal(info, &c) // what it does not tell stays empty
+		json.Unmarshal(info, &c) // missing fields stay empty
 		c.ID = id
 		g.Consumers = append(g.Consumers, c)
 	}

@@ -45,8 +45,8 @@ func instancesIn(v *state.View, cluster wire.ClusterName) []*wire.Instance {
 	return v.Instances()
 }
 
-// v1GetInstance is the routing service's question: a FrameDB ID in, its URL
-// out, with the role that Sentinel gives it now.
+// v1GetInstance resolves a FrameDB ID to its URL and its current role according to
+// Sentinel.
 func (s *Server) v1GetInstance() handler {
 	stored := s.reads(s.lookInstance, wire.TableInstances, wire.TablePersistent, wire.TableClusters)
 	return func(c *gin.Context) (reply, error) {
@@ -76,8 +76,8 @@ func (s *Server) lookInstance(c *gin.Context) (look, error) {
 	}, err
 }
 
-// memberIn is the member that has the ID. A cluster's name stands for its
-// master, the last known.
+// memberIn returns the member with the ID. A cluster name resolves to its last known
+// master.
 func memberIn(v *state.View, id wire.FrameDBID) (*wire.Instance, error) {
 	if i, found := v.Instance(id); found {
 		return i, nil
@@ -95,10 +95,9 @@ func memberIn(v *state.View, id wire.FrameDBID) (*wire.Instance, error) {
 	return nil, later(wire.CodeUnavailable, "no member of cluster %q was started yet", id)
 }
 
-// asSentinelSays replaces the last known role by what Sentinel says now and,
-// where the master is what was asked for, the last known master by that of now.
-// When no Sentinel answers within a second the last known stays, and health and
-// reason say so.
+// asSentinelSays updates r with its current role from Sentinel. If master is true, it
+// returns the current master instead. If no Sentinel responds within a second, it keeps
+// the stored values and notes that in Health and Reason.
 func (s *Server) asSentinelSays(ctx context.Context, r wire.Resolved, master bool) wire.Resolved {
 	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)
 	defer cancel()
@@ -118,7 +117,7 @@ func (s *Server) asSentinelSays(ctx context.Context, r wire.Resolved, master boo
 	case slices.Contains(t.Replicas, here):
 		r.Role = wire.RoleReplica
 	case r.Role == wire.RoleMaster:
-		r.Role = wire.RoleUnknown // it was, and Sentinel does not know it now
+		r.Role = wire.RoleUnknown // a former master that Sentinel no longer lists
 	}
 	return r
 }

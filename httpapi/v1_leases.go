@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// leaseList is how many leases are listed when ?limit= does not say.
+// leaseList is the default of ?limit= for leases.
 const leaseList = 100
 
 // leaseOf is the lease in the path and the data path to its cluster.
@@ -63,7 +63,7 @@ func (s *Server) runningCluster(field string, name wire.ClusterName) (*frames.Cl
 	return s.paths.to(v, name)
 }
 
-// leaseTTL reads a lease's time.
+// leaseTTL validates and converts ttl_ms.
 func leaseTTL(ms int64) (time.Duration, error) {
 	if ms < frames.MinLease.Milliseconds() || ms > frames.MaxLease.Milliseconds() {
 		return 0, wire.InField("ttl_ms", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give %d to %d",
@@ -78,7 +78,7 @@ func (s *Server) v1TakeLease(c *gin.Context, in *wire.TakeLease) (reply, error) 
 		return reply{}, err
 	}
 	if len(in.Uses) == 0 {
-		return reply{}, nothing("uses")
+		return reply{}, emptyBatch("uses")
 	}
 	if in.Source != "" {
 		if err := frames.CheckUses(in.Source, in.Uses); err != nil {
@@ -120,7 +120,7 @@ func (s *Server) v1RenewLease(c *gin.Context, in *wire.RenewLease) (reply, error
 
 func (s *Server) v1PutBack(c *gin.Context, in *wire.PutBack) (reply, error) {
 	if len(in.Decrements) == 0 {
-		return reply{}, nothing("decrements")
+		return reply{}, emptyBatch("decrements")
 	}
 	if in.Source != "" {
 		if err := frames.CheckDecrements(in.Source, in.Decrements); err != nil {
@@ -171,8 +171,8 @@ func (s *Server) v1ListLeases(c *gin.Context) (reply, error) {
 	return reply{body: wire.Leases{Leases: leases}}, err
 }
 
-// v1SweepCluster looks once, or sweeps: that takes the grace time. The owner
-// does it all the time; this is for who wants to see it.
+// v1SweepCluster runs a sweep on demand, in addition to the owner's periodic ones. A dry
+// run scans once. A real sweep waits for the grace period and scans again.
 func (s *Server) v1SweepCluster(c *gin.Context, in *wire.SweepCluster) (reply, error) {
 	to, err := s.runningCluster("name", wire.ClusterName(c.Param("name")))
 	if err != nil {

@@ -20,14 +20,13 @@ import (
 )
 
 const (
-	// pictureWidth is that of a picture when ?width= does not say.
+	// pictureWidth is the default of ?width=.
 	pictureWidth = 320
 	// maxPictureWidth bounds ?width=.
 	maxPictureWidth = 3840
 )
 
-// v1Picture answers with a frame as a small picture: that which ?frame= names, else the
-// newest one.
+// v1Picture responds with a thumbnail of ?frame=, or of the newest frame.
 func (s *Server) v1Picture(c *gin.Context) (reply, error) {
 	q, err := queryOf(c)
 	if err != nil {
@@ -41,7 +40,7 @@ func (s *Server) v1Picture(c *gin.Context) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	frame, data, done, err := s.pictured(c, to, q.Get("frame"), int(width))
+	frame, data, done, err := s.readPictureFrame(c, to, q.Get("frame"), int(width))
 	if err != nil {
 		return reply{}, err
 	}
@@ -57,17 +56,17 @@ func (s *Server) v1Picture(c *gin.Context) (reply, error) {
 	h.Set("ETag", pictureTag(&frame, int(width)))
 	h.Set("Cache-Control", "no-cache")
 	h.Set("X-Framedb-Frame", frame.frame.String())
-	h.Set("Content-Security-Policy", "sandbox") // a source's bytes on the agent's origin
+	h.Set("Content-Security-Policy", "sandbox") // untrusted content on the agent's origin
 	writeBody(c, 0, kind, picture)
 	return reply{written: true}, nil
 }
 
-// newestTries is how often the newest frame is asked for: consumers may be done with one
-// before it is read, and then there is a newer one.
+// newestTries limits the attempts to read the newest frame. Consumers may finish it before
+// it is read, in which case there is a newer one.
 const newestTries = 4
 
-// pictured reads the frame that is asked for. Without data the caller has its picture.
-func (s *Server) pictured(c *gin.Context, to destination, name string, width int) (frame newestFrame, data []byte, done func(), err error) {
+// readPictureFrame reads the requested frame. data is nil if the client's ETag matches.
+func (s *Server) readPictureFrame(c *gin.Context, to destination, name string, width int) (frame newestFrame, data []byte, done func(), err error) {
 	ctx := c.Request.Context()
 	for range newestTries {
 		if name == "" {
@@ -89,8 +88,8 @@ func (s *Server) pictured(c *gin.Context, to destination, name string, width int
 	return frame, data, done, err
 }
 
-// newestNow asks Redis for the source's newest frame. One that is not announced is as the
-// last look at the cluster found it.
+// newestNow returns the source's newest announced frame, or else the newest one in the
+// cached activity.
 func (s *Server) newestNow(ctx context.Context, to destination) (newestFrame, error) {
 	rdb, err := to.Redis(ctx)
 	if err != nil {
@@ -154,7 +153,8 @@ func pictureTag(f *newestFrame, width int) string {
 	return `"` + strconv.FormatUint(h.Sum64(), 36) + `"`
 }
 
-// sizeFor is the narrowest size that is as wide as asked, else the widest; "" if there is none.
+// sizeFor returns the narrowest size of at least width, or else the widest. It returns ""
+// if sizes is empty.
 func sizeFor(sizes map[string]int64, width int) string {
 	names := slices.Sorted(maps.Keys(sizes))
 	if len(names) == 0 {
@@ -168,14 +168,14 @@ func sizeFor(sizes map[string]int64, width int) string {
 	})
 }
 
-// widthOf is the W of "<W>x<H>", 0 of a size with another name.
+// widthOf returns the W of "<W>x<H>", or 0 for other names.
 func widthOf(size string) int {
 	width, _, _ := strings.Cut(size, "x")
 	n, _ := strconv.Atoi(width)
 	return n
 }
 
-// readValue reads a key within the budget of frames; done gives the memory back.
+// readValue reads a key within the frame budget. done releases the memory.
 func (s *Server) readValue(ctx context.Context, to destination, key string) (data []byte, done func(), err error) {
 	size, err := to.Footprint(ctx, key)
 	if err != nil {

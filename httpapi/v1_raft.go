@@ -21,7 +21,7 @@ func (s *Server) v1TransferLeadership(c *gin.Context, in *wire.TransferLeadershi
 	return s.v1Raft(c)
 }
 
-// v1DrainNode has a node take no further work. Raft's leader sees to the rest.
+// v1DrainNode sets whether a node is draining. The Raft leader acts on the change.
 func (s *Server) v1DrainNode(c *gin.Context, in *wire.DrainNode) (reply, error) {
 	name, err := pathName[wire.NodeName](c, "name")
 	if err != nil {
@@ -31,8 +31,7 @@ func (s *Server) v1DrainNode(c *gin.Context, in *wire.DrainNode) (reply, error) 
 	return reply{body: row}, err
 }
 
-// v1RemoveNode forgets an agent that is gone for good, in Raft and in the
-// store.
+// v1RemoveNode removes a permanently lost agent from Raft and the store.
 func (s *Server) v1RemoveNode(c *gin.Context) (reply, error) {
 	name, err := pathName[wire.NodeName](c, "name")
 	if err != nil {

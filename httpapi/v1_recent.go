@@ -118,7 +118,7 @@ func describeEntries(ctx context.Context, rdb *redis.Client, entries []string) (
 	return frames, nil
 }
 
-// recentKeys is for sources that do not announce their frames: it looks at every key.
+// recentKeys scans all keys, for sources that do not announce their frames.
 func (s *Server) recentKeys(ctx context.Context, to destination, skip, limit int) (reply, error) {
 	hold, err := s.listings.take(1)
 	if err != nil {
@@ -153,6 +153,6 @@ func metadataSizes(metadata json.RawMessage) []string {
 	var m struct {
 		Sizes []string `json:"sizes"`
 	}
-	json.Unmarshal(metadata, &m) // without sizes there are none
+	json.Unmarshal(metadata, &m) // metadata in another format has no sizes
 	return m.Sizes
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// session is who asks and which agent answers: what a user interface has to know
-// before it offers anything.
+// session describes the caller and the agent, so that a user interface knows which actions
+// to offer.
 type session struct {
 	Node    wire.NodeName `json:"node"`
 	Version string        `json:"version"`
-	// Tokens says that the agent asks for API tokens. Without them everybody is an admin.
+	// Tokens is true if the agent requires API tokens. Otherwise every caller is an admin.
 	Tokens bool `json:"tokens"`
-	// Name is the token's; empty for a caller who needs none.
+	// Name is the token's name, or empty if the caller needs no token.
 	Name string `json:"name,omitempty"`
 	Role string `json:"role"`
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// defaultPage is how much a page holds when ?limit= does not say.
+// defaultPage is the default of ?limit=.
 const defaultPage = 1000
 
 func (s *Server) v1ListSources(c *gin.Context) (look, error) {
@@ -71,8 +71,8 @@ func (s *Server) v1CreateMapping(c *gin.Context, in *wire.CreateMapping) (reply,
 	return rep, err
 }
 
-// checkGroups refuses consumer groups on a cluster that evicts frames. Without a name it
-// is the one that the source is about to get.
+// checkGroups rejects consumer groups on a cluster that evicts frames. If name is empty,
+// it checks the cluster that the source would be assigned.
 func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata json.RawMessage) error {
 	if !wire.HasGroups(metadata) {
 		return nil
@@ -86,7 +86,7 @@ func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata j
 		cluster, exists = view.LeastLoaded(tag)
 	}
 	if !exists {
-		return nil // the proposal says so
+		return nil // the proposal reports it
 	}
 	if err := cluster.CheckGroups(); err != nil {
 		return wire.InField("metadata", err)
@@ -94,7 +94,7 @@ func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata j
 	return nil
 }
 
-// plainMapping is quick's, of a body that is as programs write it.
+// plainMapping is the fast path for decoding a wire.CreateMapping; see quick.
 func plainMapping(body []byte) (in wire.CreateMapping, plain bool) {
 	m, plain := wire.ReadMapping(body)
 	others := m.Source != "" || m.CreateIndex != 0 || m.ModifyIndex != 0 // which are unknown here

@@ -11,7 +11,7 @@ import (
 // maxDepth bounds how deep a body may nest, metadata included.
 const maxDepth = 32
 
-// walker goes through JSON that is known to be valid, field by field.
+// walker traverses already validated JSON, field by field.
 type walker struct {
 	data   []byte
 	pos    int
@@ -19,7 +19,7 @@ type walker struct {
 	strict bool
 }
 
-// object reads an object into a struct and tells which fields it had.
+// object reads an object into a struct and returns the fields that were present.
 func (w *walker) object(s *shape, into reflect.Value, path string) (map[string]bool, error) {
 	seen := make(map[string]bool, len(s.fields))
 	err := w.each('}', func() error {
@@ -99,8 +99,8 @@ func (w *walker) list(s *shape, into reflect.Value, path string) error {
 	})
 }
 
-// each calls f at the start of every member of the object or list that begins
-// here, and ends behind it.
+// each calls f at the start of each member of the current object or array, then moves past
+// its end.
 func (w *walker) each(end byte, f func() error) error {
 	w.space()
 	if w.depth++; w.depth > maxDepth {
@@ -124,7 +124,7 @@ func (w *walker) each(end byte, f func() error) error {
 	}
 }
 
-// skip goes behind the next value.
+// skip moves past the next value.
 func (w *walker) skip() error {
 	w.space()
 	switch w.data[w.pos] {
@@ -143,7 +143,7 @@ func (w *walker) skip() error {
 	}
 }
 
-// token returns the string, number or word that begins here.
+// token consumes and returns the next string, number or literal.
 func (w *walker) token() []byte {
 	start := w.pos
 	if w.data[start] == '"' {

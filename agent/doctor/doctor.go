@@ -1,5 +1,5 @@
-// Package doctor looks at a deployment from one place, and says what is wrong
-// with it, each with the remedy. It changes nothing.
+// Package doctor examines a deployment from one machine and reports each problem with its
+// remedy. It changes nothing.
 package doctor
 
 import (
@@ -24,25 +24,25 @@ const (
 type Finding struct {
 	Check   Check   `json:"check"`
 	Verdict Verdict `json:"verdict"`
-	// What was found, and Remedy what to do when that is wrong or was not seen.
+	// What describes the result. Remedy says what to do unless the verdict is OK.
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Check is what was looked at.
+// Check names the subject of a finding.
 type Check string
 
 // The checks that also report success. Findings of the agent can have other topics.
 const (
-	CheckAgent    Check = "agent"    // one answers, and is ready
-	CheckMembers  Check = "members"  // all are alive
+	CheckAgent    Check = "agent"    // an agent responds and is ready
+	CheckMembers  Check = "members"  // all agents are alive
 	CheckRaft     Check = "raft"     // there is a leader, and a majority of voters
-	CheckPorts    Check = "ports"    // the API, gossip and Raft of each can be reached
-	CheckVersions Check = "versions" // all run the same
-	CheckClocks   Check = "clocks"   // they agree
-	CheckLabels   Check = "labels"   // what is needed of node tags is there
+	CheckPorts    Check = "ports"    // each agent's API, gossip and Raft ports are reachable
+	CheckVersions Check = "versions" // all agents run the same version
+	CheckClocks   Check = "clocks"   // the agents' clocks agree
+	CheckLabels   Check = "labels"   // every required node tag exists
 	CheckSockets  Check = "sockets"  // the node's socket directory is in order
-	CheckMemory   Check = "memory"   // clusters have a bound, and Redis can fork on this node
+	CheckMemory   Check = "memory"   // clusters have a limit, and Redis can fork on this node
 	CheckGroups   Check = "groups"   // consumer groups have consumers, and none hangs
 	CheckTLS      Check = "tls"      // the agent's certificate is good, if it has one
 	CheckRights   Check = "rbac"     // the API server lets the agent do its work
@@ -51,24 +51,23 @@ const (
 	CheckFrameDBs Check = "framedbs" // nothing is degraded
 )
 
-// Config says where to look from.
+// Config tells Examine how to reach the deployment.
 type Config struct {
-	// Addrs are the agent's, as client.Config has them.
+	// Addrs are the agent's addresses, as in client.Config.
 	Addrs []string
-	// Driver, the namespaces and Kubeconfig are those of the agent's configuration,
-	// as this place has it; RedisServer and RedisSentinel, too.
+	// These fields come from the agent configuration on this machine.
 	Driver, Namespace, StorageNamespace, Kubeconfig string
 	RedisServer, RedisSentinel                      string
-	// GossipLabel is that of the agents.
+	// GossipLabel is the agents' gossip_label.
 	GossipLabel string
-	// TLS are the agent's files, zero where it has none; CA alone where agents
-	// speak TLS and this is none of their nodes.
+	// TLS names the local agent's files, if any. On a machine without an agent, only CA is
+	// set.
 	TLS    certs.Files
 	Logger *slog.Logger // nil is silent
 }
 
-// Examine looks, and judges. What takes long is bounded: a member that does not
-// answer costs a few seconds.
+// Examine gathers facts about the deployment and evaluates them. Every request has a
+// timeout, so an unreachable agent costs a few seconds.
 //
 // Errors: ErrInvalidArgument (Addrs), ctx's.
 func Examine(ctx context.Context, cfg Config) ([]Finding, error) {

@@ -14,12 +14,12 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// maxSkew is how far clocks may be apart: with NTP it is milliseconds, and 2 s
-// are seen for sure though answers are dated in seconds. Logs and planned
-// backups go by the clock; leases and counts go by Redis' own.
+// maxSkew is the tolerated clock difference. NTP achieves milliseconds, but Date headers
+// have whole seconds, so 2 s is the least that is detected reliably. Logs and scheduled
+// backups use the agent's clock; leases and counts use the clock of Redis.
 const maxSkew = 2 * time.Second
 
-// judge says what the facts mean. It is pure.
+// judge turns facts into findings. It is a pure function.
 func judge(f *facts) []Finding {
 	r := &report{}
 	if f.unreached != nil {
@@ -76,7 +76,7 @@ func (r *report) unseen(c Check, remedy, format string, args ...any) {
 	r.add(c, Unseen, fmt.Sprintf(format, args...), remedy)
 }
 
-// clean reports whether nothing was found wrong, or unseen, of a check.
+// clean reports whether a check has no findings yet.
 func (r *report) clean(c Check) bool {
 	return !slices.ContainsFunc(r.findings, func(f Finding) bool { return f.Check == c })
 }
@@ -144,9 +144,9 @@ func (r *report) port(f *facts, name wire.NodeName, of string, err error) {
 	}
 }
 
-// clocks reports the least difference between two clocks that the answers prove.
+// clocks reports the largest clock difference that the responses prove.
 func (r *report) clocks(f *facts) {
-	var first, last wire.NodeName // the one that is behind, and the one that is ahead
+	var first, last wire.NodeName // the slowest and the fastest clock
 	for _, name := range slices.Sorted(maps.Keys(f.members)) {
 		m := f.members[name]
 		if m.api != nil {
@@ -180,7 +180,7 @@ func (r *report) kubeLabels(f *facts) {
 	}
 	alive, known, stored := map[wire.NodeName]bool{}, map[wire.NodeName]bool{}, map[wire.NodeName]wire.NodeTag{}
 	for _, m := range f.status.Members {
-		alive[m.Name], known[m.Name] = m.Alive, true // what is gone is told by members
+		alive[m.Name], known[m.Name] = m.Alive, true // the members check reports dead agents
 	}
 	for _, n := range f.nodes {
 		stored[n.Name] = n.Label
@@ -241,7 +241,7 @@ func (r *report) operator(f *facts) {
 	k := f.kube
 	needs := slices.ContainsFunc(f.status.Storage, func(p wire.PersistentInstance) bool { return p.External == nil })
 	switch {
-	case k.err != nil: // said by rights
+	case k.err != nil: // reported by rights
 	case k.operatorErr != nil:
 		r.unseen(CheckOperator, "ask again", "%s", k.operatorErr)
 	case k.operatorMissing == "":

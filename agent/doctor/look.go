@@ -23,10 +23,9 @@ import (
 )
 
 const (
-	// lookTimeout bounds one question; across a healthy network it takes
-	// milliseconds.
+	// lookTimeout limits one request, which takes milliseconds on a healthy network.
 	lookTimeout = 3 * time.Second
-	// kubeTimeout bounds all questions to the API server together.
+	// kubeTimeout limits all requests to the Kubernetes API server together.
 	kubeTimeout = 30 * time.Second
 	// maxLooks bounds the members that are asked at once.
 	maxLooks = 32
@@ -34,11 +33,11 @@ const (
 
 const kubernetesDriver = "kubernetes"
 
-// facts are what was seen. An error beside one says why it was not.
+// facts holds the observations. An error field says why one is missing.
 type facts struct {
-	unreached   error // no agent answers, and nothing else was asked of it
+	unreached   error // no agent responded, so the other agent facts are empty
 	running     bool  // an agent answers, but may not be ready
-	programs    error // what an agent here would not find
+	programs    error // why a local agent would not find its Redis programs
 	status      wire.Status
 	raft        wire.RaftStatus
 	nodes       []wire.Node
@@ -46,44 +45,44 @@ type facts struct {
 	findings    []wire.Finding // of the agent
 	findingsErr error
 
-	// here says that this is a node of FrameDB: the agent's socket answers.
+	// here is true if the agent runs on this machine, that is, its socket accepts connections.
 	here    bool
-	members map[wire.NodeName]member // those that are alive
-	sockets *socketDir               // nil: not here
-	memory  *memoryFacts             // nil: not here
-	kube    *kubeFacts               // nil: another driver
-	tls     *tlsFacts                // nil: there is none, or it is no agent's
-	network certs.Network            // of the agents
+	members map[wire.NodeName]member // live agents only
+	sockets *socketDir               // nil unless here
+	memory  *memoryFacts             // nil unless here
+	kube    *kubeFacts               // nil with the process driver
+	tls     *tlsFacts                // nil without an agent certificate
+	network certs.Network            // for connections to agents
 }
 
-// tlsFacts are what is in the agent's files.
+// tlsFacts describes the agent's TLS files.
 type tlsFacts struct {
-	err  error         // they cannot be used
+	err  error         // why the files are unusable
 	left time.Duration // until the certificate expires
 }
 
-// member is what one agent was seen to be like.
+// member holds the observations of one agent.
 type member struct {
-	api          error // it does not answer; nil when it does, ready or not
+	api          error // nil if the API responds, ready or not
 	ready        string
 	clock        offset
 	gossip, raft error
 }
 
-// offset is how far a clock is ahead of this one's, at least and at most.
+// offset gives lower and upper bounds for how far a clock is ahead of the local one.
 type offset struct{ least, most time.Duration }
 
 type socketDir struct {
 	path string
 	mode os.FileMode
 	err  error
-	dead map[wire.NodeTag]error // links that lead to nobody
+	dead map[wire.NodeTag]error // links to sockets without a listener
 	tags int
 }
 
-// kubeFacts are what the API server says.
+// kubeFacts holds the responses of the Kubernetes API server.
 type kubeFacts struct {
-	err             error // it could not be asked at all
+	err             error // why the API server is unreachable
 	nodes           []kubernetes.Node
 	nodesErr        error
 	refused         []string
@@ -139,7 +138,7 @@ func (f *facts) lookAtAgents(ctx context.Context, c *client.Client, label string
 	f.askMembers(ctx, label)
 }
 
-// askMembers asks all that are alive, side by side.
+// askMembers probes all live agents concurrently.
 func (f *facts) askMembers(ctx context.Context, label string) {
 	raft := map[wire.NodeName]string{}
 	for _, s := range f.raft.Servers {
@@ -173,8 +172,7 @@ func (f *facts) askMember(ctx context.Context, m *wire.Member, raft, label strin
 	return seen
 }
 
-// dial reports whether somebody listens; an address that is not known is no
-// reason for complaint.
+// dial checks that addr accepts connections. An empty TCP address is not an error.
 func dial(ctx context.Context, network, addr string) error {
 	if addr == "" && network != "unix" {
 		return nil
@@ -197,7 +195,7 @@ func probeGossip(ctx context.Context, addr, label string) error {
 	return cluster.Probe(ctx, addr, label)
 }
 
-// askReady asks an agent whether it is ready, "" if it is, and for the time.
+// askReady returns why an agent is not ready ("" if it is) and its clock offset.
 func (f *facts) askReady(ctx context.Context, addr string) (why string, clock offset, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -206,10 +204,10 @@ func (f *facts) askReady(ctx context.Context, addr string) (why string, clock of
 		return "", clock, err
 	}
 	asked := time.Now()
-	way := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return f.network.Dial(ctx, addr)
 	}}
-	resp, err := way.RoundTrip(req)
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return "", clock, err
 	}
@@ -230,8 +228,8 @@ func (f *facts) askReady(ctx context.Context, addr string) (why string, clock of
 	return failure.Message, clock, nil
 }
 
-// clockOf reads an answer's date, which is in whole seconds: the time that it
-// was between question and answer lies within the second behind it.
+// clockOf derives the offset from a Date header. The header was written between asked and
+// answered, and is truncated to whole seconds.
 func clockOf(date string, asked, answered time.Time) (offset, error) {
 	at, err := http.ParseTime(date)
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// memoryFacts are what this node's kernel says of memory.
+// memoryFacts holds the local kernel's memory settings.
 type memoryFacts struct {
 	err        error
 	overcommit int   // vm.overcommit_memory
-	total      int64 // bytes of the machine
+	total      int64 // physical memory in bytes
 }
 
 const overcommitFile = "/proc/sys/vm/overcommit_memory"
@@ -33,8 +33,8 @@ func lookAtMemory() *memoryFacts {
 // want of memory.
 const alwaysOvercommit = 1
 
-// memory looks whether Redis can fork, which it does for a full copy to a replica
-// and to rewrite its append-only file.
+// memory checks that Redis can fork, which it does for a full sync of a replica and to
+// rewrite its append-only file.
 func (r *report) memory(f *facts) {
 	m := f.memory
 	switch {
@@ -49,7 +49,7 @@ func (r *report) memory(f *facts) {
 		if f.runsHere(&c) && m.mayNotFork(&c.ClusterSpec) {
 			r.wrong(CheckMemory, "sysctl -w vm.overcommit_memory=1, and write the setting into a file of /etc/sysctl.d",
 				"vm.overcommit_memory is %d: Redis of cluster %s may fail to fork, so that it cannot copy to replicas or keep its log short", m.overcommit, c.Name)
-			return // the remedy is one for all
+			return // the remedy is the same for all clusters
 		}
 	}
 	if r.clean(CheckMemory) {
@@ -64,9 +64,9 @@ func (f *facts) runsHere(c *wire.Cluster) bool {
 	})
 }
 
-// mayNotFork: with 0 the kernel refuses what obviously does not fit, which a
-// second process as large as half of the memory may be; with 2 it counts every
-// page that might be written.
+// mayNotFork reports whether a fork could fail. In mode 0 the kernel refuses obvious
+// overcommits, such as copying a process that uses half of the memory. In mode 2 it counts
+// every writable page.
 func (m *memoryFacts) mayNotFork(c *wire.ClusterSpec) bool {
 	if m.overcommit == alwaysOvercommit || c.Replicas < 2 && !c.Backup {
 		return false

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// OfStatus applies the rules that need only a status. own are the sentences of the
-// answering agent's actors, which know its clusters better than the store does.
+// OfStatus applies the rules that need only a status. own lists the problems reported by
+// the responding agent's actors, which know its clusters better than the store does.
 func OfStatus(s *wire.Status, own []string) []wire.Finding {
 	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s))
 	own = slices.DeleteFunc(slices.Clone(own), func(what string) bool {
