@@ -171,7 +171,7 @@ func (a *agent) openCerts(context.Context) error {
 		return err
 	}
 	return a.metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "framedb_tls_certificate_expires_seconds", Help: "When the agent's certificate expires, in seconds since 1970.",
+		Name: "framedb_tls_certificate_expires_seconds", Help: "Expiry of the agent's certificate, as Unix time in seconds.",
 	}, func() float64 { return float64(a.certs.Expires().Unix()) }))
 }
 
@@ -198,7 +198,7 @@ func (c *Config) tlsFiles() certs.Files {
 
 // plainHTTP is the response to a plaintext request on a TLS listener.
 const plainHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n" +
-	`{"success":false,"code":"invalid_argument","field":"addr","message":"this agent speaks TLS: ask https://, and trust its authority (FRAMEDB_CACERT)"}` + "\n"
+	`{"success":false,"code":"invalid_argument","field":"addr","message":"this agent speaks TLS: use https://, and set FRAMEDB_CACERT to its CA file"}` + "\n"
 
 // network returns the transport for connections between agents.
 func (a *agent) network() certs.Network {
@@ -213,7 +213,7 @@ func (a *agent) listen(context.Context) error {
 	tcp, err := network.Listen(a.cfg.Listen)
 	if err != nil {
 		return wire.InField("listen", wire.Errorf(wire.CodeConflict,
-			"%v: end what listens there, or give another address (--listen)", err))
+			"%v: stop the program that listens there, or give another address (--listen)", err))
 	}
 	a.listeners = append(a.listeners, tcp)
 	a.cfg.Listen = tcp.Addr().String()

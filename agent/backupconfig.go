@@ -28,7 +28,7 @@ func takeBackupTargets(k *koanf.Koanf) ([]backup.Target, error) {
 	}
 	list, isList := given.([]any)
 	if !isList {
-		return nil, wire.InField(backupTargetsKey, wire.Errorf(wire.CodeInvalidArgument, "it cannot be read: give a list of targets"))
+		return nil, wire.InField(backupTargetsKey, wire.Errorf(wire.CodeInvalidArgument, "invalid value: give a list of targets"))
 	}
 	targets := make([]backup.Target, len(list))
 	for i, one := range list {
@@ -42,13 +42,13 @@ func takeBackupTargets(k *koanf.Koanf) ([]backup.Target, error) {
 func readTarget(given any, to *backup.Target) error {
 	text, err := json.Marshal(given)
 	if err != nil {
-		return wire.Errorf(wire.CodeInvalidArgument, "it cannot be read: %v", err)
+		return wire.Errorf(wire.CodeInvalidArgument, "invalid value: %v", err)
 	}
 	known := targetKeys()
 	if values, is := given.(map[string]any); is {
 		for key := range values {
 			if !strings.Contains(" "+known+" ", " "+key+" ") {
-				e := wire.Errorf(wire.CodeUnknownField, "it is unknown: known keys are %s", strings.ReplaceAll(known, " ", ", "))
+				e := wire.Errorf(wire.CodeUnknownField, "unknown key: known keys are %s", strings.ReplaceAll(known, " ", ", "))
 				e.Field = key
 				return e
 			}
@@ -59,14 +59,14 @@ func readTarget(given any, to *backup.Target) error {
 	if errors.As(err, &wrong) && wrong.Field != "" {
 		want := map[reflect.Kind]string{reflect.Bool: "true or false"}[wrong.Type.Kind()]
 		if want == "" {
-			want = "text; quotes make one of a number"
+			want = "a string (put a number in quotes)"
 		}
-		e := wire.Errorf(wire.CodeInvalidArgument, "it is a %s: give %s", wrong.Value, want)
+		e := wire.Errorf(wire.CodeInvalidArgument, "got a %s: give %s", wrong.Value, want)
 		e.Field = wrong.Field
 		return e
 	}
 	if err != nil {
-		return wire.Errorf(wire.CodeInvalidArgument, "it cannot be read: give %s", known)
+		return wire.Errorf(wire.CodeInvalidArgument, "invalid value: give an object with the keys %s", known)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func checkTarget(t backup.Target, twice bool) error {
 	}
 	repo.Close()
 	if twice {
-		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is the name of another target, too", t.Name))
+		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is already the name of another target", t.Name))
 	}
 	for _, f := range []struct{ key, path string }{{"access_key_file", t.AccessKeyFile}, {"secret_key_file", t.SecretKeyFile}} {
 		if err := checkReadable(f.path); err != nil {

@@ -92,11 +92,11 @@ func (b *backups) Repository(target wire.BackupTargetName) (*backup.Repository, 
 	for _, t := range b.targets {
 		names = append(names, t.Name)
 	}
-	there := "none: name some in backup_targets of its configuration"
+	there := "none; add one to backup_targets in the agent's configuration"
 	if len(names) > 0 {
 		there = strings.Join(names, ", ")
 	}
-	return nil, wire.InField("target", wire.Errorf(wire.CodeNotFound, "%.100q is not a backup target of this agent; there is %s", target, there))
+	return nil, wire.InField("target", wire.Errorf(wire.CodeNotFound, "%.100q is not a backup target of this agent; configured targets: %s", target, there))
 }
 
 // Due reports whether a backup should run now. An instance without a backup is due at
@@ -152,7 +152,7 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep,
 	})
 	if err != nil && report.Name != "" {
-		err = fmt.Errorf("%s was made, but those that are too many could not be deleted: %w", report.Name, err)
+		err = fmt.Errorf("backup %s succeeded, but deleting old backups failed: %w", report.Name, err)
 	}
 	return string(report.Name), report.Created, err
 }

@@ -66,7 +66,7 @@ func TestBackupTargetsAreChecked(t *testing.T) {
 		}
 	}
 	_, err = load(t, []string{"--data-dir", dir}, []string{"FRAMEDB_BACKUP_TARGETS=s3"}, "")
-	if wire.CodeOf(err) != wire.CodeInvalidArgument || !strings.Contains(err.Error(), "file alone") {
+	if wire.CodeOf(err) != wire.CodeInvalidArgument || !strings.Contains(err.Error(), "only be set in the configuration file") {
 		t.Errorf("in the environment: %v", err)
 	}
 }

@@ -18,7 +18,7 @@ func check(out io.Writer, cfg Config) error {
 	var errName error
 	if cfg.DataDir == "" {
 		fill(&cfg.NodeName, hostName())
-		fmt.Fprintln(out, "# In a temporary directory that is made at the start: data_dir, socket, socket_dir, password_file")
+		fmt.Fprintln(out, "# In a temporary directory that is created at startup: data_dir, socket, socket_dir, password_file")
 	} else {
 		cfg.NodeName, _, errName = (&dataDir{path: cfg.DataDir}).chooseName(cfg.NodeName)
 	}

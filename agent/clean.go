@@ -49,7 +49,7 @@ func openForRemoval(path string) (*dataDir, error) {
 	}
 	if _, err := os.Stat(filepath.Join(path, lockFile)); err != nil && !onlySockets(entries) {
 		return nil, wire.InField("directory", wire.Errorf(wire.CodeInvalidArgument,
-			"%s is no agent's data directory: there is no %s in it", path, lockFile))
+			"%s is not an agent's data directory: it has no %s", path, lockFile))
 	}
 	return openDataDir(path)
 }

@@ -16,9 +16,9 @@ func Command() *cobra.Command {
 		Short: "Run the agent of this node",
 		Long: `Run the agent of this node until SIGINT or SIGTERM.
 
-Every setting can stand in the configuration file (YAML), in the environment
-(FRAMEDB_ and the key in upper case) and, for those below, in a flag; a flag
-wins over the environment, which wins over the file.`,
+Settings come from the configuration file (YAML), the environment (FRAMEDB_ and
+the key in upper case) and the flags below. Flags override the environment,
+which overrides the file. SIGHUP is ignored: restart the agent to apply changes.`,
 		Example: `  framedb agent --dev                        # one node for trying things out
   framedb agent --config /etc/framedb.yaml --check`,
 		Args: cobra.NoArgs,
@@ -38,6 +38,6 @@ wins over the environment, which wins over the file.`,
 		},
 	}
 	Flags(cmd.Flags())
-	cmd.Flags().BoolVar(&checkOnly, "check", false, "validate, print the effective configuration and end")
+	cmd.Flags().BoolVar(&checkOnly, "check", false, "validate and print the effective configuration, then exit")
 	return cmd
 }

@@ -234,15 +234,15 @@ var foreignEnv = regexp.MustCompile(`^FRAMEDB_(ADDR|CACERT|TOKEN_FILE|CONFIG|(TE
 // FRAMEDB_DATA_DIR and so on.
 func Flags(f *pflag.FlagSet) {
 	f.String("config", "", "configuration file, YAML (FRAMEDB_CONFIG)")
-	f.Bool("dev", false, "one node for trying things out, loopback only unless --listen or --advertise says otherwise (FRAMEDB_DEV)")
-	f.String("data-dir", "", "directory for everything that must outlive the agent (FRAMEDB_DATA_DIR)")
+	f.Bool("dev", false, "run a single development node, on loopback unless --listen or --advertise is set (FRAMEDB_DEV)")
+	f.String("data-dir", "", "directory for the agent's persistent state (FRAMEDB_DATA_DIR)")
 	f.String("listen", "", "host:port of the REST API (FRAMEDB_LISTEN)")
 	f.String("socket", "", "path of the agent's unix socket (FRAMEDB_SOCKET)")
 	f.String("node-name", "", "identity of this node; default: the host name (FRAMEDB_NODE_NAME)")
 	f.StringSlice("node-tag", nil, "tag that this node carries; repeatable (FRAMEDB_NODE_TAG)")
 	f.String("advertise", "", "IP address at which other machines reach this node (FRAMEDB_ADVERTISE)")
 	f.StringSlice("join", nil, "gossip address of another agent, host:port; repeatable (FRAMEDB_JOIN)")
-	f.Int("expect", 0, "how many agents found a FrameDB together (FRAMEDB_EXPECT)")
+	f.Int("expect", 0, "number of agents that bootstrap a new deployment (FRAMEDB_EXPECT)")
 }
 
 // Load merges file, environment and the flags that were set, fills defaults and
@@ -316,7 +316,7 @@ func wrongType(err error) error {
 			takes = "true or false"
 		}
 	}
-	return wire.InField(at.Name(), wire.Errorf(wire.CodeInvalidArgument, "it cannot be read: give %s", takes))
+	return wire.InField(at.Name(), wire.Errorf(wire.CodeInvalidArgument, "invalid value: give %s", takes))
 }
 
 func configPath(flags *pflag.FlagSet, environ []string) string {
@@ -379,7 +379,7 @@ func loadEnv(k *koanf.Koanf, environ []string) error {
 		return unknownKey(unknown, "the environment")
 	}
 	if misplaced != "" {
-		return wire.InField(misplaced, wire.Errorf(wire.CodeInvalidArgument, "it stands in the configuration file alone"))
+		return wire.InField(misplaced, wire.Errorf(wire.CodeInvalidArgument, "can only be set in the configuration file"))
 	}
 	return err
 }

@@ -67,7 +67,7 @@ func openDataDir(path string) (*dataDir, error) {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		lock.Close()
 		return nil, wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
-			"another agent runs on %s: end it, or give this one a directory of its own", path))
+			"another agent runs on %s: stop it, or give this one a directory of its own", path))
 	}
 	return &dataDir{path: path, lock: lock}, nil
 }

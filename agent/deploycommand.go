@@ -13,7 +13,7 @@ import (
 func DeployCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deploy",
-		Short: "Print what is applied to Kubernetes, and clean up after it",
+		Short: "Print Kubernetes manifests, or clean up after an uninstall",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -26,15 +26,15 @@ func renderCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "render",
 		Short: "Print the objects of an overlay, as kubectl apply -k would apply them",
-		Long: `Print the objects of an overlay of deploy/kustomize as YAML. They are those that
-kubectl apply -k applies, for it is the same library that makes them:
+		Long: `Print the objects of an overlay of deploy/kustomize as YAML. They are identical to
+what kubectl apply -k applies, because both use the same library. The overlays are:
 
   base         an agent on each node, three nodes or more
   single       one node, such as a laptop's
   production   the base with encrypted gossip, and more memory
-  example-app  an application beside a FrameDB that runs: it reads frames
+  example-app  an application for a running deployment, which reads frames
                through the node's sockets
-  removal      what a removed FrameDB left on the nodes' disks goes`,
+  removal      deletes the data that an uninstalled deployment left on the nodes`,
 		Example: `  framedb deploy render --overlay production --image registry.example/framedb:v1.2.3 | kubectl apply -f -
   framedb deploy render --component podmonitor`,
 		Args: cobra.NoArgs,
@@ -49,15 +49,15 @@ kubectl apply -k applies, for it is the same library that makes them:
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Overlay, "overlay", kustomize.Base, "one of "+strings.Join(kustomize.Overlays(), ", "))
-	f.StringSliceVar(&o.Components, "component", nil, "added to the overlay, of "+strings.Join(kustomize.Components(), ", ")+"; repeatable")
-	f.StringVar(&o.Image, "image", "", "the image with this program (default: "+kustomize.Image+")")
+	f.StringSliceVar(&o.Components, "component", nil, "component to add to the overlay: "+strings.Join(kustomize.Components(), ", ")+"; repeatable")
+	f.StringVar(&o.Image, "image", "", "the framedb container image (default: "+kustomize.Image+")")
 	f.StringVar(&o.Namespace, "namespace", "", "the namespace (default: the overlay's)")
 	complete := func(values []string) cobra.CompletionFunc {
 		return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 	}
 	for flag, values := range map[string][]string{"overlay": kustomize.Overlays(), "component": kustomize.Components()} {
 		if err := cmd.RegisterFlagCompletionFunc(flag, complete(values)); err != nil {
-			panic(fmt.Errorf("the program is wrong: %w", err))
+			panic(fmt.Errorf("register flag completion: %w", err))
 		}
 	}
 	return cmd
@@ -67,11 +67,10 @@ func cleanCommand() *cobra.Command {
 	var hold bool
 	cmd := &cobra.Command{
 		Use:   "clean [DIRECTORY...]",
-		Short: "Delete data directories of agents that are gone for good",
-		Long: `Delete the data directories of agents that are gone for good, and all that is in
-them: the log, frames that wait in the spool, sockets. One in which an agent runs
-and one that is no agent's are refused, and nothing is deleted then. One that is
-not there is success.
+		Short: "Delete the data directories of uninstalled agents",
+		Long: `Delete the data directories of uninstalled agents, including the Raft log, spooled
+frames and sockets. Nothing is deleted if any directory is in use by an agent or
+is not a data directory. A missing directory is not an error.
 
 The overlay "removal" runs it on each node.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,6 +83,6 @@ The overlay "removal" runs it on each node.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&hold, "hold", false, "stay until a signal comes, as a pod of a DaemonSet has to")
+	cmd.Flags().BoolVar(&hold, "hold", false, "keep running until a signal arrives, as a DaemonSet's pod must")
 	return cmd
 }

@@ -25,12 +25,12 @@ func DoctorCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Say what is wrong with this deployment, and what to do about each",
-		Long: `Look at the deployment from here, say what is wrong with it, each with the
-remedy, and change nothing. The exit code is 1 when something is wrong. What
-cannot be seen from here is "unseen", and not wrong.
+		Short: "Diagnose the deployment and suggest a remedy for each problem",
+		Long: `Check the deployment and print each problem with its remedy. The command changes
+nothing. The exit code is 1 if it finds a problem. A check that cannot run from
+this machine is reported as "unseen" and does not count as a problem.
 
-It sees most on a node with an agent. On Kubernetes run it in an agent's pod,
+Most checks need a node with an agent. On Kubernetes run it in an agent's pod,
 where it has the agent's configuration and rights:
 
   kubectl -n framedb exec ds/framedb-agent -- framedb doctor
@@ -119,8 +119,8 @@ func verdict(findings []doctor.Finding) error {
 	case 0:
 		return nil
 	case 1:
-		return errors.New("one thing is wrong")
+		return errors.New("found 1 problem")
 	default:
-		return fmt.Errorf("%d things are wrong", n)
+		return fmt.Errorf("found %d problems", n)
 	}
 }

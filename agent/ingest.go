@@ -135,7 +135,7 @@ func (f ingestAdapter) degraded() []string {
 		wrong = append(wrong, fmt.Sprintf("ingest: frames of source %s for %s wait on node %s: %s", t.Source, t.Target, f.node, t.Reason))
 	}
 	if more := len(wrong) - maxTroubles; more > 0 {
-		wrong = append(wrong[:maxTroubles], fmt.Sprintf("ingest: %d more sources are in trouble on node %s", more, f.node))
+		wrong = append(wrong[:maxTroubles], fmt.Sprintf("ingest: %d more sources have problems on node %s", more, f.node))
 	}
 	return wrong
 }

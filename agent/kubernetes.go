@@ -111,7 +111,7 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 		if keptErr != nil || kept == "" {
 			return wire.InField("password_file", errors.Join(err, keptErr))
 		}
-		a.log.Warn("the Secret of the password cannot be read; going on with the one of before", "err", err)
+		a.log.Warn("cannot read the password Secret; using the cached password", "err", err)
 		a.password = kept
 		return nil
 	}
@@ -127,7 +127,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 		return nil
 	}
 	if len(a.cfg.NodeTags) > 0 {
-		a.log.Warn("members run where the node's label framedb says so: node_tag adds tags that no pod is placed by", "node_tag", a.cfg.NodeTags)
+		a.log.Warn("node_tag does not place pods on Kubernetes; set the node's label framedb instead", "node_tag", a.cfg.NodeTags)
 	}
 	labeled := make(chan struct{}, 1)
 	following, cancel := context.WithCancel(context.Background())
@@ -150,7 +150,7 @@ func (a *agent) followLabel(ctx context.Context) error {
 	select {
 	case <-labeled:
 	case <-time.After(labelTimeout):
-		a.log.Warn("the node's label is not known yet; going on with the tags of before", "node", a.node)
+		a.log.Warn("the node's label is not known yet; using the previous tags", "node", a.node)
 	case <-ctx.Done():
 	}
 	return nil
@@ -163,7 +163,7 @@ func (a *agent) setLabel(ctx context.Context, tag wire.NodeTag) error {
 	}
 	_, err := a.store.Propose(ctx, "", state.LabelNode{Name: a.node, Label: tag})
 	if err == nil {
-		a.log.Info("this node's tag is that of its label", "tag", tag)
+		a.log.Info("node tag updated from the node's label", "tag", tag)
 	}
 	return err
 }

@@ -76,7 +76,7 @@ func (h healthMetrics) collectInputs(out gauges) {
 			skipped += float64(s.Files)
 		}
 	}
-	out.set("framedb_ingest_inputs_failing", "Directories and queues from which nothing can be fetched.", failing)
+	out.set("framedb_ingest_inputs_failing", "Watched directories and queues that cannot be read.", failing)
 	out.set("framedb_ingest_skipped_files", "Files in watched directories that are skipped.", skipped)
 	out.set("framedb_ingest_dead_letters", "Files and queue elements that the running inputs have dead-lettered.", refused)
 }

@@ -20,20 +20,19 @@ func RecoverCommand() *cobra.Command {
 	var lost bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Tell a stopped agent anew who is in Raft, when most voters are gone",
-		Long: `Write anew, into the data directory of an agent that does not run, which agents
-are in Raft and where. It is for when they cannot agree on that by themselves:
-most voters are lost for good, or the addresses of all changed and gossip does
-not tell the new ones. A dead minority, one changed address and a wiped node
-need none of it.
+		Short: "Rewrite a stopped agent's Raft membership after losing most voters",
+		Long: `Rewrite the Raft members and their addresses in a stopped agent's data directory.
+Use it when the agents cannot recover by themselves: most voters are permanently
+lost, or all addresses changed and gossip cannot find the new ones. It is not
+needed for a dead minority, a single changed address or a wiped node.
 
-End all agents, run it with the same list on each node that is on the list, and
+Stop all agents, run it with the same list on each node that is on the list, and
 start them. It may be repeated. Copy the data directories first. Run it as the
 agent's user.
 
-It is not safe in general: what only the lost ones had is lost. Should they come
-back with their old directories they take no changes, and framedb doctor names
-them: start them with empty ones.`,
+Changes that only the lost voters had are lost. If those agents return with their
+old data directories, they accept no changes and framedb doctor reports them.
+Restart them with empty directories.`,
 		Example: `  framedb raft recover --voter node-1=10.0.0.1:5001 --voter node-2=10.0.0.2:5001 --voter node-3=10.0.0.3:5001
   framedb raft recover --voter node-2=10.0.0.2:5001 --lost   # node-1 and node-3 do not come back`,
 		Args: cobra.NoArgs,
@@ -64,10 +63,10 @@ them: start them with empty ones.`,
 	}
 	f := cmd.Flags()
 	f.String("config", "", "configuration file of the agent, YAML (FRAMEDB_CONFIG)")
-	f.String("data-dir", "", "its data directory (FRAMEDB_DATA_DIR)")
-	f.StringSliceVar(&voters, "voter", nil, "NODE=HOST:PORT of Raft of an agent that votes; repeatable")
-	f.StringSliceVar(&readers, "reader", nil, "the same for one that does not vote")
-	f.BoolVar(&lost, "lost", false, "voters that are not named are lost for good")
+	f.String("data-dir", "", "the agent's data directory (FRAMEDB_DATA_DIR)")
+	f.StringSliceVar(&voters, "voter", nil, "a voter and its Raft address, as NODE=HOST:PORT; repeatable")
+	f.StringSliceVar(&readers, "reader", nil, "a non-voter and its Raft address, as NODE=HOST:PORT; repeatable")
+	f.BoolVar(&lost, "lost", false, "confirm that all unlisted voters are permanently lost")
 	return cmd
 }
 
@@ -92,7 +91,7 @@ func parseServers(voters, readers []string) ([]wire.RaftServer, error) {
 		all = append(all, wire.RaftServer{Name: wire.NodeName(name), Address: addr, Voter: flag == "voter"})
 	}
 	if len(voters) == 0 {
-		return nil, wire.InField("voter", wire.Errorf(wire.CodeMissingField, "nobody votes: give --voter NODE=HOST:PORT for each that does"))
+		return nil, wire.InField("voter", wire.Errorf(wire.CodeMissingField, "is required: give --voter NODE=HOST:PORT for each voter"))
 	}
 	return all, nil
 }
@@ -100,8 +99,8 @@ func parseServers(voters, readers []string) ([]wire.RaftServer, error) {
 func printRecovery(out io.Writer, r *raftstore.Recovery) {
 	fmt.Fprintf(out, "%s: its last entry is %d of term %d\n", r.Node, r.Index, r.Term)
 	fmt.Fprintf(out, "  before: %s\n  now:    %s\n", serverList(r.Before), serverList(r.After))
-	fmt.Fprintf(out, "  cluster %s, which must be the same on all of them\n", r.Cluster)
-	fmt.Fprintln(out, "Run it on the others of the list before you start any.")
+	fmt.Fprintf(out, "  cluster %s, which must be the same on all listed nodes\n", r.Cluster)
+	fmt.Fprintln(out, "Run this command on the other listed nodes before you start any agent.")
 }
 
 func serverList(servers []wire.RaftServer) string {

@@ -80,7 +80,7 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 		case !errors.Is(err, wire.ErrNoLeader) && !errors.Is(err, wire.ErrOutcomeUnknown):
 			return err
 		}
-		a.log.Info("the leader is lost before this node is registered; trying again", "err", err)
+		a.log.Info("lost the leader while registering this node; retrying", "err", err)
 		select {
 		case <-time.After(registerPause):
 		case <-ctx.Done():
@@ -99,7 +99,7 @@ func (a *agent) nodeTags() (tags []wire.NodeTag) {
 			tags = append(tags, tag)
 			continue
 		}
-		a.log.Warn("clusters go by what earlier versions made of a node tag, which stays; write it as it is used", "typed", tag, "write", fmt.Sprintf("node_tag: [%q]", before))
+		a.log.Warn("keeping a node tag as earlier versions parsed it, because clusters use it; update the configuration", "typed", tag, "write", fmt.Sprintf("node_tag: [%q]", before))
 		if tags = append(tags, before); len(view.ClustersOnTag(tag)) > 0 {
 			tags = append(tags, tag)
 		}

@@ -83,12 +83,12 @@ func (c *Config) checkTLS() (wrong []error) {
 	for _, f := range files {
 		if given && f.path == "" {
 			wrong = append(wrong, wire.InField(f.key, wire.Errorf(wire.CodeInvalidArgument,
-				"it is missing: give tls_cert_file, tls_key_file and tls_ca_file, or none of them")))
+				"is missing: give tls_cert_file, tls_key_file and tls_ca_file, or none of them")))
 		}
 	}
 	if c.TLSOptional && !given {
 		wrong = append(wrong, wire.InField("tls_optional", wire.Errorf(wire.CodeInvalidArgument,
-			"there is no TLS to do without: give tls_cert_file, tls_key_file and tls_ca_file, or leave it out")))
+			"requires TLS: give tls_cert_file, tls_key_file and tls_ca_file, or leave it out")))
 	}
 	return wrong
 }
@@ -126,14 +126,14 @@ func checkHostPort(addr string) error {
 		}
 	}
 	if err != nil {
-		return wire.Errorf(wire.CodeInvalidArgument, "%q is no address: give host:port, for instance 127.0.0.1:5000", addr)
+		return wire.Errorf(wire.CodeInvalidArgument, "%q is not an address: give host:port, for instance 127.0.0.1:5000", addr)
 	}
 	return nil
 }
 
 func checkAdvertise(host string) error {
 	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
-		return wire.Errorf(wire.CodeInvalidArgument, "%q is no IP address that other machines can connect to: give one of this machine", host)
+		return wire.Errorf(wire.CodeInvalidArgument, "%q is not an IP address that other machines can connect to: give one of this machine", host)
 	}
 	return nil
 }
@@ -149,14 +149,14 @@ func checkPageHost(name string) error {
 
 func checkExpect(n int) error {
 	if n < 0 {
-		return wire.Errorf(wire.CodeInvalidArgument, "it is %d: give how many agents found a FrameDB together, or leave it out", n)
+		return wire.Errorf(wire.CodeInvalidArgument, "%d is negative: give the number of agents that bootstrap the deployment, or leave it out", n)
 	}
 	return nil
 }
 
 func checkVoters(n int) error {
 	if n < 1 || n%2 == 0 {
-		return wire.Errorf(wire.CodeInvalidArgument, "it is %d: give an odd number, such as 3 or 5", n)
+		return wire.Errorf(wire.CodeInvalidArgument, "%d is invalid: give an odd number, such as 3 or 5", n)
 	}
 	return nil
 }

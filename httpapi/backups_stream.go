@@ -34,7 +34,7 @@ func streamJob[Report any](s *Server, c *gin.Context, name wire.BackupName, work
 	ctx, cancel := context.WithCancelCause(c.Request.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(s.stopping, func() {
-		cancel(later(wire.CodeUnavailable, "the agent is stopping: ask again, and it goes on"))
+		cancel(later(wire.CodeUnavailable, "the agent is stopping; repeat the request to resume"))
 	})()
 	out := &workStream{c: c, last: wire.BackupProgress{Name: name}}
 	report, err := withProgress(out, cancel, func() (Report, error) { return work(ctx, out.progress) })

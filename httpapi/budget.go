@@ -51,7 +51,7 @@ func (s *share) resize(n int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if n-s.held > b.left {
-		return later(wire.CodeOverloaded, "the agent has as much in hand as it may: try again")
+		return later(wire.CodeOverloaded, "too many requests in progress; retry later")
 	}
 	b.left -= n - s.held
 	s.held = n

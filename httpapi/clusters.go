@@ -168,7 +168,7 @@ func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec w
 // existed, the name would resolve to the member's cluster.
 func checkNewCluster(name wire.ClusterName) error {
 	if _, _, member := wire.FrameDBID(name).SplitMember(); member {
-		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a cluster's member: give another", name))
+		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a member ID: choose another name", name))
 	}
 	return check("name", name)
 }

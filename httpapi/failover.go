@@ -76,7 +76,7 @@ func (p pause) explain(err error, name wire.ClusterName) error {
 	case p.over() != nil:
 		return p.over()
 	case errors.Is(p.Err(), context.DeadlineExceeded):
-		return wire.Errorf(wire.CodeTimeout, "cluster %q has no new master yet: see framedb cluster info %s, and ask again", name, name)
+		return wire.Errorf(wire.CodeTimeout, "cluster %q has no new master yet: see framedb cluster info %s, then retry", name, name)
 	case p.Err() != nil:
 		return wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
 	}

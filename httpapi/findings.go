@@ -66,7 +66,7 @@ func (s *Server) nodeFindings() (list []wire.Finding) {
 	}
 	if why := s.cfg.Tokens.failure(); why != "" {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: s.cfg.Node,
-			What:   fmt.Sprintf("the API tokens of node %s stay as they were: %s", s.cfg.Node, why),
+			What:   fmt.Sprintf("the API tokens of node %s could not be reloaded: %s", s.cfg.Node, why),
 			Remedy: "Correct the file. The agent reads it again within seconds."})
 	}
 	return list

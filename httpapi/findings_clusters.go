@@ -116,7 +116,7 @@ func (a *activity) groupFindings(cluster wire.ClusterName, now time.Time) []wire
 		} else {
 			f.Notice = true
 			f.What = fmt.Sprintf("group %s is %s behind %s", end.Group, rounded(time.Duration(f.Age)*time.Millisecond), of)
-			f.Remedy = "Start more consumers for it, or have it keep fewer frames."
+			f.Remedy = "Start more consumers for it, or lower its keep_last."
 		}
 		list = append(list, f)
 	}

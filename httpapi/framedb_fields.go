@@ -74,7 +74,7 @@ func selected(selector json.RawMessage) (wire.NodeTag, error) {
 // or has no tag).
 func (s *Server) tagOfNode(v *state.View, id string) (wire.NodeTag, error) {
 	if err := wire.NodeTag(id).Validate(); err != nil && wire.NodeName(id).Validate() != nil {
-		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is no name of a node and no node tag", clip(id))
+		return "", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid node name or node tag", clip(id))
 	}
 	node, registered := v.Node(wire.NodeName(id))
 	switch {

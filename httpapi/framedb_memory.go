@@ -171,7 +171,7 @@ func (s *Server) seedRemoveMemory(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	if string(id) != string(row.Name) && row.Replicas > 1 {
-		return reply{}, wire.InField("framedb_id", wire.Errorf(wire.CodeConflict, "%q is one of %d members of cluster %q: remove that, or scale it", id, row.Replicas, row.Name))
+		return reply{}, wire.InField("framedb_id", wire.Errorf(wire.CodeConflict, "%q is one of %d members of cluster %q: remove the cluster, or scale it down", id, row.Replicas, row.Name))
 	}
 	moved, index, err := s.removeCluster(c, row.Name)
 	if err != nil {
@@ -229,7 +229,7 @@ func (s *Server) configMemory(c *gin.Context, config redisConfig, field string, 
 		return reply{}, err
 	}
 	if len(config) == 0 && metadata == nil {
-		return reply{}, wire.InField("redis_config", wire.Errorf(wire.CodeMissingField, "is required, with a parameter of Redis in it"))
+		return reply{}, wire.InField("redis_config", wire.Errorf(wire.CodeMissingField, "is required and must contain a Redis parameter"))
 	}
 	update, err := config.update(field)
 	if err != nil {

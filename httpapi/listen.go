@@ -30,7 +30,7 @@ func ListenUnix(path string) (net.Listener, error) {
 	}
 	if err := os.Chmod(path, 0o666); err != nil {
 		l.Close()
-		return nil, fmt.Errorf("open unix socket to all: %w", err)
+		return nil, fmt.Errorf("set unix socket permissions: %w", err)
 	}
 	return l, nil
 }
@@ -42,10 +42,10 @@ func removeStale(path string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at unix socket: %w", err)
+		return fmt.Errorf("stat unix socket: %w", err)
 	}
 	if info.Mode().Type() != os.ModeSocket {
-		return wire.Errorf(wire.CodeConflict, "%s is no socket: move it away or choose another path", path)
+		return wire.Errorf(wire.CodeConflict, "%s is not a socket: move it away or choose another path", path)
 	}
 	conn, err := net.DialTimeout("unix", path, time.Second)
 	if err == nil {
@@ -53,7 +53,7 @@ func removeStale(path string) error {
 		return wire.Errorf(wire.CodeConflict, "another agent answers on %s: stop it or choose another path", path)
 	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("ask unix socket: %w", err)
+		return fmt.Errorf("probe unix socket: %w", err)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove stale unix socket: %w", err)

@@ -23,17 +23,17 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "framedb_http_requests_total", Help: "Requests answered, by method, route template and status.",
+			Name: "framedb_http_requests_total", Help: "Completed requests, by method, route template and status.",
 		}, []string{"method", "route", "status"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "framedb_http_request_seconds", Help: "Time to answer, by method and route template; waits on purpose included.",
+			Name: "framedb_http_request_seconds", Help: "Request duration, by method and route template, including blocking waits.",
 			Buckets: []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30, 120},
 		}, []string{"method", "route"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "framedb_http_requests_in_flight", Help: "Requests being answered now.",
+			Name: "framedb_http_requests_in_flight", Help: "Requests in progress.",
 		}),
 		streams: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "framedb_http_event_streams", Help: "Event streams that are open now.",
+			Name: "framedb_http_event_streams", Help: "Open event streams.",
 		}),
 	}
 	for _, c := range []prometheus.Collector{m.requests, m.seconds, m.inFlight, m.streams} {

@@ -132,7 +132,7 @@ func (s *Server) v1DeleteObject(c *gin.Context) (reply, error) {
 	}
 	cond, err := conditionOf(c.Request)
 	if err == nil && cond.IfAbsent {
-		err = badHeader("If-None-Match", "nothing can be deleted if it is absent: leave it out")
+		err = badHeader("If-None-Match", "cannot be used with DELETE: leave it out")
 	}
 	if err != nil {
 		return reply{}, err

@@ -32,7 +32,7 @@ func isFrame(key string) bool {
 // listFolders reads object pages until the result is full or folderPages is reached.
 func listFolders(ctx context.Context, store *objects.Store, ask objects.ListOptions, delimiter string) (folderPage, error) {
 	if strings.Contains(delimiter, "\x00") || len(delimiter) > 16 {
-		return folderPage{}, wire.InField("delimiter", wire.Errorf(wire.CodeInvalidArgument, "%q is none: give one such as /", clip(delimiter)))
+		return folderPage{}, wire.InField("delimiter", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid delimiter: give up to 16 bytes without NUL, such as /", clip(delimiter)))
 	}
 	all := folderPage{Page: objects.Page{Objects: []objects.Info{}}, Folders: []string{}}
 	most := ask.Limit

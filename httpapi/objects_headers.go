@@ -19,7 +19,7 @@ func badHeader(name, format string, args ...any) error {
 // oneHeader returns a header that must not be repeated.
 func oneHeader(h http.Header, name string) (string, error) {
 	if len(h[name]) > 1 {
-		return "", badHeader(name, "it stands twice: give it once")
+		return "", badHeader(name, "appears twice: give it once")
 	}
 	return h.Get(name), nil
 }
@@ -27,7 +27,7 @@ func oneHeader(h http.Header, name string) (string, error) {
 // putOptions reads how an upload is to be stored.
 func putOptions(r *http.Request) (opts objects.PutOptions, err error) {
 	if r.Header["Content-Range"] != nil {
-		return opts, badHeader("Content-Range", "a part of an object cannot be replaced: send the whole")
+		return opts, badHeader("Content-Range", "a part of an object cannot be replaced: send the whole object")
 	}
 	if opts.Condition, err = conditionOf(r); err != nil {
 		return opts, err
@@ -67,7 +67,7 @@ func putOptions(r *http.Request) (opts objects.PutOptions, err error) {
 func checksumOf(s string) (*objects.Sum, error) {
 	sum, err := objects.ParseSum(strings.TrimSpace(s))
 	if err != nil {
-		return nil, wire.InField(wire.HeaderChecksum, wire.Errorf(wire.CodeInvalidArgument, "%q is no xxh3-128: give 32 hexadecimal digits", clip(s)))
+		return nil, wire.InField(wire.HeaderChecksum, wire.Errorf(wire.CodeInvalidArgument, "%q is not an xxh3-128 checksum: give 32 hexadecimal digits", clip(s)))
 	}
 	return &sum, nil
 }
@@ -83,7 +83,7 @@ func objectTTL(h http.Header) (time.Duration, error) {
 		d, err = time.Duration(seconds)*time.Second, nil
 	}
 	if err != nil || d < time.Millisecond {
-		return 0, badHeader(wire.HeaderTTL, "%q is no time to live: give 90s, 24h or the like, or whole seconds, at least 1ms", clip(s))
+		return 0, badHeader(wire.HeaderTTL, "%q is not a valid TTL: give a duration such as 90s or 24h, or whole seconds, at least 1ms", clip(s))
 	}
 	return d, nil
 }
@@ -111,14 +111,14 @@ func metaOf(h http.Header) (map[string]string, error) {
 // conditionOf reads the preconditions of a write.
 func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 	if r.Header["If-Unmodified-Since"] != nil {
-		return cond, badHeader("If-Unmodified-Since", "times are not compared: use If-Match with the object's ETag")
+		return cond, badHeader("If-Unmodified-Since", "is not supported: use If-Match with the object's ETag")
 	}
 	unless, err := etagsOf(r.Header, "If-None-Match")
 	if err != nil {
 		return cond, err
 	}
 	if unless != nil && !unless.any {
-		return cond, badHeader("If-None-Match", "only * can hold for a change, which is that there is no such object")
+		return cond, badHeader("If-None-Match", "a write supports only *, which requires that the object does not exist")
 	}
 	match, err := etagsOf(r.Header, "If-Match")
 	if err != nil {
@@ -133,7 +133,7 @@ func conditionOf(r *http.Request) (cond objects.Condition, err error) {
 		return cond, noMatch() // none of the tags is a valid checksum
 	}
 	if cond.IfAbsent {
-		return cond, badHeader("If-Match", "it cannot hold together with If-None-Match: give one of them")
+		return cond, badHeader("If-Match", "cannot be combined with If-None-Match: give one of them")
 	}
 	return cond, nil
 }
@@ -149,7 +149,7 @@ type getRequest struct {
 
 func getOptions(r *http.Request) (ask getRequest, err error) {
 	if r.Header["If-Unmodified-Since"] != nil {
-		return ask, badHeader("If-Unmodified-Since", "times are not compared: use If-Match with the object's ETag")
+		return ask, badHeader("If-Unmodified-Since", "is not supported: use If-Match with the object's ETag")
 	}
 	match, err := etagsOf(r.Header, "If-Match")
 	if err != nil {
@@ -179,7 +179,7 @@ func getOptions(r *http.Request) (ask getRequest, err error) {
 func (s *Server) copySource(r *http.Request) (objectAt, error) {
 	for name := range r.Header {
 		if name == wire.HeaderTTL || name == wire.HeaderChecksum || strings.HasPrefix(name, wire.HeaderMetaPrefix) {
-			return objectAt{}, badHeader(name, "a copy keeps the bytes, the metadata and the time of its source: leave it out")
+			return objectAt{}, badHeader(name, "a copy keeps the bytes, the metadata and the expiry of its source: leave it out")
 		}
 	}
 	if r.ContentLength != 0 {

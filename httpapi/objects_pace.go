@@ -76,7 +76,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.req.Body.Read(p)
 	u.patience.moved(n, time.Since(start))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return n, wire.Errorf(wire.CodeMalformed, "the body stood still: send at least %d bytes a second on the whole", objectRate)
+		return n, wire.Errorf(wire.CodeMalformed, "the upload stalled: send at least %d bytes per second on average", objectRate)
 	}
 	if err != nil && err != io.EOF {
 		return n, bodyError(err)

@@ -21,7 +21,7 @@ func rangeOf(header string) (*objects.Range, error) {
 	if !found || !strings.EqualFold(strings.TrimSpace(unit), "bytes") || strings.Contains(spec, ",") {
 		return nil, nil
 	}
-	bad := wire.InField("Range", wire.Errorf(wire.CodeRange, "%q is no range: give bytes=<first>-<last>, bytes=<first>- or bytes=-<count>", clip(header)))
+	bad := wire.InField("Range", wire.Errorf(wire.CodeRange, "%q is not a valid range: give bytes=<first>-<last>, bytes=<first>- or bytes=-<count>", clip(header)))
 	first, last, dash := strings.Cut(strings.TrimSpace(spec), "-")
 	if !dash || first == "" && last == "" {
 		return nil, bad
@@ -84,7 +84,7 @@ func etagsOf(h http.Header, name string) (*etags, error) {
 		rest = strings.TrimPrefix(rest, "W/")
 		tag, behind, closed := strings.Cut(strings.TrimPrefix(rest, `"`), `"`)
 		if !strings.HasPrefix(rest, `"`) || !closed {
-			return nil, badHeader(name, `%q is no list of tags: give "<checksum>" in quotes, or *`, clip(text))
+			return nil, badHeader(name, `%q is not a list of ETags: give "<checksum>" in quotes, or *`, clip(text))
 		}
 		if sum, err := objects.ParseSum(tag); err == nil && weak {
 			tags.weak = append(tags.weak, sum)

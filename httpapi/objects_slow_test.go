@@ -112,7 +112,7 @@ func TestUploadsHaveToMove(t *testing.T) {
 					if n := <-z.stored; n != whole || !strings.HasPrefix(text, "HTTP/1.1 20") || took < 20*time.Minute {
 						t.Errorf("%d bytes stored after %v: %.80q", n, took, text)
 					}
-				} else if took < q.ends-11*time.Second || took > q.ends+11*time.Second || !strings.Contains(text, "stood still") {
+				} else if took < q.ends-11*time.Second || took > q.ends+11*time.Second || !strings.Contains(text, "stalled") {
 					t.Errorf("cut off after %v, want %v: %.80q", took, q.ends, text)
 				}
 				synctest.Wait()

@@ -4,24 +4,27 @@ info:
   version: v1
   license: {name: Apache-2.0, identifier: Apache-2.0}
   description: |
-    Every agent serves the whole API, on TCP (port 5000) and on its unix socket.
+    Every agent serves the whole API on TCP (port 5000) and on its unix socket.
 
-    Paths under /v1 are the resource API. The others are the first FrameDB's: a success there is an envelope,
-    {"success": true, "result": ...}, with status 200. A failure is the same everywhere: {"success": false, "code", "message"},
-    with "field" when one field is at fault, and the status that goes with the code. `code` is stable, `message` is for people.
+    Paths under /v1 are the resource API. The others are compatible with the first FrameDB, and wrap a success in the
+    envelope {"success": true, "result": ...} with status 200. All failures have the form {"success": false, "code",
+    "message"}, plus "field" if one field is at fault. The code determines the HTTP status. `code` is stable; `message` is
+    for people.
 
-    A refused request changes nothing. /v1 refuses unknown fields and fields that stand twice; the first FrameDB's paths
-    ignore the former and take the last of the latter. Bodies are at most 1 MiB and nest at most 32 levels; frames are at most 64 MiB.
+    A rejected request changes nothing. /v1 rejects unknown and duplicate fields. The first FrameDB's paths ignore unknown
+    fields and use the last duplicate. Bodies are limited to 1 MiB and 32 levels of nesting, and frames to 64 MiB.
 
-    A 429, 503 or 507 with Retry-After may be tried again, after 503 also at another agent. After `outcome_unknown` repeat the
-    request with the same Idempotency-Key: it is applied once, within ten minutes.
+    You can retry a 429, 503 or 507 that has Retry-After, and a 503 also at another agent. After `outcome_unknown`, repeat
+    the request with the same Idempotency-Key: within ten minutes it is applied only once.
 
-    Where agents have API tokens (api_tokens_file), all but /healthz, /readyz, /metrics and /openapi.json ask for one: a reader's
-    for what changes nothing, a writer's also for data (frames, their counts and leases, objects), an admin's for all else. Without
-    one, or with an unknown one, the answer is 401 `unauthorized`; 403 `forbidden` names the role that is needed.
+    If the agents have API tokens (api_tokens_file), all paths except /healthz, /readyz, /metrics and /openapi.json require
+    one. The reader role allows read-only requests, writer also allows changing data (frames, reference counts, leases and
+    objects), and admin allows everything. A missing or unknown token gets 401 `unauthorized`. A 403 `forbidden` names the
+    required role.
 
-    A browser has to call the agent by an IP address, as localhost, by the name of its node or of a Kubernetes service; a page
-    of another origin may not change anything. A list that is longer than 64 KiB comes without a Content-Length.
+    A browser must address the agent by IP address, as localhost, by its node name, by a Kubernetes service name or by a
+    name in page_host. Pages of other origins cannot change anything. Lists larger than 64 KiB are sent without
+    Content-Length.
 servers:
 - {url: 'http://127.0.0.1:5000', description: the agent of this machine}
 security: [{}, {token: []}]
@@ -29,11 +32,11 @@ tags:
 - {name: clusters, description: in-memory FrameDB clusters}
 - {name: instances, description: FrameDB IDs and how to reach them}
 - {name: storage, description: persistent FrameDBs}
-- {name: ingestions, description: how frames of sources are taken in}
-- {name: ingest, description: frames on their way in}
-- {name: sources, description: which source writes where}
+- {name: ingestions, description: ingestion settings of sources}
+- {name: ingest, description: frame ingestion}
+- {name: sources, description: mappings from sources to clusters}
 - {name: frames, description: frames through the agent; fast readers and writers go to Redis directly}
-- {name: objects, description: 'objects by key in any FrameDB, in memory or persistent; programs that can reach Redis or the database go there directly'}
+- {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
 - {name: backups, description: 'copies of the objects of a FrameDB in S3-compatible storage'}
 - {name: nodes}
 - {name: agent}
@@ -46,7 +49,7 @@ paths:
       operationId: seedCreateCluster
       tags: [first]
       summary: Create a cluster and wait until it is ready
-      description: When the wait ends first, the answer is a success with the state `creating`, which goes on.
+      description: If the wait times out, the response is a success with the state `creating`, and creation continues.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -72,7 +75,7 @@ paths:
       requestBody: {$ref: '#/components/requestBodies/SeedClusterName'}
       responses:
         '200':
-          description: what became of it
+          description: the state of the removal
           content:
             application/json:
               schema:
@@ -100,7 +103,7 @@ paths:
     post:
       operationId: seedSynchronize
       tags: [first]
-      summary: List the clusters that are found in the deployment; with true also bring the stored state in line
+      summary: List the clusters found in the deployment; with true, also update the stored state
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [synchronize], properties: {synchronize: {type: boolean}}}}}
@@ -118,7 +121,7 @@ paths:
     post:
       operationId: seedSynchronizeCluster
       tags: [first]
-      summary: Bring the stored state of one cluster in line with what runs
+      summary: Update the stored state of a cluster from its running members
       requestBody: {$ref: '#/components/requestBodies/SeedClusterName'}
       responses: {'200': {$ref: '#/components/responses/SeedCluster'}, default: *failure}
   /cluster/createClusters:
@@ -177,13 +180,13 @@ paths:
                     properties:
                       nClustersRemoved: {type: integer}
                       failedRemovals: {type: array, items: {type: string}}
-                      errors: {type: object, additionalProperties: {$ref: '#/components/schemas/Error'}, description: 'why, by name'}
+                      errors: {type: object, additionalProperties: {$ref: '#/components/schemas/Error'}, description: the error for each failed name}
         default: *failure
   /replication/createReplication:
     post:
       operationId: seedCreateReplication
       tags: [first]
-      summary: Scale a cluster; to the present number is a success that says so
+      summary: Scale a cluster; the current size succeeds and reports no change
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -195,7 +198,7 @@ paths:
               properties: {clusterId: {$ref: '#/components/schemas/ClusterName'}, replicas: {$ref: '#/components/schemas/Replicas'}}
       responses:
         '200':
-          description: the cluster, and whether anything was to do
+          description: the cluster, and whether it changed
           content:
             application/json:
               schema:
@@ -230,14 +233,14 @@ paths:
     post:
       operationId: seedGetMaster
       tags: [first]
-      summary: The master, as Sentinel says now, of the cluster of a FrameDB ID
+      summary: Ask Sentinel for the master of a FrameDB ID's cluster
       requestBody: {$ref: '#/components/requestBodies/SeedFrameDBID'}
       responses: {'200': {$ref: '#/components/responses/SeedMaster'}, default: *failure}
   /discovery/getSlaves:
     post:
       operationId: seedGetSlaves
       tags: [first]
-      summary: The replicas, as Sentinel says now
+      summary: Ask Sentinel for the replicas
       requestBody: {$ref: '#/components/requestBodies/SeedFrameDBID'}
       responses:
         '200':
@@ -253,7 +256,7 @@ paths:
     post:
       operationId: seedGetTopology
       tags: [first]
-      summary: Master and replicas, as Sentinel says now
+      summary: Ask Sentinel for the master and the replicas
       requestBody: {$ref: '#/components/requestBodies/SeedFrameDBID'}
       responses:
         '200':
@@ -281,14 +284,14 @@ paths:
     post:
       operationId: seedGetClusterMaster
       tags: [first]
-      summary: The master, as Sentinel says now, of a cluster
+      summary: Ask Sentinel for a cluster's master
       requestBody: {$ref: '#/components/requestBodies/SeedClusterName'}
       responses: {'200': {$ref: '#/components/responses/SeedMaster'}, default: *failure}
   /routing/getMapping:
     post:
       operationId: seedGetMapping
       tags: [first]
-      summary: Where a source writes to
+      summary: Get a source's mappings
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, required: [sourceId], properties: {sourceId: {$ref: '#/components/schemas/SourceID'}}}}}
@@ -297,7 +300,7 @@ paths:
     post:
       operationId: seedCreateMapping
       tags: [first]
-      summary: Map a source to the least loaded cluster on a node tag; a pair that is mapped is refused
+      summary: Map a source to the least loaded cluster on a node tag; fails if it is already mapped there
       parameters: [{$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -330,7 +333,7 @@ paths:
     post:
       operationId: seedUpdateMapping
       tags: [first]
-      summary: Ask Sentinel again who the master of a mapping's cluster is
+      summary: Refresh a mapping's master from Sentinel
       requestBody: *sourceAndTag
       responses: {'200': {$ref: '#/components/responses/SeedMapping'}, default: *failure}
   /routing/getSourcesByInstance:
@@ -391,42 +394,42 @@ paths:
     post:
       operationId: seedBackpressureEnable
       tags: [first]
-      summary: Tell a source's writers to wait, on one node tag or everywhere
+      summary: Pause a source's writers, on one node tag or on all
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [sourceId], properties: {sourceId: {$ref: '#/components/schemas/SourceID'}, nodeTag: {$ref: '#/components/schemas/NodeTag'}}}}}}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /backpressure/disable:
     post:
       operationId: seedBackpressureDisable
       tags: [first]
-      summary: Tell a source's writers to go on
+      summary: Resume a source's writers
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [sourceId], properties: {sourceId: {$ref: '#/components/schemas/SourceID'}, nodeTag: {$ref: '#/components/schemas/NodeTag'}}}}}}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /backpressure/nodeEnable:
     post:
       operationId: seedBackpressureNodeEnable
       tags: [first]
-      summary: Tell the writers of all sources on a node tag to wait
+      summary: Pause the writers of all sources on a node tag
       requestBody: {$ref: '#/components/requestBodies/SeedNodeTag'}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /backpressure/nodeDisable:
     post:
       operationId: seedBackpressureNodeDisable
       tags: [first]
-      summary: Tell them to go on
+      summary: Resume the paused writers
       requestBody: {$ref: '#/components/requestBodies/SeedNodeTag'}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /backpressure/instanceEnable:
     post:
       operationId: seedBackpressureInstanceEnable
       tags: [first]
-      summary: Tell the writers of all sources of a cluster to wait
+      summary: Pause the writers of all sources of a cluster
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [framedb], properties: {framedb: {$ref: '#/components/schemas/FrameDBID'}}}}}}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /backpressure/instanceDisable:
     post:
       operationId: seedBackpressureInstanceDisable
       tags: [first]
-      summary: Tell them to go on
+      summary: Resume the paused writers
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [framedb], properties: {framedb: {$ref: '#/components/schemas/FrameDBID'}}}}}}
       responses: {'200': {$ref: '#/components/responses/SeedPressure'}, default: *failure}
   /routing/getLeastAssignedInstance:
@@ -560,10 +563,10 @@ paths:
     get:
       operationId: seedListMemory
       tags: [first]
-      summary: All FrameDBs in memory, each a cluster with its members, as last known
+      summary: List the in-memory clusters with their last known members
       responses:
         '200':
-          description: FrameDBs in memory
+          description: in-memory clusters
           content:
             application/json:
               schema:
@@ -574,10 +577,10 @@ paths:
     post:
       operationId: seedCreateMemory
       tags: [first]
-      summary: Create a FrameDB in memory, of one member, and wait until it is ready
-      description: |
-        It is a cluster that has the ID for its name. One of node_id, node_selector and node_tag (also nodeTag) has to be there;
-        node_selector counts first, then the tag.
+      summary: Create an in-memory instance and wait until it is ready
+      description: >-
+        Creates a single-member cluster named after the ID. One of node_selector, node_tag (or nodeTag) and node_id is
+        required; they take precedence in that order.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -592,9 +595,9 @@ paths:
                   node_selector: {description: 'a node tag, or {"framedb": node tag}', anyOf: [{$ref: '#/components/schemas/NodeTag'}, {type: object, required: [framedb], properties: {framedb: {$ref: '#/components/schemas/NodeTag'}}}]}
                   node_tag: {$ref: '#/components/schemas/NodeTag'}
                   nodeTag: {$ref: '#/components/schemas/NodeTag'}
-                  node_id: {type: string, description: 'the name of a node, whose tag that the fewest nodes carry is taken, or else a node tag'}
-                metadata: {type: object, additionalProperties: true, description: kept beside it and given back; at most 4 KiB}
-                redis_config: &redisConfig {type: [object, array], additionalProperties: {type: [string, number, boolean]}, items: {type: string}, description: 'maxmemory, maxmemory-policy, appendonly, and what `settings` of a cluster take; or lines as in redis.conf'}
+                  node_id: {type: string, description: "a node name, which selects the node's tag that the fewest nodes carry; otherwise a node tag"}
+                metadata: {type: object, additionalProperties: true, description: user data that is stored and returned; at most 4 KiB}
+                redis_config: &redisConfig {type: [object, array], additionalProperties: {type: [string, number, boolean]}, items: {type: string}, description: "maxmemory, maxmemory-policy, appendonly and any parameter allowed in a cluster's `settings`, as an object or as redis.conf lines"}
             example: {framedb_id: hot, node_id: node-1, redis_config: {maxmemory: 2gb, maxmemory-policy: allkeys-lru}}
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
   /framedb/instances/{framedb_id}:
@@ -602,17 +605,17 @@ paths:
     get:
       operationId: seedGetMemory
       tags: [first]
-      summary: One FrameDB in memory, by the name of its cluster or the ID of a member
+      summary: Get an in-memory instance by cluster name or member ID
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
     delete:
       operationId: seedRemoveMemory
       tags: [first]
-      summary: Remove a FrameDB in memory and wait until it is gone
-      description: It takes the ID of a member where the cluster has no other.
+      summary: Remove an in-memory instance and wait until it is gone
+      description: A member ID is accepted only if the cluster has no other member.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       responses:
         '200':
-          description: what became of it, and where its sources went
+          description: the state of the removal, and where the sources moved
           content:
             application/json:
               schema:
@@ -630,8 +633,8 @@ paths:
     post:
       operationId: seedConfigMemory
       tags: [first]
-      summary: Change parameters of Redis while it runs, in all members of the cluster
-      description: The parameters stand in redis_config, in config, or as the fields of the body.
+      summary: Change Redis parameters on all members without a restart
+      description: Send the parameters in redis_config, in config, or as top-level fields.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig, metadata: {type: object}}, additionalProperties: true}}}}
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
@@ -640,8 +643,8 @@ paths:
     post:
       operationId: seedUpdateMemory
       tags: [first]
-      summary: The same as config
-      description: The parameters stand in redis_config, in config, or as the fields of the body.
+      summary: Alias of config
+      description: Send the parameters in redis_config, in config, or as top-level fields.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, properties: {redis_config: *redisConfig, config: *redisConfig, metadata: {type: object}}, additionalProperties: true}}}}
       responses: {'200': {$ref: '#/components/responses/SeedMemory'}, default: *failure}
@@ -650,7 +653,7 @@ paths:
     post:
       operationId: seedUpdateStorage
       tags: [first]
-      summary: Change parts of a persistent FrameDB and wait until that is done
+      summary: Update a persistent instance and wait until the change takes effect
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -661,7 +664,7 @@ paths:
               properties: &seedStorageParts
                 storage_size: {$ref: '#/components/schemas/StorageSize'}
                 storageSize: {$ref: '#/components/schemas/StorageSize'}
-                replication: {description: 'how many TiKV keep the data, or how many of each kind', anyOf: [{type: integer, minimum: 1, maximum: 100}, {$ref: '#/components/schemas/StorageReplicas'}]}
+                replication: {description: "the number of TiKV servers, or the number of each kind of server", anyOf: [{type: integer, minimum: 1, maximum: 100}, {$ref: '#/components/schemas/StorageReplicas'}]}
                 db_params: {$ref: '#/components/schemas/SeedStorageParameters'}
                 dbParams: {$ref: '#/components/schemas/SeedStorageParameters'}
                 parameters: {$ref: '#/components/schemas/SeedStorageParameters'}
@@ -671,7 +674,7 @@ paths:
     get:
       operationId: seedListStorage
       tags: [first]
-      summary: All persistent FrameDBs by ID
+      summary: List the persistent instances, sorted by ID
       responses:
         '200':
           description: persistent FrameDBs
@@ -685,10 +688,10 @@ paths:
     post:
       operationId: seedCreateStorage
       tags: [first]
-      summary: Create a persistent FrameDB and wait until it is ready
-      description: |
-        One of node_selector, node_tag (also nodeTag) and node_id has to be there; the first of them that is counts. When the
-        wait ends first, the answer is a success with the status `creating`, which goes on.
+      summary: Create a persistent instance and wait until it is ready
+      description: >-
+        One of node_selector, node_tag (or nodeTag) and node_id is required; they take precedence in that order. If the wait
+        times out, the response is a success with the status `creating`, and creation continues.
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody:
         required: true
@@ -707,16 +710,16 @@ paths:
     get:
       operationId: seedGetStorage
       tags: [first]
-      summary: One persistent FrameDB
+      summary: Get a persistent instance
       responses: {'200': {$ref: '#/components/responses/SeedStorage'}, default: *failure}
     delete:
       operationId: seedRemoveStorage
       tags: [first]
-      summary: Remove a persistent FrameDB with its data and wait until it is gone
+      summary: Remove a persistent instance with its data and wait until it is gone
       parameters: [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       responses:
         '200':
-          description: what became of it
+          description: the state of the removal
           content:
             application/json:
               schema:
@@ -732,7 +735,7 @@ paths:
     get:
       operationId: listClusters
       tags: [clusters]
-      summary: All clusters by name
+      summary: List the clusters, sorted by name
       parameters: &blocking [{$ref: '#/components/parameters/index'}, {$ref: '#/components/parameters/blockingWait'}, {$ref: '#/components/parameters/consistent'}, {$ref: '#/components/parameters/minIndex'}]
       responses:
         '200':
@@ -744,7 +747,7 @@ paths:
       operationId: createCluster
       tags: [clusters]
       summary: Create a cluster and wait until it is ready
-      description: When the wait ends first, the answer is a success with `status.phase` `creating`, which goes on.
+      description: If the wait times out, the response is a success with `status.phase` `creating`, and creation continues.
       parameters: &mutating [{$ref: '#/components/parameters/wait'}, {$ref: '#/components/parameters/key'}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CreateCluster'}}}}
       responses:
@@ -755,7 +758,7 @@ paths:
     get:
       operationId: getCluster
       tags: [clusters]
-      summary: One cluster
+      summary: Get a cluster
       parameters: *blocking
       responses:
         '200': &oneCluster
@@ -766,7 +769,7 @@ paths:
     patch:
       operationId: updateCluster
       tags: [clusters]
-      summary: Change parts of a cluster's spec and wait until that is done
+      summary: Update a cluster's spec and wait until the change takes effect
       parameters: *mutating
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateCluster'}}}}
       responses: {'200': *oneCluster, default: *failure}
@@ -783,7 +786,7 @@ paths:
     get:
       operationId: getTopology
       tags: [clusters]
-      summary: Master and replicas, as Sentinel says now
+      summary: Ask Sentinel for the master and the replicas
       responses:
         '200': {description: topology, content: {application/json: {schema: {$ref: '#/components/schemas/Topology'}}}}
         default: *failure
@@ -792,8 +795,8 @@ paths:
     post:
       operationId: syncCluster
       tags: [clusters]
-      summary: Bring the stored state of a cluster in line with what runs
-      parameters: &local [{name: local, in: query, allowEmptyValue: true, description: 'this agent does it, though another one owns the cluster, or alone', schema: {type: string}}]
+      summary: Update the stored state of a cluster from its running members
+      parameters: &local [{name: local, in: query, allowEmptyValue: true, description: "run on this agent only, without forwarding to the owner or other agents", schema: {type: string}}]
       responses: {'200': *oneCluster, default: *failure}
   /v1/clusters/{name}/failover:
     parameters: *clusterPath
@@ -801,10 +804,10 @@ paths:
       operationId: failoverCluster
       tags: [clusters]
       summary: Make another member the master, without losing an acknowledged write
-      description: |
-        Writes pause for a second or two. Without `to` Sentinel chooses among the replicas that are in sync. The answer comes when
-        the new master is in office. If that takes longer than `wait`, the request ends and the status is 504.
-      parameters: [{$ref: '#/components/parameters/wait'}, {name: local, in: query, allowEmptyValue: true, description: 'this agent does it, though another one owns the cluster', schema: {type: string}}]
+      description: >-
+        Writes pause for a second or two. Without `to`, Sentinel chooses among the replicas that are in sync. The response
+        is sent when the new master has taken over. If that takes longer than `wait`, the status is 504.
+      parameters: [{$ref: '#/components/parameters/wait'}, {name: local, in: query, allowEmptyValue: true, description: "run on this agent, without forwarding to the cluster's owner", schema: {type: string}}]
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, properties: {to: {$ref: '#/components/schemas/FrameDBID'}}}}}
@@ -814,12 +817,12 @@ paths:
     post:
       operationId: sweepCluster
       tags: [clusters]
-      summary: Look for what is left over of frames, and unlink it
-      description: |
-        The owner of a cluster does so by itself, once a minute. With dry_run the answer comes after one look at all keys, and
-        nothing is unlinked. Without it, it comes after a second look two minutes later, if the first one found something: what
-        was left over in both is unlinked. Objects, and strings whose keys are not those of frames, are never touched. Beyond 2
-        at a time the answer is 429.
+      summary: Find and unlink orphaned frame keys
+      description: >-
+        The cluster's owner does this automatically once a minute. With dry_run the agent scans all keys once and unlinks
+        nothing. Otherwise, if the scan finds orphans, it scans again after two minutes and unlinks the keys that were
+        orphaned both times. Objects and other keys that do not belong to frames are never touched. More than 2 concurrent
+        sweeps get 429.
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, properties: {dry_run: {type: boolean}}}}}
@@ -830,7 +833,7 @@ paths:
     post:
       operationId: sync
       tags: [clusters]
-      summary: List the clusters that are found in the deployment; with adopt import unknown ones and store anew what runs
+      summary: List the clusters found in the deployment; with adopt, import unknown ones and refresh the stored state
       parameters: *local
       requestBody:
         required: true
@@ -846,7 +849,7 @@ paths:
     get:
       operationId: listInstances
       tags: [instances]
-      summary: All FrameDB IDs; roles are the last known
+      summary: List all instances with their last known roles
       parameters:
       - {name: cluster, in: query, schema: {$ref: '#/components/schemas/ClusterName'}}
       - {name: node_tag, in: query, schema: {$ref: '#/components/schemas/NodeTag'}}
@@ -863,11 +866,11 @@ paths:
     get:
       operationId: resolve
       tags: [instances]
-      summary: A FrameDB ID in, its URL out, with the role that Sentinel gives it now
-      description: |
-        The name of a cluster stands for its master.
-        When no Sentinel answers within a second the role is the last known, health is `unreachable` and reason says so.
-        `socket` is set when the instance runs on the node of the agent that answers.
+      summary: Resolve a FrameDB ID to its URL and its current role
+      description: >-
+        A cluster name resolves to its master. The role comes from Sentinel. If no Sentinel responds within a second, the
+        role is the last known one, health is `unreachable`, and reason explains why. `socket` is set if the instance runs
+        on the responding agent's node.
       parameters: *blocking
       responses:
         '200':
@@ -879,7 +882,7 @@ paths:
     get:
       operationId: listStorage
       tags: [storage]
-      summary: All persistent FrameDBs by ID
+      summary: List the persistent instances, sorted by ID
       parameters: *blocking
       responses:
         '200':
@@ -890,44 +893,44 @@ paths:
     post:
       operationId: createStorage
       tags: [storage]
-      summary: Create a persistent FrameDB and wait until it is ready
-      description: When the wait ends first, the answer is a success with `status.phase` `creating`, which goes on.
+      summary: Create a persistent instance and wait until it is ready
+      description: If the wait times out, the response is a success with `status.phase` `creating`, and creation continues.
       parameters: *mutating
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CreateStorage'}}}}
       responses:
-        '201': {description: the persistent FrameDB, content: {application/json: {schema: {$ref: '#/components/schemas/PersistentInstance'}}}}
+        '201': {description: the persistent instance, content: {application/json: {schema: {$ref: '#/components/schemas/PersistentInstance'}}}}
         default: *failure
   /v1/storage/{framedb_id}:
     parameters: *framedbPath
     get:
       operationId: getStorage
       tags: [storage]
-      summary: One persistent FrameDB
+      summary: Get a persistent instance
       parameters: *blocking
       responses:
         '200': &oneStorage
-          description: the persistent FrameDB
+          description: the persistent instance
           headers: *indexed
           content: {application/json: {schema: {$ref: '#/components/schemas/PersistentInstance'}}}
         default: *failure
     patch:
       operationId: updateStorage
       tags: [storage]
-      summary: Change parts of a persistent FrameDB, or its password, and wait until that is done
+      summary: Update a persistent instance or its password, and wait until the change takes effect
       parameters: *mutating
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateStorage'}}}}
       responses: {'200': *oneStorage, default: *failure}
     delete:
       operationId: removeStorage
       tags: [storage]
-      summary: Remove a persistent FrameDB with its data and wait until it is gone
+      summary: Remove a persistent instance with its data and wait until it is gone
       parameters: *mutating
       responses: {'200': *oneStorage, default: *failure}
   /v1/ingestions:
     get:
       operationId: listIngestions
       tags: [ingestions]
-      summary: How sources are taken in, by source, where it was said
+      summary: List the configured ingestion settings, sorted by source
       parameters: *blocking
       responses:
         '200':
@@ -940,7 +943,7 @@ paths:
     get:
       operationId: getIngestion
       tags: [ingestions]
-      summary: How a source is taken in
+      summary: Get a source's ingestion settings
       parameters: *blocking
       responses:
         '200': &oneIngestion
@@ -951,24 +954,24 @@ paths:
     put:
       operationId: putIngestion
       tags: [ingestions]
-      summary: Say how a source is taken in, anew or in place of what was said
+      summary: Create or replace a source's ingestion settings
       parameters: &ingestionKey [{$ref: '#/components/parameters/key'}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/IngestionSpec'}}}}
       responses: {'200': *oneIngestion, default: *failure}
     delete:
       operationId: deleteIngestion
       tags: [ingestions]
-      summary: Have a source be taken in by the defaults again
+      summary: Reset a source's ingestion settings to the defaults
       parameters: *ingestionKey
       responses: {'200': *oneIngestion, default: *failure}
   /v1/ingest:
     get:
       operationId: ingestStatus
       tags: [ingest]
-      summary: What this agent has in hand of frames on their way in
-      parameters: [{name: source, in: query, description: only that of one source, schema: {$ref: '#/components/schemas/SourceID'}}]
+      summary: Get the state of this agent's ingest queues and inputs
+      parameters: [{name: source, in: query, description: only this source, schema: {$ref: '#/components/schemas/SourceID'}}]
       responses:
-        '200': {description: now, content: {application/json: {schema: {$ref: '#/components/schemas/IngestStatus'}}}}
+        '200': {description: the current state, content: {application/json: {schema: {$ref: '#/components/schemas/IngestStatus'}}}}
         default: *failure
   /v1/ingest/{source}:
     parameters:
@@ -976,43 +979,43 @@ paths:
     post:
       operationId: ingestFrames
       tags: [ingest]
-      summary: Take frames in
+      summary: Ingest frames
       description: |
-        The agent writes the frames where the source goes, in the order in which they came, and keeps them on disk while that is down
-        or slow: `level` in a result is `durable` then, and nothing is to be repeated. The body is, by its Content-Type:
+        The agent writes the frames to the source's targets in arrival order. While a target is down or slow, it spools them to
+        disk. The result's `level` is then `durable`, and no retry is needed. Content-Type selects the format of the body:
 
-        - `image/*` or `application/octet-stream`: one frame in one size. With `size` the body is the frame as it is; without, it is one
-          picture (JPEG, PNG, WebP, GIF, PNM, BMP) and has its size.
-        - `multipart/form-data` or `multipart/mixed`: a batch of up to 1,000 frames. Each part is a frame in one size; its name is
-          `[<frame>/]<size>`. Parts with the same <frame> are one frame: a frame key, which it gets, or any text, which only tells it
-          from others. <size> is `<width>x<height>`, or `auto`; a part without a name, or with any other one, such as `file`, is a frame of its
-          own with the size of the picture. Of a body of more than 16 MiB frames are taken in while it comes, so send the parts of a
-          frame one behind the other.
-        - `application/x-framedb-frames`: a stream of frames, one behind the other, integers big endian: 4 bytes length of the head,
-          4 bytes length of the data, the head in JSON (`{"frame", "id", "count", "ttl_ms", "sizes": [{"size", "bytes"}, ...]}`, only
-          `sizes` is needed), the data of the sizes in their order.
-        - `multipart/x-mixed-replace` or `video/*` (MJPEG): pictures one behind the other, as cameras and video tools give them. What
-          else is between them is passed over, and one that is broken or cut has a result with the error.
+        - `image/*` or `application/octet-stream`: one frame in one size. With `size`, the body is stored unchanged. Without it, the
+          body must be a picture (JPEG, PNG, WebP, GIF, PNM, BMP), which determines the size.
+        - `multipart/form-data` or `multipart/mixed`: a batch of up to 1,000 frames. Each part is one size of a frame and is named
+          `[<frame>/]<size>`. Parts with the same <frame> form one frame; <frame> is its frame key or an arbitrary label. <size> is
+          `<width>x<height>` or `auto`. A part with no name or another name, such as `file`, is a separate frame with the picture's
+          size. A body above 16 MiB is ingested while it arrives, so send the parts of a frame consecutively.
+        - `application/x-framedb-frames`: a stream of frames. Each has the header length and the data length (4 bytes each, big
+          endian), a JSON header (`{"frame", "id", "count", "ttl_ms", "sizes": [{"size", "bytes"}, ...]}`; only `sizes` is
+          required), and the data of its sizes in order.
+        - `multipart/x-mixed-replace` or `video/*` (MJPEG): a stream of pictures, as cameras and video tools send it. Data between
+          pictures is skipped. A corrupt or truncated picture gets an error result.
 
-        Without a Content-Type, and with the `application/x-www-form-urlencoded` of curl, the body is looked at to find out what it is.
+        Without Content-Type, or with curl's default `application/x-www-form-urlencoded`, the format is detected from the body.
 
-        The first two answer when all frames have a result, 200 when at least one was taken, and else with the failure of one of
-        them. Streams have one line for each frame, in order, and a last one with `end`, which has the `error` when the stream could not be
-        read to its end. An answer without it was cut: repeat what has no result. The lines of `application/x-framedb-frames` come while
-        the stream does. Those of pictures come at its end, unless the request accepts `application/x-ndjson`: who asks for lines has to
-        read them, or its system may throw away the last frames. Lines that nobody reads never stop the intake; beyond a bound (16 KiB
-        for a body without a length, else 256 KiB) the last frames have none, and `omitted` in `end` tells how many.
+        For a single frame or a batch, the response is sent when all frames have a result. It is 200 if at least one frame was
+        accepted, and otherwise one frame's failure. A stream gets one line per frame, in order, and a final line with `end`, which
+        has `error` if the stream could not be read completely. Without that line the response was truncated: resend the frames
+        that have no result. For `application/x-framedb-frames`, lines are sent during the stream. For pictures they are sent at the
+        end, unless the request accepts `application/x-ndjson`. A client that requests lines must read them, or its operating
+        system may discard the last frames. Unread lines never block ingestion. Beyond a limit (16 KiB for a body of unknown length,
+        otherwise 256 KiB) the remaining frames get no line, and `omitted` in `end` counts them.
 
-        A retry stores nothing twice when a frame has a key or an ID: the Idempotency-Key, with the frame's place in a batch; each
-        frame of a stream brings its own `id`. The same ID with other bytes is another frame. 429 says that memory or the
-        spool is full, 507 (`disk_full`) that the frame is to go to a disk without space; both end by themselves, and with
-        Retry-After. A stream may stand still for 2 minutes, another body for one.
+        A retry stores no duplicates if each frame has a key or an ID. The ID is the Idempotency-Key plus the position in a batch,
+        or the frame's own `id` in a stream. The same ID with different bytes is a different frame. 429 means that memory or the
+        spool is full, and 507 (`disk_full`) that the disk has no space for the frame. Both are temporary and have Retry-After.
+        A stream may stall for 2 minutes, any other body for 1 minute.
       parameters:
-      - {name: ack, in: query, description: "what an acknowledgement means: received, master, replicated:<n> or durable; default: as the source is configured, else master", schema: {type: string, examples: [master, 'replicated:1', durable]}}
-      - {name: frame, in: query, description: 'the key of the one frame, <source>?<updates>?<restarts>__<n>, percent-encoded; default: the agent makes one', schema: {type: string}}
-      - {name: size, in: query, description: 'the size of the one frame, <width>x<height>', schema: {type: string}}
-      - {name: count, in: query, description: 'uses of each frame; default: as the source is configured; not with streams', schema: {type: integer, minimum: 0}}
-      - {name: ttl_ms, in: query, description: 'how long each frame lives that nobody counts down; not with streams', schema: {type: integer, minimum: 0, maximum: 31622400000}}
+      - {name: ack, in: query, description: "acknowledgement level: received, master, replicated:<n> or durable; default: the source's setting, or else master", schema: {type: string, examples: [master, 'replicated:1', durable]}}
+      - {name: frame, in: query, description: "key of a single frame, <source>?<updates>?<restarts>__<n>, percent-encoded; default: assigned by the agent", schema: {type: string}}
+      - {name: size, in: query, description: "size of a single frame, <width>x<height>", schema: {type: string}}
+      - {name: count, in: query, description: "reference count of each frame; default: the source's setting; not allowed with streams", schema: {type: integer, minimum: 0}}
+      - {name: ttl_ms, in: query, description: time after which an unacknowledged frame expires; not allowed with streams, schema: {type: integer, minimum: 0, maximum: 31622400000}}
       - {$ref: '#/components/parameters/key'}
       requestBody:
         required: true
@@ -1026,7 +1029,7 @@ paths:
           video/x-motion-jpeg: {schema: {type: string}}
       responses:
         '200':
-          description: what became of each frame, in order
+          description: the result of each frame, in order
           content:
             application/json:
               schema: {type: object, required: [results, failed], properties: {results: {type: array, items: {$ref: '#/components/schemas/IngestResult'}}, failed: {type: integer}}}
@@ -1039,7 +1042,7 @@ paths:
       summary: Sources in order, a page at a time
       parameters:
       - {name: prefix, in: query, schema: {type: string}}
-      - {name: after, in: query, description: the last source of the page before, schema: {type: string}}
+      - {name: after, in: query, description: the last source of the previous page, schema: {type: string}}
       - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
       - {$ref: '#/components/parameters/index'}
       - {$ref: '#/components/parameters/blockingWait'}
@@ -1054,7 +1057,7 @@ paths:
     get:
       operationId: getSource
       tags: [sources]
-      summary: Where a source writes to, and how to reach it
+      summary: Get a source's mappings and the addresses of their clusters
       parameters: *blocking
       responses:
         '200':
@@ -1098,11 +1101,11 @@ paths:
       operationId: listFrames
       tags: [frames]
       summary: Frames of a source in the order of their keys, a page at a time
-      description: For people and repairs. It looks at every key of the cluster; a third list at a time gets 429.
+      description: Intended for inspection and repair. It scans all keys of the cluster. More than 2 concurrent listings get 429.
       parameters:
-      - &nodeTagQuery {name: node_tag, in: query, description: 'which of the mappings; else one on the node of the agent, else the first', schema: {$ref: '#/components/schemas/NodeTag'}}
-      - {name: cursor, in: query, description: next of the page before, schema: {type: string}}
-      - {name: limit, in: query, description: how many at most, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
+      - &nodeTagQuery {name: node_tag, in: query, description: "selects the mapping; default: one on the agent's node, or else the first", schema: {$ref: '#/components/schemas/NodeTag'}}
+      - {name: cursor, in: query, description: the value of next from the previous page, schema: {type: string}}
+      - {name: limit, in: query, description: maximum number of results, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
       responses:
         '200': {description: a page, content: {application/json: {schema: {$ref: '#/components/schemas/FramePage'}}}}
         default: *failure
@@ -1111,14 +1114,14 @@ paths:
     get:
       operationId: framePicture
       tags: [frames]
-      summary: A frame as a small picture, the newest one where none is named
-      description: |
-        JPEG, PNG and GIF are scaled down to a JPEG; what is narrow enough comes as it is. 409 `conflict` says that the format has no
-        picture, as H.264 and raw pixels. Pictures are made one at a time.
+      summary: Get a thumbnail of a frame, by default the newest
+      description: >-
+        JPEG, PNG and GIF are scaled down to a JPEG; a picture that is narrow enough is returned unchanged. Formats that
+        cannot be shown, such as H.264 and raw pixels, get 409 `conflict`. Thumbnails are made one at a time.
       parameters:
       - *nodeTagQuery
       - {name: frame, in: query, description: '<source>?<updates>?<restarts>__<n>, percent-encoded; else the newest one', schema: {type: string}}
-      - {name: width, in: query, description: how many pixels at most, schema: {type: integer, minimum: 16, maximum: 3840, default: 320}}
+      - {name: width, in: query, description: maximum width in pixels, schema: {type: integer, minimum: 16, maximum: 3840, default: 320}}
       - {name: If-None-Match, in: header, description: the ETag of the picture that the caller has, schema: {type: string}}
       responses:
         '200':
@@ -1134,12 +1137,13 @@ paths:
     get:
       operationId: recentFrames
       tags: [frames]
-      summary: Frames of a source that are in memory, from the newest one back
-      description: |
-        Cheap for sources with `groups`, whose frames are announced. For others it looks at every key of the cluster, as listFrames does.
+      summary: List a source's frames in memory, newest first
+      description: >-
+        Cheap for sources with `groups`, whose frames are announced. For others it scans all keys of the cluster, like
+        listFrames.
       parameters:
       - *nodeTagQuery
-      - {name: limit, in: query, description: how many at most, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+      - {name: limit, in: query, description: maximum number of results, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
       - {name: skip, in: query, description: how many of the newest to leave out, schema: {type: integer, minimum: 0, default: 0}}
       responses:
         '200': {description: frames, content: {application/json: {schema: {$ref: '#/components/schemas/RecentFrames'}}}}
@@ -1152,9 +1156,9 @@ paths:
       operationId: getFrame
       tags: [frames]
       summary: Read one key
-      description: |
-        Answers 429 when the agent has as many frames in hand as it may. A reader who takes less than 512 KiB a second on the
-        whole, after 10 s, is cut off.
+      description: >-
+        Returns 429 if too many frames are in transit. After the first 10 s, a client that averages less than 512 KiB/s is
+        disconnected.
       parameters: [*nodeTagQuery]
       responses:
         '200': {description: the bytes, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
@@ -1167,15 +1171,15 @@ paths:
     put:
       operationId: putFrame
       tags: [frames]
-      summary: Store one size of a frame and set its count, in one step
-      description: |
-        Answers 429, also in the middle, when the agent has as many frames in hand as it may. A sender of less than 512 KiB a
-        second on the whole, after 10 s, is cut off.
+      summary: Atomically store one size of a frame and set its reference count
+      description: >-
+        Returns 429, even during the upload, if too many frames are in transit. After the first 10 s, a client that averages
+        less than 512 KiB/s is disconnected.
       parameters:
       - *nodeTagQuery
-      - {name: count, in: query, description: "uses of the frame; else the mapping's ref_count, else 1", schema: {type: integer, minimum: 1, maximum: 2147483648}}
+      - {name: count, in: query, description: "reference count; default: the mapping's ref_count, or else 1", schema: {type: integer, minimum: 1, maximum: 2147483648}}
       - {name: time, in: query, description: when the frame was taken, schema: {type: string, format: date-time}}
-      - {name: format, in: query, description: "one of ffmpeg's names, such as bgr24, where the first bytes do not tell", schema: {type: string}}
+      - {name: format, in: query, description: "an ffmpeg format name such as bgr24, if the first bytes do not identify the format", schema: {type: string}}
       - {name: X-Framedb-Frame-Meta, in: header, description: "the writer's own data for consumers: JSON of at most 4 KiB, in ASCII", schema: {type: string}}
       requestBody: {required: true, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
@@ -1186,15 +1190,15 @@ paths:
     post:
       operationId: decrementFrames
       tags: [frames]
-      summary: Drop uses of frames in one atomic step; at zero count and data go
-      description: |
-        The same batch of the same source and node_tag under the same Idempotency-Key changes nothing within ten minutes and
-        gets the first one's answer; another batch under that key is another one.
+      summary: Atomically decrement reference counts; at zero, the count and the data are deleted
+      description: >-
+        Within ten minutes, repeating a batch with the same source, node_tag and Idempotency-Key changes nothing and returns
+        the first result. A different batch with the same key is applied separately.
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/DecrementFrames'}}}}
       responses:
         '200':
-          description: what became of each, in the order of the request
+          description: the result for each frame, in request order
           content:
             application/json:
               schema: {type: object, required: [results], properties: {results: {type: array, items: {$ref: '#/components/schemas/Decremented'}}}}
@@ -1204,10 +1208,10 @@ paths:
     post:
       operationId: retainFrames
       tags: [frames]
-      summary: Add uses to frames in one atomic step, for a consumer that came late
-      description: |
-        Only to counts above zero: a frame that is gone or going is `missing`. The Idempotency-Key is as for decr. It is refused
-        when memory is full.
+      summary: Atomically increment reference counts, for a consumer that joined late
+      description: >-
+        Only counts above zero are incremented; a frame that is deleted or being deleted is `missing`. The Idempotency-Key
+        works as for decr. The request fails when memory is full.
       parameters: *keyed
       requestBody:
         required: true
@@ -1220,7 +1224,7 @@ paths:
               properties: {node_tag: {$ref: '#/components/schemas/NodeTag'}, uses: {$ref: '#/components/schemas/Uses'}}
       responses:
         '200': &useResults
-          description: what became of each, in the order of the request
+          description: the result for each frame, in request order
           content:
             application/json:
               schema: {type: object, required: [results], properties: {results: {type: array, items: {$ref: '#/components/schemas/Used'}}}}
@@ -1229,10 +1233,10 @@ paths:
     get:
       operationId: listLeases
       tags: [leases]
-      summary: The leases of a cluster that hold something, the first to lapse first
+      summary: List a cluster's non-empty leases, earliest expiry first
       parameters:
       - {name: cluster, in: query, required: true, schema: {$ref: '#/components/schemas/ClusterName'}}
-      - {name: limit, in: query, description: how many at most, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+      - {name: limit, in: query, description: maximum number of results, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
       responses:
         '200':
           description: the leases
@@ -1245,17 +1249,17 @@ paths:
     - name: lease
       in: path
       required: true
-      description: one consumer's, for as long as it lives; 1 to 128 printable ASCII characters
+      description: identifies one consumer for its lifetime; 1 to 128 printable ASCII characters
       schema: {type: string, minLength: 1, maxLength: 128}
     post:
       operationId: takeLease
       tags: [leases]
-      summary: Have a lease hold uses of frames, in one atomic step; it lasts ttl_ms from now on
-      description: |
-        What it holds is given back when it lapses or is released, each use once; a consumer counts its frames down by put-back,
-        not by decr. With `add` the uses are added to the counts; without it they are those that the writer counted for this
-        consumer. A lease is on one cluster: that which is named, or where the source is mapped to on node_tag, on the nearest
-        one without it. With a source all frames have to be its.
+      summary: Atomically add frame references to a lease, which then expires after ttl_ms
+      description: >-
+        When the lease expires or is released, each of its references is released once. The consumer acknowledges frames
+        with put-back instead of decr. With `add`, the reference counts are incremented; without it, the lease takes over
+        references that the writer counted for this consumer. A lease belongs to one cluster: the named one, or the source's
+        cluster on node_tag (by default the nearest). If a source is given, all frames must belong to it.
       parameters: *keyed
       requestBody:
         required: true
@@ -1278,7 +1282,7 @@ paths:
     post:
       operationId: renewLease
       tags: [leases]
-      summary: Have a lease last ttl_ms from now on; 404 when it holds nothing any more
+      summary: Renew a lease for ttl_ms; 404 if it no longer holds any frames
       requestBody:
         required: true
         content:
@@ -1293,16 +1297,17 @@ paths:
                 node_tag: {$ref: '#/components/schemas/NodeTag'}
                 ttl_ms: *leaseTTL
       responses:
-        '200': {description: it lasts, content: {application/json: {schema: {type: object}}}}
+        '200': {description: the lease was renewed, content: {application/json: {schema: {type: object}}}}
         default: *failure
   /v1/leases/{lease}/put-back:
     parameters: *leasePath
     post:
       operationId: putBackFrames
       tags: [leases]
-      summary: Count frames down that a lease holds, by no more than it holds of each
-      description: |
-        As decr; a frame of which the lease holds nothing is `missing`: its uses were given back when the lease lapsed.
+      summary: Decrement the reference counts of leased frames, by at most what the lease holds
+      description: >-
+        Works like decr. A frame that the lease does not hold is `missing`; its references were released when the lease
+        expired.
       parameters: *keyed
       requestBody:
         required: true
@@ -1319,7 +1324,7 @@ paths:
                 decrements: {$ref: '#/components/schemas/DecrementFrames/properties/decrements'}
       responses:
         '200':
-          description: what became of each, in the order of the request
+          description: the result for each frame, in request order
           content:
             application/json:
               schema: {type: object, required: [results], properties: {results: {type: array, items: {$ref: '#/components/schemas/Decremented'}}}}
@@ -1329,7 +1334,7 @@ paths:
     post:
       operationId: releaseLease
       tags: [leases]
-      summary: Give back all that a lease holds; one that there is not holds nothing
+      summary: Release all references of a lease; an unknown lease counts as empty
       requestBody:
         required: true
         content:
@@ -1343,26 +1348,26 @@ paths:
                 node_tag: {$ref: '#/components/schemas/NodeTag'}
       responses:
         '200':
-          description: what was given back
+          description: the numbers of released and deleted frames
           content:
             application/json:
               schema: {type: object, required: [frames, deleted], properties: {frames: {type: integer}, deleted: {type: integer}}}
         default: *failure
   /v1/framedbs/{framedb_id}/objects:
-    parameters: [&framedbParameter {name: framedb_id, in: path, required: true, description: 'a member of a cluster, a persistent FrameDB, or the name of a cluster; whichever member is named, its master is meant', schema: {$ref: '#/components/schemas/FrameDBID'}}]
+    parameters: [&framedbParameter {name: framedb_id, in: path, required: true, description: "a member ID, a persistent instance's ID or a cluster name; any member resolves to its master", schema: {$ref: '#/components/schemas/FrameDBID'}}]
     get:
       operationId: listObjects
       tags: [objects]
       summary: Objects whose keys begin with a prefix, a page at a time
-      description: |
-        Sorted by key within a page; over all pages for persistent FrameDBs, and for those in memory not: an object may also stand
-        on two pages there. A page may be short, or empty, and have a next one. An object that another program wrote has the
-        checksum 0. Beyond 8 lists at a time the answer is 429.
+      description: >-
+        Each page is sorted by key. Persistent instances are also sorted across pages. In-memory instances are not, and may
+        list an object twice. A short or empty page can still have a next page. Objects written by other programs have the
+        checksum 0. More than 8 concurrent listings get 429.
       parameters:
       - {name: prefix, in: query, schema: {type: string, maxLength: 255}}
-      - {name: cursor, in: query, description: next of the page before, schema: {type: string}}
-      - {name: limit, in: query, description: how many at most, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
-      - {name: delimiter, in: query, description: 'such as /: objects that have it behind the prefix are told as folders, and frames are left out. One page looks at up to 10,000 keys', schema: {type: string, maxLength: 16}}
+      - {name: cursor, in: query, description: the value of next from the previous page, schema: {type: string}}
+      - {name: limit, in: query, description: maximum number of results, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
+      - {name: delimiter, in: query, description: "groups keys that contain it after the prefix into folders, and omits frames; usually /. One page covers up to 10,000 keys", schema: {type: string, maxLength: 16}}
       responses:
         '200': {description: a page, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectPage'}}}}
         default: *failure
@@ -1372,73 +1377,72 @@ paths:
     - name: key
       in: path
       required: true
-      description: |
-        1 to 255 bytes of UTF-8, percent-encoded (decoded once); slashes may stand as they are. No control characters, no space at
-        the end, no part `.` or `..`.
+      description: >-
+        1 to 255 bytes of UTF-8, percent-encoded (decoded once); slashes need no encoding. No control characters, trailing
+        space, or `.` or `..` segments.
       schema: {type: string, minLength: 1, maxLength: 255}
     get:
       operationId: getObject
       tags: [objects]
       summary: Read an object, or a range of it
-      description: |
-        `not_found` has the field `framedb_id` when there is no such FrameDB, and `key` when there is no such object. Bytes are checked
-        before they are sent; when a wrong one is found the connection is closed before the announced length: an answer that
-        is complete is right. One range at a time (`bytes=a-b`, `bytes=a-`, `bytes=-n`); several at once, or another unit, get the whole
-        object with 200. A reader who stands still for 60 s, or on the whole takes less than 64 KiB a second, is cut off. Answers
-        429 when the agent has as many transfers in hand as it may.
+      description: >-
+        `not_found` has the field `framedb_id` for a missing instance and `key` for a missing object. Bytes are verified
+        before they are sent. On corruption the connection closes before Content-Length is reached, so a complete response
+        is correct. One range is supported (`bytes=a-b`, `bytes=a-`, `bytes=-n`); multiple ranges or other units get the
+        whole object with 200. A client that stalls for 60 s or averages less than 64 KiB/s is disconnected. Returns 429 if
+        too many transfers are in progress.
       parameters:
       - {name: Range, in: header, schema: {type: string}}
-      - {name: If-Range, in: header, description: 'the ETag that the range is of; with another object there the whole is sent', schema: {type: string}}
+      - {name: If-Range, in: header, description: "the ETag that the range applies to; if the object has changed, all of it is sent", schema: {type: string}}
       - &ifMatch {name: If-Match, in: header, description: 'ETags, one of which the object must have, or *', schema: {type: string}}
-      - &ifNoneMatch {name: If-None-Match, in: header, description: 'ETags; with one of them the answer is 304', schema: {type: string}}
+      - &ifNoneMatch {name: If-None-Match, in: header, description: ETags; the response is 304 if one matches, schema: {type: string}}
       responses:
         '200': &object
           description: the bytes
           headers: &objectHeaders
             ETag: {description: the checksum in quotes, schema: {type: string}}
             X-Framedb-Checksum: {description: 'xxh3-128 (seed 0) of the whole object, 32 hexadecimal digits', schema: {$ref: '#/components/schemas/Checksum'}}
-            X-Framedb-Created: {description: when the key came into being, schema: {type: string, format: date-time}}
+            X-Framedb-Created: {description: when the key was created, schema: {type: string, format: date-time}}
             X-Framedb-Modified: {description: when these bytes were stored, schema: {type: string, format: date-time}}
-            X-Framedb-Expires: {description: when the object goes, schema: {type: string, format: date-time}}
+            X-Framedb-Expires: {description: when the object expires, schema: {type: string, format: date-time}}
             X-Framedb-Foreign: {description: 'another program wrote the bytes with the database''s own commands: the checksum was computed when they were read', schema: {const: 'true'}}
           content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}
         '206': *object
-        '304': {description: the caller has these bytes, headers: *objectHeaders}
+        '304': {description: the client's copy is current, headers: *objectHeaders}
         default: *failure
     head:
       operationId: statObject
       tags: [objects]
-      summary: What is known of an object, as headers
+      summary: Get an object's metadata as headers
       description: A failure has its code and field in X-Framedb-Code and X-Framedb-Field.
       parameters: [*ifMatch, *ifNoneMatch]
       responses:
-        '200': {description: it is there, headers: *objectHeaders}
-        '304': {description: it is there and the caller has these bytes, headers: *objectHeaders}
+        '200': {description: the object exists, headers: *objectHeaders}
+        '304': {description: the object exists and the client's copy is current, headers: *objectHeaders}
         default: {description: 'as for GET, without a body'}
     put:
       operationId: putObject
       tags: [objects]
       summary: Store an object, or copy one
       description: |
-        The object becomes visible in one step when all of it has come, or not at all. A body that ends early, has another checksum
-        than announced, or more than 10 GiB, is refused. What stands behind Content-Length is no part of the body: announce a
-        checksum where that matters, as a header, or behind a chunked body as a trailer. With `Expect: 100-continue` what can be
-        refused is refused before the body is sent. A sender who stands still for 60 s, or on the whole sends less than 64 KiB a
-        second, is cut off. Repeating a PUT does no harm.
+        The object becomes visible atomically once it is complete. A body that is truncated, does not match its checksum or
+        exceeds 10 GiB is rejected. Bytes after Content-Length are not part of the body; to detect them, send a checksum as
+        a header or as the trailer of a chunked body. With `Expect: 100-continue`, the request is validated before the body
+        is sent. A client that stalls for 60 s or averages less than 64 KiB/s is disconnected. A PUT is safe to repeat.
 
-        With X-Framedb-Copy-Source there is no body: bytes, metadata and the rest of the time to live are those of the source, which
-        may be in another FrameDB.
+        With X-Framedb-Copy-Source there is no body. The copy gets the bytes, metadata and remaining time to live of the
+        source, which may be in another instance.
 
-        X-Framedb-Meta-<name> headers are kept as metadata, with the name in lower case: 8 KiB in all, values in UTF-8.
+        X-Framedb-Meta-<name> headers are stored as metadata, with lowercase names and UTF-8 values, up to 8 KiB in total.
       parameters:
       - {name: X-Framedb-Checksum, in: header, description: 'xxh3-128 (seed 0) of the body', schema: {$ref: '#/components/schemas/Checksum'}}
-      - {name: X-Framedb-Ttl, in: header, description: 'after how long it goes, such as 90s or 24h, or in seconds', schema: {type: string}}
+      - {name: X-Framedb-Ttl, in: header, description: "time to live, such as 90s or 24h, or in seconds", schema: {type: string}}
       - {name: X-Framedb-Copy-Source, in: header, description: '<framedb_id>/<percent-encoded key>', schema: {type: string}}
       - *ifMatch
       - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
       requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
-        '200': {description: it replaced another, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
+        '200': {description: an existing object was replaced, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
         '201': {description: the key is new, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
         default: *failure
     delete:
@@ -1447,13 +1451,13 @@ paths:
       summary: Delete an object
       parameters: [*ifMatch]
       responses:
-        '204': {description: it is gone}
+        '204': {description: the object was deleted}
         default: *failure
   /v1/backup-targets:
     get:
       operationId: listBackupTargets
       tags: [backups]
-      summary: The places for backups that the agent's configuration names
+      summary: List the agent's configured backup targets
       responses:
         '200': {description: targets, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/BackupTarget'}}}}}
         default: *failure
@@ -1462,8 +1466,8 @@ paths:
     get:
       operationId: listBackups
       tags: [backups]
-      summary: The backups of a FrameDB, the oldest first
-      description: The FrameDB need not be there any more. What is wrong at S3 is told with a field such as `target.bucket`.
+      summary: List an instance's backups, oldest first
+      description: The instance need not exist any more. S3 errors name a field such as `target.bucket`.
       parameters: [&backupTarget {name: target, in: query, required: true, description: name of a backup target, schema: {type: string}}]
       responses:
         '200': {description: backups, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Backup'}}}}}
@@ -1471,12 +1475,13 @@ paths:
     post:
       operationId: createBackup
       tags: [backups]
-      summary: Back up a FrameDB, or some of its objects
-      description: |
-        The agent that is asked does it, for as long as it takes. The answer is lines of JSON: `progress` at least each 15 s, and as the
-        last one `result` or `failure`; an answer without such a line was cut off. What fails within half a second has a
-        status of its own instead. A caller who goes away, or does not read for 15 s, ends it. Asked for again, with any name, it
-        goes on: what was sent is not sent again. A third backup, restore or verification at a time is 429.
+      summary: Back up an instance, or some of its objects
+      description: >-
+        The agent that receives the request runs the backup, with no time limit. The response is JSON lines: `progress` at
+        least every 15 s, and finally `result` or `failure`. A response without a final line was truncated. A failure in the
+        first half second gets an HTTP error status instead. The backup stops if the client disconnects or does not read for
+        15 s. A new request, with any name, resumes it without uploading data again. More than 2 concurrent backups,
+        restores and verifications get 429.
       requestBody:
         required: true
         content:
@@ -1488,9 +1493,9 @@ paths:
               properties:
                 target: {type: string}
                 name: {$ref: '#/components/schemas/BackupName'}
-                prefixes: {type: array, description: 'objects whose keys begin so; with neither prefixes nor keys all objects', maxItems: 1000, items: {type: string}}
-                keys: {type: array, description: objects that have to be there, maxItems: 10000, items: {type: string}}
-                skip_damaged: {type: boolean, description: 'leave out objects whose bytes are damaged, which fail the backup otherwise'}
+                prefixes: {type: array, description: "key prefixes to include; without prefixes and keys, all objects are included", maxItems: 1000, items: {type: string}}
+                keys: {type: array, description: "keys to include, which must exist", maxItems: 10000, items: {type: string}}
+                skip_damaged: {type: boolean, description: skip damaged objects instead of failing}
       responses:
         '200': &work {description: 'lines, each a BackupLine', content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/BackupLine'}}}}
         default: *failure
@@ -1500,18 +1505,21 @@ paths:
       operationId: deleteBackup
       tags: [backups]
       summary: Delete a backup
-      description: What other backups use of it stays. The rest is freed an hour later, when backups are made or deleted again.
+      description: >-
+        Data shared with other backups is kept. The rest is freed by the next backup or deletion after an hour has passed.
       parameters: [*backupTarget]
       responses:
-        '204': {description: it is gone}
+        '204': {description: the object was deleted}
         default: *failure
   /v1/framedbs/{framedb_id}/backups/{backup}/restore:
     parameters: [*backedUp, *backupPath]
     post:
       operationId: restoreBackup
       tags: [backups]
-      summary: Write the objects of a backup into a FrameDB
-      description: Answers as making one does. Asked for again it goes on. Objects that are not in the backup stay as they are.
+      summary: Restore a backup into an instance
+      description: >-
+        The response has the same form as for creating a backup. A repeated request resumes the restore. Objects that are
+        not in the backup are left unchanged.
       requestBody:
         required: true
         content:
@@ -1525,8 +1533,8 @@ paths:
                 to: {$ref: '#/components/schemas/FrameDBID'}
                 prefixes: {type: array, maxItems: 1000, items: {type: string}}
                 keys: {type: array, description: objects that have to be in the backup, maxItems: 10000, items: {type: string}}
-                overwrite: {type: boolean, description: replace objects that are there and differ; they stay otherwise}
-                ignore_expiry: {type: boolean, description: 'restore objects whose time is over, too, and all of them to stay'}
+                overwrite: {type: boolean, description: replace existing objects that differ; by default they are kept}
+                ignore_expiry: {type: boolean, description: "also restore expired objects, and restore all objects without expiry"}
       responses:
         '200': *work
         default: *failure
@@ -1536,7 +1544,9 @@ paths:
       operationId: verifyBackup
       tags: [backups]
       summary: Read all bytes of a backup and compare them with what was stored
-      description: Answers as making one does. When objects are damaged the last line has `result` and `failure`.
+      description: >-
+        The response has the same form as for creating a backup. If objects are damaged, the last line has both `result` and
+        `failure`.
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, required: [target], properties: {target: {type: string}}}}}
@@ -1547,7 +1557,7 @@ paths:
     get:
       operationId: listNodes
       tags: [nodes]
-      summary: All nodes by name
+      summary: List the nodes, sorted by name
       parameters: *blocking
       responses:
         '200':
@@ -1573,10 +1583,10 @@ paths:
     put:
       operationId: drainNode
       tags: [nodes]
-      summary: Have a node take no further work, or end that
-      description: |
-        Its agent gets no further FrameDBs, no further sources where another one on the tag can take them, and no vote. What has
-        its frames on the node stays there.
+      summary: Start or stop draining a node
+      description: >-
+        A draining node gets no new instances and no vote. It gets new sources only if no other node on the tag can take
+        them. Instances with frames on the node stay there.
       parameters: *keyed
       requestBody:
         required: true
@@ -1589,16 +1599,16 @@ paths:
     delete:
       operationId: removeNode
       tags: [nodes]
-      summary: Forget an agent that is gone for good
+      summary: Remove a permanently lost agent
       parameters: *keyed
       responses:
-        '200': {description: the node as it was, content: {application/json: {schema: {$ref: '#/components/schemas/Node'}}}}
+        '200': {description: the removed node, content: {application/json: {schema: {$ref: '#/components/schemas/Node'}}}}
         default: *failure
   /v1/raft:
     get:
       operationId: raftStatus
       tags: [nodes]
-      summary: Raft as this agent knows it
+      summary: Get this agent's view of Raft
       responses:
         '200': {description: Raft, content: {application/json: {schema: {$ref: '#/components/schemas/RaftStatus'}}}}
         default: *failure
@@ -1606,7 +1616,7 @@ paths:
     post:
       operationId: transferLeadership
       tags: [nodes]
-      summary: Give the lead to a voter, or to the most up to date one
+      summary: Transfer leadership to a voter, by default the most up-to-date one
       requestBody:
         required: true
         content: {application/json: {schema: {type: object, additionalProperties: false, properties: {to: {$ref: '#/components/schemas/NodeName'}}}}}
@@ -1617,7 +1627,7 @@ paths:
     get:
       operationId: status
       tags: [agent]
-      summary: The whole of FrameDB on one page
+      summary: Get an overview of the deployment
       parameters:
       - {name: brief, in: query, allowEmptyValue: true, description: 'leaves out clusters, storage and degraded, which grow with the deployment', schema: {type: string, enum: ['', 'true', '1', 'false', '0']}}
       responses:
@@ -1630,7 +1640,7 @@ paths:
     get:
       operationId: findings
       tags: [agent]
-      summary: What is wrong, each with its remedy
+      summary: List the problems and their remedies
       description: |
         Asks every live agent and every cluster, so it takes a few seconds when one does not answer. `framedb status`, `framedb doctor`
         and the page show this list. Status.degraded has only what the answering agent knows without asking.
@@ -1659,9 +1669,9 @@ paths:
       operationId: activity
       tags: [agent]
       summary: Space that clusters and persistent instances use, and rates of the last minutes
-      description: |
-        Clusters are asked when a caller asks, and once for all who ask within a second. A rate is the difference between two such
-        looks, at least 10 s apart: the first caller gets none.
+      description: >-
+        Clusters are sampled on demand, once for all requests within a second. A rate is the difference between two samples
+        at least 10 s apart, so the first request returns none.
       responses:
         '200': {description: activity, content: {application/json: {schema: {$ref: '#/components/schemas/Activity'}}}}
         default: *failure
@@ -1671,9 +1681,9 @@ paths:
       tags: [frames]
       summary: The newest frame of each source, a page at a time
       parameters:
-      - {name: source, in: query, description: which sources; repeated. None means all, schema: {type: array, items: {$ref: '#/components/schemas/SourceID'}}}
+      - {name: source, in: query, description: "sources to include; repeatable; default: all", schema: {type: array, items: {$ref: '#/components/schemas/SourceID'}}}
       - {name: prefix, in: query, description: only sources that begin with this, schema: {type: string}}
-      - {name: after, in: query, description: the last source of the page before, schema: {type: string}}
+      - {name: after, in: query, description: the last source of the previous page, schema: {type: string}}
       - {name: limit, in: query, description: how many sources at most, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
       responses:
         '200': {description: 'one row for each mapping', content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/NewestFrame'}}}}}
@@ -1682,7 +1692,7 @@ paths:
     get:
       operationId: session
       tags: [agent]
-      summary: Who asks, and which agent answers
+      summary: Identify the caller and the responding agent
       responses:
         '200': {description: 'the role of the caller', content: {application/json: {schema: {$ref: '#/components/schemas/Session'}}}}
         default: *failure
@@ -1691,15 +1701,15 @@ paths:
       operationId: events
       tags: [agent]
       summary: Changes as server-sent events
-      description: |
-        Messages are named after Event.op (`put`, `delete`, `reset`) and carry an Event each. Behind the last one of an index
-        comes a message `index` with {"index": N}, the only one with an id: go on from it with Last-Event-ID or ?index=.
-        With index 0, or one that is not remembered, the stream begins with `reset` and all rows. A comment comes every
-        15 s; a reader who leaves data unread for 15 s is cut off.
+      description: >-
+        Each message carries an Event and is named after Event.op (`put`, `delete`, `reset`). An `index` message with
+        {"index": N} follows the last event of each index. Only that message has an id; resume from it with Last-Event-ID or
+        ?index=. If the index is 0 or no longer retained, the stream starts with `reset` and all rows. A keepalive comment
+        is sent every 15 s. A client that leaves data unread for 15 s is disconnected.
       parameters:
       - {name: table, in: query, description: 'which tables; repeated or with commas; none means all', schema: {type: array, items: {$ref: '#/components/schemas/Table'}}}
-      - {name: index, in: query, description: begin behind this index, schema: {type: integer, minimum: 0, default: 0}}
-      - {name: Last-Event-ID, in: header, description: goes before index, schema: {type: string}}
+      - {name: index, in: query, description: start after this index, schema: {type: integer, minimum: 0, default: 0}}
+      - {name: Last-Event-ID, in: header, description: takes precedence over index, schema: {type: string}}
       responses:
         '200': {description: the stream, content: {text/event-stream: {schema: {type: string}}}}
         default: *failure
@@ -1707,32 +1717,33 @@ paths:
     get:
       operationId: consume
       tags: [frames]
-      summary: Connect a consumer, which takes frames
+      summary: Consume frames
       description: |
-        Send `Connection: Upgrade` and `Upgrade: framedb-consume`. From the answer 101 on the connection carries one JSON object a line
-        each way. The consumer sends a Consume, answered by Consuming, and then any number of ConsumeRequest, each answered by one
-        ConsumeAnswer, behind which the bytes of its frames follow in their order. A request ends the wait of the one before it. The
-        consumer lasts as long as its connection: what it did not acknowledge goes to others of its group when that closes.
+        Send `Connection: Upgrade` and `Upgrade: framedb-consume`. After the 101 response, both sides send one JSON object
+        per line. The consumer sends a Consume and receives Consuming. Each ConsumeRequest then gets one ConsumeAnswer,
+        followed by the bytes of its frames in order. A new request ends the wait of the previous one. When the connection
+        closes, unacknowledged frames go to other consumers of the group.
 
-        Without `Upgrade` the frames come as the parts of one answer, which a browser shows in an `<img>`; with `count=1` the frame is the
-        answer. Each counts as acknowledged when it was sent. `X-Framedb-Frame` has its ID, source, time and so on as JSON.
+        Without `Upgrade`, frames are sent as a multipart response, which browsers can show in an `<img>`. With `count=1`
+        the frame is the whole response. A frame counts as acknowledged once it is sent. `X-Framedb-Frame` holds its ID,
+        source, time and other details as JSON.
       parameters:
       - {name: source, in: query, description: 'names or patterns with * ? and [a-z]; repeated or with commas', schema: {type: string}}
       - {name: group, in: query, description: the consumer group; without one the consumer gets all frames, schema: {type: string}}
-      - {name: size, in: query, description: the one that is sent; without it the largest, schema: {type: string}}
+      - {name: size, in: query, description: "the size to send; default: the largest", schema: {type: string}}
       - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 1, maximum: 1000000, default: 1}}
-      - {name: last, in: query, description: how many frames that were written before a new group begins with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}
-      - {name: count, in: query, description: how many frames to send; 0 is no end, schema: {type: integer, minimum: 0, default: 0}}
-      - {name: node_tag, in: query, description: where a source is written to several, schema: {type: string}}
+      - {name: last, in: query, description: number of earlier frames that a new group starts with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}
+      - {name: count, in: query, description: number of frames to send; 0 means unlimited, schema: {type: integer, minimum: 0, default: 0}}
+      - {name: node_tag, in: query, description: selects the mapping if a source has several, schema: {type: string}}
       responses:
-        '101': {description: the connection is the consumer's}
+        '101': {description: the connection now uses the consumer protocol}
         '200': {description: frames, content: {multipart/x-mixed-replace: {schema: {type: string, format: binary}}, image/jpeg: {schema: {type: string, format: binary}}}}
         default: *failure
   /v1/groups:
     get:
       operationId: listGroups
       tags: [frames]
-      summary: Consumer groups, and what waits for them
+      summary: List the consumer groups and their backlog
       parameters: [{name: cluster, in: query, description: only those of this cluster, schema: {$ref: '#/components/schemas/ClusterName'}}]
       responses:
         '200': {description: the groups, content: {application/json: {schema: {$ref: '#/components/schemas/GroupList'}}}}
@@ -1742,7 +1753,7 @@ paths:
       operationId: credentials
       tags: [agent]
       summary: Passwords; for root and the agent's own user, on the unix socket only
-      parameters: [{name: framedb_id, in: query, description: 'whose; else those of the deployment', schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      parameters: [{name: framedb_id, in: query, description: "the instance; default: the deployment's credentials", schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '200': {description: credentials, content: {application/json: {schema: {$ref: '#/components/schemas/Credentials'}}}}
         default: *failure
@@ -1750,13 +1761,13 @@ paths:
     get:
       operationId: health
       tags: [agent]
-      summary: The agent is alive
+      summary: Liveness check
       responses: {'200': &health {description: alive, content: {application/json: {schema: {$ref: '#/components/schemas/HealthReport'}}}}, default: *failure}
   /readyz:
     get:
       operationId: ready
       tags: [agent]
-      summary: The agent can answer
+      summary: Readiness check
       responses: {'200': *health, default: *failure}
   /metrics:
     get:
@@ -1777,13 +1788,13 @@ components:
   parameters:
     wait: {name: wait, in: query, description: 'how long to wait until it is done, such as 90s, or in seconds; at most 10m', schema: {type: string, default: 120s}}
     key: {name: Idempotency-Key, in: header, description: makes it safe to repeat the request for ten minutes, schema: {type: string, maxLength: 128}}
-    index: {name: index, in: query, description: answer when something changed after this index; 0 answers at once, schema: {type: integer, minimum: 0, default: 0}}
-    blockingWait: {name: wait, in: query, description: 'answer after this time at the latest when index is given; at most 10m', schema: {type: string, default: 5m}}
-    consistent: {name: consistent, in: query, allowEmptyValue: true, description: 'a linearizable answer: it contains everything that any agent acknowledged before', schema: {type: string, enum: ['', 'true', '1', 'false', '0']}}
-    minIndex: {name: X-Framedb-Min-Index, in: header, description: 'an answer that is not older than this index, such as that of your own last change at another agent', schema: {type: integer, minimum: 0}}
+    index: {name: index, in: query, description: block until something changes after this index; 0 does not block, schema: {type: integer, minimum: 0, default: 0}}
+    blockingWait: {name: wait, in: query, description: maximum time to block if index is given; at most 10m, schema: {type: string, default: 5m}}
+    consistent: {name: consistent, in: query, allowEmptyValue: true, description: "request a linearizable read, which includes every change that any agent has acknowledged", schema: {type: string, enum: ['', 'true', '1', 'false', '0']}}
+    minIndex: {name: X-Framedb-Min-Index, in: header, description: "minimum index of the response, such as that of your last write through another agent", schema: {type: integer, minimum: 0}}
   headers:
-    Staleness: {description: 'how long ago the agent heard of the leader, in milliseconds; 0 on the leader', schema: {type: integer, minimum: 0}}
-    Index: {description: "the index of the state that the answer is of; give it back as ?index=", schema: {type: integer, minimum: 0}}
+    Staleness: {description: milliseconds since the last contact with the leader; 0 on the leader, schema: {type: integer, minimum: 0}}
+    Index: {description: "index of the state in this response; pass it as ?index= to wait for changes", schema: {type: integer, minimum: 0}}
   requestBodies:
     SeedClusterName:
       required: true
@@ -1813,7 +1824,7 @@ components:
             required: [success, result]
             properties: {success: {const: true}, result: {$ref: '#/components/schemas/SeedClusterInfo'}}
     SeedPressure:
-      description: how many sources' writers were told
+      description: the number of sources whose writers were notified
       content:
         application/json:
           schema:
@@ -1845,7 +1856,7 @@ components:
                   nodeTags: {type: array, items: {$ref: '#/components/schemas/NodeTag'}}
                   framedbNodes: {type: array, items: {$ref: '#/components/schemas/SeedNodeEntry'}}
     SeedStorage:
-      description: the persistent FrameDB
+      description: the persistent instance
       content:
         application/json:
           schema:
@@ -1853,7 +1864,7 @@ components:
             required: [success, result]
             properties: {success: {const: true}, result: {$ref: '#/components/schemas/SeedStorage'}, port: {$ref: '#/components/schemas/Port'}}
     SeedMemory:
-      description: the FrameDB in memory
+      description: the in-memory instance
       content:
         application/json:
           schema:
@@ -1908,7 +1919,7 @@ components:
         source_id: {$ref: '#/components/schemas/SourceID'}
         group: {type: string}
         sources: {type: integer, description: how many sources it is about; source_id is the worst of them}
-        age_ms: {type: integer, description: for how long it has been so}
+        age_ms: {type: integer, description: how long the problem has lasted}
     Activity:
       type: object
       required: [clusters, storage, rates]
@@ -1931,7 +1942,7 @@ components:
               cluster: {$ref: '#/components/schemas/ClusterName'}
               used_bytes: {type: integer, description: memory of the master}
               limit_bytes: {type: integer, description: its maxmemory; 0 is none}
-              unreachable: {type: string, description: 'why it could not be asked; the numbers are the last known then'}
+              unreachable: {type: string, description: why the query failed; the numbers are then the last known ones}
         rates:
           type: array
           description: the oldest first
@@ -1940,9 +1951,9 @@ components:
             required: [until, duration_ms, frames, bytes, acknowledged]
             properties:
               until: {type: string, format: date-time}
-              duration_ms: {type: integer, description: how long before `until` the time begins that the rates are of}
-              frames: {type: number, description: written each second}
-              bytes: {type: number, description: written each second}
+              duration_ms: {type: integer, description: length of the interval that ends at `until`}
+              frames: {type: number, description: frames written per second}
+              bytes: {type: number, description: frames written per second}
               acknowledged: {type: number, description: 'frames each second, once for each consumer group'}
     NewestFrame:
       type: object
@@ -1952,11 +1963,11 @@ components:
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         cluster: {$ref: '#/components/schemas/ClusterName'}
         frame: {type: string, description: '<source>?<updates>?<restarts>__<n>; absent when there is none in memory'}
-        at: {type: string, format: date-time, description: when it was taken; absent when nobody knows}
+        at: {type: string, format: date-time, description: capture time; absent if unknown}
         age_ms: {type: integer, description: how long ago that was}
         sizes: {type: object, description: bytes of each size, additionalProperties: {type: integer}}
         format: {type: string}
-        unreachable: {type: string, description: 'why the cluster could not be asked; the rest is the last known then'}
+        unreachable: {type: string, description: why the query failed; the other fields are then the last known ones}
     RecentFrames:
       type: object
       required: [frames, total]
@@ -1980,7 +1991,7 @@ components:
         node: {$ref: '#/components/schemas/NodeName'}
         version: {type: string}
         tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
-        name: {type: string, description: of the token}
+        name: {type: string, description: the token's name}
         role: {type: string, enum: [reader, writer, admin]}
     GroupList:
       type: object
@@ -2005,21 +2016,21 @@ components:
             type: object
             required: [at_ms, kind, cluster]
             properties:
-              at_ms: {type: integer, description: since 1970}
+              at_ms: {type: integer, description: Unix time in milliseconds}
               kind: {enum: [group_ended, frame_failed, consumer_left, announcements_interrupted]}
               cluster: {$ref: '#/components/schemas/ClusterName'}
               group: {type: string}
               frame: {type: string, description: the key of the frame that failed}
-              node: {type: string, description: of the consumer that left}
+              node: {type: string, description: node of the consumer that left}
               client: {type: string, description: the consumer that left}
               frames: {type: integer, description: how many the consumer held or the agent announced late}
               for_ms: {type: integer, description: how long announcements were interrupted}
-        unreachable: {type: object, description: clusters that could not be asked, additionalProperties: {type: string}}
+        unreachable: {type: object, description: clusters that could not be queried, additionalProperties: {type: string}}
     Group:
       type: object
       required: [group, cluster, node_tag, keep_last, consumers, sources]
       properties:
-        group: {type: string, description: "the name; that of one consumer's own group begins with ~"}
+        group: {type: string, description: the group's name; a consumer's private group starts with ~}
         cluster: {$ref: '#/components/schemas/ClusterName'}
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         keep_last: {type: integer, description: how many frames of a source may wait}
@@ -2032,7 +2043,7 @@ components:
             required: [id, node]
             properties:
               id: {type: string}
-              node: {type: string, description: of its agent}
+              node: {type: string, description: node of the consumer's agent}
               client: {type: string}
               pinned_bytes: {type: integer, description: the shared memory that its views occupy if that is at least half of its quota}
         sources: {type: array, items: {$ref: '#/components/schemas/GroupSource'}}
@@ -2041,15 +2052,15 @@ components:
       required: [source, waiting, lag_ms, pending, acknowledged, dropped, failed, lost, redelivered, without_size]
       properties:
         source: {$ref: '#/components/schemas/SourceID'}
-        consumer: {type: string, description: the ID of the one that gets the frames}
+        consumer: {type: string, description: ID of the consumer that receives the frames}
         waiting: {type: integer}
         lag_ms: {type: integer, description: the age of the oldest frame that waits}
         pending: {type: integer, description: given to a consumer and not acknowledged}
         pending_ms: {type: integer, description: the time since the oldest pending frame was delivered}
         newest_ms: {type: integer, description: the age of the source's newest frame}
         acknowledged: {type: integer}
-        dropped: {type: integer, description: because more than keep_last waited}
-        failed: {type: integer, description: set aside after three deliveries}
+        dropped: {type: integer, description: frames dropped because more than keep_last were waiting}
+        failed: {type: integer, description: frames dead-lettered after three deliveries}
         lost: {type: integer, description: gone from Redis before they were read}
         redelivered: {type: integer}
         without_size: {type: integer, description: without the size that the consumer asked for}
@@ -2065,19 +2076,19 @@ components:
     IngestResult:
       type: object
       properties:
-        frame: {type: string, description: 'its key; of a duplicate, the one that the first try was stored under'}
-        level: {type: string, description: 'what was reached: what was asked for, or durable when the frame waits on disk'}
-        duplicate: {type: boolean, description: an earlier try had stored it}
+        frame: {type: string, description: "the frame's key; for a duplicate, the key from the first attempt"}
+        level: {type: string, description: "the level reached: the requested one, or durable if the frame is spooled"}
+        duplicate: {type: boolean, description: an earlier attempt already stored the frame}
         error: {$ref: '#/components/schemas/FrameError'}
-        retry_after_ms: {type: integer, minimum: 1, description: 'the time after which to try the frame again, where there is advice'}
+        retry_after_ms: {type: integer, minimum: 1, description: "suggested delay before retrying the frame, if any"}
         end:
           type: object
-          description: alone in the last line of a stream
+          description: the only field of a stream's last line
           required: [frames, failed]
           properties:
             frames: {type: integer}
             failed: {type: integer}
-            omitted: {type: integer, description: 'the last frames, whose lines are left out: too many were not read while the stream came'}
+            omitted: {type: integer, description: "number of final frames without a result line, because too many lines were unread during the stream"}
             error: {$ref: '#/components/schemas/FrameError'}
     FrameError:
       type: object
@@ -2103,13 +2114,13 @@ components:
             properties:
               source_id: {$ref: '#/components/schemas/SourceID'}
               target: {type: string, description: 'tag:<node tag> or framedb:<ID>'}
-              frames: {type: integer, description: written since the lane was made; it begins anew when there was nothing to do for a while}
+              frames: {type: integer, description: frames written since the queue was created; resets after an idle period}
               bytes: {type: integer}
               memory_frames: {type: integer}
               spool_frames: {type: integer}
               spool_bytes: {type: integer}
               lag_ms: {type: integer}
-              trouble: {type: string, description: why its frames do not get on}
+              trouble: {type: string, description: why the frames cannot be written}
         inputs:
           type: array
           description: the queues and directories that this agent fetches frames from by itself
@@ -2120,12 +2131,12 @@ components:
               source_id: {$ref: '#/components/schemas/SourceID'}
               queue: {type: object, additionalProperties: true, description: as in IngestionSpec}
               directory: {type: object, additionalProperties: true, description: as in IngestionSpec}
-              refused: {type: integer, description: elements or files that were put aside since the agent began to fetch}
-              refusal: {type: string, description: why the last of them was}
+              refused: {type: integer, description: elements or files dead-lettered since the input started}
+              refusal: {type: string, description: the reason for the latest dead letter}
               trouble: {type: string, description: why nothing can be fetched now}
               skipped:
                 type: array
-                description: files of the directory that are left alone, by reason
+                description: skipped files of the directory, by reason
                 items:
                   type: object
                   required: [reason, files, first]
@@ -2158,8 +2169,8 @@ components:
       required: [objects]
       properties:
         objects: {type: array, items: {$ref: '#/components/schemas/ObjectInfo'}}
-        next: {type: string, description: 'give it back as ?cursor= to go on; absent at the end'}
-        folders: {type: array, description: 'with ?delimiter=: what keys begin with, up to the delimiter', items: {type: string}}
+        next: {type: string, description: "pass it as ?cursor= for the next page; absent on the last page"}
+        folders: {type: array, description: "with ?delimiter=, the key prefixes up to the delimiter", items: {type: string}}
     Error:
       type: object
       required: [code, message]
@@ -2173,7 +2184,7 @@ components:
         message: {type: string, minLength: 1}
         error: {type: string, description: 'the message, for callers of /framedb'}
         field: {type: string, description: 'the field at fault, as the caller spelled it'}
-        retry_after_ms: {type: integer, minimum: 1, description: 'Retry-After in milliseconds, where there is advice'}
+        retry_after_ms: {type: integer, minimum: 1, description: "Retry-After in milliseconds, if any"}
 
     SeedClusterInfo:
       type: object
@@ -2239,7 +2250,7 @@ components:
           <<: &settings
             enable_metrics: {type: boolean}
             backup: {type: boolean, description: append-only file}
-            max_memory: {type: integer, minimum: 0, description: 'bytes of one member; 0 is no bound, else at least 1048576'}
+            max_memory: {type: integer, minimum: 0, description: "memory limit of each member in bytes, at least 1048576; 0 sets no explicit limit"}
             max_memory_default: {type: boolean, description: 'max_memory was chosen by FrameDB, as none was given'}
             max_memory_policy: {enum: ['', noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random, volatile-ttl]}
             down_after_ms: {type: integer, description: '100 to 3600000, 0 is the default, 60000'}
@@ -2247,7 +2258,7 @@ components:
             parallel_syncs: {type: integer, description: '1 to 100, 0 is the default, 1'}
             kubernetes: {$ref: '#/components/schemas/KubernetesSpec'}
           settings: {type: object, additionalProperties: {type: string, maxLength: 64}, description: 'parameters of redis.conf that all members have, such as {"hz": "20"}; a refusal lists those that may be set'}
-          metadata: &clusterMetadata {type: object, additionalProperties: true, description: kept beside the cluster and given back; at most 4 KiB}
+          metadata: &clusterMetadata {type: object, additionalProperties: true, description: user data that is stored and returned with the cluster; at most 4 KiB}
     UpdateCluster:
       type: object
       additionalProperties: false
@@ -2256,7 +2267,7 @@ components:
         quorum: {$ref: '#/components/schemas/Quorum'}
         <<: *settings
         metadata: *clusterMetadata
-        settings: {type: object, additionalProperties: {type: [string, 'null'], maxLength: 64}, description: 'those that are named are set; null takes one away, and members keep what they have until they are started anew'}
+        settings: {type: object, additionalProperties: {type: [string, 'null'], maxLength: 64}, description: "sets the named parameters; null removes one, but members keep its value until they restart"}
     Cluster:
       type: object
       required: [name, node_tag, replicas, quorum, enable_metrics, backup, max_memory_policy, down_after_ms, failover_timeout_ms, parallel_syncs, generation, status, create_index, modify_index]
@@ -2365,7 +2376,7 @@ components:
             required: [frame, count, sizes]
             properties:
               frame: {type: string}
-              count: {type: integer, description: what is left; -1 when there is no count key}
+              count: {type: integer, description: remaining reference count; -1 if there is no count key}
               sizes: {type: object, additionalProperties: {type: integer}, description: bytes of each size}
         next: {type: string}
     PutFrame:
@@ -2417,10 +2428,10 @@ components:
       type: object
       required: [keys, suspects, found, unlinked]
       properties:
-        keys: {type: integer, description: that were looked at}
-        suspects: {type: object, description: 'left over, but not for long enough; by kind: data, count, spent', additionalProperties: {type: integer}}
-        found: {type: object, description: left over for the grace time, additionalProperties: {type: integer}}
-        unlinked: {type: integer, description: keys}
+        keys: {type: integer, description: number of keys scanned}
+        suspects: {type: object, description: "orphaned keys still in the grace period, by kind: data, count, spent", additionalProperties: {type: integer}}
+        found: {type: object, description: keys orphaned for the whole grace period, additionalProperties: {type: integer}}
+        unlinked: {type: integer, description: number of keys unlinked}
         more: {type: boolean}
     Decremented:
       type: object
@@ -2437,7 +2448,7 @@ components:
         tags: {type: [array, 'null'], items: {$ref: '#/components/schemas/NodeTag'}}
         label: {$ref: '#/components/schemas/NodeTag'}
         data_id: {type: string, description: "Names the agent's data directory."}
-        memory: {type: integer, description: "what the node's FrameDBs can use, in bytes; absent while some agent does not register it"}
+        memory: {type: integer, description: bytes available to the node's instances; absent until all agents support this field}
         draining: {type: boolean, description: The node takes no further work.}
         version: {type: string}
         driver: {type: string}
@@ -2451,7 +2462,7 @@ components:
         leader: {type: string, description: empty while there is none}
         term: {type: integer}
         index: {type: integer, description: the last index that this agent has applied}
-        last_contact_ms: {type: integer, description: how long ago this agent heard of the leader}
+        last_contact_ms: {type: integer, description: milliseconds since the last contact with the leader}
         servers:
           type: array
           items:
@@ -2464,12 +2475,12 @@ components:
               leader: {type: boolean}
               alive: {type: boolean}
     StorageSize: {type: string, description: "size of each TiKV's volume, as Kubernetes writes it", examples: [10Gi]}
-    StoragePassword: {type: string, maxLength: 128, description: "of the database; without it, or empty, the deployment's. It is never given back"}
-    Engine: {enum: [tidb, mariadb, mysql], description: what really holds the data; absent until it was asked}
+    StoragePassword: {type: string, maxLength: 128, description: the database password; the deployment's password if absent or empty. It is never returned}
+    Engine: {enum: [tidb, mariadb, mysql], description: the database engine; absent until the server was queried}
     StorageReplicas:
       type: object
       additionalProperties: false
-      description: how many servers there are of each kind; 0 and absent is 1, or as many as there are
+      description: number of servers of each kind; 0 or absent means 1 on creation and no change in an update
       properties: &storageReplicas
         pd: {type: integer, minimum: 0, maximum: 100}
         tikv: {type: integer, minimum: 0, maximum: 100}
@@ -2477,7 +2488,9 @@ components:
     StorageParameters:
       type: object
       additionalProperties: false
-      description: "objects in the form of each server's configuration file; what is not TiDB takes the system variables in tidb. At most 64 KiB"
+      description: >-
+        objects in the form of each server's configuration file; other engines than TiDB read their system variables from
+        tidb. At most 64 KiB
       properties: &storageParameters
         pd: {type: object, additionalProperties: true}
         tikv: {type: object, additionalProperties: true}
@@ -2496,7 +2509,7 @@ components:
       type: object
       required: [schedule, target]
       additionalProperties: false
-      description: when it is backed up; in a change an empty schedule and target end backups
+      description: scheduled backups; in an update, an empty schedule and target disable them
       properties:
         schedule: {type: string, description: 'a cron line of five fields in UTC, or @every 6h, @daily and the like'}
         target: {type: string, description: "a backup target of the agents' configuration"}
@@ -2513,13 +2526,13 @@ components:
           replicas: {$ref: '#/components/schemas/StorageReplicas'}
           parameters: {$ref: '#/components/schemas/StorageParameters'}
           external: {$ref: '#/components/schemas/ExternalStorage'}
-          exclusive: {type: boolean, description: 'no other program writes into data_table: a row that is not what was stored is damage'}
+          exclusive: {type: boolean, description: "no other program writes to data_table, so a row that differs from the stored object counts as corrupt"}
           backup: {$ref: '#/components/schemas/BackupPlan'}
         password: {$ref: '#/components/schemas/StoragePassword'}
     UpdateStorage:
       type: object
       additionalProperties: false
-      description: 'what is absent stays as it is; parameters of a kind of server replace those it had, and {} takes them away'
+      description: absent fields are unchanged; parameters replace all previous ones of that kind of server, and {} removes them
       properties: {<<: *storageSpec, password: {$ref: '#/components/schemas/StoragePassword'}}
     PersistentInstance:
       type: object
@@ -2555,7 +2568,7 @@ components:
       required: [framedb_id, node_id, node_tag, node_selector, storage_size, replication, db_params, url, status, engine, version]
       properties:
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        node_id: {type: string, description: 'where it is, if on one node'}
+        node_id: {type: string, description: "the instance's node, if it runs on only one"}
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         node_selector: &seedSelector {type: object, required: [framedb], properties: {framedb: {$ref: '#/components/schemas/NodeTag'}}}
         storage_size: {$ref: '#/components/schemas/StorageSize'}
@@ -2564,7 +2577,7 @@ components:
         url: {type: string, description: 'mysql://host:port; on Kubernetes mysql://<framedb_id>.framedb-storage.svc.cluster.local:4000'}
         status: {$ref: '#/components/schemas/Phase'}
         reason: {type: string}
-        engine: {enum: ['', tidb, mariadb, mysql], description: what really holds the data; empty until it was asked}
+        engine: {enum: ['', tidb, mariadb, mysql], description: the database engine; empty until the server was queried}
         version: {type: string}
     SeedMemory:
       type: object
@@ -2586,50 +2599,51 @@ components:
           url: {type: string, description: 'redis://host:port/0'}
           socket: {type: string, description: 'unix socket, when it runs on the node of the agent that answers'}
         metadata: {type: object, additionalProperties: true}
-        redis_config: {type: object, additionalProperties: true, description: what is set}
+        redis_config: {type: object, additionalProperties: true, description: the configured Redis parameters}
         instances:
           type: array
           items: {type: object, required: [framedb_id, node_id, role, health, host, port, sentinel_port, url], properties: {framedb_id: {$ref: '#/components/schemas/FrameDBID'}, <<: *seedMember}}
     IngestionSpec:
       type: object
       additionalProperties: false
-      description: how frames of a source are taken in; what is absent or 0 is right for most sources
+      description: a source's ingestion settings; absent or 0 selects a default that suits most sources
       properties: &ingestionSpec
         target: {$ref: '#/components/schemas/FrameDBID'}
-        sizes: {type: array, maxItems: 64, items: {type: string}, description: those that are kept; none keeps those of each mapping's metadata}
-        ref_count: {type: integer, minimum: 0, maximum: 2147483648, description: "what a count begins with; 0 is that of the mapping's metadata"}
+        sizes: {type: array, maxItems: 64, items: {type: string}, description: "sizes to store; default: those in each mapping's metadata"}
+        ref_count: {type: integer, minimum: 0, maximum: 2147483648, description: initial reference count; 0 uses the mapping's metadata}
         ack: {type: string, description: 'received, master (the default), replicated:n or durable'}
         batch_frames: {type: integer, minimum: 0, maximum: 1000}
         batch_bytes: {type: integer, minimum: 0, maximum: 67108864}
         linger_ms: {type: integer, minimum: 0, maximum: 10000, description: how long a batch waits at most}
-        ttl_ms: {type: integer, minimum: 0, description: how long a frame lives that nobody counts down; 0 for ever}
+        ttl_ms: {type: integer, minimum: 0, description: time after which an unacknowledged frame expires; 0 means never}
         retention:
           type: object
           additionalProperties: false
-          description: bounds what there is of the source in memory; the oldest frames go first. In a persistent FrameDB ttl_ms ends them
+          description: limits the source's frames in memory by deleting the oldest. In a persistent instance they expire by ttl_ms
           properties: {age_ms: {type: integer, minimum: 0}, bytes: {type: integer, minimum: 0}, frames: {type: integer, minimum: 0}}
         queue:
           type: object
           required: [kind, cluster, key]
           additionalProperties: false
           description: >-
-            a Redis queue that agents take frames from: a list (LPUSH), or a stream (XADD, field `frame`). Each element is one image
-            (JPEG, PNG, PNM, BMP), or one frame as in `application/x-framedb-frames`. What is neither goes to the list `<key>:bad`
+            a Redis queue that agents read frames from: a list (LPUSH) or a stream (XADD, field `frame`). Each element is
+            one image (JPEG, PNG, PNM, BMP) or one frame in `application/x-framedb-frames` format. Other elements go to the
+            dead-letter list `<key>:bad`
           properties: {kind: {enum: [list, stream]}, cluster: {$ref: '#/components/schemas/ClusterName'}, key: {type: string, minLength: 1, maxLength: 512}, group: {type: string, maxLength: 512}}
         directory:
           type: object
           required: [node, path]
           additionalProperties: false
           description: >-
-            a directory that the agent of a node takes frames from; none in which it keeps its own files. A file is taken when its writer
-            has closed it, and DELETED when its frames are stored, unless `done` says where it goes. One that is not taken, or not all
-            of it, goes to `bad` in the directory. Hidden files, and those with a name of partial uploads, are left alone
+            a directory that one node's agent watches for frames; it must not hold the agent's own files. A file is read
+            when its writer closes it, and DELETED once its frames are stored, unless `done` is set. A file that is rejected
+            in whole or in part moves to the subdirectory `bad`. Hidden files and names of partial uploads are skipped
           properties:
             node: {$ref: '#/components/schemas/NodeName'}
             path: {type: string}
-            pattern: {type: string, description: 'which files, as a shell chooses, but in upper and lower case; default *'}
+            pattern: {type: string, description: case-insensitive shell pattern for file names; default *}
             done: {type: string, description: 'where files are moved to when their frames are stored; absent DELETES them'}
-            subfolders: {type: boolean, description: 'take files in directories below it, too; refused while an agent of a version is registered that does not know it'}
+            subfolders: {type: boolean, description: also watch subdirectories; rejected until all registered agents support it}
     Ingestion:
       type: object
       required: [source_id, create_index, modify_index]
@@ -2640,7 +2654,7 @@ components:
         modify_index: {type: integer}
     Status:
       type: object
-      description: clusters, storage and degraded are left out with ?brief alone
+      description: clusters, storage and degraded are omitted only with ?brief
       required: [node, version, driver, socket, socket_dir, leader, index, started_at, deployment, members, sources, mappings]
       properties:
         node: {$ref: '#/components/schemas/NodeName'}
@@ -2652,7 +2666,7 @@ components:
         index: {type: integer}
         started_at: {type: string, format: date-time}
         shared_tags: {type: array, items: {$ref: '#/components/schemas/NodeTag'}, description: 'node tags on which several clusters are in use; they have no socket of their own'}
-        deployment: {type: string, description: 'names FrameDB as a whole, from when its agents first came together; sent as X-Framedb-Deployment, an agent of another one refuses the request (421)'}
+        deployment: {type: string, description: "the deployment's ID, assigned at bootstrap. If it is sent as X-Framedb-Deployment, agents of other deployments reject the request (421)"}
         members:
           type: array
           items:
@@ -2668,7 +2682,7 @@ components:
               leader: {type: boolean}
               version: {type: string}
               draining: {type: boolean, description: The node takes no further work.}
-              owned: {type: integer, description: How many FrameDBs its agent works on.}
+              owned: {type: integer, description: the number of clusters and persistent instances that the agent owns}
         clusters: {type: array, items: {$ref: '#/components/schemas/Cluster'}}
         storage: {type: array, items: {$ref: '#/components/schemas/PersistentInstance'}}
         sources: {type: integer}
@@ -2689,9 +2703,9 @@ components:
       required: [password]
       properties:
         password: {type: string}
-        user: {type: string, description: of a persistent FrameDB}
-        database: {type: string, description: of a persistent FrameDB}
-    BackupName: {type: string, description: 'default: one made of the time', pattern: '^[a-z0-9]([-a-z0-9_.]{0,98}[a-z0-9])?$'}
+        user: {type: string, description: the database user of a persistent instance}
+        database: {type: string, description: the database user of a persistent instance}
+    BackupName: {type: string, description: "default: derived from the current time", pattern: '^[a-z0-9]([-a-z0-9_.]{0,98}[a-z0-9])?$'}
     BackupTarget:
       type: object
       required: [name, endpoint, bucket]
@@ -2708,7 +2722,7 @@ components:
       properties: &backupFields
         name: {$ref: '#/components/schemas/BackupName'}
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        instant: {type: string, format: date-time, description: that of the schedule it was made for}
+        instant: {type: string, format: date-time, description: the scheduled time of the backup}
         prefixes: {type: array, items: {type: string}}
         keys: {type: array, items: {type: string}}
         created: {type: string, format: date-time}
@@ -2720,7 +2734,7 @@ components:
         damaged: {type: string, description: why it cannot be read}
     BackupLine:
       type: object
-      description: one line; result is of the kind that was asked for
+      description: one response line; the form of result depends on the operation
       properties:
         progress:
           type: object
@@ -2729,20 +2743,20 @@ components:
             name: {$ref: '#/components/schemas/BackupName'}
             objects: {type: integer}
             bytes: {type: integer}
-            total_objects: {type: integer, description: 'a guess where objects come and go, as total_bytes is'}
+            total_objects: {type: integer, description: "an estimate if objects change meanwhile, like total_bytes"}
             total_bytes: {type: integer}
             moved: {type: integer, description: bytes that went to or came from S3}
         result:
           type: object
           properties:
             <<: *backupFields
-            sent: {type: integer, description: bytes that went to S3; the others were there}
+            sent: {type: integer, description: bytes uploaded to S3; the rest was already stored}
             gone: {type: integer, description: objects that were deleted meanwhile}
-            same: {type: integer, description: objects that were there already as they are in the backup}
-            kept: {type: integer, description: 'objects that were there, differ, and stayed'}
+            same: {type: integer, description: existing objects that already match the backup}
+            kept: {type: integer, description: existing objects that differ and were kept}
             first_kept: {type: array, items: {type: string}}
-            expired: {type: integer, description: objects that were left out because their time is over}
+            expired: {type: integer, description: objects skipped because they have expired}
             damaged: {type: [integer, string], description: 'of a verification: how many objects cannot be restored'}
             first_damaged: *leftOut
-        failure: {type: object, additionalProperties: true, description: as every failure}
+        failure: {type: object, additionalProperties: true, description: the standard failure object}
     HealthReport: {type: object, required: [status], properties: {status: {enum: [ok, ready]}}}

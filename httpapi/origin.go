@@ -67,7 +67,7 @@ func (s *Server) checkDeployment(r *http.Request) error {
 		return nil
 	}
 	if ours := s.cfg.Store.Deployment(); ours != "" && ours != meant {
-		return wire.Errorf(wire.CodeWrongDeployment, "this is an agent of FrameDB %s, the request is for %s: look for another agent", ours, meant)
+		return wire.Errorf(wire.CodeWrongDeployment, "this agent belongs to deployment %s, but the request is for %s: use another agent", ours, meant)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func parseWait(q url.Values, absent time.Duration) (time.Duration, error) {
 		d, err = time.Duration(seconds)*time.Second, nil
 	}
 	if err != nil || d < 0 || d > maxWait {
-		return 0, wire.InField("wait", wire.Errorf(wire.CodeInvalidArgument, "%q is no time to wait: give 0s to %v", clip(s), maxWait))
+		return 0, wire.InField("wait", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid wait time: give 0s to %v", clip(s), maxWait))
 	}
 	return d, nil
 }
@@ -110,7 +110,7 @@ func parseFlag(q url.Values, name string) (bool, error) {
 	case "false", "0":
 		return false, nil
 	default:
-		return false, wire.InField(name, wire.Errorf(wire.CodeInvalidArgument, "%q is no answer: give true or false", clip(s)))
+		return false, wire.InField(name, wire.Errorf(wire.CodeInvalidArgument, "%q is not a boolean: give true or false", clip(s)))
 	}
 }
 

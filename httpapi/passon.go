@@ -72,7 +72,7 @@ func (s *Server) synchronize(c *gin.Context, adopt bool) ([]wire.ClusterName, er
 func (s *Server) passOn(caller *http.Request, to wire.NodeName, path string, body, answer any) error {
 	node, known := s.cfg.Store.View().Node(to)
 	if !known {
-		return wire.Errorf(wire.CodeUnavailable, "node %q, which has to be asked, is not registered", to)
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is not registered", to)
 	}
 	ctx, cancel := context.WithTimeout(caller.Context(), passOnTimeout)
 	defer cancel()
@@ -91,7 +91,7 @@ func (s *Server) passOn(caller *http.Request, to wire.NodeName, path string, bod
 	req.Header[authorization] = s.cfg.Tokens.passOn(caller)
 	res, err := s.others.Do(req)
 	if err != nil {
-		return wire.Errorf(wire.CodeUnavailable, "node %q, which has to be asked, does not answer: %v", to, err)
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q does not answer: %v", to, err)
 	}
 	defer res.Body.Close()
 	if res.StatusCode < http.StatusMultipleChoices {
@@ -103,9 +103,9 @@ func (s *Server) passOn(caller *http.Request, to wire.NodeName, path string, bod
 	}
 	switch failure.Code { // not the caller's mistake
 	case wire.CodeWrongDeployment:
-		return wire.Errorf(wire.CodeUnavailable, "node %q, which has to be asked, is not at %s any more: %s", to, node.Address, failure.Message)
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
 	case wire.CodeUnauthorized, wire.CodeForbidden:
-		return wire.Errorf(wire.CodeUnavailable, "node %q, which has to be asked, has other API tokens: give all agents the same ones (%s)", to, failure.Message)
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q has other API tokens: give all agents the same ones (%s)", to, failure.Message)
 	}
 	return &failure.Error
 }

@@ -60,7 +60,7 @@ func (p pictures) make(ctx context.Context, data []byte, width int) (picture []b
 	case p.turn <- struct{}{}:
 		defer func() { <-p.turn }()
 	case <-ctx.Done():
-		return nil, "", later(wire.CodeOverloaded, "other pictures are being made: try again")
+		return nil, "", later(wire.CodeOverloaded, "too many pictures are being scaled; retry later")
 	}
 	whole, _, err := image.Decode(bytes.NewReader(data))
 	if err != nil {

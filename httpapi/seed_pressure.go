@@ -143,7 +143,7 @@ func (s *Server) publishTo(ctx context.Context, v *state.View, name wire.Cluster
 		})
 	}
 	if err != nil {
-		return wire.Errorf(wire.CodeUnavailable, "the writers of cluster %s were not told: %v", name, err)
+		return wire.Errorf(wire.CodeUnavailable, "the writers of cluster %s could not be notified: %v", name, err)
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (s *Server) recovered(c *gin.Context, p any) {
 
 // internalFault returns the error for a server bug. It reveals no details.
 func internalFault() *wire.Error {
-	return wire.Errorf(wire.CodeInternal, "internal fault: the agent's log has more")
+	return wire.Errorf(wire.CodeInternal, "internal error: see the agent's log")
 }
 
 func (s *Server) logAccess(c *gin.Context, path string, took time.Duration) {
@@ -122,7 +122,7 @@ func (s *Server) logAccess(c *gin.Context, path string, took time.Duration) {
 // fail is the one place that answers an error.
 func (s *Server) fail(c *gin.Context, r route, err error) {
 	if c.Writer.Written() {
-		s.cfg.Logger.Debug("answer was cut short", "route", r.path, "err", err)
+		s.cfg.Logger.Debug("response was truncated", "route", r.path, "err", err)
 		return
 	}
 	e := s.toWire(c, r, err)
@@ -145,16 +145,16 @@ func (s *Server) toWire(c *gin.Context, r route, err error) *wire.Error {
 	case errors.As(err, &e):
 		return wire.AsError(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return wire.Errorf(wire.CodeTimeout, "it took too long")
+		return wire.Errorf(wire.CodeTimeout, "the request timed out")
 	case errors.Is(err, context.Canceled):
-		return later(wire.CodeUnavailable, "the caller has gone or the agent is stopping")
+		return later(wire.CodeUnavailable, "the request was canceled, or the agent is stopping")
 	}
 	s.cfg.Logger.Error("request failed", "method", c.Request.Method, "route", r.path, "err", err)
 	return internalFault()
 }
 
 func noRoute(c *gin.Context) (reply, error) {
-	return reply{}, wire.Errorf(wire.CodeNotFound, "there is no %s: /openapi.json lists what there is", clip(c.Request.URL.Path))
+	return reply{}, wire.Errorf(wire.CodeNotFound, "there is no route %s: see /openapi.json", clip(c.Request.URL.Path))
 }
 
 func noMethod(c *gin.Context) (reply, error) {

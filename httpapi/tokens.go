@@ -106,7 +106,7 @@ func (t *Tokens) reload() {
 		now.known = hashed(lines)
 	}
 	if now.failure != "" && now.failure != before.failure {
-		t.log.Error("the file of API tokens cannot be used: those before stay in force", "err", err)
+		t.log.Error("cannot reload api_tokens_file; keeping the previous tokens", "err", err)
 	}
 	if !maps.Equal(now.known, before.known) {
 		t.log.Info("API tokens changed", "tokens", len(now.known))
@@ -157,7 +157,7 @@ func readTokens(file string) ([]line, error) {
 		lines = append(lines, line{caller{words[0], roleNames[words[1]]}, words[2]})
 	}
 	if len(lines) == 0 {
-		return nil, fmt.Errorf("%s: it holds no token: give one on each line, as NAME ROLE TOKEN", file)
+		return nil, fmt.Errorf("%s: the file has no token: give one on each line, as NAME ROLE TOKEN", file)
 	}
 	return lines, nil
 }
@@ -169,15 +169,15 @@ func checkToken(words []string, seen map[string]int) string {
 	case len(words) != 3:
 		return fmt.Sprintf("it has %d words: give NAME ROLE TOKEN", len(words))
 	case roleNames[words[1]] == 0:
-		return "its second word is no role: give reader, writer or admin"
+		return "the second word is not a role: give reader, writer or admin"
 	case len(words[2]) < minToken:
-		return fmt.Sprintf("its token has less than %d bytes: %s", minToken, another)
+		return fmt.Sprintf("the token is shorter than %d bytes: %s", minToken, another)
 	case strings.ContainsFunc(words[2], func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "its token is not visible ASCII: " + another
+		return "the token is not visible ASCII: " + another
 	case seen[words[0]] > 0:
-		return fmt.Sprintf("its name stands in line %d already: give another one", seen[words[0]])
+		return fmt.Sprintf("the name is already used in line %d: give another one", seen[words[0]])
 	case seen[words[2]] > 0:
-		return fmt.Sprintf("its token stands in line %d already: %s", seen[words[2]], another)
+		return fmt.Sprintf("the token is already used in line %d: %s", seen[words[2]], another)
 	}
 	return ""
 }
@@ -195,13 +195,13 @@ func (t *Tokens) callerOf(r *http.Request) (caller, error) {
 		if trusted(r) {
 			return caller{role: admin}, nil
 		}
-		return caller{}, wire.Errorf(wire.CodeUnauthorized, "this agent asks for a token: send the header Authorization: Bearer TOKEN; "+
+		return caller{}, wire.Errorf(wire.CodeUnauthorized, "this agent requires a token: send the header Authorization: Bearer TOKEN; "+
 			"framedb and Go programs take it from the file that FRAMEDB_TOKEN_FILE names")
 	}
 	scheme, token, _ := strings.Cut(given[0], " ")
 	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
 	if !known || !strings.EqualFold(scheme, "Bearer") {
-		return caller{}, wire.Errorf(wire.CodeUnauthorized, "this agent does not know the token, or not any more: ask whoever runs FrameDB for one")
+		return caller{}, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or revoked: ask your FrameDB operator for a valid one")
 	}
 	return who, nil
 }

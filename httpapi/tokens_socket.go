@@ -24,7 +24,7 @@ func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err err
 	}
 	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
 	if !known { // each role may read
-		return false, wire.Errorf(wire.CodeUnauthorized, "this agent asks for a token that it knows: name the file that holds it in FRAMEDB_TOKEN_FILE")
+		return false, wire.Errorf(wire.CodeUnauthorized, "this agent requires a valid token: set FRAMEDB_TOKEN_FILE to the file that holds it")
 	}
 	return who.role >= writer, nil
 }

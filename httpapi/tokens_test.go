@@ -210,7 +210,7 @@ func TestTokensAreReplaced(t *testing.T) {
 	if told := degraded(); strings.Contains(told, file) || asks(next) != 401 {
 		t.Errorf("a token that was taken out is good, or what is mended is not: %s", told)
 	}
-	if strings.Contains(a.log.String(), next) || strings.Count(a.log.String(), "cannot be used") != 2 {
+	if strings.Contains(a.log.String(), next) || strings.Count(a.log.String(), "cannot reload") != 2 {
 		t.Errorf("the log has a token, or not what is wrong: %s", a.log)
 	}
 }
@@ -218,18 +218,18 @@ func TestTokensAreReplaced(t *testing.T) {
 func TestTokenFilesThatAreRefused(t *testing.T) {
 	const secret = "secret-0123456789"
 	for text, want := range map[string]string{
-		"":                            "holds no token",
-		"# a reader " + secret:        "holds no token",
+		"":                            "has no token",
+		"# a reader " + secret:        "has no token",
 		"\na " + secret:               "line 2: it has 2 words: give NAME ROLE TOKEN",
 		"a reader " + secret + " b":   "line 1: it has 4 words",
-		"a " + secret + " reader":     "line 1: its second word is no role: give reader, writer or admin",
-		"a anyone " + secret:          "no role",
+		"a " + secret + " reader":     "line 1: the second word is not a role: give reader, writer or admin",
+		"a anyone " + secret:          "not a role",
 		"a reader secret-890123456":   "",
-		"a reader secret-89012345":    "less than 16 bytes",
+		"a reader secret-89012345":    "shorter than 16 bytes",
 		"a reader " + secret + "é":    "not visible ASCII",
 		"a reader " + secret + "\x7f": "not visible ASCII",
-		"a reader " + secret + "\n#\na admin x" + secret: "line 3: its name stands in line 1 already",
-		"a reader " + secret + "\nb admin " + secret:     "line 2: its token stands in line 1 already",
+		"a reader " + secret + "\n#\na admin x" + secret: "line 3: the name is already used in line 1",
+		"a reader " + secret + "\nb admin " + secret:     "line 2: the token is already used in line 1",
 	} {
 		file := filepath.Join(t.TempDir(), "tokens")
 		rewrite(t, file, text)

@@ -48,7 +48,7 @@ func (s *Server) master(ctx context.Context, members []*wire.Instance) (wire.End
 // unavailable wraps a Sentinel error with the cluster's name. A timeout also counts as
 // unavailability of the backend.
 func unavailable(err error, name wire.ClusterName) error {
-	e := *wire.Errorf(wire.CodeUnavailable, "cluster %q: Sentinel gives no answer: %v", name, err)
+	e := *wire.Errorf(wire.CodeUnavailable, "cluster %q: Sentinel does not answer: %v", name, err)
 	e.RetryAfter = wire.AsError(err).RetryAfter
 	return &e
 }

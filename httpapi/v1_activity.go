@@ -83,7 +83,7 @@ func (s *Server) v1Newest(c *gin.Context) (reply, error) {
 		sources = append(sources, source)
 	}
 	if len(sources) > int(limit) {
-		return reply{}, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "there are %d: give at most %d", len(sources), limit))
+		return reply{}, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "%d sources are too many: give at most %d", len(sources), limit))
 	}
 	if len(sources) == 0 {
 		sources = v.SourcesAfter(q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit))

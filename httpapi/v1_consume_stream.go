@@ -78,7 +78,7 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 	}
 	if len(in.Sources) == 0 {
 		return in, 0, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument,
-			"say which, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s", wire.ConsumeProtocol))
+			"is required: name one, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s", wire.ConsumeProtocol))
 	}
 	return in, count, in.Validate()
 }

@@ -10,7 +10,7 @@ import (
 // v1Credentials is the only route that returns a password.
 func (s *Server) v1Credentials(c *gin.Context) (reply, error) {
 	if !trusted(c.Request) {
-		return reply{}, wire.Errorf(wire.CodeForbidden, "only root and the agent's own user may ask, on the agent's unix socket")
+		return reply{}, wire.Errorf(wire.CodeForbidden, "only root and the agent's own user may read credentials, and only on the agent's unix socket")
 	}
 	c.Header("Cache-Control", "no-store")
 	q, err := queryOf(c)

@@ -115,7 +115,7 @@ func (s *Server) getFrame(c *gin.Context, to destination, key string) error {
 	defer batch.Release()
 	frame := batch.Frames[0]
 	if frame.Missing {
-		return wire.Errorf(wire.CodeNotFound, "there is no %s", clip(key))
+		return wire.Errorf(wire.CodeNotFound, "key %s does not exist", clip(key))
 	}
 	if err := hold.resize(max(size, int64(len(frame.Data)))); err != nil {
 		return err
@@ -130,7 +130,7 @@ func checkKey(source wire.SourceID, key string) error {
 	if !isData {
 		var isCount bool
 		if k, isCount = wire.ParseCountKey(key); !isCount {
-			return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is no frame key: give <source>?<updates>?<restarts>__<n>__<size>, percent-encoded", clip(key)))
+			return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame key: give <source>?<updates>?<restarts>__<n>__<size>, percent-encoded", clip(key)))
 		}
 	}
 	if k.Source() != source {
@@ -166,7 +166,7 @@ func (s *Server) v1PutFrame(c *gin.Context) (reply, error) {
 	opts := frames.PutOptions{Format: q.Get("format"), Meta: c.GetHeader(wire.HeaderFrameMeta)}
 	if at := q.Get("time"); at != "" {
 		if opts.Time, err = time.Parse(time.RFC3339, at); err != nil {
-			return reply{}, wire.InField("time", wire.Errorf(wire.CodeInvalidArgument, "%q is no time: give one as in 2026-01-31T23:59:59.123Z", clip(at)))
+			return reply{}, wire.InField("time", wire.Errorf(wire.CodeInvalidArgument, "%q is not an RFC 3339 time: give one such as 2026-01-31T23:59:59.123Z", clip(at)))
 		}
 	}
 	return s.putFrame(c, to, key, size, count, opts)
@@ -200,7 +200,7 @@ func (s *Server) putFrame(c *gin.Context, to destination, key wire.FrameKey, siz
 func parseFrame(source wire.SourceID, frame, size string) (wire.FrameKey, string, error) {
 	key, isFrame := wire.ParseFrame(frame)
 	if !isFrame {
-		return key, "", wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is no frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(frame)))
+		return key, "", wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(frame)))
 	}
 	if err := frames.CheckSizes(size); err != nil {
 		return key, "", wire.InField("size", err)
@@ -257,7 +257,7 @@ func (s *Server) v1Retain(c *gin.Context, in *wire.RetainFrames) (reply, error) 
 }
 
 func emptyBatch(field string) error {
-	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "there are none: give 1 to %d", wire.MaxDecrements))
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "is empty: give 1 to %d entries", wire.MaxDecrements))
 }
 
 // destinationFor is like destinationOf and also returns the batch's idempotency token.

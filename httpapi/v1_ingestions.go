@@ -16,7 +16,7 @@ func (s *Server) v1GetIngestion(c *gin.Context) (look, error) {
 	return func(v *state.View) (any, error) {
 		row, found := v.Ingestion(source)
 		if !found {
-			return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion of its own: its frames are taken in by the defaults", source)
+			return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion settings and uses the defaults", source)
 		}
 		return row, nil
 	}, err
@@ -34,7 +34,7 @@ func (s *Server) v1PutIngestion(c *gin.Context, in *wire.IngestionSpec) (reply, 
 	}
 	if d := in.Directory; d != nil && d.Subfolders && (s.cfg.Ingest == nil || !s.cfg.Ingest.KeepSubfolders()) {
 		return reply{}, wire.InField("directory.subfolders", wire.Errorf(wire.CodeConflict,
-			"not all agents are known to have a version that includes subfolders: upgrade them, and remove nodes that are gone"))
+			"some agents may not support subfolders: upgrade them, and remove nodes that are gone"))
 	}
 	row, _, err := propose[wire.Ingestion](s, c, state.PutIngestion{Source: source, Spec: *in})
 	return reply{body: row}, err

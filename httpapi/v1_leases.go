@@ -30,9 +30,9 @@ func (s *Server) leaseOf(c *gin.Context, at wire.LeasePlace) (frames.LeaseID, *f
 func (s *Server) clusterAt(at wire.LeasePlace) (wire.ClusterName, error) {
 	switch {
 	case (at.Cluster == "") == (at.Source == ""):
-		return "", wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "give either cluster or source, where the lease is"))
+		return "", wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "give either cluster or source to locate the lease"))
 	case at.Cluster != "" && at.NodeTag != "":
-		return "", wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "it goes with source, not with cluster"))
+		return "", wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "can only be used with source, not with cluster"))
 	case at.Cluster != "":
 		_, err := s.runningCluster("cluster", at.Cluster)
 		return at.Cluster, err

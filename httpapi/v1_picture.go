@@ -115,7 +115,7 @@ func (s *Server) newestNow(ctx context.Context, to destination) (newestFrame, er
 func (s *Server) frameNamed(ctx context.Context, to destination, name string) (newestFrame, error) {
 	frame, ok := wire.ParseFrame(name)
 	if !ok {
-		return newestFrame{}, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is no frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(name)))
+		return newestFrame{}, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(name)))
 	}
 	if frame.Source() != to.source {
 		return newestFrame{}, wire.InField("frame", notOf(frame, to.source))
@@ -193,7 +193,7 @@ func (s *Server) readValue(ctx context.Context, to destination, key string) (dat
 	done = func() { batch.Release(); hold.release() }
 	if batch.Frames[0].Missing {
 		done()
-		return nil, nil, wire.Errorf(wire.CodeNotFound, "there is no %s", clip(key))
+		return nil, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", clip(key))
 	}
 	return batch.Frames[0].Data, done, nil
 }

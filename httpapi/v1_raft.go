@@ -43,7 +43,7 @@ func (s *Server) v1RemoveNode(c *gin.Context) (reply, error) {
 		return reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
 	if s.alive(name) {
-		return reply{}, wire.Errorf(wire.CodeConflict, "node %q is alive: end its agent first", name)
+		return reply{}, wire.Errorf(wire.CodeConflict, "node %q is alive: stop its agent first", name)
 	}
 	if !found {
 		return reply{body: wire.Node{Name: name, Tags: []wire.NodeTag{}}}, s.cfg.Raft.Forget(c.Request.Context(), name)

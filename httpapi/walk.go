@@ -36,7 +36,7 @@ func (w *walker) object(s *shape, into reflect.Value, path string) (map[string]b
 		case w.strict && !known:
 			return wire.InField(full, wire.Errorf(wire.CodeUnknownField, "is unknown (byte %d)", at))
 		case w.strict && seen[name]:
-			return wire.InField(full, wire.Errorf(wire.CodeInvalidArgument, "stands twice (byte %d)", at))
+			return wire.InField(full, wire.Errorf(wire.CodeInvalidArgument, "appears twice (byte %d)", at))
 		case !known:
 			return w.skip()
 		}

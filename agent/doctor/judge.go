@@ -54,7 +54,7 @@ func (r *report) tls(f *facts) {
 	case t.err != nil:
 		r.wrong(CheckTLS, "replace the files; an agent reads them again within seconds", "%s", t.err)
 	case r.clean(CheckTLS):
-		r.ok(CheckTLS, "the agent's certificate is good for %d days", int(t.left.Hours()/24))
+		r.ok(CheckTLS, "the agent's certificate is valid for %d days", int(t.left.Hours()/24))
 	}
 }
 
@@ -85,7 +85,7 @@ const inPod = "kubectl -n framedb exec ds/framedb-agent -- framedb doctor"
 
 func (r *report) noAgent(f *facts) {
 	if errors.Is(f.unreached, wire.ErrUnauthorized) {
-		r.unseen(CheckAgent, "give one, or run this as root on a node with an agent", "%s", f.unreached)
+		r.unseen(CheckAgent, "set FRAMEDB_TOKEN_FILE, or run this as root on a node with an agent", "%s", f.unreached)
 		return
 	}
 	if f.running || wire.AsError(f.unreached).RetryAfter > 0 {
@@ -94,7 +94,7 @@ func (r *report) noAgent(f *facts) {
 	}
 	remedy := "check that the agent is started, and that --addr names it"
 	if f.kube != nil {
-		remedy = "look at its pod and its log (kubectl -n framedb logs -l app=framedb-agent), or say where one is by --addr"
+		remedy = "look at its pod and its log (kubectl -n framedb logs -l app=framedb-agent), or give an agent's address with --addr"
 	}
 	r.wrong(CheckAgent, remedy, "%s", f.unreached)
 	if f.programs != nil {
@@ -105,7 +105,7 @@ func (r *report) noAgent(f *facts) {
 func (r *report) agents(f *facts) {
 	s := &f.status
 	if m, seen := f.members[s.Node]; seen && m.api == nil && m.ready != "" {
-		r.wrong(CheckAgent, "see check raft; its log tells more", "%s answers, but is not ready: %s", s.Node, m.ready)
+		r.wrong(CheckAgent, "see the raft check and that agent's log", "%s answers, but is not ready: %s", s.Node, m.ready)
 	} else {
 		r.ok(CheckAgent, "%s answers, version %s, driver %s", s.Node, s.Version, s.Driver)
 	}
@@ -160,15 +160,15 @@ func (r *report) clocks(f *facts) {
 		}
 	}
 	if first == "" {
-		r.unseen(CheckClocks, "see check ports", "no agent told its time")
+		r.unseen(CheckClocks, "see the ports check", "no agent reported its time")
 		return
 	}
 	apart := f.members[last].clock.least - f.members[first].clock.most
 	if apart >= maxSkew {
-		r.wrong(CheckClocks, "have both keep time by NTP", "the clock of %s is %s or more ahead of that of %s", last, apart.Round(100*time.Millisecond), first)
+		r.wrong(CheckClocks, "synchronize both clocks with NTP", "the clock of %s is %s or more ahead of that of %s", last, apart.Round(100*time.Millisecond), first)
 		return
 	}
-	r.ok(CheckClocks, "agents agree on the time within some seconds")
+	r.ok(CheckClocks, "the agents' clocks agree within a few seconds")
 }
 
 // kubeLabels compares the labels of nodes with the agents on them.
@@ -195,7 +195,7 @@ func (r *report) kubeLabels(f *facts) {
 		case tag != "" && !known[n.Name]:
 			r.wrong(CheckLabels, "kubectl -n framedb get pods -l app=framedb-agent -o wide, and look at its pod", "node %s has the label framedb=%s, but no agent", n.Name, tag)
 		case alive[n.Name] && registered && f.nodesErr == nil && now != tag:
-			r.wrong(CheckLabels, "wait some seconds; then look at check rbac and at its log", "the agent of node %s goes by the tag %q, its label is %q", n.Name, now, tag)
+			r.wrong(CheckLabels, "wait a few seconds, then see the rbac check and the agent's log", "the agent of node %s uses the tag %q, but the node's label is %q", n.Name, now, tag)
 		}
 	}
 	if labelled == 0 {
@@ -210,13 +210,13 @@ func (r *report) sockets(f *facts) {
 		r.unseen(CheckSockets, "run framedb doctor on that node", "the sockets are on node %s", f.status.Node)
 		return
 	case d.err != nil:
-		r.wrong(CheckSockets, "make it, or set socket_dir", "the socket directory cannot be read: %s", d.err)
+		r.wrong(CheckSockets, "create it, or set socket_dir", "the socket directory cannot be read: %s", d.err)
 		return
 	case f.kube != nil && d.mode&(os.ModePerm|os.ModeSticky) != os.ModePerm|os.ModeSticky:
-		r.wrong(CheckSockets, "chmod 1777 "+d.path, "Redis may not make its sockets in %s: its mode is %s", d.path, d.mode)
+		r.wrong(CheckSockets, "chmod 1777 "+d.path, "Redis cannot create its sockets in %s: its mode is %s", d.path, d.mode)
 	}
 	for _, tag := range slices.Sorted(maps.Keys(d.dead)) {
-		r.wrong(CheckSockets, "wait for the failover; then see check framedbs", "%s/%s.sock leads to nobody: %s", d.path, tag, d.dead[tag])
+		r.wrong(CheckSockets, "wait for the failover; then see the framedbs check", "%s/%s.sock has no listener: %s", d.path, tag, d.dead[tag])
 	}
 	if r.clean(CheckSockets) {
 		r.ok(CheckSockets, "%s is in order, with %s", d.path, findings.Count(d.tags, "tag"))
@@ -226,14 +226,14 @@ func (r *report) sockets(f *facts) {
 func (r *report) rights(f *facts) {
 	k := f.kube
 	if k.err != nil {
-		r.unseen(CheckRights, "run it in an agent's pod: "+inPod, "the API server cannot be asked from here: %s", k.err)
+		r.unseen(CheckRights, "run it in an agent's pod: "+inPod, "the API server is unreachable from here: %s", k.err)
 		return
 	}
 	for _, right := range k.refused {
 		r.wrong(CheckRights, "apply the Role of deploy/kustomize/base (framedb deploy render)", "the agent %s", right)
 	}
 	if r.clean(CheckRights) {
-		r.ok(CheckRights, "the API server grants all of %s", findings.Count(len(kubernetes.Rights()), "kind"))
+		r.ok(CheckRights, "the agent has the required permissions for %s of resource", findings.Count(len(kubernetes.Rights()), "kind"))
 	}
 }
 
@@ -243,13 +243,13 @@ func (r *report) operator(f *facts) {
 	switch {
 	case k.err != nil: // reported by rights
 	case k.operatorErr != nil:
-		r.unseen(CheckOperator, "ask again", "%s", k.operatorErr)
+		r.unseen(CheckOperator, "run framedb doctor again", "%s", k.operatorErr)
 	case k.operatorMissing == "":
-		r.ok(CheckOperator, "TiDB Operator v2 is there")
+		r.ok(CheckOperator, "TiDB Operator v2 is installed")
 	case needs:
 		r.wrong(CheckOperator, "install TiDB Operator v2", "persistent FrameDBs need TiDB Operator: %s", k.operatorMissing)
 	default:
-		r.ok(CheckOperator, "TiDB Operator is not there, and only persistent FrameDBs need it")
+		r.ok(CheckOperator, "TiDB Operator is not installed; only persistent FrameDBs need it")
 	}
 }
 

@@ -114,7 +114,7 @@ func TestJudge(t *testing.T) {
 		{"a label without an agent", func(f *facts) {
 			f.kube.nodes = append(f.kube.nodes, kubernetes.Node{Name: "n4", Labels: map[string]string{"framedb": "fast"}})
 		}, CheckLabels, Wrong, "node n4 has the label framedb=fast, but no agent"},
-		{"a label that is not followed", func(f *facts) { f.kube.nodes[1].Labels["framedb"] = "fast" }, CheckLabels, Wrong, `node n2 goes by the tag "node-1", its label is "fast"`},
+		{"a label that is not followed", func(f *facts) { f.kube.nodes[1].Labels["framedb"] = "fast" }, CheckLabels, Wrong, `node n2 uses the tag "node-1", but the node's label is "fast"`},
 		{"no labels", func(f *facts) {
 			for i := range f.kube.nodes {
 				f.kube.nodes[i].Labels, f.nodes[i].Label = nil, ""
@@ -124,7 +124,7 @@ func TestJudge(t *testing.T) {
 		{"sockets elsewhere", func(f *facts) { f.sockets = nil }, CheckSockets, Unseen, "on node n1"},
 		{"no socket directory", func(f *facts) { f.sockets.err = os.ErrNotExist }, CheckSockets, Wrong, "not exist"},
 		{"sockets closed to Redis", func(f *facts) { f.sockets.mode = os.ModeDir | 0o755 }, CheckSockets, Wrong, "drwxr-xr-x"},
-		{"a socket of nobody", func(f *facts) { f.sockets.dead = map[wire.NodeTag]error{"node-1": refused} }, CheckSockets, Wrong, "/s/node-1.sock leads to nobody"},
+		{"a socket of nobody", func(f *facts) { f.sockets.dead = map[wire.NodeTag]error{"node-1": refused} }, CheckSockets, Wrong, "/s/node-1.sock has no listener"},
 		{"memory elsewhere", func(f *facts) { f.memory = nil }, CheckMemory, Unseen, "node n1"},
 		{"memory that cannot be seen", func(f *facts) { f.memory.err = refused }, CheckMemory, Unseen, "refused"},
 		{"no overcommit, nothing forks", func(f *facts) { f.memory.overcommit = 0 }, CheckMemory, OK, "can fork"},

@@ -223,7 +223,7 @@ func (f *facts) askReady(ctx context.Context, addr string) (why string, clock of
 	}
 	var failure wire.Failure
 	if err := json.NewDecoder(io.LimitReader(resp.Body, wire.MaxBody)).Decode(&failure); err != nil {
-		return "", clock, fmt.Errorf("what answers at %s is not an agent: %s", addr, resp.Status)
+		return "", clock, fmt.Errorf("the server at %s is not an agent: %s", addr, resp.Status)
 	}
 	return failure.Message, clock, nil
 }

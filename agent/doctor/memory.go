@@ -39,7 +39,7 @@ func (r *report) memory(f *facts) {
 	m := f.memory
 	switch {
 	case m == nil:
-		r.unseen(CheckMemory, "run framedb doctor on that node", "the memory is that of node %s", f.status.Node)
+		r.unseen(CheckMemory, "run framedb doctor on that node", "the memory settings can only be checked on node %s", f.status.Node)
 		return
 	case m.err != nil:
 		r.unseen(CheckMemory, "read "+overcommitFile+" yourself: it should be 1", "%s", m.err)
@@ -48,12 +48,12 @@ func (r *report) memory(f *facts) {
 	for _, c := range f.status.Clusters {
 		if f.runsHere(&c) && m.mayNotFork(&c.ClusterSpec) {
 			r.wrong(CheckMemory, "sysctl -w vm.overcommit_memory=1, and write the setting into a file of /etc/sysctl.d",
-				"vm.overcommit_memory is %d: Redis of cluster %s may fail to fork, so that it cannot copy to replicas or keep its log short", m.overcommit, c.Name)
+				"vm.overcommit_memory is %d: Redis of cluster %s may fail to fork, so that it cannot sync replicas or rewrite its append-only file", m.overcommit, c.Name)
 			return // the remedy is the same for all clusters
 		}
 	}
 	if r.clean(CheckMemory) {
-		r.ok(CheckMemory, "Redis can fork, with vm.overcommit_memory %d, and every cluster has a bound", m.overcommit)
+		r.ok(CheckMemory, "Redis can fork, with vm.overcommit_memory %d, and every cluster has a memory limit", m.overcommit)
 	}
 }
 
