@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -81,9 +82,7 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 			return err
 		}
 		a.log.Info("lost the leader while registering this node; retrying", "err", err)
-		select {
-		case <-time.After(registerPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, registerPause) {
 			return ctx.Err()
 		}
 	}

@@ -16,18 +16,14 @@ type database struct{}
 
 var _ storage.Database = database{}
 
-func server(at storage.Login) sqlstore.Server {
-	return sqlstore.Server{
-		Address: at.Address, Socket: at.Socket, User: at.User, Password: at.Password, Database: at.Database, TLS: at.TLS,
-	}
-}
-
 func (database) Ask(ctx context.Context, at storage.Login) (wire.Engine, string, error) {
-	about, err := server(at).Ask(ctx)
+	about, err := sqlstore.Server(at).Ask(ctx)
 	return about.Engine, about.Version, err
 }
 
-func (database) Prepare(ctx context.Context, at storage.Login) error { return server(at).Prepare(ctx) }
+func (database) Prepare(ctx context.Context, at storage.Login) error {
+	return sqlstore.Server(at).Prepare(ctx)
+}
 
 // sweeper implements sweep.Objects with the pool's stores.
 type sweeper struct{ pool *pool.Pool }

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -39,12 +40,7 @@ func (a *agent) awaitJoin(ctx context.Context) error {
 
 func (a *agent) explainWaiting(ctx context.Context) {
 	var logged time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(explainEvery):
-		}
+	for retry.Sleep(ctx, explainEvery) {
 		why := a.whyWaiting(ctx)
 		if ctx.Err() != nil {
 			return

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/textfile"
 )
 
@@ -85,15 +86,8 @@ func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
 
 // Follow reloads the file periodically until ctx ends.
 func (t *Tokens) Follow(ctx context.Context) {
-	next := time.NewTicker(tokensCheck)
-	defer next.Stop()
-	for {
-		select {
-		case <-next.C:
-			t.reload()
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, tokensCheck) {
+		t.reload()
 	}
 }
 

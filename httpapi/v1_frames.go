@@ -92,36 +92,13 @@ func (s *Server) v1GetFrame(c *gin.Context) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	return reply{written: true}, s.getFrame(c, to, key)
-}
-
-// getFrame responds with the value of a key. It reserves the memory before reading, and
-// reserves more if the value has grown in between.
-func (s *Server) getFrame(c *gin.Context, to destination, key string) error {
-	ctx := c.Request.Context()
-	size, err := to.Footprint(ctx, key)
+	data, done, err := s.readValue(c.Request.Context(), to, key)
 	if err != nil {
-		return err
+		return reply{}, err
 	}
-	hold, err := s.budget.take(size)
-	if err != nil {
-		return err
-	}
-	defer hold.release()
-	batch, err := to.Get(ctx, key)
-	if err != nil {
-		return err
-	}
-	defer batch.Release()
-	frame := batch.Frames[0]
-	if frame.Missing {
-		return wire.Errorf(wire.CodeNotFound, "key %s does not exist", clip(key))
-	}
-	if err := hold.resize(max(size, int64(len(frame.Data)))); err != nil {
-		return err
-	}
-	writeBody(c, 0, contentRaw, frame.Data)
-	return nil
+	defer done()
+	writeBody(c, 0, contentRaw, data)
+	return reply{written: true}, nil
 }
 
 // checkKey refuses a key that is not one of the source's.

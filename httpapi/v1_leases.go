@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // leaseList is the default of ?limit= for leases.
@@ -189,22 +190,14 @@ func (s *Server) v1SweepCluster(c *gin.Context, in *wire.SweepCluster) (reply, e
 	sweeper := frames.NewSweeper(to, frames.SweepConfig{DryRun: in.DryRun})
 	swept, err := sweeper.Round(ctx, nil)
 	if err == nil && !in.DryRun && len(swept.Suspects) > 0 {
-		if err = waitFor(ctx, frames.DefaultGrace+time.Millisecond); err == nil {
-			swept, err = sweeper.Round(ctx, nil)
+		if !retry.Sleep(ctx, frames.DefaultGrace+time.Millisecond) {
+			return reply{}, ctx.Err()
 		}
+		swept, err = sweeper.Round(ctx, nil)
 	}
 	return reply{body: wire.Swept{
 		Keys: swept.Keys, Suspects: byKind(swept.Suspects), Found: byKind(swept.Found), Unlinked: swept.Unlinked, More: swept.More,
 	}}, err
-}
-
-func waitFor(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func byKind(found map[frames.Leftover]int64) map[string]int64 {

@@ -195,5 +195,10 @@ func (s *Server) readValue(ctx context.Context, to destination, key string) (dat
 		done()
 		return nil, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", clip(key))
 	}
-	return batch.Frames[0].Data, done, nil
+	data = batch.Frames[0].Data
+	if err := hold.resize(max(size, int64(len(data)))); err != nil { // the value may have grown
+		done()
+		return nil, nil, err
+	}
+	return data, done, nil
 }
