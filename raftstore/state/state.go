@@ -209,7 +209,8 @@ func read[C applier](body json.RawMessage) (applier, error) {
 
 func readCreateMapping(body json.RawMessage) (applier, error) {
 	if m, plain := wire.ReadMapping(body); plain {
-		return CreateMapping{Source: m.Source, NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}, nil
+		// Unkeyed on purpose: a new field does not compile until it is copied here.
+		return CreateMapping{m.Source, m.NodeTag, m.Cluster, m.Metadata}, nil
 	}
 	return read[CreateMapping](body)
 }
