@@ -51,7 +51,7 @@ func openForRemoval(path string) (*dataDir, error) {
 		return nil, wire.InField("directory", wire.Errorf(wire.CodeInvalidArgument,
 			"%s is not an agent's data directory: it has no %s", path, lockFile))
 	}
-	return openDataDir(path)
+	return lockDataDir(path)
 }
 
 // onlySockets reports whether a directory is empty except for the socket directory. Redis

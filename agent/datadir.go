@@ -51,7 +51,7 @@ const (
 
 // openDataDir creates the directory if necessary and locks it.
 //
-// Errors: ErrConflict (another agent has it), ErrDiskFull, ErrInvalidArgument
+// Errors: ErrConflict (another agent or user has it), ErrDiskFull, ErrInvalidArgument
 // (it cannot be made or written to).
 func openDataDir(path string) (*dataDir, error) {
 	if err := checkOwner(path, os.Geteuid()); err != nil {
@@ -60,6 +60,10 @@ func openDataDir(path string) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, dirError(path, err)
 	}
+	return lockDataDir(path)
+}
+
+func lockDataDir(path string) (*dataDir, error) {
 	lock, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, dirError(path, err)

@@ -11,19 +11,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// serviceUser is the account that the package creates for the agent.
+const serviceUser = "framedb"
+
 // checkOwner keeps two users from mixing their files in a data directory. Root is
-// refused where another user's agent has run; any other user is refused where root
-// has left files that only root can write.
+// refused in another user's directory; any other user is refused where root has
+// left files that only root can write.
 //
 // Errors: ErrConflict.
 func checkOwner(dir string, uid int) error {
 	if uid == 0 {
-		if info, err := os.Stat(filepath.Join(dir, lockFile)); err == nil && ownerOf(info) != 0 {
-			return wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
-				"%[1]s belongs to user %[2]s, who could not use files that root creates: run this command with sudo -u %[2]s, or hand the directory over with chown -R root %[1]s",
-				dir, userName(ownerOf(info))))
-		}
-		return nil
+		return checkRoot(dir, inContainer())
 	}
 	for _, part := range []string{lockFile, raftDir, processDir, spoolDir} {
 		if path := findRootFile(filepath.Join(dir, part)); path != "" {
@@ -32,6 +30,55 @@ func checkOwner(dir string, uid int) error {
 		}
 	}
 	return nil
+}
+
+func checkRoot(dir string, container bool) error {
+	owner := agentUser(dir, container)
+	if owner == 0 || mapsOwners(dir) {
+		return nil
+	}
+	return wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
+		"%[1]s belongs to user %[2]s, who could not use files that root creates: run this command with sudo -u %[2]s, or hand the directory over with chown -R root %[1]s",
+		dir, userName(owner)))
+}
+
+// agentUser returns the user whose agent a directory is meant for, or 0. That is the
+// owner of the lock file or, before the first start, the account that owns the
+// directory. A container's volume has an arbitrary owner, so only serviceUser counts there.
+func agentUser(dir string, container bool) int {
+	if lock, err := os.Stat(filepath.Join(dir, lockFile)); err == nil {
+		return ownerOf(lock)
+	}
+	info, err := os.Stat(dir)
+	if err != nil {
+		return 0
+	}
+	account, err := user.LookupId(strconv.Itoa(ownerOf(info)))
+	if err != nil || container && account.Username != serviceUser {
+		return 0
+	}
+	return ownerOf(info)
+}
+
+// inContainer recognizes Docker, Podman, Kubernetes, and the first process of any
+// other runtime.
+func inContainer() bool {
+	_, errDocker := os.Stat("/.dockerenv")
+	_, errPodman := os.Stat("/run/.containerenv")
+	return errDocker == nil || errPodman == nil || os.Getenv("KUBERNETES_SERVICE_HOST") != "" || os.Getpid() == 1
+}
+
+// mapsOwners reports whether the file system gives this process's new files to
+// another user, as NFS does with root_squash.
+func mapsOwners(dir string) bool {
+	f, err := os.CreateTemp(dir, ".owner-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	info, err := f.Stat()
+	return err == nil && ownerOf(info) != os.Geteuid()
 }
 
 // findRootFile returns a path below top that only root can write, or "".

@@ -1,10 +1,13 @@
 package agent
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"syscall"
 	"testing"
 )
 
@@ -34,5 +37,52 @@ func TestUsersDoNotMixTheirFiles(t *testing.T) {
 	says(checkOwner(dir, 0), "sudo -u "+userName(service))
 	if err := checkOwner(dir, service); err != nil {
 		t.Error(err)
+	}
+}
+
+// giveAway makes sure that dir belongs to an account other than root.
+func giveAway(t *testing.T, dir string) (uid int) {
+	const nobody = 65534
+	uid = cmp.Or(os.Geteuid(), nobody)
+	if err := os.Chown(dir, uid, -1); err != nil {
+		t.Fatal(err)
+	}
+	return uid
+}
+
+func TestAFirstStartAsRootLeavesNoFiles(t *testing.T) {
+	dir := newProc(t).dir
+	uid := giveAway(t, dir)
+	if err := containsAll(fmt.Sprint(checkRoot(dir, false)), "sudo -u "+userName(uid)); err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestAContainerRunsOnAVolumeOfAnotherOwner(t *testing.T) {
+	t.Parallel()
+	p := newProc(t)
+	giveAway(t, p.dir)
+	p.env = []string{"KUBERNETES_SERVICE_HOST=127.0.0.1"}
+	for range 2 {
+		p.up()
+		p.term()
+	}
+}
+
+func TestRootRestartsOnAVolumeThatMapsOwners(t *testing.T) {
+	dir := newProc(t).dir
+	uid := giveAway(t, dir)
+	// With another fsuid, this thread's new files get that owner, as on such a volume.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	err := errors.Join(syscall.Setfsuid(uid), os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600), checkOwner(dir, os.Geteuid()))
+	if err := errors.Join(err, syscall.Setfsuid(os.Geteuid())); err != nil {
+		t.Error(err)
+	}
+	if err := clean([]string{dir}); err != nil {
+		t.Errorf("deleting another user's directory: %v", err)
 	}
 }

@@ -39,6 +39,9 @@ func TestMain(m *testing.M) {
 func child() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	if os.Getenv(commandEnv) != "" {
+		return commandChild(ctx)
+	}
 	flags := pflag.NewFlagSet("agent", pflag.ContinueOnError)
 	Flags(flags)
 	err := flags.Parse(os.Args[1:])

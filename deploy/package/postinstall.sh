@@ -5,6 +5,8 @@ set -e
 if ! getent passwd framedb >/dev/null; then
   useradd --system --user-group --home-dir /var/lib/framedb --no-create-home --shell /usr/sbin/nologin framedb
 fi
+# The agent refuses to start as root in a directory of this user.
+[ -e /var/lib/framedb ] || install -d -o framedb -g framedb /var/lib/framedb
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   systemctl try-restart framedb.service
