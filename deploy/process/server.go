@@ -113,9 +113,7 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 		if found, err := d.adoptOrphan(s, identity{}); err != nil || found {
 			return err
 		}
-		return wire.Errorf(wire.CodeUnavailable,
-			"port %d at %s is taken by another program, or by a server left from an agent with another user or data directory: stop it (ss -ltnp 'sport = :%d' names it), and this one starts by itself",
-			s.Port, s.Host, s.Port)
+		return portTaken(s.Endpoint)
 	}
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {
 		return err // New created it, so it was deleted since

@@ -92,6 +92,7 @@ func TestLastErrorOfTiDB(t *testing.T) {
 		`[2026/12/01 12:01:46.138 +00:00] [FATAL] [terror.go:309] ["unexpected error"] [error="toml: line 4 (last key \"a.b\"): incompatible types"] [stack="x\n\ty.go:1"] [stack="x"]` + "\n": `toml: line 4 (last key "a.b"): incompatible types`,
 		"[2026/12/01 12:01:46.138 +00:00] [FATAL] [main.go:1] [x] [error=broken] [stack=x]\nexit\n":                                                                                            "broken",
 		"[2026/12/01 12:01:46.138 +00:00] [WARN] [main.go:1] [x] [error=no]\ninvalid config x\n":                                                                                               "invalid config x",
+		"panic: unsupported runtime\n\ngoroutine 1:\n\thack.go:41 +0xf\n":                                                                                                                      "panic: unsupported runtime",
 		"": "",
 	} {
 		if got := lastErrorOfTiDB(said); got != want {

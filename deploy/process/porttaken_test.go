@@ -1,0 +1,29 @@
+package process_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestPortTakenByAnotherAgentsDatabase(t *testing.T) {
+	b := newBed(t)
+	port := b.applyStorage(disk, storageSpec(), secret("first")).Port
+	b.killStorage(disk)
+
+	other := &bed{t: t, ctx: b.ctx, cfg: b.cfg}
+	dir := filepath.Join(filepath.Dir(b.cfg.Dir), "o")
+	other.cfg.Dir, other.cfg.SocketDir = filepath.Join(dir, "data"), filepath.Join(dir, "s")
+	other.cfg.AnyPort, other.cfg.BaseStoragePort = false, port
+	other.open()
+	defer other.stopAll()
+	other.applyStorage(disk, storageSpec(), secret("first"))
+
+	err := b.ApplyStorage(b.ctx, disk, storageSpec(), secret("first"))
+	for _, want := range []string{"FrameDB's own", dir, "run kill "} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v lacks %q", err, want)
+		}
+	}
+}
