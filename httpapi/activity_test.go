@@ -30,7 +30,7 @@ func aPicture(t testing.TB, width, height int) []byte {
 	return b.Bytes()
 }
 
-// write stores a frame of source cam, as a writer does that announces it, or one that does not.
+// write stores a frame of source cam, with or without announcing it.
 func (a *api) write(t testing.TB, to *frames.Cluster, n uint64, data []byte, announce bool) wire.FrameKey {
 	t.Helper()
 	frame := wire.NewFrameKey("cam", 0, 0, n)
@@ -63,8 +63,8 @@ type recent struct {
 	Total int64 `json:"total"`
 }
 
-// The newest frame is found, whether its writer announces it or not; so is its picture, and
-// what is in memory before it.
+// The newest frame, its picture and the earlier frames are found with or without
+// announcements.
 func TestNewestFrames(t *testing.T) {
 	t.Parallel()
 	for _, announce := range []bool{true, false} {
@@ -122,7 +122,7 @@ func (a *api) checkPicture(t *testing.T, last wire.FrameKey) {
 	a.get("/v1/frames/cam/picture?width=9").refused(t, wire.CodeInvalidArgument, "width")
 }
 
-// What no browser can show is refused with the reason.
+// A format that browsers cannot show is rejected with the reason.
 func TestFramesWithoutAPicture(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -135,7 +135,7 @@ func TestFramesWithoutAPicture(t *testing.T) {
 	}
 }
 
-// Findings are those of the status, and what the clusters tell.
+// Findings combine the status with the clusters' activity.
 func TestFindings(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -167,7 +167,7 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// A cluster that does not answer is told, and keeps nobody waiting for long.
+// An unreachable cluster is reported without blocking the request for long.
 func TestActivityOfAClusterThatIsAway(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t).populate()

@@ -226,8 +226,7 @@ func TestSchedulesThatAreRefused(t *testing.T) {
 	a.refuses(t, list)
 }
 
-// A caller who goes away ends what it asked for, and when it is asked for again
-// it goes on. So many at a time are taken, and no more.
+// Disconnecting cancels a job, and a new request resumes it. Concurrent jobs are limited.
 func TestABackupThatIsLeftGoesOn(t *testing.T) {
 	t.Parallel()
 	a := newBackedUp(t)
@@ -269,7 +268,7 @@ func TestABackupThatIsLeftGoesOn(t *testing.T) {
 	}
 	a.proxy.Fail(nil)
 	var r answer
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); { // the agent hears of it when it does
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); { // the agent notices the disconnect asynchronously
 		if r = a.post(backupsOfDisk, `{"target":"s3","name":"one"}`); r.status != http.StatusTooManyRequests {
 			break
 		}
@@ -286,8 +285,8 @@ func TestABackupThatIsLeftGoesOn(t *testing.T) {
 	}
 }
 
-// hold lets S3 take some pieces, and holds what follows until the proxy fails in
-// another way or the request is given up.
+// hold passes some chunks to S3 and blocks the rest, until the proxy's fault changes or
+// the request is canceled.
 func (a backedUp) hold(pieces int) (held <-chan struct{}) {
 	reached, once := make(chan struct{}), make(chan struct{}, 1)
 	once <- struct{}{}
@@ -310,7 +309,7 @@ func (a backedUp) hold(pieces int) (held <-chan struct{}) {
 		default:
 		}
 		var sent bytes.Buffer
-		sent.ReadFrom(r.Body) // else the server does not see that the caller goes
+		sent.ReadFrom(r.Body) // otherwise the server does not notice the disconnect
 		<-r.Context().Done()
 		return true
 	})

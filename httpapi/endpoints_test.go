@@ -28,7 +28,7 @@ func (e endpoint) v1() bool { return strings.HasPrefix(e.route, "/v1/") }
 
 func (e endpoint) String() string { return e.method + " " + e.route }
 
-// endpoints are all of them; TestEveryRouteIsTested sees to it.
+// endpoints lists every route; TestEveryRouteIsTested checks that.
 func endpoints() []endpoint {
 	post := func(path, body string, status int, need ...string) endpoint {
 		return endpoint{"POST", path, path, body, need, status}
@@ -273,8 +273,7 @@ func notJSON() map[string]string {
 	}
 }
 
-// Every endpoint with a body refuses what is no JSON object, and nothing is
-// changed.
+// Every endpoint with a body rejects anything but a JSON object, and changes nothing.
 func TestBodiesThatAreNoObject(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)

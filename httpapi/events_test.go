@@ -112,8 +112,7 @@ func TestEventsAreWholeCommits(t *testing.T) {
 	s.index(at)
 }
 
-// A reader goes on where it was: behind ?index=, or behind Last-Event-ID, which
-// is newer.
+// A client resumes after ?index=, or after Last-Event-ID, which takes precedence.
 func TestEventsGoOn(t *testing.T) {
 	a := newAPI(t).populate()
 	base := a.tcp()

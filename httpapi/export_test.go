@@ -6,7 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 )
 
-// Roles are what each route needs, by method and path; "" is none.
+// Roles returns each route's required role by method and path, or "" if it has none.
 func (s *Server) Roles() map[string]string {
 	roles := map[string]string{}
 	for _, r := range s.routes() {
@@ -36,7 +36,7 @@ func (s *Server) FramesInHand() int64 {
 	return maxFrameBytes - s.budget.left
 }
 
-// Listings is how many lists of frames are made now.
+// Listings returns the number of frame listings in progress.
 func (s *Server) Listings() int64 {
 	s.listings.mu.Lock()
 	defer s.listings.mu.Unlock()

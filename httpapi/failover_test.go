@@ -12,8 +12,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ownedBy is the API of another agent than n1, which owns all clusters and
-// answers with there.
+// ownedBy returns the API of a second agent. n1 owns all clusters and is served by there.
 func ownedBy(t *testing.T, there http.Handler) *api {
 	t.Helper()
 	server := proctest.Serve(t, there)
@@ -43,7 +42,7 @@ func TestTheOwnerChangesTheMaster(t *testing.T) {
 	}
 }
 
-// An agent from before this route has the cluster and finds no such path.
+// The owner is an older agent without the failover route.
 func TestAnOldOwnerCannotChangeTheMaster(t *testing.T) {
 	t.Parallel()
 	a := ownedBy(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// memoryOf is one FrameDB in memory of n members under an ID, as its fields
-// stand on the wire. Nobody answers as its Sentinel.
+// memoryOf returns the JSON of an in-memory instance with n members and no reachable
+// Sentinel.
 func memoryOf(id, cluster, config, metadata string, members int) string {
 	member := func(i int, health string) string {
 		role := "replica"
@@ -26,13 +26,13 @@ func memoryOf(id, cluster, config, metadata string, members int) string {
 	}
 	health := "unreachable" // what Sentinel says now is not known
 	if id == "" {
-		id, health = cluster, "healthy" // in a list it is not asked
+		id, health = cluster, "healthy" // lists do not ask Sentinel
 	}
 	return fmt.Sprintf(`{"framedb_id":"%s","cluster_name":"%s","node_tag":"node-1","node_selector":{"framedb":"node-1"},"status":"ready",
 		%s,"metadata":%s,"redis_config":%s,"instances":[%s]}`, id, cluster, member(0, health), metadata, config, strings.Join(rows, ","))
 }
 
-// onPort and listed are answers with what later callers look for outside of the result.
+// onPort and listed build responses with the extra fields that /framedb clients expect.
 func onPort(result string) string { return `{"success":true,"port":16379,"result":` + result + `}` }
 func listed(list string) string   { return `{"success":true,"data":` + list + `,"result":` + list + `}` }
 
@@ -84,7 +84,7 @@ func TestFrameDBFiltersAndUpdates(t *testing.T) {
 	}
 }
 
-// Clusters that were made otherwise are FrameDBs, too.
+// Clusters created through other routes are listed too.
 func TestFrameDBInstancesOfOtherClusters(t *testing.T) {
 	a := newAPI(t).populate()
 	const config = `{"maxmemory":0,"maxmemory-policy":"noeviction","appendonly":"no"}`
@@ -141,7 +141,7 @@ func TestTheURLOnKubernetes(t *testing.T) {
 	}
 }
 
-// Where a FrameDB goes is said in many ways.
+// Placement can be given in several fields.
 func TestPlaces(t *testing.T) {
 	a := newAPI(t)
 	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"node-2", "node-1"}}})

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// both decodes a body in both dialects and checks what must hold of any body:
-// no panic, a code that fits, and what strict takes lenient takes alike.
+// both decodes a body in both dialects. Neither may panic or return an unexpected code,
+// and lenient must give the same result for every body that strict accepts.
 func both[In any](t *testing.T, body []byte, need ...string) {
 	strict, lenient := newDecoder[In](true, need), newDecoder[In](false, need)
 	var s, l In
@@ -63,8 +63,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzFramePath: what is taken for a frame of a source is one, and comes back
-// from its keys.
+// FuzzFramePath checks that an accepted frame belongs to its source and round-trips
+// through its keys.
 func FuzzFramePath(f *testing.F) {
 	f.Add("cam", "cam?0?0__7", "8x8")
 	f.Add("cam", "cam?0?0__07", "8__8")

@@ -30,15 +30,15 @@ type store struct {
 	index uint64
 	// refuse, when set, answers instead of the store.
 	refuse error
-	// behind, when set, brings what this node does not have yet.
+	// behind, if set, applies the changes that this node is missing.
 	behind func(*store) error
-	// lag has Propose answer with an index that the view does not reach by it.
+	// lag makes Propose return an index that the view has not reached.
 	lag bool
 	// stale is what Staleness says.
 	stale time.Duration
 	// deployment is what Deployment says; "ours" if empty.
 	deployment string
-	// applied hears of every command that was applied.
+	// applied is called after every command.
 	applied func(*store, state.Command)
 }
 
@@ -106,8 +106,7 @@ func (s *store) tables(t testing.TB) string {
 	return rows
 }
 
-// owner brings clusters about as soon as they are asked for, as an instance
-// actor would in the end.
+// owner makes new clusters ready at once, in place of the instance actor.
 func owner(s *store, cmd state.Command) {
 	switch c := cmd.(type) {
 	case state.CreateClusters:
@@ -127,7 +126,7 @@ func owner(s *store, cmd state.Command) {
 	}
 }
 
-// reportStorage says as the owner that a MariaDB runs.
+// reportStorage reports a running MariaDB, as the owner would.
 func (s *store) reportStorage(id wire.FrameDBID) {
 	s.Propose(context.Background(), "", state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
 	row, _ := s.View().Persistent(id)
@@ -137,8 +136,8 @@ func (s *store) reportStorage(id wire.FrameDBID) {
 	}})
 }
 
-// report says as the owner that all members of a cluster run, the first one as
-// master. n1 owns what is on its tags.
+// report marks all members as running and the first as master. n1 owns the clusters on its
+// tags.
 func (s *store) report(name wire.ClusterName) {
 	s.Propose(context.Background(), "", state.AssignOwner{Item: state.Item{Cluster: name}, Owner: "n1"})
 	row, _ := s.View().Cluster(name)
@@ -198,7 +197,7 @@ func (a *actors) Failover(ctx context.Context, _ wire.ClusterName, to wire.Frame
 
 func (a *actors) Degraded() []string { return a.degraded }
 
-// raft stands in for what agent makes of raftstore.
+// raft is a fake httpapi.Raft.
 type raft struct {
 	mu       sync.Mutex
 	leader   wire.NodeName
@@ -331,20 +330,20 @@ func (a *api) populate() *api {
 	return a
 }
 
-// answer is what came back.
+// answer is a recorded response.
 type answer struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// do asks without a network.
+// do sends a request directly to the handler.
 func (a *api) do(method, path, body string, header ...string) answer {
 	a.t.Helper()
 	return a.doAt("agent", method, path, body, header...)
 }
 
-// doAt asks an agent that the caller knows by this name.
+// doAt is like do with a given Host header.
 func (a *api) doAt(host, method, path, body string, header ...string) answer {
 	a.t.Helper()
 	req := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -369,7 +368,7 @@ func (r answer) want(t testing.TB, status int) answer {
 	return r
 }
 
-// failure decodes an answer that is no success and checks its envelope.
+// failure decodes an error response and checks its envelope.
 func (r answer) failure(t testing.TB) wire.Failure {
 	t.Helper()
 	var f wire.Failure

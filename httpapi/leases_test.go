@@ -7,8 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A late consumer retains, another leases; what is repeated under a key is done
-// once, and each use goes once, by whoever comes first.
+// One consumer retains and another leases. A retry with the same key applies once, and
+// each reference is released once.
 func TestRetainAndLeasesThroughTheAgent(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -53,7 +53,7 @@ func TestRetainAndLeasesThroughTheAgent(t *testing.T) {
 	a.do("POST", "/v1/leases/me/renew", `{"cluster":"real","ttl_ms":60000}`).want(t, 404).refused(t, wire.CodeNotFound, "lease")
 }
 
-// A dry sweep says what there is, and unlinks nothing.
+// A dry sweep reports orphans and unlinks nothing.
 func TestADrySweepThroughTheAgent(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)

@@ -25,7 +25,7 @@ func TestReadsSayHowOldTheyAre(t *testing.T) {
 	}
 }
 
-// TestConsistentReads: they catch up first, and fail where that cannot be.
+// Consistent reads catch up first, and fail if they cannot.
 func TestConsistentReads(t *testing.T) {
 	a := newAPI(t).populate()
 	caughtUp := 0
@@ -52,8 +52,7 @@ func TestConsistentReads(t *testing.T) {
 	a.get("/v1/clusters").want(t, 200)
 }
 
-// TestWithoutALeader: whatever the store says of it, the caller hears that it
-// is to ask again, and the agent is as ready as it was.
+// Without a leader, every store error becomes a retryable one, and readiness is unchanged.
 func TestWithoutALeader(t *testing.T) {
 	a := newAPI(t).populate()
 	for _, why := range []error{
@@ -87,7 +86,7 @@ func TestAnswersAreNotOlderThanAsked(t *testing.T) {
 	a.do("GET", "/v1/sources/mine", "", wire.HeaderMinIndex, "x").refused(t, wire.CodeInvalidArgument, wire.HeaderMinIndex)
 }
 
-// TestABlockingQueryFollowsItsIndex: from an agent that is quicker.
+// A blocking query catches up with an index from a faster agent.
 func TestABlockingQueryFollowsItsIndex(t *testing.T) {
 	a := newAPI(t).populate()
 	index := a.get("/v1/sources").index(t)
@@ -102,7 +101,7 @@ func TestABlockingQueryFollowsItsIndex(t *testing.T) {
 	}
 }
 
-// TestTheOwnerSynchronizes: another agent's processes are that agent's to look at.
+// Synchronization is forwarded, because only the owner can see its processes.
 func TestTheOwnerSynchronizes(t *testing.T) {
 	owner := newAPI(t).populate()
 	there := proctest.Serve(t, owner.server.Handler())
@@ -193,7 +192,7 @@ func TestAChangeNeedNotWaitForThisAgent(t *testing.T) {
 	a.store.behind = func(*store) error { t.Error("a change made this agent catch up first"); return nil }
 	a.do("POST", "/v1/sources/s2/mappings", body, wire.HeaderMinIndex, fmt.Sprint(ahead)).want(t, 201)
 
-	a.store.lag = true // what is applied is seen by nobody here
+	a.store.lag = true // the local view does not advance
 	a.do("POST", "/v1/sources/s3/mappings", body, wire.HeaderMinIndex, "0").want(t, 201)
 	done := make(chan answer)
 	go func() { done <- a.do("POST", "/v1/sources/s4/mappings", body) }()

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// counters note what they are told.
+// counters records its calls.
 type counters struct {
 	mu   sync.Mutex
 	told []string

@@ -61,8 +61,7 @@ func TestNodesOfKubernetes(t *testing.T) {
 	sameJSON(t, a.get("/nodes/getNodes").want(t, 200).body,
 		success(`[`+n1(`"zone":"a"`, `"node-1","node-a"`)+`,`+n3(`"framedb":"fast"`, `"fast"`)+`]`))
 
-	// The store has it with the answer: what is asked next does not wait for the
-	// node's agent.
+	// The store has the label at once, without waiting for the node's agent.
 	sameJSON(t, a.post("/nodes/labelFramedbNode", `{"nodeName":"n1","framedbName":"slow"}`).want(t, 200).body,
 		success(n1(`"zone":"a","framedb":"slow"`, `"node-1","node-a","slow"`)))
 	if row, _ := a.store.View().Node("n1"); row.Label != "slow" {

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// zeros is a database of objects that are all zeros: nothing of it is kept.
+// zeros is a backend that discards writes and reads zeros.
 type zeros struct {
 	objects.Backend
 	stored chan int64
@@ -68,9 +68,8 @@ func withZeros(t *testing.T, f func(t *testing.T, a *api, dial func() net.Conn, 
 
 const zerosPath = "/v1/framedbs/zeros/objects/zeros HTTP/1.1\r\nHost: a\r\n"
 
-// A sender who stands still is cut off after a minute and holds nothing any
-// more, whatever it sent before. One who sends 64 KiB a second may go on for
-// hours.
+// A stalled upload ends after a minute and frees its memory, however much it has sent. An
+// upload at 64 KiB/s can run for hours.
 func TestUploadsHaveToMove(t *testing.T) {
 	for _, q := range []struct {
 		name  string
@@ -172,8 +171,7 @@ func TestDownloadsHaveToMove(t *testing.T) {
 	}
 }
 
-// As many transfers pass at once as there is memory for; the next one is asked
-// to come again.
+// Memory limits the concurrent transfers; further ones are told to retry.
 func TestTransfersAreBounded(t *testing.T) {
 	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
 		var conns []net.Conn

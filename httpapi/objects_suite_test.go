@@ -53,7 +53,7 @@ func (a *api) persistent(id wire.FrameDBID, s *mysqltest.Server, database string
 	}})
 }
 
-// swept is REST but for the sweep, which is not served.
+// swept uses REST for everything except the sweep, which has no route.
 type swept struct {
 	*reststore.Backend
 	direct *objects.Store
@@ -124,7 +124,7 @@ func TestRESTRedis(t *testing.T) {
 	opened := &stores{by: map[wire.FrameDBID]*objects.Store{}}
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Objects = opened })
 	base := a.tcp()
-	const partSize = 2 * redisstore.BlockSize // smaller than in earnest, for tests that are quick
+	const partSize = 2 * redisstore.BlockSize // smaller than in production, to keep the tests fast
 	var n atomic.Int64
 	objecttest.Run(t, objecttest.Backend{
 		Open: func(t testing.TB) (*objects.Store, objecttest.Under) {

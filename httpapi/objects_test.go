@@ -37,7 +37,7 @@ func sumOf(body string) string { return objects.SumOf([]byte(body)).String() }
 
 func (r answer) info(t testing.TB) objects.Info { t.Helper(); return decoded[objects.Info](t, r) }
 
-// everything lists all objects with all that is known of them.
+// everything lists all objects with their metadata.
 func (a *api) everything(path string) string {
 	a.t.Helper()
 	return a.get(path).want(a.t, 200).body
@@ -133,8 +133,7 @@ func TestObjectsOverHTTP(t *testing.T) {
 	}
 }
 
-// Whoever names a FrameDB that is not there is told so, and not that the object
-// is not there.
+// A missing instance is not reported as a missing object.
 func TestObjectsThatAreNotThere(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
@@ -320,7 +319,7 @@ func TestBodiesThatAreNotAsAnnounced(t *testing.T) {
 	}
 }
 
-// What is right passes, and what stands behind Content-Length is no part of it.
+// Valid uploads succeed, and bytes after Content-Length are not stored.
 func TestBodiesThatAreAsAnnounced(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
@@ -344,7 +343,7 @@ func TestBodiesThatAreAsAnnounced(t *testing.T) {
 	}
 }
 
-// A refusal that can be told before the body costs no upload: no 100 is sent.
+// A request that can be rejected from its headers gets no 100 Continue.
 func TestRefusalsCostNoUpload(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
@@ -414,8 +413,8 @@ func TestDamagedObjectsAreCutShort(t *testing.T) {
 	}
 }
 
-// replicated waits until a replica has what was written so far: what none has
-// is lost with a failover. WAIT counts from its own connection's last write.
+// replicated waits until a replica has all earlier writes, which a failover would
+// otherwise lose. WAIT covers only the writes of its own connection.
 func replicated(t *testing.T, c *redistest.Cluster) {
 	t.Helper()
 	conn := c.Master().Client().Conn()
@@ -426,8 +425,7 @@ func replicated(t *testing.T, c *redistest.Cluster) {
 	}
 }
 
-// Whichever member of a cluster is named, or the cluster, its master is meant,
-// also when that is another one now.
+// A cluster's name and each member ID resolve to the master, also after a failover.
 func TestObjectsOfAClusterGoToItsMaster(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 2)

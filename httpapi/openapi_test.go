@@ -222,7 +222,7 @@ func TestFrameAnswersFitTheDocument(t *testing.T) {
 	}
 }
 
-// The contract itself finds what is not described, missing or of another type.
+// The contract detects undocumented, missing and mistyped fields.
 func TestTheContractFindsMistakes(t *testing.T) {
 	a := newAPI(t).populate()
 	c := newContract(t, a)

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// With a delimiter objects are told by folder, and all pages together have each.
+// A delimiter groups objects into folders, and the pages together cover all of them.
 func TestFoldersOfObjects(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -62,7 +62,7 @@ func TestFoldersOfObjects(t *testing.T) {
 	a.get("/v1/framedbs/real/objects?delimiter=12345678901234567").refused(t, wire.CodeInvalidArgument, "delimiter")
 }
 
-// A caller is told its role, and one without a token that there is something to ask for.
+// The session gives the caller's role, or says that a token is required.
 func TestSession(t *testing.T) {
 	type session struct {
 		Node, Version, Name, Role string
@@ -89,7 +89,7 @@ func TestSession(t *testing.T) {
 	}
 }
 
-// What many sources have in common is one finding.
+// A problem of many sources is reported as one finding.
 func TestManySilentSources(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)

@@ -29,7 +29,7 @@ func TestBrowsersGetThePage(t *testing.T) {
 	a.do("GET", "/", "", "Accept", asBrowser, "If-None-Match", r.header.Get("ETag")).want(t, http.StatusNotModified)
 }
 
-// Everything that the page refers to is there, and what it refers to.
+// Every file that the page references, directly or indirectly, exists.
 func TestFilesOfThePage(t *testing.T) {
 	a := newAPI(t)
 	kinds := map[string]string{".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
@@ -62,7 +62,7 @@ func TestFilesOfThePage(t *testing.T) {
 	}
 }
 
-// Programs hear what they heard before there was a page.
+// Clients other than browsers still get 404.
 func TestProgramsHearOfNoPage(t *testing.T) {
 	a := newAPI(t)
 	for _, accept := range []string{"", "*/*", "application/json"} {

@@ -215,7 +215,7 @@ func TestAKeyIsOfOneBatch(t *testing.T) {
 	}
 }
 
-// calls is how often the server was asked this.
+// calls returns how often Redis has run a command.
 func calls(t *testing.T, s *redistest.Server, command string) string {
 	t.Helper()
 	info, err := s.Client().Info(t.Context(), "commandstats").Result()
@@ -227,8 +227,7 @@ func calls(t *testing.T, s *redistest.Server, command string) string {
 	return n
 }
 
-// A frame that there is no memory for is not read, and one that is read counts
-// as long as its reader takes.
+// A frame is only read if the budget has room, and stays reserved until the client has it.
 func TestFramesAreReadWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -259,7 +258,7 @@ func TestFramesAreReadWithinTheBudget(t *testing.T) {
 func TestListsOfFramesAreBounded(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
-	a.get("/v1/frames/cam").want(t, 200) // the way is known
+	a.get("/v1/frames/cam").want(t, 200) // opens the data path
 	if err := c.Servers[0].Client().Do(t.Context(), "CLIENT", "PAUSE", 1500, "ALL").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -307,7 +306,7 @@ func TestTheNearestMappingIsTaken(t *testing.T) {
 	}
 }
 
-// What is kept of clusters that are gone does not grow.
+// The data paths of removed clusters do not accumulate.
 func TestDataPathsOfGoneClustersAreClosed(t *testing.T) {
 	t.Parallel()
 	a, _ := withRedis(t, 1)

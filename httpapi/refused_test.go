@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// badNames are refused as the kind of name that a field takes.
+// badNames lists invalid values for each kind of name.
 func badNames(field string) []string {
 	long := strings.Repeat("a", 300)
 	switch field {
@@ -33,8 +33,8 @@ var tagIsOptional = map[string]bool{
 	"/v1/frames/:source/decr": true, "/v1/frames/:source/retain": true, "/v1/leases/:lease": true,
 }
 
-// Every field that takes a name refuses what is none, under the name that the
-// caller gave the field.
+// Every name field rejects invalid names, and the error uses the client's spelling of the
+// field.
 func TestBadNames(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
@@ -247,7 +247,7 @@ func TestUnknownNames(t *testing.T) {
 	})
 }
 
-// What is there already is refused, and stays as it is.
+// Creating a duplicate fails and leaves the original unchanged.
 func TestSecondCreate(t *testing.T) {
 	a := newAPI(t).populate()
 	a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"new-2"}, Spec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1}})
@@ -259,7 +259,7 @@ func TestSecondCreate(t *testing.T) {
 		{`POST /routing/createMapping {"sourceId":"cam-1","nodeTag":"node-1"}`, taken, ""},
 		{`POST /v1/sources/cam-1/mappings {"node_tag":"node-1"}`, taken, ""},
 	})
-	// Several go on when one of them exists, which stays as it is.
+	// Creating several clusters skips one that exists.
 	all := result[[]map[string]any](t, a.post("/cluster/createClusters",
 		`{"clusterPrefix":"new","startIndex":1,"nClusters":3,"nodeTag":"node-1","replicas":3,"enableMetrics":true,"quorum":2}`))
 	if len(all) != 3 || all[0]["_id"] != "new-1" || all[1]["replicas"] != 1.0 || all[2]["replicas"] != 3.0 {
@@ -356,7 +356,7 @@ func TestLeasesAndSweepsThatAreRefused(t *testing.T) {
 	})
 }
 
-// Who means another FrameDB got here by an address that was that one's before.
+// A request for another deployment, which had this address before, is rejected.
 func TestAnotherDeployment(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)

@@ -60,7 +60,7 @@ func TestSlowReadersCostAPiece(t *testing.T) {
 	}
 }
 
-// A stream that has told everything and is silent costs next to nothing.
+// An idle stream holds almost no memory.
 func TestSilentStreamsHoldNothing(t *testing.T) {
 	const readers = 10
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
@@ -81,7 +81,7 @@ func TestSilentStreamsHoldNothing(t *testing.T) {
 	})
 }
 
-// A long list comes whole, and so does a short one, which says its length.
+// Long and short lists arrive complete, and short ones have a Content-Length.
 func TestListsOfAnyLength(t *testing.T) {
 	a := newAPI(t).large()
 	base := a.tcp()
@@ -106,7 +106,7 @@ func TestListsOfAnyLength(t *testing.T) {
 	}
 }
 
-// A reset is of one moment, whatever changes while it is read.
+// A reset is a consistent snapshot, even if rows change while it is read.
 func TestAResetIsOfOneMoment(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.large()
@@ -141,8 +141,8 @@ func TestAResetIsOfOneMoment(t *testing.T) {
 	})
 }
 
-// Large answers that are made whole are bounded together; one that says what
-// was changed is given all the same.
+// Large buffered responses share a limit, which does not apply to the response to a
+// change.
 func TestLargeAnswersAreBoundedTogether(t *testing.T) {
 	a := newAPI(t).populate()
 	for i := range 4000 {

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// TestWritersAreToldToWait as those of the first FrameDB listen for it.
+// Backpressure messages have the form that the first FrameDB's writers expect.
 func TestWritersAreToldToWait(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)

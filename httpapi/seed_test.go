@@ -199,7 +199,7 @@ func TestSynchronizeFails(t *testing.T) {
 	a.post("/v1/sync", `{"adopt":true}`).refused(t, wire.CodeUnavailable, "")
 }
 
-// What no part of FrameDB gave a code is told to the log, not to the caller.
+// The text of an error without a code goes to the log, not to the client.
 func TestForeignErrorsStayInside(t *testing.T) {
 	a := newAPI(t).populate()
 	a.actors.err = errors.New("open /secret/place: permission denied")

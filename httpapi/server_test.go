@@ -100,8 +100,8 @@ func TestTCPAndUnixServeTheSame(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 }
 
-// The password is told on the unix socket, to this user, and to nobody on TCP,
-// whatever the request says of itself.
+// The password is served to this user on the unix socket and never on TCP, whatever the
+// headers claim.
 func TestCredentials(t *testing.T) {
 	a := newAPI(t)
 	sameJSON(t, fetch(t, a.unix(), "http://agent/v1/credentials").want(t, 200).body, `{"password":"`+password+`"}`)
@@ -152,7 +152,7 @@ func TestListenUnix(t *testing.T) {
 	}
 }
 
-// A caller who sends on and on is cut off, with and without a length.
+// An oversized body is cut off, with or without Content-Length.
 func TestHugeBodiesOverTheNetwork(t *testing.T) {
 	a := newAPI(t).populate()
 	base := a.tcp()
@@ -173,7 +173,7 @@ func TestHugeBodiesOverTheNetwork(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 }
 
-// A caller who only promises a body costs nothing.
+// A Content-Length alone costs no memory.
 func TestPromisedBodies(t *testing.T) {
 	a := newAPI(t).populate()
 	base := a.tcp()
@@ -191,8 +191,7 @@ func TestPromisedBodies(t *testing.T) {
 	}
 }
 
-// A web page cannot post to the agent of the person who looks at it; it may
-// not even be asked whether it may.
+// A foreign page cannot post to its visitor's agent, and preflight requests fail too.
 func TestWebPagesOfOtherOrigins(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
@@ -206,9 +205,8 @@ func TestWebPagesOfOtherOrigins(t *testing.T) {
 	a.doAt("127.0.0.1:5000", "POST", "/routing/getMapping", `{"sourceId":"cam-1"}`, "Sec-Fetch-Site", "same-origin").want(t, 200)
 }
 
-// A page whose own name was made to resolve to the agent's address is of the
-// same origin, as the browser sees it. It may do nothing either: the name is
-// one that somebody else gave out.
+// With DNS rebinding, the browser treats a foreign page as same-origin. The agent rejects
+// it by its host name.
 func TestWebPagesThatTookOurAddress(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapiConfig) {
 		cfg.Node = "Node-7"
@@ -270,7 +268,7 @@ func TestAccessLogIsAtDebug(t *testing.T) {
 	}
 }
 
-// A second server over one registry is a mistake that New tells.
+// New rejects a second server on the same metrics registry.
 func TestMetricsAreRegisteredOnce(t *testing.T) {
 	if _, err := httpapi.New(newAPI(t).cfg); err == nil {
 		t.Error("no error")

@@ -47,7 +47,7 @@ func (p *pipes) Accept() (net.Conn, error) {
 func (p *pipes) Close() error   { p.once.Do(func() { close(p.closed) }); return nil }
 func (p *pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
 
-// inBubble serves an API on pipes with a clock that jumps.
+// inBubble serves an API on pipes with synctest's fake clock.
 func inBubble(t *testing.T, f func(t *testing.T, a *api, dial func() net.Conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAPI(t)
@@ -64,7 +64,7 @@ func send(t *testing.T, c net.Conn, request string) {
 	}
 }
 
-// line reads lines until one begins so.
+// line reads until a line has the given prefix.
 func line(t *testing.T, r *bufio.Reader, prefix string) string {
 	t.Helper()
 	for {
@@ -94,8 +94,7 @@ func TestSilentStreamsSayThatTheyLive(t *testing.T) {
 	})
 }
 
-// A reader who reads nothing is cut off instead of holding what it does not
-// take.
+// A client that stops reading is disconnected, which frees its buffers.
 func TestSlowReadersAreCutOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		c := dial()
@@ -117,7 +116,7 @@ func TestSlowReadersAreCutOff(t *testing.T) {
 	})
 }
 
-// A body that does not come ends in time, and a header too.
+// Stalled bodies and headers time out.
 func TestSlowSendersAreCutOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.populate()
@@ -218,8 +217,7 @@ func TestBlockingQueriesEnd(t *testing.T) {
 	})
 }
 
-// A cluster that is ready in an older generation, or that has brought the spec
-// about and is not ready, is waited for.
+// The wait continues until the cluster is both ready and at the new generation.
 func TestWaitsAreForThisGeneration(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, _ func() net.Conn) {
 		says := func(phase wire.Phase, generation uint64) {
@@ -249,7 +247,7 @@ func TestWaitsAreForThisGeneration(t *testing.T) {
 	})
 }
 
-// Who does not read an answer does not keep it for ever, be it large or small.
+// Unread responses time out, whether large or small.
 func TestUnreadAnswersEnd(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		for i := range 400 {
@@ -280,8 +278,8 @@ func TestUnreadAnswersEnd(t *testing.T) {
 
 const putSlow = "PUT /v1/frames/cam-1/cam-1%3F0%3F0__7/8x8 HTTP/1.1\r\nHost: a\r\n"
 
-// A frame takes memory as it comes: what is only promised keeps nobody else
-// out, and many that do not say how long they will be pass at once.
+// Uploads reserve memory as bytes arrive, so neither a large nor an unknown Content-Length
+// blocks other clients.
 func TestPromisedFramesCostAPiece(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.populate()
@@ -333,8 +331,7 @@ func TestFramesThatDoNotFit(t *testing.T) {
 	})
 }
 
-// Frames move at 512 KiB a second, in and out, after ten seconds; who is slower
-// is cut off.
+// After ten seconds, transfers slower than 512 KiB/s are disconnected.
 func TestFramesHaveToMove(t *testing.T) {
 	const size = 16 << 20
 	in := func(t *testing.T, c net.Conn, rate int) {

@@ -87,7 +87,7 @@ func TestStorageIsCreatedOnce(t *testing.T) {
 	create(`{"framedb_id":"disk","node_tag":"node-1","password":"x"}`).refused(t, wire.CodeAlreadyExists, "framedb_id")
 }
 
-// What was asked for is in no answer that others can get, nor in the log.
+// The submitted password appears in no public response and not in the log.
 func TestPasswordsAreNotShown(t *testing.T) {
 	a := newAPI(t).populate()
 	const secret = "a-secret-of-a-disk"
@@ -228,7 +228,7 @@ func TestIngestionsThatAreRefused(t *testing.T) {
 	})
 }
 
-// Persistent FrameDBs and ingestions are waited for and watched as all is.
+// Persistent instances and ingestions support blocking queries and events.
 func TestStorageIsWatched(t *testing.T) {
 	a := newAPI(t).populate()
 	index := a.get("/v1/storage/disk-1").index(t)
@@ -262,7 +262,8 @@ func TestStorageIsWatched(t *testing.T) {
 
 func ptr[T any](v T) *T { return &v }
 
-// What the node owns its actors tell, what another owns the store; each once.
+// Problems of local instances come from the actors, the others from the store. Each
+// appears once.
 func TestDegradedStorageIsTold(t *testing.T) {
 	const want = "persistent FrameDB disk-1: the disk is full"
 	for node, actorsSay := range map[wire.NodeName][]string{"n1": {want}, "n2": {}} {

@@ -27,7 +27,7 @@ const (
 
 const tokenFile = "# who may call\n\nrita  reader\t" + readerToken + "\nwalter writer " + writerToken + "\r\nada admin " + adminToken
 
-// withTokens has an API ask for tokens, which are in the file that it returns.
+// withTokens makes an API require tokens and returns their file.
 func withTokens(t testing.TB, text string, change ...func(*httpapiConfig)) (a *api, tokens *httpapi.Tokens, file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "tokens")
@@ -49,8 +49,8 @@ func rewrite(t testing.TB, file, text string) {
 	}
 }
 
-// The roles that routes need, but for these: what is GET or HEAD is for readers,
-// the rest for admins.
+// Exceptions to the rule that GET and HEAD need the reader role and all other methods
+// admin.
 var (
 	forAnyone  = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json", "GET /v1/credentials"}
 	forReaders = []string{
@@ -86,7 +86,7 @@ func needs(e endpoint) string {
 func TestRoutesAndRoles(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	a.populate()
-	gone, leave := context.WithCancel(t.Context()) // who has gone gets another refusal, at once
+	gone, leave := context.WithCancel(t.Context()) // a canceled request fails at once, with another code
 	leave()
 	roles := []string{"anyone", "reader", "writer", "admin"}
 	for _, e := range endpoints() {
@@ -146,8 +146,7 @@ func TestARefusalSaysWhatIsNeeded(t *testing.T) {
 	a.do("POST", "/cluster/createCluster", body, "Authorization", "bearer "+adminToken).want(t, 200)
 }
 
-// What readers may use leads to no command and changes no frame, although all that
-// it needs is there.
+// Valid requests to reader routes propose no command and change no frame.
 func TestReadersChangeNothing(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
@@ -248,8 +247,8 @@ func TestTokenFilesThatAreRefused(t *testing.T) {
 	}
 }
 
-// On the unix socket root and the agent's user need no token, all others do; who
-// gives one is who it says.
+// On the unix socket, only root and the agent's user need no token. A token that is sent
+// determines the role.
 func TestTokensOnTheSocket(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	for _, c := range []struct {
@@ -272,8 +271,7 @@ func TestTokensOnTheSocket(t *testing.T) {
 	fetch(t, a.unix(), "http://agent/v1/clusters").want(t, 200) // as the kernel tells it
 }
 
-// A web page can no more misuse an agent for a person who has a token, or who
-// needs none.
+// Cross-origin protection also applies to callers who have a token or need none.
 func TestAWebPageIsRefusedWhateverItsToken(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	for _, headers := range [][]string{
@@ -286,8 +284,8 @@ func TestAWebPageIsRefusedWhateverItsToken(t *testing.T) {
 	a.doAt("evil.example", "GET", "/v1/clusters", "", "Sec-Fetch-Site", "same-origin", "Authorization", "Bearer "+adminToken).refused(t, wire.CodeForbidden, "")
 }
 
-// An agent that has to ask another one shows it the caller's token, or an
-// admin's for a caller who needs none here.
+// A forwarded request carries the caller's token, or an admin's if the caller needs none
+// here.
 func TestTokensArePassedOn(t *testing.T) {
 	other, _, otherFile := withTokens(t, tokenFile)
 	there := strings.TrimPrefix(other.tcp(), "http://")

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestSubfoldersWaitForAllAgents: one of an older version would drop the field.
+// Subfolders require all agents to be upgraded, because an older one would drop the field.
 func TestSubfoldersWaitForAllAgents(t *testing.T) {
 	a, d := ingestAPI(t)
 	spec := fmt.Sprintf(`{"directory":{"node":%q,"path":"/in","subfolders":true}}`, a.store.View().Nodes()[0].Name)

@@ -78,7 +78,7 @@ func TestWaitsEndWhenTheWorkIsDone(t *testing.T) {
 	(<-done).want(t, 200)
 }
 
-// One that is removed while its creator waits is no reason to wait on.
+// Removing a cluster ends the wait of the request that created it.
 func TestCreatedAndRemovedMeanwhile(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = func(s *store, cmd state.Command) {
@@ -90,7 +90,7 @@ func TestCreatedAndRemovedMeanwhile(t *testing.T) {
 	a.post("/v1/clusters?wait=10m", `{"name":"brief","node_tag":"node-1","replicas":1,"quorum":1}`).want(t, 201)
 }
 
-// eventually polls, for a minute: a right run does not wait for its end.
+// eventually polls for up to a minute.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -170,8 +170,7 @@ func TestInstances(t *testing.T) {
 	}
 }
 
-// Without an answer from Sentinel the last known role stays, and says that it
-// is that.
+// If Sentinel does not respond, the last known role is returned and marked as such.
 func TestResolveWithoutSentinel(t *testing.T) {
 	a := newAPI(t).populate()
 	r := decoded[wire.Resolved](t, a.get("/v1/instances/alpha-redis-node-0").want(t, 200))
@@ -180,9 +179,8 @@ func TestResolveWithoutSentinel(t *testing.T) {
 	}
 }
 
-// An instance's socket is told only by the agent on whose node it is. A route's
-// is told by all: whoever follows it may be on that node, and ask another one
-// while its own agent is away.
+// Only the local agent reports an instance's socket. Every agent reports a route's socket,
+// because a client on that node may use another agent while its own is down.
 func TestSocketsOfOtherNodes(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Node = "n2" }).populate()
 	if r := decoded[wire.Resolved](t, a.get("/v1/instances/alpha-redis-node-0").want(t, 200)); r.Socket != "" || r.URL == "" {
@@ -329,8 +327,7 @@ func TestBlockingQueries(t *testing.T) {
 	r.want(t, 200)
 }
 
-// Shutdown ends blocking queries with the answer of now, and waits with the
-// state of now.
+// Shutdown ends blocking queries and waits with the current state.
 func TestShutdownEndsWaits(t *testing.T) {
 	a := newAPI(t).populate()
 	a.store.applied = nil
@@ -349,7 +346,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 			t.Errorf("%d %s", r.status, r.body)
 		}
 	}
-	// Clients take a 503 for final that does not say when to try again.
+	// Clients treat a 503 without Retry-After as final.
 	for _, r := range []answer{a.get("/readyz"), a.get("/v1/frames/cam-1")} {
 		if r.refused(t, wire.CodeUnavailable, ""); r.header.Get("Retry-After") != "1" {
 			t.Errorf("no advice when to try again: %s", r.body)
@@ -361,8 +358,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	}
 }
 
-// lagging is the store of a node that is behind: after each command its view
-// stays the old one for some looks.
+// lagging is a store whose view stays stale for a few reads after each command.
 type lagging struct {
 	*store
 	mu    sync.Mutex

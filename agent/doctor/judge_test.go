@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// well is three agents of which nothing is wrong.
+// well returns the facts of three healthy agents.
 func well() *facts {
 	second := offset{-500 * time.Millisecond, 500 * time.Millisecond}
 	f := &facts{here: true, sockets: &socketDir{path: "/s", mode: os.ModeDir | os.ModeSticky | 0o777, tags: 1}, members: map[wire.NodeName]member{}}
@@ -72,8 +72,7 @@ func TestNothingIsWrong(t *testing.T) {
 	}
 }
 
-// Each case is one fault; it is found once, with a remedy, and nothing else is
-// called wrong.
+// Each fault is reported once, with a remedy, and causes no other finding.
 func TestJudge(t *testing.T) {
 	refused := errors.New("connection refused")
 	for _, c := range []struct {
@@ -169,7 +168,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Who refuses a connection can be reached.
+// A refused connection means a stopped agent, not a firewall.
 func TestARefusedPortIsNotClosed(t *testing.T) {
 	for err, remedy := range map[error]string{syscall.ECONNREFUSED: "Start the agent", context.DeadlineExceeded: "open the port"} {
 		f := well()
@@ -198,7 +197,7 @@ func TestMostVotersAreGone(t *testing.T) {
 	}
 }
 
-// What the API server was not asked is not called wrong.
+// A check that could not query the API server is not reported as wrong.
 func TestWithoutTheAPIServer(t *testing.T) {
 	f := well()
 	f.kube = &kubeFacts{err: errors.New("no cluster")}

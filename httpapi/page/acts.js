@@ -1,4 +1,4 @@
-// What changes something. Each shows the `framedb` command that does the same.
+// Actions that change the deployment. Each shows the equivalent `framedb` command.
 import { h } from './dom.js';
 import { change, get, path, retry } from './api.js';
 import { ask } from './ask.js';
@@ -16,7 +16,7 @@ const majority = (replicas) => Math.floor(replicas / 2) + 1;
 // act is ask() for a change after which the open view is read again.
 const act = (question) => ask({ ...question, async done(values) { await question.done(values); pollNow(); } });
 
-// withStatus asks what there is now, before the question is shown.
+// withStatus fetches the current status before the dialog opens.
 const withStatus = (question) => async () => act(question(await retry(() => get('v1/status'))));
 
 export const createCluster = withStatus((status) => ({

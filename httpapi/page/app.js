@@ -1,4 +1,4 @@
-// The frame of the page: which view is open, who looks, and whether the agent answers.
+// The page shell: the open view, the session and the connection state.
 import { $, current, flat, h, icon, say, state } from './dom.js';
 import { backoff, Failure, get, heard, session, setToken } from './api.js';
 import { button } from './ask.js';
@@ -10,7 +10,7 @@ import { source } from './source.js';
 import { sources } from './sources.js';
 import { token } from './token.js';
 
-// A view is a function of the parts of the address that returns its elements. What keys do in it, it puts into `keys`.
+// A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
 const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), objects, clusters };
 let keys = {};
 let connected = false; // the agent has answered the first request
@@ -39,8 +39,8 @@ function title() {
 }
 new MutationObserver(title).observe($('main'), { childList: true, subtree: true, characterData: true });
 
-// ---- Whether the agent answers
-let since = null; // when it last did
+// ---- Connection state
+let since = null; // time of the last response
 let gone = false;
 heard.answers = () => {
 	since = new Date();
@@ -67,7 +67,7 @@ heard.locked = (failure) => {
 	show();
 };
 
-// ---- Who looks
+// ---- Session
 async function begin(quietly, failed = 0) {
 	try {
 		Object.assign(session, await get('v1/session'));

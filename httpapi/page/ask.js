@@ -1,4 +1,4 @@
-// Buttons, and the question before anything changes.
+// Buttons and the confirmation dialog.
 import { flat, h, icon, say, setCommand } from './dom.js';
 import { may } from './api.js';
 

@@ -1,4 +1,4 @@
-// Clusters, with what changes them.
+// The cluster view and its actions.
 import { empty, h, head, swap, table } from './dom.js';
 import { get, may } from './api.js';
 import { every } from './poll.js';

@@ -1,4 +1,4 @@
-// Makes elements. What names, keys and texts hold is put into the page as text, never as markup.
+// Creates elements. Names, keys and other data are inserted as text, never as markup.
 
 const drawn = new Set(['svg', 'path', 'rect', 'line']);
 
@@ -46,7 +46,7 @@ export const chart = (kind, box, ...kids) => h('svg', { class: kind, viewBox: bo
 export const icon = (name) => h('svg', { class: `icon ${name}`, viewBox: '0 0 16 16', 'aria-hidden': 'true' }, h('path', { d: icons[name] }));
 export const unseen = (text) => h('span.unseen', text);
 
-// ---- Pieces that several views have
+// ---- Shared components
 export const state = (grade, text) => h('span', { class: `state ${grade}` }, icon(grade), text);
 export const head = (title, ...more) => h('div.head', h('h1', { tabindex: -1 }, title), ...more);
 export const empty = (title, text, ...commands) => h('section.empty', h('h2', title), h('p', text), commands.map(command));

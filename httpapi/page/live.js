@@ -1,10 +1,10 @@
-// What is known of the sources: their newest frames, and from those how fast they come.
+// The state of the sources: their newest frames and frame rates.
 import { get, path } from './api.js';
 
 const remembered = 70; // seconds
 const windowOf = 10; // seconds over which a frame rate is taken
 
-// The agent's clock may differ from this one. An answer that came quickly tells by how much.
+// The agent's clock may differ from the browser's. A fast response gives the offset.
 let skew = Infinity;
 export const agentTime = () => Date.now() / 1000 - (Number.isFinite(skew) ? skew : 0);
 
@@ -22,7 +22,7 @@ class Source {
 		this.first ??= agentTime();
 		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', unreachable: '' }, row, { seen: now });
 	}
-	// age is how old the newest frame is now, in seconds; null when nobody knows.
+	// age is the age of the newest frame in seconds, or null if unknown.
 	get age() { return this.age_ms == null ? null : this.age_ms / 1000 + Date.now() / 1000 - this.seen; }
 	get silent() { return this.age > 30; }
 	get empty() { return !this.frame; }
@@ -33,7 +33,7 @@ class Source {
 		const from = this.samples.find((s) => s.t >= last?.t - windowOf);
 		return from && last.t - from.t > 0.2 ? (last.n - from.n) / (last.t - from.t) : null;
 	}
-	// numberAt is how far the source was at a time, between two samples in proportion.
+	// numberAt interpolates the frame number at a given time.
 	numberAt(t) {
 		const after = this.samples.findIndex((s) => s.t >= t);
 		if (after === 0) return this.samples[0].n;
@@ -73,7 +73,7 @@ export async function refreshAll(signal) {
 	for (const key of known.keys()) if (!there.has(key)) known.delete(key);
 }
 
-// refresh asks for some.
+// refresh updates the given sources.
 export async function refresh(ids, signal) {
 	for (let i = 0; i < ids.length; i += 50) {
 		const some = ids.slice(i, i + 50);

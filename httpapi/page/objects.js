@@ -49,10 +49,10 @@ export function objects(id = '', ...folder) {
 
 const link = (id, to) => `#/objects/${encodeURIComponent(id)}/${to.split('/').map(encodeURIComponent).join('/')}`;
 
-// read asks for the next page of a folder, and puts it behind those before.
+// read fetches the next page of a folder and appends it.
 async function read(id, prefix, signal, before = { folders: [], objects: [], next: '' }) {
 	const page = await get(`v1/framedbs/${path(id)}/objects?delimiter=/&prefix=${encodeURIComponent(prefix)}&cursor=${encodeURIComponent(before.next)}`, { signal });
-	const keys = new Set(before.objects.map((o) => o.key)); // in memory an object may stand on two pages
+	const keys = new Set(before.objects.map((o) => o.key)); // an in-memory instance may list an object twice
 	return { folders: [...new Set([...before.folders, ...page.folders])].sort(), objects: [...before.objects, ...page.objects.filter((o) => !keys.has(o.key))].sort((a, b) => (a.key < b.key ? -1 : 1)), next: page.next };
 }
 

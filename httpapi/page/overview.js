@@ -1,4 +1,4 @@
-// The first view: what is wrong with its remedy, what happens, and what there is.
+// The overview: findings with their remedies, activity and resources.
 import { chart, command, empty, flat, h, icon, state, swap, table, unseen } from './dom.js';
 import { get } from './api.js';
 import { every } from './poll.js';
@@ -44,7 +44,7 @@ export function overview() {
 		swap(findings, JSON.stringify(list.map((f) => ({ ...f, age_ms: 0, what: '', remedy: '' }))), () => list.length > 0 && [
 			h('ul.findings.panel', list.map((f) => finding(f, signal))),
 			found.length > most && h('p.hint', `These are the worst ${most}. The others show when these are solved.`)]);
-		for (const [i, li] of findings.querySelectorAll('li').entries()) li.say(list[i]); // what it says changes with the time
+		for (const [i, li] of findings.querySelectorAll('li').entries()) li.say(list[i]); // the text changes over time
 	});
 	every(10000, async (signal) => {
 		await refreshAll(signal);

@@ -12,7 +12,7 @@ export function plots(points) {
 		plot('Bytes written', 'MB a second', points, (p) => p.bytes / 1e6));
 }
 
-// A line from 0 to a round number. A point holds for the time since the one before, which is long if nobody looked.
+// The axis runs from 0 to a round number. A point covers the time since the previous sample, which may be long.
 function plot(title, unit, points, valueOf) {
 	const end = Date.parse(points.at(-1).until);
 	const first = Date.parse(points[0].until) - points[0].duration_ms;

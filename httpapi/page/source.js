@@ -1,4 +1,4 @@
-// One source: its newest picture, and back through what is still in memory.
+// One source: its newest picture and the earlier frames that are still in memory.
 import { command, current, empty, facts, flat, h, head, say, state, swap } from './dom.js';
 import { get, path, retry } from './api.js';
 import { every, pollNow, viewSignal } from './poll.js';
@@ -18,7 +18,7 @@ export function source(id, tag, keys) {
 	const picture = new Picture(big);
 	const [about, why, strip, where, side] = [h('p.about'), h('p.why', { hidden: true }), h('div.strip', { role: 'group', 'aria-label': 'Frames in memory' }), h('span'), h('div.aside')];
 	let s = null;
-	let frames = []; // in memory, the newest one first; they stand still while one is held
+	let frames = []; // newest first; not refreshed while one is held
 	let total = 0;
 	let held = null; // index in frames; null follows the newest
 	let moves = 0; // counts steps, so that a slow one does not undo a later one

@@ -1,4 +1,4 @@
-// The wall: the newest picture of each camera. Only what is in view is asked for.
+// The wall: the newest picture of each camera. Only visible tiles are fetched.
 import { chart, empty, h, head, icon } from './dom.js';
 import { Failure, get } from './api.js';
 import { every } from './poll.js';
@@ -25,7 +25,7 @@ export function sources() {
 	let kind = 'All';
 	const search = h('input', { type: 'search', id: 'filter', placeholder: 'Filter by name', 'aria-label': 'Filter by name', autocomplete: 'off', spellcheck: 'false', oninput: sift });
 
-	// sort puts silent sources first, then those that a group is behind of. It leaves tiles in their place while nothing changed.
+	// sort puts silent sources first, then those with a lagging group. Tiles stay in place if nothing changed.
 	let order = [];
 	function sort(list) {
 		const rank = (s) => (s.silent ? 0 : groupsOf(s).some(late) ? 1 : s.empty ? 3 : 2);
@@ -60,7 +60,7 @@ export function sources() {
 		else body.replaceChildren(empty('No camera is mapped', 'Say where one writes, then send its frames.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', !status.clusters.length)));
 	});
 	every(5000, async (signal) => { await refreshGroups(signal); sort(sourcesNow()); sift(); });
-	// Each tile in view is asked for once a second, and one that came into view at once.
+	// A tile is refreshed when it becomes visible, and then once a second.
 	every(200, async (signal) => {
 		const now = Date.now();
 		const due = [...inView].filter((t) => !t.el.hidden && now - t.asked >= 1000).slice(0, 50);
@@ -127,7 +127,7 @@ function tile(s) {
 }
 
 // pulse is the last minute of a source: a bar for each second, as high as its frame rate. Where no frame came there is a dot,
-// and nothing where nobody looked.
+// and periods without samples are blank.
 export function pulse(s) {
 	const bars = h('path.came');
 	const gaps = h('path.none');

@@ -1,4 +1,4 @@
-// Asks for an API token, where the agent wants one.
+// Prompts for an API token if the agent requires one.
 import { facts, h, icon } from './dom.js';
 import { session, setToken } from './api.js';
 

@@ -1,4 +1,4 @@
-// Uploads with progress, which fetch does not tell.
+// Uploads with progress, which fetch does not report.
 import { h, icon, say } from './dom.js';
 import { address, errorBody, Failure, objectPath, retry, session } from './api.js';
 import { button } from './ask.js';

@@ -35,7 +35,7 @@ export function time(s) {
 const dates = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'short' });
 export const date = (text) => dates.format(new Date(text));
 
-// sentence begins with a capital, as the agent's messages do not.
+// sentence capitalizes the first letter, since the agent's messages start in lower case.
 export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 // shell quotes a word for a POSIX shell.

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// within bounds each thing that is waited for. A right run does not come near it.
+// within limits each wait. A passing run stays far below it.
 const within = 3 * time.Minute
 
 // browser is Chromium with one tab. It speaks the DevTools protocol over a pipe: JSON with a

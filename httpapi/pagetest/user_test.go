@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// finders are how a person finds what to click: by what is written on it, or what a screen
-// reader says of it.
+// finders locate controls as a user would: by their text or accessible name.
 const finders = `
 	const said = (x) => (x.getAttribute('aria-label') || x.textContent).trim();
 	const seen = (x) => x.checkVisibility() && x.getBoundingClientRect().width > 0;
