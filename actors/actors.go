@@ -1,6 +1,6 @@
-// Package actors is the supervision tree of one agent: the node actor, one
-// actor for each FrameDB that this node owns, and their children; and
-// the assigner, which names the owners while this node leads Raft.
+// Package actors is the supervision tree of one agent: the node actor, one actor for each
+// cluster or persistent instance that this node owns, and their children. It also runs the
+// assigner, which chooses owners while this node is the Raft leader.
 package actors
 
 import (
@@ -35,29 +35,26 @@ type Store interface {
 	CatchUp(ctx context.Context) error
 }
 
-// Config says what the actors work on. None of the functions but Answers may
-// block.
+// Config holds the dependencies of the actors. Only Answers may block.
 type Config struct {
 	Node      wire.NodeName
 	Namespace string
 	Store     Store
 	Driver    deploy.Driver
 
-	// Storage is what persistent FrameDBs are worked on with.
+	// Storage manages persistent instances.
 	Storage Storage
-	// Objects sweeps the objects of FrameDBs; nil leaves that undone.
+	// Objects sweeps unreachable objects. Nil disables sweeping.
 	Objects sweep.Objects
-	// Counts says how reference counts are kept in order; nil leaves them alone.
+	// Counts configures the maintenance of reference counts. Nil disables it.
 	Counts *instance.Counts
 
-	// Leader tells whether this node leads Raft now, and the term.
+	// Leader reports whether this node is the Raft leader, and the current term.
 	Leader func() (leads bool, term uint64)
-	// Alive are the nodes whose agents live, as this one sees it; it is one of
-	// them.
+	// Alive returns the nodes that this agent considers alive, including its own.
 	Alive func() map[wire.NodeName]bool
-	// Answers asks the agent of a node that is not Alive, in every way there is,
-	// and reports whether it answered: it is asked before another node takes over
-	// what it owns. Nil: there is no way.
+	// Answers probes a node that is not Alive on all its ports, and reports whether its agent
+	// responded. It is called before another node takes over that node's items. It may be nil.
 	Answers func(context.Context, *wire.Node) bool
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress. Nil means that they do.
@@ -65,25 +62,25 @@ type Config struct {
 	// RestrictFailover reports whether all agents start failovers as a Sentinel user
 	// of their own, so that the command can be denied to everybody else. Nil: no.
 	RestrictFailover func() bool
-	// Ownership says when clusters change hands; zero is DefaultOwnership.
+	// Ownership holds the timing of takeovers. The zero value means DefaultOwnership.
 	Ownership Ownership
 
 	// Logger is silent when nil.
 	Logger *slog.Logger
 	// Registerer gets the metrics while Run runs; nil for none.
 	Registerer prometheus.Registerer
-	// Timing says how often instances look; zero is instance.DefaultTiming.
+	// Timing holds the reconciliation intervals. The zero value means instance.DefaultTiming.
 	Timing instance.Timing
-	// Restarts says how crashes are dealt with; zero is DefaultRestarts.
+	// Restarts is the policy for crashed actors. The zero value means DefaultRestarts.
 	Restarts Restarts
 }
 
-// Storage is what persistent FrameDBs are worked on with.
+// Storage holds the dependencies for managing persistent instances.
 type Storage struct {
-	// Driver deploys them; External is for those on a server that exists.
+	// Driver deploys database servers. External handles instances on existing servers.
 	Driver, External deploy.StorageDriver
 	Database         storage.Database
-	// Backups is nil where nothing is backed up.
+	// Backups is nil if backups are not configured.
 	Backups storage.Backups
 }
 
@@ -107,8 +104,8 @@ type Actors struct {
 	// jobs counts every goroutine that the tree started and that is not an
 	// actor.
 	jobs    sync.WaitGroup
-	names   atomic.Int64  // of actors, so far
-	looks   chan look     // to the node actor, from outside of the tree
+	names   atomic.Int64  // a counter for unique actor names
+	looks   chan look     // requests to the node actor from outside the tree
 	stopped chan struct{} // closed when Run has returned
 }
 
@@ -149,14 +146,14 @@ func New(cfg Config) (*Actors, error) {
 	return a, nil
 }
 
-// bindings are those of this node's drivers, which are those of all nodes.
+// bindings returns the bindings of this node's drivers. All nodes use the same drivers.
 func (a *Actors) bindings() bindings {
 	return bindings{clusters: a.cfg.Driver.NodeBound(), storage: a.cfg.Storage.Driver.StorageNodeBound()}
 }
 
-// Run runs the tree until ctx ends and everything in it has stopped; Redis runs
-// on. It is called once. Errors: ctx's; another one says that it could not
-// start, or that an actor did not stop.
+// Run runs the tree until ctx ends and all actors have stopped. Redis keeps running. Call
+// Run only once. It returns ctx's error, or another error if the tree could not start or
+// an actor did not stop.
 func (a *Actors) Run(ctx context.Context) error {
 	defer close(a.stopped)
 	defer a.sentinels.Close()
@@ -183,8 +180,8 @@ func (a *Actors) Run(ctx context.Context) error {
 	return errors.Join(ctx.Err(), a.stop(system, node, supervisor))
 }
 
-// stop ends the tree from the leaves up, then waits for the jobs, whose
-// context has ended.
+// stop stops the actors, children first, and waits for the jobs. Their context must have
+// been canceled.
 func (a *Actors) stop(system *actor.ActorSystem, node *actor.PID, supervisor *supervisor) error {
 	supervisor.close()
 	err := system.Root.StopFuture(node).Wait()

@@ -11,28 +11,28 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ownersPoll is how often a node looks whether it leads, and the leader who
-// lives; changes of the store are seen at once.
+// ownersPoll is how often the assigner checks leadership and liveness. Changes in the
+// store wake it immediately.
 const ownersPoll = time.Second
 
-// answerTimeout bounds the question to agents that seem to be gone.
+// answerTimeout limits probing the agents that seem dead.
 const answerTimeout = 3 * time.Second
 
-// assigner names the owners while this node leads Raft. What it decides on a
-// state that is out of date is refused, by the epoch.
+// assigner assigns owners while this node is the Raft leader. The epoch check in the store
+// rejects decisions based on stale state.
 type assigner struct {
 	*Actors
-	term  uint64 // in which unfit was noted
+	term  uint64 // the term to which unfit applies
 	unfit map[tenure]time.Time
 }
 
-// run looks at every change until ctx ends.
+// run plans after every change until ctx ends.
 func (a *assigner) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		view := a.cfg.Store.View()
 		a.look(ctx, view)
 		pause, cancel := context.WithTimeout(ctx, ownersPoll)
-		_ = view.Changed(pause) // one that was asked nothing waits for the pause
+		_ = view.Changed(pause) // a follower has queried nothing, so it waits for the timeout
 		cancel()
 	}
 }
@@ -45,7 +45,7 @@ func (a *assigner) look(ctx context.Context, view *state.View) {
 		return
 	}
 	if term != a.term {
-		a.term, a.unfit = term, nil // another leader may not have seen what we saw
+		a.term, a.unfit = term, nil // grace periods restart with each term
 	}
 	in := owners{
 		now: time.Now(), items: a.bindings().all(view), nodes: view.Nodes(), alive: a.cfg.Alive(),
@@ -57,19 +57,18 @@ func (a *assigner) look(ctx context.Context, view *state.View) {
 	}
 	a.unfit = plan.unfit
 	for _, cmd := range plan.assign {
-		a.log.Info("an item gets an owner", "item", cmd.Item.String(), "owner", cmd.Owner, "epoch", cmd.Epoch+1)
+		a.log.Info("assigning an owner", "item", cmd.Item.String(), "owner", cmd.Owner, "epoch", cmd.Epoch+1)
 		a.propose(ctx, cmd.Item, cmd)
 	}
 	for _, cmd := range plan.unattended {
-		a.log.Warn("nobody works on an item", "item", cmd.Item.String(), "reason", cmd.Reason)
+		a.log.Warn("an item has no working owner", "item", cmd.Item.String(), "reason", cmd.Reason)
 		a.propose(ctx, cmd.Item, cmd)
 	}
 }
 
-// answer asks the agents that are to be replaced because they seem to be gone,
-// and reports whether any of them lives: in.alive has those then. Gossip can be
-// split, or a port closed, while an agent and its Redis are well; a take-over
-// would end healthy clusters.
+// answer probes the seemingly dead owners that are about to be replaced. It adds those
+// that respond to in.alive and reports whether there were any. Split gossip or a blocked
+// port can hide a healthy agent, and a takeover would stop its clusters.
 func (a *assigner) answer(ctx context.Context, in *owners, replaced map[wire.NodeName]bool) bool {
 	if a.cfg.Answers == nil {
 		return false
@@ -86,17 +85,17 @@ func (a *assigner) answer(ctx context.Context, in *owners, replaced map[wire.Nod
 	for i, n := range silent {
 		if answers[i] {
 			in.alive[n.Name] = true
-			a.log.Warn("an agent answers, though gossip and Raft miss it: it keeps what it owns. Give all agents the same gossip keys and gossip_encryption, and open their ports for gossip and Raft", "node", n.Name)
+			a.log.Warn("an agent responds although gossip and Raft consider it dead, so it remains an owner. Give all agents the same gossip keys and gossip_encryption, and open their ports for gossip and Raft", "node", n.Name)
 		}
 	}
 	return slices.Contains(answers, true)
 }
 
-// propose does not insist: the next look decides anew.
+// propose does not retry; the next plan covers a failure.
 func (a *assigner) propose(ctx context.Context, item state.Item, cmd state.Command) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if _, err := a.cfg.Store.Propose(ctx, "", cmd); err != nil && !errors.Is(err, context.Canceled) {
-		a.log.Warn("an owner could not be named, will look again", "item", item.String(), "err", err)
+		a.log.Warn("could not update ownership, will retry", "item", item.String(), "err", err)
 	}
 }

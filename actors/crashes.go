@@ -15,14 +15,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// crashes are the actors that rest because they crashed too often. Safe for
+// crashes tracks the actors that are suspended after too many crashes. It is safe for
 // concurrent use.
 type crashes struct {
 	mu   sync.Mutex
 	rest map[string]crash // guarded by mu, by actor
 }
 
-// crash says of which item an actor is and why it rests.
+// crash holds a suspended actor's item and the reason.
 type crash struct {
 	item   state.Item
 	reason string
@@ -42,7 +42,7 @@ func (c *crashes) clear(actor string) {
 	delete(c.rest, actor)
 }
 
-// reasons are those of one item's actors.
+// reasons returns the reasons of an item's suspended actors.
 func (c *crashes) reasons(item state.Item) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,8 +55,8 @@ func (c *crashes) reasons(item state.Item) []string {
 	return all
 }
 
-// crashReporter counts crashes, and says in the store when an item's actor
-// rests from now on.
+// crashReporter counts crashes, and reports to the store when an item's actor is
+// suspended.
 type crashReporter struct {
 	*Actors
 	ctx context.Context
@@ -70,21 +70,22 @@ func (r crashReporter) crashed(child *actor.PID, n int, rests time.Duration, rea
 	if !ok || rests == 0 {
 		return
 	}
-	text := fmt.Sprintf("its %s actor crashed %d times in a short time and is tried again in %s: %v", part, n, rests, reason)
+	text := fmt.Sprintf("its %s actor crashed %d times in a short time and will restart in %s: %v", part, n, rests, reason)
 	r.crashes.set(child.Id, crash{item, text})
 	if part != childActor {
 		r.jobs.Go(func() { r.reportCrash(r.ctx, item, text) })
 	}
 }
 
-// restarted leaves the mark of an actor with rounds until one has succeeded.
+// restarted clears the record of a child actor. An item's own actor keeps its record until
+// a round succeeds.
 func (r crashReporter) restarted(child *actor.PID) {
 	if _, part, ok := itemOf(child); ok && part == childActor {
 		r.crashes.clear(child.Id)
 	}
 }
 
-// Names of what crashed.
+// Kinds of actors.
 const (
 	instanceActor = "instance" // of a cluster
 	storageActor  = "storage"  // of a persistent FrameDB
@@ -99,7 +100,7 @@ func actorName(i state.Item, n int64) string {
 	return fmt.Sprintf("%s.%s@%d", instanceActor, i.Cluster, n)
 }
 
-// itemOf reads "<node actor>/<actorName>", and what is below that.
+// itemOf parses an actor ID of the form "<node actor>/<actorName>[/<child>]".
 func itemOf(pid *actor.PID) (i state.Item, part string, ok bool) {
 	_, rest, _ := strings.Cut(pid.Id, "/")
 	own, rest, _ := strings.Cut(rest, "/")
@@ -116,7 +117,7 @@ func itemOf(pid *actor.PID) (i state.Item, part string, ok bool) {
 	return i, part, ok
 }
 
-// reportCrash puts the reason into the store; all else stays as it was seen.
+// reportCrash stores the reason and keeps the rest of the last report.
 func (a *Actors) reportCrash(ctx context.Context, i state.Item, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timing.Round)
 	defer cancel()
@@ -129,7 +130,8 @@ func (a *Actors) reportCrash(ctx context.Context, i state.Item, reason string) {
 	}
 }
 
-// crashReport is nil when the item is not the node's.
+// crashReport returns the command that reports a crash, or nil if the node does not own
+// the item.
 func crashReport(view *state.View, i state.Item, node wire.NodeName, reason string) state.Command {
 	if i.Storage != "" {
 		row, ok := view.Persistent(i.Storage)

@@ -6,10 +6,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Failover has the master of one of this node's clusters hand over to another
-// member, or to any that is in sync if to is empty, and returns when that one is
-// master and stored as such. Nothing happens if to is master already. When ctx
-// ends the request is withdrawn, but a failover that has begun goes on.
+// Failover makes the member to the master of a cluster that this node owns. If to is
+// empty, it picks any member that is in sync. It returns once the new master is stored,
+// and does nothing if to is already the master. If ctx ends, the request is withdrawn, but
+// a failover in progress continues.
 //
 // Errors: ErrNotFound (no such cluster), ErrInvalidArgument (no such member),
 // ErrConflict (there is one member, the member is not in sync, or the master is

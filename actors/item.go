@@ -5,22 +5,20 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// binding says what another node than the owner can do about an item.
+// binding describes how an item is tied to its owner's node.
 type binding int
 
 const (
-	// free: any node can go on with it.
+	// free items can be managed from any node.
 	free binding = iota
-	// bound: what was made is on the owner's node, and another makes it anew,
-	// empty. That is for frames in memory.
+	// bound items hold frames in the memory of the owner's node. A new owner recreates them
+	// empty.
 	bound
-	// pinned: its data is on a disk of the owner's node. No other takes it over,
-	// unless it is being removed.
+	// pinned items have data on the owner's disk. They get a new owner only for removal.
 	pinned
 )
 
-// item is what the leader and the node actor have to know of a cluster or a
-// persistent FrameDB.
+// item is the ownership state of a cluster or a persistent instance.
 type item struct {
 	state.Item
 	tag        wire.NodeTag
@@ -28,12 +26,12 @@ type item struct {
 	reason     string
 	owner      wire.NodeName
 	epoch      uint64
-	created    uint64 // tells two of one name apart
+	created    uint64 // distinguishes items that reuse a name
 	generation uint64
 	binding    binding
 }
 
-// bindings says how items are bound, by their drivers.
+// bindings records which drivers are node-bound.
 type bindings struct{ clusters, storage bool }
 
 func (b bindings) cluster(c *wire.Cluster) item {
@@ -58,8 +56,8 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 	return i
 }
 
-// leaves reports whether a former owner may have something of an item on its
-// node: its own driver alone sees and ends that.
+// leaves reports whether an item leaves processes or data on a former owner's node, which
+// only that node's driver can remove.
 func (b bindings) leaves(i state.Item) bool {
 	if i.Storage != "" {
 		return b.storage
@@ -67,7 +65,8 @@ func (b bindings) leaves(i state.Item) bool {
 	return b.clusters
 }
 
-// all are the items of a view: clusters, then persistent FrameDBs, by name.
+// all returns the clusters and then the persistent instances of a view, each sorted by
+// name.
 func (b bindings) all(v *state.View) []item { return b.items(v.Clusters(), v.PersistentInstances()) }
 
 func (b bindings) items(clusters []*wire.Cluster, storage []*wire.PersistentInstance) []item {
@@ -83,6 +82,6 @@ func (b bindings) items(clusters []*wire.Cluster, storage []*wire.PersistentInst
 
 func (i *item) removing() bool { return i.phase == wire.PhaseRemoving }
 
-// mayWork reports whether a node that owns the item works on it. To end one
-// needs no tag.
+// mayWork reports whether a node may manage an item that it owns. Removal needs no
+// matching tag.
 func mayWork(n *wire.Node, i *item) bool { return n.Carries(i.tag) || i.removing() }

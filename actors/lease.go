@@ -10,13 +10,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// lease is this node's right to act on what its store shows. It lasts for a
-// time from the moment at which the store was last asked whether it shows all
-// that was acknowledged. Safe for concurrent use.
+// lease is this node's right to act on its local view of the store. It lasts for a fixed
+// time from the start of the last successful CatchUp. It is safe for concurrent use.
 type lease struct {
 	catchUp func(context.Context) error
 	lasts   time.Duration
-	// renewing is held by the one who asks the store, for all.
+	// renewing is a semaphore that lets one goroutine renew for all.
 	renewing chan struct{}
 
 	mu    sync.Mutex
@@ -25,7 +24,7 @@ type lease struct {
 
 var _ instance.Lease = (*lease)(nil)
 
-var errLapsed = wire.Errorf(wire.CodeUnavailable, "the leader was not heard for too long to be certain of what this node owns")
+var errLapsed = wire.Errorf(wire.CodeUnavailable, "this node's ownership lease has expired because the leader is unreachable")
 
 func newLease(catchUp func(context.Context) error, lasts time.Duration) *lease {
 	return &lease{catchUp: catchUp, lasts: lasts, renewing: make(chan struct{}, 1)}
@@ -34,8 +33,8 @@ func newLease(catchUp func(context.Context) error, lasts time.Duration) *lease {
 // Stands implements instance.Lease.
 func (l *lease) Stands() bool { return l.left() > 0 }
 
-// left is by the clock that runs on while a process is stopped, and by the
-// wall clock, which runs on while the machine is: the shorter of the two.
+// left returns the remaining time by the monotonic clock or the wall clock, whichever is
+// shorter. Only the wall clock advances while the machine is suspended.
 func (l *lease) left() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,7 +56,7 @@ func (l *lease) Hold(ctx context.Context) (held context.Context, release func(),
 	return held, func() { end(nil); <-ended }, nil
 }
 
-// keep renews until ctx ends, or ends it when the lease has lapsed.
+// keep renews the lease until ctx ends, and cancels ctx if the lease expires.
 func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 	for {
 		left := l.left()
@@ -71,16 +70,16 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, l.left())
-		_ = l.renew(limited) // tried again until it lapses
+		_ = l.renew(limited) // retried until the lease expires
 		cancel()
 	}
 }
 
-// fresh is how much has to be left for a lease to be as good as new: a third
-// of its time passes between two questions to the store.
+// fresh is the remaining time above which the lease needs no renewal. Renewals are thus a
+// third of its duration apart.
 func (l *lease) fresh() time.Duration { return l.lasts * 2 / 3 }
 
-// renew asks the store, unless another has just done so.
+// renew extends the lease, unless it is still fresh.
 func (l *lease) renew(ctx context.Context) error {
 	select {
 	case l.renewing <- struct{}{}:
@@ -95,7 +94,7 @@ func (l *lease) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.lasts)
 	defer cancel()
 	if err := l.catchUp(ctx); err != nil {
-		return fmt.Errorf("make certain of what this node owns: %w", err)
+		return fmt.Errorf("renew the ownership lease: %w", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

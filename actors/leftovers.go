@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// storeTimeout bounds one proposal that is made again when it failed.
+	// storeTimeout limits one attempt at a proposal.
 	storeTimeout = 10 * time.Second
-	// cleanUpAgain is the pause after something could not be cleaned up.
+	// cleanUpAgain is the delay before a failed cleanup is retried.
 	cleanUpAgain = 5 * time.Second
 )
 
-// cleanUp ends what this node has of items that others own by now, or that were
-// removed while it was gone, until ctx ends. Two masters would exist under one
-// name otherwise.
+// cleanUp removes this node's leftovers of items that were taken over or removed while it
+// was down. Otherwise one cluster could have two masters. It runs until ctx ends.
 func (a *Actors) cleanUp(ctx context.Context) {
 	for ctx.Err() == nil {
 		view := a.cfg.Store.View()
@@ -39,10 +38,9 @@ func (a *Actors) cleanUp(ctx context.Context) {
 	}
 }
 
-// cleanUpOne waits for the item's last job on this node. That the store has the
-// leftover, and that the lease stands, is what says for certain that nothing of
-// the item belongs here: the node does not begin to work on an item anew before
-// it has cleaned up.
+// cleanUpOne waits for the item's last local job and removes the leftover. A stored
+// leftover and a valid lease prove that nothing of the item is in use here, because a node
+// never resumes an item before it has cleaned up.
 func (a *Actors) cleanUpOne(ctx context.Context, l state.Leftover) error {
 	release, err := a.records.turn(l.Item).Take(ctx)
 	if err != nil {
@@ -51,7 +49,7 @@ func (a *Actors) cleanUpOne(ctx context.Context, l state.Leftover) error {
 	defer release()
 	if a.bindings().leaves(l.Item) {
 		if err := a.remove(ctx, l); err != nil {
-			return fmt.Errorf("end %v, which this node does not own any more: %w", l.Item, err)
+			return fmt.Errorf("clean up %v, which this node no longer owns: %w", l.Item, err)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -68,19 +66,19 @@ func (a *Actors) remove(ctx context.Context, l state.Leftover) error {
 	defer release()
 	for _, now := range a.cfg.Store.View().LeftoversOn(a.cfg.Node) {
 		if *now == l {
-			a.log.Info("end what is left of an item that this node owned", "item", l.Item.String(), "epoch", l.Epoch)
+			a.log.Info("cleaning up an item that this node no longer owns", "item", l.Item.String(), "epoch", l.Epoch)
 			if l.Storage != "" {
 				return a.cfg.Storage.Driver.RemoveStorage(held, l.Storage)
 			}
 			return a.removeCluster(held, l.Cluster)
 		}
 	}
-	return nil // another has cleaned up, or the node was removed
+	return nil // already cleaned up, or the node was removed
 }
 
-// removeCluster deletes the data of a cluster that somebody removed. The data of
-// one that another node took over is set aside: this node was taken for dead, or
-// lost the tag, and never gave up what it had.
+// removeCluster deletes the local data of a removed cluster. After a takeover it saves the
+// data to disk instead: this node was considered dead or lost the tag, and no user asked
+// to delete its frames.
 func (a *Actors) removeCluster(ctx context.Context, name wire.ClusterName) error {
 	keeper, keeps := a.cfg.Driver.(deploy.Keeper)
 	if row, exists := a.cfg.Store.View().Cluster(name); !exists || row.Status.Phase == wire.PhaseRemoving || !keeps {
@@ -88,7 +86,7 @@ func (a *Actors) removeCluster(ctx context.Context, name wire.ClusterName) error
 	}
 	dir, err := keeper.SetAside(ctx, name)
 	if err == nil && dir != "" {
-		a.log.Warn("another node took this cluster over while this one still had frames of it: they are set aside on disk. Read them with a Redis of your own, or delete the directory", "cluster", name, "dir", dir)
+		a.log.Warn("another node took over this cluster; the frames on this node were saved to disk. Read them with a separate Redis server, or delete the directory", "cluster", name, "dir", dir)
 	}
 	return err
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// metrics are what the tree tells of itself and, for clusters that ask for
-// it, of Redis.
+// metrics holds the metrics of the actors, and of Redis for clusters that enable them.
 type metrics struct {
 	records *records
 	store   Store
@@ -28,10 +27,10 @@ func newMetrics(r *records, store Store) *metrics {
 		records: r,
 		store:   store,
 		rounds: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "framedb_reconcile_rounds_total", Help: "Rounds of observe, plan and act, by result.",
+			Name: "framedb_reconcile_rounds_total", Help: "Reconciliation rounds by result.",
 		}, []string{"result"}),
 		took: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "framedb_reconcile_duration_seconds", Help: "How long rounds took.",
+			Name: "framedb_reconcile_duration_seconds", Help: "Duration of reconciliation rounds.",
 			Buckets: []float64{.005, .02, .05, .1, .25, .5, 1, 2.5, 10, 60},
 		}),
 		restarts: prometheus.NewCounter(prometheus.CounterOpts{
@@ -43,8 +42,7 @@ func newMetrics(r *records, store Store) *metrics {
 	}
 }
 
-// register registers all with reg, if that is not nil; the returned function
-// takes them out again.
+// register registers all collectors with reg, which may be nil.
 func (m *metrics) register(reg prometheus.Registerer) (unregister func(), err error) {
 	if reg == nil {
 		return func() {}, nil
@@ -65,7 +63,7 @@ func (m *metrics) register(reg prometheus.Registerer) (unregister func(), err er
 	return unregister, nil
 }
 
-// observer hears of the rounds of one cluster.
+// observer records the rounds of one item.
 type observer struct {
 	a     *Actors
 	actor string
@@ -88,8 +86,8 @@ func (o observer) Round(took time.Duration, err error) {
 // Published implements instance.Observer.
 func (o observer) Published(n int) { o.a.metrics.published.Add(float64(n)) }
 
-// redisGauges tells of the members of clusters with metrics enabled, as they
-// were last seen: collecting asks no Redis.
+// redisGauges exports the last observed state of the members of clusters with metrics
+// enabled. Collecting does not contact Redis.
 type redisGauges struct {
 	records *records
 	store   Store
@@ -98,7 +96,7 @@ type redisGauges struct {
 // gauge is one gauge of a member.
 type gauge struct {
 	desc *prometheus.Desc
-	// of is the value; ok is false when it could not be seen.
+	// of returns the value. ok is false if it is unknown.
 	of func(m *instance.Member) (value float64, ok bool)
 }
 
@@ -117,7 +115,7 @@ func gauges() []gauge {
 		{desc("used_memory_bytes", "Memory that Redis uses."), seen(func(i *instance.Info) int64 { return i.UsedMemory })},
 		{desc("connected_clients", "Connections of clients."), seen(func(i *instance.Info) int64 { return i.Clients })},
 		{desc("keys", "Keys in database 0."), seen(func(i *instance.Info) int64 { return i.Keys })},
-		{desc("ops_per_second", "Commands a second, as Redis measures it."), seen(func(i *instance.Info) int64 { return i.OpsPerSecond })},
+		{desc("ops_per_second", "Commands per second, as reported by Redis."), seen(func(i *instance.Info) int64 { return i.OpsPerSecond })},
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// look has the node actor compare its children with the store.
+// look asks the node actor to reconcile its children with the store.
 type look struct {
 	// done is closed afterwards, unless it is nil.
 	done chan struct{}
@@ -21,9 +21,8 @@ type look struct {
 
 func (look) IgnoreDeadLetterLogging() {}
 
-// node is the actor at the root: it has one child for each item that this node
-// owns. Everything is read from the store anew at each look, so that a restart
-// loses nothing.
+// node is the root actor. It has one child for each item that this node owns. It rereads
+// everything from the store each time, so a restart loses nothing.
 type node struct {
 	ctx        context.Context
 	a          *Actors
@@ -33,17 +32,17 @@ type node struct {
 
 // child is an item's actor.
 type child struct {
-	item // as its actor was last told of it
+	item // the state at the last reconciliation
 	pid  *actor.PID
 	poke func()
-	drop func() // once its actor was told to stop
+	drop func() // called after the actor was told to stop
 }
 
 func newNode(ctx context.Context, a *Actors, s *supervisor) *node {
 	return &node{ctx: ctx, a: a, supervisor: s, children: map[state.Item]*child{}}
 }
 
-// Receive never blocks: views are memory, and all else is done in jobs.
+// Receive never blocks: views are in memory, and jobs do all other work.
 func (n *node) Receive(c actor.Context) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
@@ -77,12 +76,11 @@ func (n *node) look(c actor.Context) {
 	}
 }
 
-// worksOn reports whether the item is the one, in the epoch, that the actor was
-// started for.
+// worksOn reports whether the actor was started for this item in this epoch.
 func (k *child) worksOn(now item) bool { return now.created == k.created && now.epoch == k.epoch }
 
-// follow pokes the actor when there is something new for it; its own reports
-// are not.
+// follow wakes the actor if the spec has changed or removal has begun. The actor's own
+// reports do not wake it.
 func (k *child) follow(now item) {
 	if k.generation != now.generation || k.removing() != now.removing() {
 		k.poke()
@@ -90,8 +88,8 @@ func (k *child) follow(now item) {
 	k.item = now
 }
 
-// begin starts an item's actor. A name is never used twice: a former actor may
-// still be ending.
+// begin starts an item's actor under a unique name, because its predecessor may still be
+// stopping.
 func (n *node) begin(c actor.Context, view *state.View, i item) {
 	name := actorName(i.Item, n.a.names.Add(1))
 	observer := observer{n.a, c.Self().Id + "/" + name}
@@ -143,8 +141,8 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 	return func() actor.Actor { return storage.New(cfg) }
 }
 
-// mayBegin is when a former owner, which may not know yet that it is one, has
-// stopped for certain. The first owner of an item has nobody to wait for.
+// mayBegin returns the time by which the former owner has certainly stopped, even if it
+// has not noticed the takeover. An item's first owner need not wait.
 func (n *node) mayBegin(epoch uint64) time.Time {
 	if epoch <= 1 {
 		return time.Time{}
@@ -161,7 +159,7 @@ func (n *node) end(c actor.Context, name state.Item) {
 	n.a.crashes.clear(kid.pid.Id)
 }
 
-// assignTags decides which cluster serves each tag, and tells those concerned.
+// assignTags decides which cluster serves each tag, and triggers the socket updates.
 func (n *node) assignTags(view *state.View, items map[state.Item]item, carried []wire.NodeTag) {
 	begun, bare := n.a.tags.assign(serving(view, items, carried))
 	for _, name := range begun {

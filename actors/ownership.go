@@ -6,20 +6,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Ownership says how long who may act on a cluster, and when another takes
-// over. DESIGN.md has the reasoning with these numbers.
+// Ownership holds the timing of leases and takeovers. DESIGN.md explains why the values
+// are safe.
 type Ownership struct {
-	// Lease is how long an owner acts on what the leader last confirmed.
-	// Shorter lets another take over earlier; longer lets owners go on through
-	// a longer time without a leader. Default 5 s.
+	// Lease is how long an owner may act after the leader's last confirmation. A shorter lease
+	// allows earlier takeovers; a longer one keeps owners working through a longer election.
+	// Default 5 s.
 	Lease time.Duration
-	// Step is how long a step that was begun may go on after the lease has
-	// lapsed and its context ended. Default 10 s; the drivers need less.
+	// Step is how long a running step may take to finish after the lease expires and its
+	// context is canceled. Default 10 s; the drivers need less.
 	Step time.Duration
-	// Grace is how long an owner may be gone, or without the cluster's tag,
-	// before the leader names another: longer than its agent takes to restart,
-	// since what is bound to the node is lost then. At least Lease and Step
-	// together. Default 30 s.
+	// Grace is how long an owner may be dead or lack the item's tag before it is replaced. It
+	// should exceed the restart time of an agent, since a takeover loses node-bound data. It
+	// must be at least Lease plus Step. Default 30 s.
 	Grace time.Duration
 }
 

@@ -9,10 +9,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ownedBy returns the items that the node works on, and its tags: those that it
-// owns, as long as it carries their tag. One of which it still has something
-// from an earlier time is cleaned up first. Nothing while the node is not
-// registered.
+// ownedBy returns the items that the node manages, and its tags. It manages an item if it
+// owns it, carries its tag and has no leftover of it to clean up. An unregistered node
+// manages nothing.
 func ownedBy(v *state.View, name wire.NodeName) (map[state.Item]item, []wire.NodeTag) {
 	items := map[state.Item]item{}
 	n, ok := v.Node(name)
@@ -30,11 +29,11 @@ func ownedBy(v *state.View, name wire.NodeName) (map[state.Item]item, []wire.Nod
 	return items, n.AllTags()
 }
 
-// serving chooses for each tag the cluster to which the tag's socket leads: programs use
-// it for every source of the tag, whichever cluster the source is mapped to. So it is the
-// only one that sources of the tag use, or the only one there is, if this node has it.
-// With several there is no socket (the empty name), and programs go by the mapping. A
-// degraded cluster keeps the socket, so that a failover moves nobody to other data.
+// serving chooses the cluster behind each tag's socket. Programs use that socket for all
+// sources on the tag, regardless of their mappings. A tag therefore has a socket only if
+// exactly one cluster is in use and this node manages it. Otherwise the name is empty, and
+// programs follow the mapping. A degraded cluster keeps the socket, so that a failover
+// never redirects programs to other data.
 func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[wire.NodeTag]wire.ClusterName {
 	chosen := map[wire.NodeTag]wire.ClusterName{}
 	for _, tag := range tags {
@@ -51,8 +50,8 @@ func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[
 	return chosen
 }
 
-// follow has the node actor look at each change of the node's row or of an
-// item that it owns, and when it is asked from outside, until ctx ends.
+// follow sends the node actor a look on request, and whenever the node or one of its items
+// changes. It runs until ctx ends.
 func (a *Actors) follow(ctx context.Context, root *actor.RootContext, node *actor.PID) {
 	changed := make(chan struct{})
 	a.jobs.Go(func() { a.watch(ctx, changed) })
@@ -71,7 +70,7 @@ func (a *Actors) follow(ctx context.Context, root *actor.RootContext, node *acto
 func (a *Actors) watch(ctx context.Context, changed chan<- struct{}) {
 	for {
 		view := a.cfg.Store.View()
-		items, tags := ownedBy(view, a.cfg.Node) // what was asked for is what is watched
+		items, tags := ownedBy(view, a.cfg.Node) // these queries set up the watches
 		serving(view, items, tags)
 		select {
 		case changed <- struct{}{}:

@@ -10,39 +10,38 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// owners is what the leader plans ownership from.
+// owners is the input of planOwners.
 type owners struct {
 	now   time.Time
-	items []item       // in any order that does not change
+	items []item       // in any stable order
 	nodes []*wire.Node // by name
 	alive map[wire.NodeName]bool
-	// unfit says since when the leader sees an owner that cannot work.
+	// unfit records since when each owner has been unable to manage its item.
 	unfit map[tenure]time.Time
 	grace time.Duration
 }
 
-// tenure is one owner's time with an item.
+// tenure identifies one owner epoch of an item.
 type tenure struct {
 	state.Item
-	created uint64 // of two items of one name
+	created uint64 // distinguishes items that reuse a name
 	epoch   uint64
 }
 
-// ownersPlan is what to propose, and what to remember.
+// ownersPlan holds the commands to propose and the state for the next plan.
 type ownersPlan struct {
 	assign     []state.AssignOwner
 	unattended []state.ReportUnattended
-	// replaced are the owners that assign takes something from.
+	// replaced holds the owners that lose an item through assign.
 	replaced map[wire.NodeName]bool
-	// unfit takes the place of owners.unfit.
+	// unfit is the next value of owners.unfit.
 	unfit map[tenure]time.Time
 }
 
-// planOwners decides who works on what. It is pure. An item without an owner
-// gets one at once. An owner that is alive keeps what it has, so that nothing
-// moves for the sake of balance or because a former owner is back; one that
-// drains hands on what is not bound to its node. What is on its disk nobody
-// else ever gets.
+// planOwners is the pure function that assigns owners. An item without an owner gets one
+// immediately. A live owner keeps its items: nothing moves for balance or because a former
+// owner has returned. A draining owner hands over its free items. Pinned items move only
+// for removal.
 func planOwners(in owners) ownersPlan {
 	p := ownersPlanner{owners: in, byName: map[wire.NodeName]*wire.Node{}, owned: map[wire.NodeName]int{}}
 	p.plan.unfit, p.plan.replaced = map[tenure]time.Time{}, map[wire.NodeName]bool{}
@@ -61,7 +60,7 @@ func planOwners(in owners) ownersPlan {
 type ownersPlanner struct {
 	owners
 	byName map[wire.NodeName]*wire.Node
-	owned  map[wire.NodeName]int // items, with what was planned so far
+	owned  map[wire.NodeName]int // items per node, including planned assignments
 	plan   ownersPlan
 }
 
@@ -81,8 +80,7 @@ func (p *ownersPlanner) decide(i *item) {
 	}
 }
 
-// whyUnfit says what keeps the owner from working, in words that an operator
-// reads; empty when nothing does.
+// whyUnfit explains to an operator why the owner cannot manage the item, or returns "".
 func (p *ownersPlanner) whyUnfit(i *item) string {
 	owner, known := p.byName[i.owner]
 	switch {
@@ -138,7 +136,7 @@ func (p *ownersPlanner) eligible(fits func(*wire.Node) bool) []*wire.Node {
 	return all
 }
 
-// nobody says why no node can be the owner.
+// nobody explains why no node is eligible.
 func (p *ownersPlanner) nobody(i *item, why string) string {
 	if i.owner != "" {
 		why = fmt.Sprintf("its owner %s %s", i.owner, why)
@@ -149,7 +147,7 @@ func (p *ownersPlanner) nobody(i *item, why string) string {
 	return fmt.Sprintf("%s, and no other live node carries %s", why, i.tag)
 }
 
-// leave has an operator read why nobody works on the item.
+// leave plans a report that explains why the item is unattended.
 func (p *ownersPlanner) leave(i *item, reason string) {
 	if i.reason != reason || i.phase == wire.PhaseReady {
 		p.plan.unattended = append(p.plan.unattended, state.ReportUnattended{Item: i.Item, Epoch: i.epoch, Reason: reason})

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// records are those of the items that this node works on. Safe for concurrent
+// records holds the records of the items that this node manages. It is safe for concurrent
 // use.
 type records struct {
 	password string
@@ -75,7 +75,7 @@ func (r *records) getStorage(id wire.FrameDBID) (*storage.Record, bool) {
 	return rec, ok
 }
 
-// turn is held by whoever works on the item, or on what is left of it.
+// turn returns the lock for work on an item or its leftover.
 func (r *records) turn(i state.Item) round.Turn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,7 +98,7 @@ func (r *records) drop(name wire.ClusterName, rec *instance.Record) {
 		delete(r.byName, name)
 	}
 	r.mu.Unlock()
-	rec.Close(wire.Errorf(wire.CodeNotFound, "cluster %q is not this node's any more", name))
+	rec.Close(wire.Errorf(wire.CodeNotFound, "cluster %q is no longer owned by this node", name))
 }
 
 // get returns the record of a cluster that this node works on.

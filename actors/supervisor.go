@@ -10,27 +10,26 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Restarts says how an actor that crashed is started again.
+// Restarts is the restart policy for crashed actors.
 type Restarts struct {
 	// First is the pause before the first restart; it doubles with each crash
 	// within Window up to Longest.
 	First   time.Duration
 	Longest time.Duration
-	// More than Limit crashes within Window mark the FrameDB degraded; it is
-	// tried again after Pause.
+	// More than Limit crashes within Window degrade the item and suspend its actor for Pause.
 	Limit  int
 	Window time.Duration
 	Pause  time.Duration
 }
 
-// DefaultRestarts lets a crash that comes from a passing state heal within
-// seconds, and keeps one that does not from burning the machine.
+// DefaultRestarts recovers from a transient crash within seconds, and keeps a persistent
+// one from wasting CPU time.
 func DefaultRestarts() Restarts {
 	return Restarts{First: 200 * time.Millisecond, Longest: 10 * time.Second, Limit: 5, Window: time.Minute, Pause: 2 * time.Minute}
 }
 
-// supervisor restarts the one actor that crashed, with exponential backoff.
-// Safe for concurrent use: proto.actor asks it from the parents of all actors.
+// supervisor restarts only the crashed actor, with exponential backoff. It is safe for
+// concurrent use, because all parent actors share it.
 type supervisor struct {
 	cfg      Restarts
 	listener crashListener
@@ -44,10 +43,10 @@ type supervisor struct {
 
 var _ actor.SupervisorStrategy = (*supervisor)(nil)
 
-// crashListener hears of crashes. It must not block.
+// crashListener is notified of crashes. It must not block.
 type crashListener interface {
-	// crashed is called at every crash; rests is the pause if the actor crashed
-	// too often and rests for long, else 0.
+	// crashed is called for every crash. rests is the length of the suspension if the actor
+	// crashed too often, and 0 otherwise.
 	crashed(child *actor.PID, crashes int, rests time.Duration, reason any)
 	// restarted is called when the pause is over.
 	restarted(child *actor.PID)
@@ -89,7 +88,7 @@ func (s *supervisor) due(child *actor.PID) bool {
 	return waits
 }
 
-// crash notes a crash and returns how many there were lately, and the pause.
+// crash records a crash and returns the number of recent crashes and the restart delay.
 func (s *supervisor) crash(child *actor.PID, now time.Time) (n int, pause time.Duration, long bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +100,7 @@ func (s *supervisor) crash(child *actor.PID, now time.Time) (n int, pause time.D
 	}
 	s.crashes[child.Id] = recent
 	if len(recent) > s.cfg.Limit {
-		delete(s.crashes, child.Id) // after the long pause it begins anew
+		delete(s.crashes, child.Id) // the count restarts after a suspension
 		return len(recent), s.cfg.Pause, true
 	}
 	return len(recent), restartPause(s.cfg, len(recent)), false
@@ -116,7 +115,7 @@ func restartPause(cfg Restarts, crashes int) time.Duration {
 	return pause + rand.N(pause/10+1)
 }
 
-// forget drops what is known of an actor that has ended.
+// forget drops the state of a stopped actor.
 func (s *supervisor) forget(child *actor.PID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +126,7 @@ func (s *supervisor) forget(child *actor.PID) {
 	}
 }
 
-// close ends all waiting restarts.
+// close cancels all pending restarts.
 func (s *supervisor) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

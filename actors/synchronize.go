@@ -12,15 +12,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Synchronize lists the clusters that are found in the deployment. With adopt
-// those that the store does not know are imported, and each of this node's
-// clusters is observed anew and its report stored before it returns. What is
-// bound to this node stays here; but one whose tag the node does not carry is
-// not imported, and one that is to be cleaned up is none.
+// Synchronize lists the clusters that the driver finds. With adopt, it also imports those
+// that the store does not know, and stores a fresh report for each cluster of this node.
+// This node becomes the owner of node-bound clusters. It does not import leftovers, or
+// node-bound clusters whose tag it lacks.
 //
-// Errors: ErrConflict (the tag, see above), ErrUnavailable (the deployment or a cluster could not be observed),
-// the store's, ctx's. The names are right also when an error tells that
-// something after the listing failed.
+// Errors: ErrConflict (the node lacks the tag), ErrUnavailable (an observation failed), or
+// an error of the store or of ctx. The names are valid even if a step after the listing
+// fails.
 func (a *Actors) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error) {
 	found, err := a.cfg.Driver.List(ctx)
 	if err != nil {
@@ -44,10 +43,10 @@ func (a *Actors) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterNam
 	return names, errors.Join(problems...)
 }
 
-// SynchronizeCluster does that for one; a cluster without an owner is waited
-// for, for ownerWait. Errors: ErrNotFound (neither the store nor the deployment
-// has it), ErrUnavailable (it could not be observed, or is another node's, which
-// is named), the store's, ctx's.
+// SynchronizeCluster is Synchronize with adopt for one cluster. It waits up to ownerWait
+// for an owner. Errors: ErrNotFound (neither stored nor deployed), ErrUnavailable (the
+// observation failed, or the named other node owns it), or an error of the store or of
+// ctx.
 func (a *Actors) SynchronizeCluster(ctx context.Context, name wire.ClusterName) error {
 	if _, known := a.cfg.Store.View().Cluster(name); !known {
 		found, err := a.cfg.Driver.List(ctx)
@@ -72,14 +71,14 @@ func (a *Actors) SynchronizeCluster(ctx context.Context, name wire.ClusterName) 
 		return a.notOurs(name)
 	}
 	err := a.rounds(ctx, name)
-	if errors.Is(err, wire.ErrNotFound) { // it went while it was waited for
+	if errors.Is(err, wire.ErrNotFound) { // it was removed or reassigned in the meantime
 		return a.notOurs(name)
 	}
 	return err
 }
 
-// ownerWait is how long a cluster that was just made may be without an owner:
-// the leader needs milliseconds.
+// ownerWait is how long to wait for a new cluster's owner. Assignment normally takes
+// milliseconds.
 const ownerWait = 2 * time.Second
 
 func (a *Actors) awaitOwner(ctx context.Context, name wire.ClusterName) error {
@@ -92,12 +91,12 @@ func (a *Actors) awaitOwner(ctx context.Context, name wire.ClusterName) error {
 			return nil
 		}
 		if view.Changed(limited) != nil {
-			return ctx.Err() // nil when only the wait is over
+			return ctx.Err() // nil if only ownerWait has passed
 		}
 	}
 }
 
-// notOurs says whom to ask of a cluster that this node does not work on.
+// notOurs returns the error for a cluster that this node does not manage.
 func (a *Actors) notOurs(name wire.ClusterName) error {
 	row, known := a.cfg.Store.View().Cluster(name)
 	switch {
@@ -106,19 +105,19 @@ func (a *Actors) notOurs(name wire.ClusterName) error {
 	case row.Status.Owner == "":
 		return wire.Errorf(wire.CodeUnavailable, "cluster %q has no owner yet: %s", name, row.Status.Reason)
 	case row.Status.Owner == a.cfg.Node:
-		return wire.Errorf(wire.CodeUnavailable, "cluster %q is this node's, which does not work on it now: it does not carry %s, or cleans up first", name, row.NodeTag)
+		return wire.Errorf(wire.CodeUnavailable, "this node owns cluster %q but is not managing it: it does not carry %s, or is still cleaning up", name, row.NodeTag)
 	}
 	return wire.Errorf(wire.CodeUnavailable, "cluster %q is owned by node %q: ask the agent there", name, row.Status.Owner)
 }
 
-// adopt imports a cluster that the store does not know and that is still there,
-// and waits until this node's state has it.
+// adopt imports an unknown cluster if it still exists, and waits until the local state
+// includes it.
 func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 	view := a.cfg.Store.View()
 	if _, known := view.Cluster(f.Name); known {
 		return nil
 	}
-	// It may have been removed, from the store last, since it was listed.
+	// It may have been removed since it was listed. Its row is deleted last.
 	if now, err := a.cfg.Driver.Observe(ctx, f.Name); err != nil {
 		return fmt.Errorf("%w: observe cluster %s: %w", wire.ErrUnavailable, f.Name, err)
 	} else if !now.Exists {
@@ -146,7 +145,7 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 	}
 }
 
-// look has the node actor see what is in the store now.
+// look makes the node actor reconcile with the store, and waits for it.
 func (a *Actors) look(ctx context.Context) error {
 	asked := look{done: make(chan struct{})}
 	select {
@@ -166,8 +165,8 @@ func (a *Actors) look(ctx context.Context) error {
 	}
 }
 
-// rounds has one fresh round run in the cluster, or in all when name is empty,
-// and waits for them.
+// rounds runs a new round for the named cluster, or for all if name is empty, and waits
+// for the results.
 func (a *Actors) rounds(ctx context.Context, name wire.ClusterName) error {
 	var waiting []<-chan error
 	for cluster, record := range a.records.all() {
@@ -179,7 +178,7 @@ func (a *Actors) rounds(ctx context.Context, name wire.ClusterName) error {
 	for _, round := range waiting {
 		select {
 		case err := <-round:
-			if name != "" || !errors.Is(err, wire.ErrNotFound) { // of all, one that went meanwhile is none
+			if name != "" || !errors.Is(err, wire.ErrNotFound) { // when running all, ignore clusters that are gone
 				problems = append(problems, err)
 			}
 		case <-a.stopped:
@@ -191,8 +190,8 @@ func (a *Actors) rounds(ctx context.Context, name wire.ClusterName) error {
 	return errors.Join(problems...)
 }
 
-// Degraded lists what is wrong on this node, one sentence each, by cluster; also
-// what the store cannot be told of.
+// Degraded returns the problems of this node's items as sorted sentences. It includes
+// problems that could not be stored.
 func (a *Actors) Degraded() []string {
 	wrong := []string{}
 	add := func(what string, item state.Item, phase wire.Phase, reported string, untold error) {
@@ -201,7 +200,7 @@ func (a *Actors) Degraded() []string {
 			reasons = []string{reported}
 		}
 		if untold != nil {
-			reasons = append(reasons, fmt.Sprintf("its state cannot be stored, what is shown may be old: %v", untold))
+			reasons = append(reasons, fmt.Sprintf("its state cannot be stored, so the status may be stale: %v", untold))
 		}
 		for _, reason := range reasons {
 			wrong = append(wrong, what+": "+reason)

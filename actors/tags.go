@@ -23,7 +23,7 @@ type tags struct {
 	serving map[wire.NodeTag]wire.ClusterName // guarded by mu
 	// linked is the cluster to which each tag's socket leads now.
 	linked map[wire.NodeTag]wire.ClusterName // guarded by mu
-	// moving is held by whoever moves the tag's socket.
+	// moving holds a lock for each tag's socket.
 	moving map[wire.NodeTag]chan struct{} // guarded by mu
 }
 
@@ -36,8 +36,8 @@ func newTags(driver deploy.Driver) *tags {
 	}
 }
 
-// assign replaces the choice. It returns the clusters that begin to serve a
-// tag, and the tags that nobody serves any more.
+// assign replaces the serving clusters. It returns the clusters that newly serve a tag,
+// and the tags that no longer have a cluster.
 func (t *tags) assign(chosen map[wire.NodeTag]wire.ClusterName) (begun []wire.ClusterName, bare []wire.NodeTag) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,8 +115,8 @@ func (t *tags) lock(tag wire.NodeTag) chan struct{} {
 	return t.moving[tag]
 }
 
-// clearTag removes the socket of a tag that nobody serves, and tries again
-// until that is done, someone serves it, or ctx ends.
+// clearTag removes the socket of a tag that has no cluster. It retries until it succeeds,
+// the tag gets a cluster or ctx ends.
 func (a *Actors) clearTag(ctx context.Context, tag wire.NodeTag) {
 	pause := backoff.NewExponentialBackOff()
 	pause.MaxInterval = 30 * time.Second

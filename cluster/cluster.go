@@ -19,55 +19,52 @@ import (
 )
 
 const (
-	// deadNodeReclaim is how long an agent must be dead before one of its
-	// name may come back at another address. Lower: it is back sooner; higher:
-	// an agent that only stalled is not replaced by an impostor of its name.
-	// Without it that takes until memberlist forgets the dead one.
+	// deadNodeReclaim is how long an agent must be dead before its name can be used at another
+	// address. A lower value lets a moved agent return sooner; a higher one protects a stalled
+	// agent from being replaced. Without it, the name stays blocked until memberlist forgets
+	// the dead agent.
 	deadNodeReclaim = time.Second
-	// tcpTimeout bounds one exchange of states. Lower: less is lost to who does
-	// not answer; higher: a slower network will do. A thousand agents are about
-	// 200 KiB.
+	// tcpTimeout limits one state exchange, about 200 KiB for a thousand agents. A lower value
+	// wastes less time on unresponsive peers; a higher one tolerates a slower network.
 	tcpTimeout = 5 * time.Second
-	// leaveTimeout bounds Leave, also where its context has no end: word of it
-	// goes out with the next few rounds of gossip, 200 ms apart, or not at all.
+	// leaveTimeout limits Leave even if its context has no deadline. The announcement goes out
+	// within a few gossip rounds of 200 ms, or not at all.
 	leaveTimeout = 5 * time.Second
 )
 
-// Config says how one agent gossips.
+// Config configures gossip on one agent.
 type Config struct {
 	Node wire.NodeName
-	// Label keeps clusters apart that meet by accident; it must be the same on
-	// all agents of one FrameDB. 1 to 255 bytes.
+	// Label prevents separate deployments from merging by accident. It has 1 to 255 bytes and
+	// must be the same on all agents of a deployment.
 	Label string
-	// KeyFile holds the keys that encrypt gossip, none if empty: one on each
-	// line, 16, 24 or 32 bytes in base64, 8 at most; lines that are empty or
-	// begin with # do not count. The first encrypts, all decrypt. The file is
-	// read again every 5 s. To change the key, put the new one on the second
-	// line on all agents, then on the first, then take the old one away; replace
-	// the file whole, by renaming. One that cannot be used is logged, and the
-	// keys stay.
+	// KeyFile names the file with the gossip keys; empty disables encryption. It holds up to 8
+	// keys, one per line, each 16, 24 or 32 bytes in base64. Blank lines and lines starting
+	// with # are ignored. The first key encrypts, and all keys decrypt. The file is reloaded
+	// every 5 s; if it is invalid, the error is logged and the old keys stay. To rotate a key,
+	// add the new one as the second line on all agents, then move it to the first line, then
+	// remove the old one. Replace the file atomically, by renaming.
 	KeyFile string
-	// Encryption says what an agent with a KeyFile does about gossip that is not
-	// encrypted; empty is EncryptionRequired.
+	// Encryption controls how an agent with a KeyFile treats plaintext gossip. Empty means
+	// EncryptionRequired.
 	Encryption Encryption
-	// Bind is the host:port on which gossip listens, TCP and UDP. Port 0 picks
-	// one. The host is an IP address or resolves to one; none is all IPv4
-	// addresses of this machine.
+	// Bind is the host:port on which gossip listens for TCP and UDP. Port 0 picks a free port.
+	// The host is an IP address or a name; an empty host means all IPv4 addresses.
 	Bind string
-	// Advertise is the host:port that others reach Bind at. Port 0 is that of
-	// Bind. Default: Bind; if that is all addresses, the first private IP
-	// address of this machine, else the first that is not loopback.
+	// Advertise is the host:port that other agents dial. Port 0 means the bound port. The
+	// default is Bind. If Bind is a wildcard, the default is the machine's first private
+	// address, or else its first non-loopback address.
 	Advertise string
 	// Join says where other agents may be; may be empty. Each is
 	//   - host:port, where a host that is a name stands for all its addresses,
 	//   - file:path of a file with one host:port on each line, of which those
 	//     that are empty or begin with # do not count; it may be missing.
-	// Names and files are looked at anew at each try.
+	// Names are resolved and files are read on every attempt.
 	Join []string
 	Meta Meta
 
-	Resolver  Resolver             // of names in Join; nil is this machine's
-	Transport memberlist.Transport // used instead of Bind and Advertise (package gossipnet); Close shuts it down
+	Resolver  Resolver             // resolves the names in Join; nil means net.DefaultResolver
+	Transport memberlist.Transport // replaces Bind and Advertise in tests; Close shuts it down
 
 	Logger     *slog.Logger          // nil logs nothing
 	Registerer prometheus.Registerer // nil registers nothing
@@ -78,7 +75,7 @@ func (c *Config) validate() error {
 		return wire.InField("node", err)
 	}
 	if c.Label == "" || len(c.Label) > memberlist.LabelMaxSize {
-		return wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "give 1 to %d bytes, the same on all agents of one FrameDB", memberlist.LabelMaxSize))
+		return wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "give 1 to %d bytes, the same on all agents of a deployment", memberlist.LabelMaxSize))
 	}
 	if err := c.Encryption.Validate(c.KeyFile); err != nil {
 		return wire.InField("encryption", err)
@@ -98,14 +95,14 @@ type Cluster struct {
 	addr    string
 	members *members
 	takeUp  *takeUp
-	// namesakes hears of agents that have the name of another one.
+	// namesakes records name conflicts.
 	namesakes *namesakes
 	joiner    *joiner
 	meta      nodeMeta
 	metrics   prometheus.Collector
 	registry  prometheus.Registerer
 
-	stop    context.CancelFunc // ends working
+	stop    context.CancelFunc // stops the goroutines in working
 	working sync.WaitGroup     // follow, join and rejoin, from Open to Close
 	leaving sync.WaitGroup     // Leave's goroutines; begun with mu held and closed false
 
@@ -113,8 +110,8 @@ type Cluster struct {
 	closed bool // guarded by mu
 }
 
-// Open starts gossip and returns at once; joining goes on until Close, because
-// the first agent of a cluster has nobody to meet and the others find it later.
+// Open starts gossip and returns immediately. Joining continues in the background until
+// Close, because the other agents may start later.
 //
 // Errors: ErrInvalidArgument (Field names the part of cfg), ErrTooLarge (Meta),
 // ErrConflict (Bind is taken).
@@ -153,7 +150,7 @@ func Open(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// create starts memberlist with its settings for a local network, and ours.
+// create starts memberlist, based on its LAN defaults.
 func (c *Cluster) create(cfg Config, ring *memberlist.Keyring) error {
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = string(cfg.Node)
@@ -185,19 +182,17 @@ func (c *Cluster) create(cfg Config, ring *memberlist.Keyring) error {
 	return nil
 }
 
-// exchange tells all that is known to who gossips at addr, an IP address and
-// port, and learns all that is known there.
+// exchange runs a full state exchange with the agent at addr, an IP address and port.
 func (c *Cluster) exchange(addr string) error {
 	_, err := c.list.Join([]string{addr})
 	if cause := errors.Unwrap(err); cause != nil {
-		return cause // memberlist gives a list of one, on several lines
+		return cause // memberlist wraps it in a multi-line list
 	}
 	return err
 }
 
-// JoinError tells why this agent is alone: who did not answer when last asked,
-// and why. It is nil when another agent is alive, when there is nobody to ask,
-// and until the first did not answer.
+// JoinError explains why this agent is alone: it lists the entries of Join with their last
+// errors. It returns nil if another agent is alive or no attempt has failed yet.
 //
 // Errors: ErrUnavailable.
 func (c *Cluster) JoinError() error { return c.joiner.err() }
@@ -205,19 +200,18 @@ func (c *Cluster) JoinError() error { return c.joiner.err() }
 // Addr is the host:port that others reach this agent's gossip at.
 func (c *Cluster) Addr() string { return c.addr }
 
-// Members returns all agents that are known, by name, this one among them, as
-// of now. Those that are dead or left stay, not Alive, until they come back; of
-// these the 1024 that went last.
+// Members returns all known agents, including this one, sorted by name. The last 1024
+// agents that died or left are included with Alive set to false.
 func (c *Cluster) Members() []Member { return c.members.list() }
 
-// Changed returns a channel that closes after the next change of Members: when
-// nothing has changed for 100 ms, or after a second of changes. Take it before
-// Members, so that no change falls between.
+// Changed returns a channel that closes after the next change of Members, once there have
+// been no changes for 100 ms, or after one second at most. Call it before Members to miss
+// no change.
 func (c *Cluster) Changed() <-chan struct{} { return c.members.changed() }
 
-// Leave tells the others that this agent goes on purpose, and waits until it
-// was heard or ctx ends, five seconds at most. Close afterwards. Alone, or after
-// Close, it does nothing.
+// Leave announces a graceful shutdown and waits until the announcement is sent, ctx ends
+// or five seconds pass. Call Close afterwards. Leave does nothing if the agent is alone or
+// closed.
 func (c *Cluster) Leave(ctx context.Context) error {
 	timeout := leaveTimeout
 	if end, ok := ctx.Deadline(); ok {
@@ -242,8 +236,8 @@ func (c *Cluster) Leave(ctx context.Context) error {
 	}
 }
 
-// Close stops gossip; without Leave before, the others take it for a crash.
-// Members stays as it was last.
+// Close stops gossip. Without a prior Leave, other agents see a crash. Members keeps
+// returning the last known list.
 func (c *Cluster) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -256,9 +250,9 @@ func (c *Cluster) Close() error {
 		c.registry.Unregister(c.metrics)
 	}
 	c.stop()
-	c.leaving.Wait() // memberlist panics at a Leave that comes after
+	c.leaving.Wait() // memberlist panics on Leave after Shutdown
 	err := c.list.Shutdown()
-	c.working.Wait() // not before: Shutdown ends the exchanges they wait for
+	c.working.Wait() // after Shutdown, which aborts their exchanges
 	return err
 }
 
@@ -267,7 +261,7 @@ func (c *Cluster) register() error {
 		return nil
 	}
 	alive := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "framedb_gossip_members_alive", Help: "Agents that gossip takes for alive, this one among them.",
+		Name: "framedb_gossip_members_alive", Help: "Agents that gossip considers alive, including this one.",
 	}, func() float64 { return float64(c.list.NumMembers()) })
 	if err := c.registry.Register(alive); err != nil {
 		return fmt.Errorf("register metrics: %w", err)

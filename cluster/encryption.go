@@ -2,20 +2,18 @@ package cluster
 
 import "github.com/framedb/framedb/client/wire"
 
-// Encryption is a step on the way from plain to encrypted gossip. Agents that
-// are one step apart understand each other; those that are two steps apart, or
-// have no keys beside one that requires them, do not, and take each other for
-// dead. So bring all agents to one step before any of them takes the next:
-// no keys, EncryptionAccepted, EncryptionSent, EncryptionRequired. To switch
-// encryption off, go back the same way.
+// Encryption is a step in the migration from plaintext to encrypted gossip. The order is:
+// no keys, EncryptionAccepted, EncryptionSent, EncryptionRequired. Agents more than one
+// step apart cannot communicate and consider each other dead, so finish each step on all
+// agents before starting the next. Reverse the order to disable encryption.
 type Encryption string
 
 const (
-	// EncryptionAccepted sends plain gossip, and takes both.
+	// EncryptionAccepted sends plaintext and accepts both forms.
 	EncryptionAccepted Encryption = "accepted"
-	// EncryptionSent sends encrypted gossip, and takes both.
+	// EncryptionSent sends encrypted gossip and accepts both forms.
 	EncryptionSent Encryption = "sent"
-	// EncryptionRequired sends encrypted gossip, and takes nothing else.
+	// EncryptionRequired sends and accepts only encrypted gossip.
 	EncryptionRequired Encryption = "required"
 )
 
@@ -23,15 +21,14 @@ func (e Encryption) sendsEncrypted() bool { return e != EncryptionAccepted }
 
 func (e Encryption) refusesPlain() bool { return e == "" || e == EncryptionRequired }
 
-// Validate refuses an unknown step, and one that promises what an agent without
-// keys cannot do. Errors: ErrInvalidArgument.
+// Validate returns ErrInvalidArgument if e is unknown, or is set without a key file.
 func (e Encryption) Validate(keyFile string) error {
 	switch e {
 	case "":
 		return nil
 	case EncryptionAccepted, EncryptionSent, EncryptionRequired:
 		if keyFile == "" {
-			return wire.Errorf(wire.CodeInvalidArgument, "gossip cannot be encrypted without keys: name the file that holds them, or leave this out")
+			return wire.Errorf(wire.CodeInvalidArgument, "gossip cannot be encrypted without keys: set a key file, or remove this setting")
 		}
 		return nil
 	}

@@ -19,41 +19,37 @@ import (
 )
 
 const (
-	// joinFirst is the pause after the first round of joining; each later one is
-	// twice as long, up to joinAlone while no other agent is alive and joinSlow
-	// while one is. Lower: agents that start at once, or halves of a cluster that
-	// were apart, meet sooner; higher: less is asked of addresses that are dead.
+	// joinFirst is the delay after the first join round. It doubles up to joinAlone while this
+	// agent is alone, and up to joinSlow otherwise. Lower values connect new or partitioned
+	// agents sooner; higher ones send less to dead addresses.
 	joinFirst = 500 * time.Millisecond
 	joinAlone = 2 * time.Second
 	joinSlow  = 15 * time.Second
-	// joinStep is the pause between the addresses of one name or file, so that
-	// of hundreds only few are asked until they tell of the others. All of a
-	// hundred dead ones are behind us after a second.
+	// joinStep staggers the addresses of one name or file. The first agent that answers
+	// reports the rest, so few need to be contacted. A hundred dead addresses cost one second.
 	joinStep = 10 * time.Millisecond
-	// maxAsked bounds how many are asked at the same time.
+	// maxAsked limits concurrent exchanges.
 	maxAsked = 64
 	// maxSeeds bounds the addresses of one name or file.
 	maxSeeds = 1024
-	// goneAsked is how many of those that are gone are asked in each round.
+	// goneAsked is how many dead members are contacted in each round.
 	goneAsked = 3
-	// settling is in how many rounds, the first 16 s, one is asked who is alive.
-	// When hundreds start at once, gossip misses some of them here and there, and
-	// memberlist by itself exchanges states every 30 s, of 300 agents every 150.
+	// settling is the number of initial rounds (16 s) that also contact a live member. When
+	// hundreds of agents start together, gossip misses a few, and memberlist's own state
+	// exchange runs only every 30 s (150 s with 300 agents).
 	settling      = 6
 	lookupTimeout = 10 * time.Second
 	filePrefix    = "file:"
 )
 
-// Resolver looks up the addresses of a name; net.Resolver is one.
+// Resolver looks up the addresses of a name. *net.Resolver implements it.
 type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
-// joiner asks those at Config.Join who else there is. It goes on where nothing
-// is missing, for two halves of a cluster that were apart until memberlist
-// forgot the other one know only living agents; so it asks some that are gone as
-// well. Those that are known to be alive are not asked, but for one in the first
-// rounds.
+// joiner contacts the addresses in Config.Join and a few dead members. It never stops,
+// because after a long partition memberlist has forgotten the other side and would not
+// reconnect. It skips live members, except for one in each of the first rounds.
 type joiner struct {
 	log       *slog.Logger
 	self      wire.NodeName
@@ -63,12 +59,12 @@ type joiner struct {
 	namesakes *namesakes
 	exchange  func(addr string) error
 
-	slots chan struct{}  // holds one for each that is being asked
-	work  sync.WaitGroup // lookups and asks
+	slots chan struct{}  // a semaphore for exchanges
+	work  sync.WaitGroup // lookups and exchanges
 
 	mu      sync.Mutex
 	busy    map[string]bool   // guarded by mu: seeds being looked up, addresses being asked
-	reasons map[string]string // guarded by mu: by entry of join, why it led to nobody last
+	reasons map[string]string // guarded by mu: the last error of each entry in join
 }
 
 func newJoiner(log *slog.Logger, cfg Config, members *members, namesakes *namesakes, exchange func(addr string) error) *joiner {
@@ -82,8 +78,8 @@ func newJoiner(log *slog.Logger, cfg Config, members *members, namesakes *namesa
 	return j
 }
 
-// run joins until ctx ends. No round waits for what the one before it began, so
-// that the dead hold nobody up.
+// run joins until ctx ends. Rounds do not wait for earlier attempts, so dead addresses
+// cause no delay.
 func (j *joiner) run(ctx context.Context) {
 	defer j.work.Wait()
 	warned := false
@@ -94,16 +90,16 @@ func (j *joiner) run(ctx context.Context) {
 		}
 		err := j.err()
 		if err != nil && !warned {
-			j.log.Warn("no other agent answered; going on alone, and asking again", "error", err)
+			j.log.Warn("no other agent answered; retrying in the background", "error", err)
 		}
 		if err == nil && warned {
-			j.log.Info("met other agents", "alive", j.members.alive())
+			j.log.Info("connected to other agents", "alive", j.members.alive())
 		}
 		warned = err != nil
 	}
 }
 
-// joinPause is a quarter longer or shorter at random.
+// joinPause returns the delay after a round, with 25% jitter.
 func joinPause(round int, alone bool) time.Duration {
 	longest := joinSlow
 	if alone {
@@ -143,7 +139,7 @@ func (j *joiner) round(ctx context.Context, round int) {
 	}
 }
 
-// seed asks whom host:port stands for.
+// seed contacts every address that a host:port resolves to.
 func (j *joiner) seed(ctx context.Context, entry, seed string) {
 	if _, err := netip.ParseAddrPort(seed); err == nil {
 		j.ask(ctx, entry, seed)
@@ -156,7 +152,7 @@ func (j *joiner) seed(ctx context.Context, entry, seed string) {
 	})
 }
 
-// ask exchanges states with who gossips at addr, unless that one is known.
+// ask exchanges state with addr, unless a live member has that address.
 func (j *joiner) ask(ctx context.Context, entry, addr string) {
 	if j.members.livesAt(addr) {
 		return
@@ -172,8 +168,8 @@ func (j *joiner) ask(ctx context.Context, entry, addr string) {
 	})
 }
 
-// once does something in the background, unless it is being done already, and
-// notes for the entry of join why it failed.
+// once runs do in the background, unless a task with the same key is running. It records
+// an error under the given entry of join.
 func (j *joiner) once(entry, key string, do func() error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -192,8 +188,7 @@ func (j *joiner) once(entry, key string, do func() error) {
 	})
 }
 
-// err tells why nobody else is alive, nil if somebody is or is not known to be
-// missing.
+// err implements Cluster.JoinError.
 func (j *joiner) err() error {
 	if j.members.alive() > 1 {
 		return nil
@@ -210,7 +205,7 @@ func (j *joiner) err() error {
 	return wire.Errorf(wire.CodeUnavailable, "no agent answered: %s", strings.Join(reasons, "; "))
 }
 
-// each calls do in random order, one each joinStep, until ctx ends.
+// each calls do for the seeds in random order, joinStep apart, until ctx ends.
 func each(ctx context.Context, seeds []string, do func(string)) {
 	rand.Shuffle(len(seeds), func(i, k int) { seeds[i], seeds[k] = seeds[k], seeds[i] })
 	for _, seed := range seeds {
@@ -221,7 +216,7 @@ func each(ctx context.Context, seeds []string, do func(string)) {
 	}
 }
 
-// checkSeed refuses what cannot stand in Config.Join.
+// checkSeed validates an entry of Config.Join.
 func checkSeed(seed string) error {
 	if path, ok := strings.CutPrefix(seed, filePrefix); ok {
 		if path == "" {
@@ -236,7 +231,7 @@ func checkSeed(seed string) error {
 	return nil
 }
 
-// readSeeds returns what can be used even when it returns an error.
+// readSeeds reads a seed file. It returns the valid lines even if others are invalid.
 func readSeeds(path string) ([]string, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// keyCheck is how often the key file is read. Lower: a step of a change of
-	// keys is over sooner; higher: less work.
+	// keyCheck is how often the key file is reloaded. A lower value speeds up each step of a
+	// key rotation; a higher one saves work.
 	keyCheck = 5 * time.Second
-	// maxKeys bounds the keys: each packet that belongs elsewhere is tried with
-	// all of them. A change of keys needs two.
+	// maxKeys limits the keys, because a foreign packet is tried against all of them. A
+	// rotation needs two.
 	maxKeys = 8
 )
 
-// keyring keeps memberlist's keys as they are in a file.
+// keyring keeps memberlist's keys in sync with a file.
 type keyring struct {
 	file    string
 	log     *slog.Logger
@@ -49,7 +49,7 @@ func openKeyring(file string, log *slog.Logger) (*keyring, error) {
 	return k, err
 }
 
-// follow reads the file again and again until ctx ends.
+// follow reloads the file periodically until ctx ends.
 func (k *keyring) follow(ctx context.Context) {
 	for k.file != "" && sleep(ctx, keyCheck) {
 		k.reload()
@@ -61,23 +61,23 @@ func (k *keyring) reload() {
 	if err == nil && !slices.EqualFunc(keys, k.keys, bytes.Equal) {
 		if err = install(k.ring, keys); err == nil {
 			k.keys = keys
-			k.log.Info("keys of gossip changed", "keys", len(keys))
+			k.log.Info("gossip keys changed", "keys", len(keys))
 		}
 	}
 	failure := ""
 	if err != nil {
 		failure = err.Error()
 		if failure != k.failure {
-			k.log.Warn("key file cannot be used: the keys stay as they were", "error", err)
+			k.log.Warn("key file cannot be used: keeping the previous keys", "error", err)
 		}
 	}
 	k.failure = failure
 }
 
-// install makes keys those of ring, the first one primary. RemoveKey moves keys
-// about in a slice that memberlist is reading, unless it takes the last one; so
-// keys go from the end until none is left that must go, and those that went with
-// them come back.
+// install replaces the keys of ring and makes the first one primary. RemoveKey shifts a
+// slice that memberlist reads concurrently, unless it removes the last key. install
+// therefore removes keys from the end until no obsolete key remains, then adds the missing
+// ones.
 func install(ring *memberlist.Keyring, keys [][]byte) error {
 	if err := errors.Join(ring.AddKey(keys[0]), ring.UseKey(keys[0])); err != nil {
 		return err
@@ -98,8 +98,7 @@ func install(ring *memberlist.Keyring, keys [][]byte) error {
 	return nil
 }
 
-// readKeys reads one key from each line. Its errors never show what a line
-// holds.
+// readKeys reads one key per line. Its errors never include key material.
 func readKeys(file string) ([][]byte, error) {
 	b, err := textfile.Read(file)
 	if err != nil {
@@ -119,7 +118,7 @@ func readKeys(file string) ([][]byte, error) {
 	return keys, nil
 }
 
-// entries gives the lines that are not empty and no comment, by number from 1.
+// entries yields each line with its 1-based number, skipping blank lines and comments.
 func entries(b []byte) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		n := 0

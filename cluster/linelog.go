@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// lineLogger gives memberlist the *log.Logger that it takes. Its lines begin
-// with their level: "[WARN] memberlist: …".
+// lineLogger adapts slog to the *log.Logger that memberlist needs. memberlist starts each
+// line with its level: "[WARN] memberlist: …".
 func lineLogger(to *slog.Logger) *log.Logger { return log.New(lineWriter{to}, "", 0) }
 
 type lineWriter struct{ log *slog.Logger }
@@ -20,8 +20,8 @@ func (w lineWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// splitLine takes the level off a line. What has none is memberlist's news of
-// itself, which is debug as its [INFO] is.
+// splitLine splits a line into level and message. [INFO] and untagged lines become debug
+// messages.
 func splitLine(line string) (slog.Level, string) {
 	level := slog.LevelDebug
 	tag, msg, ok := strings.Cut(line, "] ")

@@ -17,10 +17,9 @@ import (
 const (
 	// maxGone bounds how many dead agents are remembered.
 	maxGone = 1024
-	// quiet is how long nothing must have changed before those who wait are
-	// woken, and maxDelay how long after the first change that is at the latest.
-	// Lower: they know sooner; higher: an agent that flaps, or hundreds that
-	// start at once, wake them less often.
+	// Waiters are woken once nothing has changed for quiet, or maxDelay after the first
+	// change. Lower values notify sooner; higher ones cause fewer wakeups when an agent flaps
+	// or hundreds start together.
 	quiet    = 100 * time.Millisecond
 	maxDelay = time.Second
 )
@@ -39,10 +38,10 @@ type Member struct {
 type members struct {
 	mu     sync.Mutex
 	all    map[wire.NodeName]known // guarded by mu
-	gone   int                     // guarded by mu: how many of all are not alive
-	change chan struct{}           // guarded by mu: closed and replaced when those who wait are woken
-	since  time.Time               // guarded by mu: of the first change that nobody was woken for, or zero
-	timer  *time.Timer             // guarded by mu: wakes them; nil before the first change
+	gone   int                     // guarded by mu: the number of dead members in all
+	change chan struct{}           // guarded by mu: closed and replaced to wake waiters
+	since  time.Time               // guarded by mu: the time of the first unannounced change, or zero
+	timer  *time.Timer             // guarded by mu: calls wake; nil before the first change
 }
 
 type known struct {
@@ -80,7 +79,7 @@ func (m *members) set(n *memberlist.Node, alive bool) {
 	m.changedLocked()
 }
 
-// changedLocked has those who wait woken when the changes come to rest.
+// changedLocked schedules a debounced wakeup.
 func (m *members) changedLocked() {
 	now := time.Now()
 	if m.since.IsZero() {
@@ -98,7 +97,7 @@ func (m *members) wake() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.since.IsZero() {
-		return // the timer was set again while it woke them
+		return // the timer was reset while it fired
 	}
 	m.since = time.Time{}
 	close(m.change)
@@ -148,14 +147,14 @@ func (m *members) changed() <-chan struct{} {
 	return m.change
 }
 
-// alive counts those that are, this agent among them.
+// alive returns the number of live members, including this agent.
 func (m *members) alive() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.all) - m.gone
 }
 
-// livesAt tells whether an agent that is alive gossips at addr.
+// livesAt reports whether a live member has the gossip address addr.
 func (m *members) livesAt(addr string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -167,8 +166,7 @@ func (m *members) livesAt(addr string) bool {
 	return false
 }
 
-// some returns the addresses of at most n others, chosen at random, that are
-// alive or that are not.
+// some returns the addresses of up to n random other members whose Alive equals alive.
 func (m *members) some(n int, self wire.NodeName, alive bool) []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

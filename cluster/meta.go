@@ -10,23 +10,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Meta is what an agent tells of itself, at most 512 bytes encoded.
+// Meta is the metadata that an agent publishes, at most 512 bytes when encoded.
 type Meta struct {
 	API     string `json:"a,omitempty"` // host:port of the REST API
 	Raft    string `json:"r,omitempty"` // host:port of the Raft transport
 	Version string `json:"v,omitempty"`
-	// Fields counts the additions to replicated rows that the agent keeps; 0 of
-	// versions that told none.
+	// Fields counts the additions to replicated rows that the agent supports. Agents that
+	// predate the field report 0.
 	Fields int `json:"f,omitempty"`
 	// Spec is the agent's wire.SpecVersion.
 	Spec int `json:"s,omitempty"`
 }
 
-// sameHost stands in an encoded Raft for the host of API, so that the longest
-// names have room.
+// sameHost replaces the host in Raft if it equals the host in API, so that the longest
+// host names fit.
 const sameHost = "="
 
-// encode returns ErrTooLarge for what memberlist would panic at.
+// encode returns ErrTooLarge for oversized metadata, on which memberlist would panic.
 func (m Meta) encode() ([]byte, error) {
 	if host, port, err := net.SplitHostPort(m.Raft); err == nil {
 		if api, _, err := net.SplitHostPort(m.API); err == nil && api == host {
@@ -43,7 +43,7 @@ func (m Meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta leaves empty what another version tells that cannot be read.
+// decodeMeta returns the zero Meta if b cannot be parsed.
 func decodeMeta(b []byte) Meta {
 	var m Meta
 	if json.Unmarshal(b, &m) != nil {
@@ -56,7 +56,7 @@ func decodeMeta(b []byte) Meta {
 	return m
 }
 
-// nodeMeta is the memberlist delegate that has nothing but metadata.
+// nodeMeta is a memberlist delegate that provides only metadata.
 type nodeMeta []byte
 
 var _ memberlist.Delegate = nodeMeta(nil)

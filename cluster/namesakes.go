@@ -9,13 +9,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// namesakeKept is how long a namesake is reported after it was last heard of.
-// Lower: one that is gone is forgotten sooner; higher: one is not missed between
-// two exchanges with it, which are up to joinSlow apart.
+// namesakeKept is how long a name conflict is reported after it was last seen. It must
+// span the gap between two exchanges, which is up to joinSlow. A higher value reports
+// resolved conflicts for longer.
 const namesakeKept = 4 * joinSlow
 
-// namesakes are agents under the name of another one that is alive. memberlist
-// calls it with its own lock held: nothing here blocks or calls memberlist.
+// namesakes records agents that use the name of another live agent. memberlist calls it
+// with its own lock held, so it must not block or call memberlist.
 type namesakes struct {
 	mu   sync.Mutex
 	seen map[wire.NodeName]namesake // guarded by mu: the last one of each name
@@ -51,8 +51,7 @@ func (s *namesakes) list() []Member {
 	return all
 }
 
-// Namesakes returns agents that say they have the name of another one in
-// Members, heard of within the last minute. One that has just restarted at
-// another address is its own namesake until the former one is declared dead: ask
-// both before you believe it.
+// Namesakes returns the agents that claimed another member's name within the last minute.
+// An agent that restarts at a new address conflicts with itself until its old address is
+// declared dead, so query both addresses before acting.
 func (c *Cluster) Namesakes() []Member { return c.namesakes.list() }

@@ -14,12 +14,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// bindTries is how often a free port is sought that is free for both TCP and
-// UDP.
+// bindTries limits the attempts to find a port that is free for both TCP and UDP.
 const bindTries = 10
 
-// network is the real one. Unlike memberlist's own it ends the streams that
-// were opened here when it shuts down, so that nobody waits for the dead.
+// network extends memberlist's transport to close outgoing streams on Shutdown, so that
+// Close does not wait for dead peers.
 type network struct {
 	*memberlist.NetTransport
 	ctx    context.Context // until Shutdown
@@ -28,7 +27,7 @@ type network struct {
 
 var _ memberlist.NodeAwareTransport = (*network)(nil)
 
-// listen opens cfg.Bind, and sets in conf what others are told of it.
+// listen opens cfg.Bind and stores the bound and advertised addresses in conf.
 func listen(cfg Config, conf *memberlist.Config) (*network, error) {
 	bind, err := resolve("bind", cfg.Bind)
 	if err != nil {
@@ -74,7 +73,7 @@ func (n *network) Shutdown() error {
 	return n.NetTransport.Shutdown()
 }
 
-// dialed is a stream that the network's end closes.
+// dialed is an outgoing stream that Shutdown closes.
 type dialed struct {
 	net.Conn
 	release func() bool
@@ -85,8 +84,8 @@ func (d dialed) Close() error {
 	return d.Conn.Close()
 }
 
-// Probe reports whether an agent's address for gossip can be reached. It shows
-// the label, as the agent would log a caller without it as a stranger.
+// Probe checks that an agent's gossip port is reachable. It sends the label, because the
+// agent logs an error for a connection without it.
 func Probe(ctx context.Context, addr, label string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -103,8 +102,8 @@ func resolve(field, addr string) (*net.TCPAddr, error) {
 	return a, nil
 }
 
-// bindError tells whether the address is taken. memberlist does not wrap the
-// cause, so it is asked again.
+// bindError explains a failure to listen. memberlist does not wrap the cause, so bindError
+// listens again to learn whether the address is in use.
 func bindError(bind string, err error) error {
 	l, probe := net.Listen("tcp", bind)
 	if probe == nil {
@@ -115,12 +114,12 @@ func bindError(bind string, err error) error {
 		}
 	}
 	if errors.Is(probe, syscall.EADDRINUSE) {
-		return wire.InField("bind", wire.Errorf(wire.CodeConflict, "%v: end what listens there, or give another address for gossip", probe))
+		return wire.InField("bind", wire.Errorf(wire.CodeConflict, "%v: stop the program that listens there, or choose another address for gossip", probe))
 	}
 	return wire.InField("bind", wire.Errorf(wire.CodeInvalidArgument, "%q: %v: give an address of this machine", bind, err))
 }
 
-// advertised is what others are told of an agent that listens at bound.
+// advertised returns the address to advertise for an agent that listens on bound.
 func advertised(advertise string, bound *net.TCPAddr) (*net.TCPAddr, error) {
 	told := *bound
 	if advertise != "" {
@@ -129,7 +128,7 @@ func advertised(advertise string, bound *net.TCPAddr) (*net.TCPAddr, error) {
 			return nil, err
 		}
 		if given.IP == nil || given.IP.IsUnspecified() {
-			return nil, wire.InField("advertise", wire.Errorf(wire.CodeInvalidArgument, "%q: give the one address that others reach this agent at", advertise))
+			return nil, wire.InField("advertise", wire.Errorf(wire.CodeInvalidArgument, "%q: give a specific address at which other agents can reach this one", advertise))
 		}
 		told.IP = given.IP
 		if given.Port != 0 {
@@ -143,9 +142,9 @@ func advertised(advertise string, bound *net.TCPAddr) (*net.TCPAddr, error) {
 	return &told, nil
 }
 
-// ownAddrs are this machine's, in the order of its interfaces.
+// ownAddrs returns this machine's addresses in interface order.
 func ownAddrs() []netip.Addr {
-	all, _ := net.InterfaceAddrs() // none known: loopback
+	all, _ := net.InterfaceAddrs() // on an error, reachable falls back to loopback
 	var own []netip.Addr
 	for _, a := range all {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
@@ -155,8 +154,8 @@ func ownAddrs() []netip.Addr {
 	return own
 }
 
-// reachable chooses the address that others most likely reach: a private one
-// before a public one, IPv4 before IPv6, which counts only where v6 listens.
+// reachable picks the address that peers can most likely reach. It prefers IPv4 to IPv6,
+// then private to public. IPv6 addresses are considered only if v6 is set.
 func reachable(own []netip.Addr, v6 bool) netip.Addr {
 	for _, suits := range []func(netip.Addr) bool{
 		func(a netip.Addr) bool { return a.Is4() && a.IsPrivate() },

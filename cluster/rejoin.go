@@ -11,31 +11,30 @@ import (
 )
 
 const (
-	// rejoinPause is how long to wait between asking to be taken up.
+	// rejoinPause is the delay between announcements of a new address.
 	rejoinPause = 500 * time.Millisecond
-	// rejoinQuick is how many times that is done at rejoinPause: in the largest
-	// cluster an agent is declared dead within about two minutes. After that
-	// somebody else who lives has this name, and every rejoinSlow will do.
+	// rejoinQuick is the number of attempts at rejoinPause. Even the largest deployment
+	// declares an agent dead within about two minutes. After that, another live agent must
+	// have this name, and attempts slow down to rejoinSlow.
 	rejoinQuick = 300
 	rejoinSlow  = 30 * time.Second
-	// rejoinAsked is how many are asked each time; they tell the others.
+	// rejoinAsked is how many members each attempt contacts. Gossip reaches the rest.
 	rejoinAsked = 3
 )
 
-// takeUp hears whether those whom we join know this agent at its address. After
-// a crash and a start at another address they hold the old one for its name
-// until they have declared that one dead, and by themselves would not be told
-// of the new one again for half a minute or more.
+// takeUp detects peers that know this agent under another address. After a crash and a
+// restart elsewhere, peers keep the old address until they declare it dead. Without
+// rejoin, they would then take half a minute or more to learn the new one.
 type takeUp struct {
 	self    wire.NodeName
 	members *members
-	missed  chan struct{} // holds one: somebody has another address for us
+	missed  chan struct{} // capacity 1; signals that a peer has another address for this agent
 }
 
 var _ memberlist.MergeDelegate = (*takeUp)(nil)
 
-// NotifyMerge gets what another agent knew just before it hears of us. It is
-// called concurrently, never blocks, and agrees to every merge.
+// NotifyMerge receives a peer's member list from before the exchange. It is called
+// concurrently, never blocks, and allows every merge.
 func (t *takeUp) NotifyMerge(peers []*memberlist.Node) error {
 	own, ok := t.members.get(t.self)
 	if !ok {
@@ -52,8 +51,8 @@ func (t *takeUp) NotifyMerge(peers []*memberlist.Node) error {
 	return nil
 }
 
-// rejoin tells some of those who are alive of us, again and again while somebody
-// has another address for us. It runs until ctx ends.
+// rejoin announces this agent to a few live members whenever a peer has another address
+// for it. It runs until ctx ends.
 func (c *Cluster) rejoin(ctx context.Context) {
 	tries, last := 0, time.Time{}
 	for {
@@ -78,7 +77,7 @@ func (c *Cluster) rejoin(ctx context.Context) {
 		for _, addr := range c.members.some(rejoinAsked, c.takeUp.self, true) {
 			asks.Go(func() {
 				if err := c.exchange(addr); err != nil {
-					c.log.Debug("cannot ask to be taken up", "error", err)
+					c.log.Debug("cannot announce this agent's new address", "error", err)
 				}
 			})
 		}

@@ -10,19 +10,19 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// maxStrangers is how many agents are asked for the leader, of all there are.
+// maxStrangers is how many randomly chosen agents are queried in one round.
 const maxStrangers = 3
 
-// StatusReply is what an agent says of itself to others.
+// StatusReply describes an agent to its peers.
 type StatusReply struct {
 	DataID   string
 	Expect   int
 	HasState bool
-	// Cluster, Promise and Abandoned are the record's; of Promise the ID.
+	// Cluster, Promise (the founding's ID) and Abandoned come from the agent's record.
 	Cluster   string
 	Promise   string
 	Abandoned []string
-	// Former is the record's, too; versions that do not know it say none.
+	// Former comes from the record, too. Older agents leave it empty.
 	Former []string
 
 	// Leader is empty when none is known.
@@ -31,7 +31,7 @@ type StatusReply struct {
 	Applied    uint64
 }
 
-// Status answers at once.
+// Status returns this agent's status without involving the leader.
 func (a *answers) Status(_ struct{}, reply *StatusReply) error {
 	*reply = a.s.membership.status()
 	return nil
@@ -51,28 +51,28 @@ func (m *membership) status() StatusReply {
 	return said
 }
 
-// leaderNow is the leader that Raft knows and its host:port, empty for none.
+// leaderNow returns the leader's name and host:port, or empty strings if it is unknown.
 func (s *Store) leaderNow() (wire.NodeName, string) {
 	address, id := s.raft.LeaderWithID()
 	_, addr := peer.SplitAddress(address)
 	return wire.NodeName(id), addr
 }
 
-// ask makes one call of one agent.
+// ask makes one RPC to one agent.
 func (m *membership) ask(ctx context.Context, to Peer, method string, args, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return m.s.port.Ask(ctx, to.Name, to.Addr, method, args, reply)
 }
 
-// askAll asks each for its Status. Those that gave no answer are missing.
+// askAll fetches the status of each peer. The result omits peers that did not answer.
 func (m *membership) askAll(ctx context.Context, peers []Peer) map[wire.NodeName]StatusReply {
 	said := map[wire.NodeName]StatusReply{}
 	var mu sync.Mutex
 	each(peers, func(p Peer) {
 		var reply StatusReply
 		if err := m.ask(ctx, p, "Status", struct{}{}, &reply); err != nil {
-			m.log.Debug("an agent does not say how it is", "agent", p.Name, "err", err)
+			m.log.Debug("status request failed", "agent", p.Name, "err", err)
 			return
 		}
 		mu.Lock()
@@ -96,7 +96,7 @@ func each(peers []Peer, f func(Peer)) {
 	working.Wait()
 }
 
-// others are the agents that are alive, by name, but this one.
+// others returns the live agents except this one, sorted by name.
 func (m *membership) others() []Peer {
 	var all []Peer
 	for name, p := range m.s.directory.get() {
@@ -108,7 +108,8 @@ func (m *membership) others() []Peer {
 	return all
 }
 
-// findLeader asks the first agent by name, who would found, and a few others.
+// findLeader returns the leader. If Raft knows none, it asks the first agent by name,
+// which would be the founder, and a few random others.
 func (m *membership) findLeader() (Peer, bool) {
 	if name, addr := m.s.leaderNow(); name != "" && name != m.s.cfg.Node {
 		return Peer{Name: name, Addr: addr}, true

@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// maxBehind is how many commands an agent may be behind to become a voter.
+	// maxBehind is how many entries an agent may lag and still be promoted.
 	maxBehind = 250
-	// maxChanges bounds the changes of one round; the next one goes on.
+	// maxChanges limits the configuration changes in one round.
 	maxChanges = 16
 )
 
-// sighting is since when an agent has been alive, or dead, as this leader saw.
+// sighting records since when this leader has seen an agent alive, or dead.
 type sighting struct {
 	alive bool
 	since time.Time
 }
 
-// care sees to who votes, one change at a time. It runs on the leader.
+// care adjusts the set of voters, one change at a time. It runs on the leader.
 func (m *membership) care() {
 	unready := map[wire.NodeName]bool{}
 	for range maxChanges {
@@ -40,8 +40,8 @@ func (m *membership) care() {
 	}
 }
 
-// careOnce makes the next change, and reports whether there was one, or one
-// may come now that an agent is unready.
+// careOnce makes the next planned change. It reports whether it made progress: a change,
+// or a candidate newly marked as unready.
 func (m *membership) careOnce(ctx context.Context, unready map[wire.NodeName]bool) (did bool, err error) {
 	err = m.change(ctx, func() error {
 		next, found := planChange(m.electorate(unready))
@@ -53,7 +53,7 @@ func (m *membership) careOnce(ctx context.Context, unready map[wire.NodeName]boo
 			unready[next.Name] = true
 			return nil
 		}
-		m.log.Info("changes Raft's configuration", "do", next.Do, "agent", next.Name)
+		m.log.Info("changing the Raft configuration", "do", next.Do, "agent", next.Name)
 		if err := m.do(next); err != nil {
 			return fmt.Errorf("%s %s: %w", next.Do, next.Name, err)
 		}
@@ -62,7 +62,7 @@ func (m *membership) careOnce(ctx context.Context, unready map[wire.NodeName]boo
 	return did, err
 }
 
-// electorate is what this leader sees of the configuration's servers.
+// electorate returns the leader's view of the servers in the configuration.
 func (m *membership) electorate(unready map[wire.NodeName]bool) electorate {
 	e := electorate{Leader: m.s.cfg.Node, Max: m.s.cfg.MaxVoters, Times: m.s.cfg.Membership, Unready: unready}
 	if term := m.s.raft.CurrentTerm(); m.term != term {
@@ -88,9 +88,8 @@ func (m *membership) electorate(unready map[wire.NodeName]bool) electorate {
 	return e
 }
 
-// lives reports what this leader knows of an agent: its heartbeats count for
-// more than gossip, which misses agents that have other keys, or whose port for
-// gossip is closed.
+// lives reports whether the leader considers an agent alive. Raft's heartbeats override
+// gossip, which misses agents that have other keys or a blocked gossip port.
 func (m *membership) lives(name wire.NodeName, peers map[wire.NodeName]Peer) bool {
 	return peers[name].Alive && !m.deaf.has(name) || m.deaf.hears(name)
 }
@@ -116,64 +115,63 @@ func (m *membership) do(c change) error {
 	return m.s.handOver(c.Name)
 }
 
-// remove takes a server out of the configuration, unless those left that are
-// alive would be no majority. Errors: ErrConflict.
+// remove removes a server from the configuration. It returns ErrConflict if the remaining
+// live voters would not form a majority.
 func (m *membership) remove(name wire.NodeName) error {
 	e := m.electorate(nil)
 	for _, s := range e.Servers {
 		if s.Name == name && s.Voter && !e.safeWithout(s) {
-			return wire.Errorf(wire.CodeConflict, "without agent %q those that are alive have no majority: start more of the voters first", name)
+			return wire.Errorf(wire.CodeConflict, "without agent %q the live voters have no majority: start more of the voters first", name)
 		}
 	}
 	err := m.s.configured(m.s.raft.RemoveServer(raft.ServerID(name), 0, changeTimeout))
 	if err == nil {
-		m.deaf.forget(name) // who comes next under that name is another one
+		m.deaf.forget(name) // a later agent may reuse the name
 	}
 	return err
 }
 
-// change runs f, which changes the configuration, when nobody else does and if
-// this node leads. Errors besides f's: ErrNoLeader, ErrTimeout.
+// change runs f, which changes the configuration, if this node is the leader. Changes run
+// one at a time. Errors besides f's: ErrNoLeader, ErrTimeout.
 func (m *membership) change(ctx context.Context, f func() error) error {
 	select {
 	case m.changing <- struct{}{}:
 		defer func() { <-m.changing }()
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "other changes of Raft's configuration are under way; nothing was changed"), ctx.Err())
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "another Raft configuration change is in progress; nothing was changed"), ctx.Err())
 	}
 	if !m.s.isLeader() {
-		return noLeader("another agent leads")
+		return noLeader("this agent is not the leader")
 	}
 	return f()
 }
 
-// configured waits for a change of the configuration, and says what became of
-// it.
+// configured waits for a configuration change and translates its error.
 func (s *Store) configured(f raft.IndexFuture) error {
 	err := f.Error()
 	if err == nil {
 		return nil
 	}
 	if errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrRaftShutdown) {
-		return wire.Errorf(wire.CodeOutcomeUnknown, "%v; repeat it", err)
+		return wire.Errorf(wire.CodeOutcomeUnknown, "%v; retry the request", err)
 	}
 	return s.failure(err, false)
 }
 
-// handOver has another voter lead, of its own choice when to is empty. Raft
-// brings that one up to date before.
+// handOver transfers leadership to the given voter, or to a live one if to is empty. Raft
+// brings the target up to date first.
 func (s *Store) handOver(to wire.NodeName) error {
 	if to == "" {
 		to = s.successor()
 	}
 	server, ok := s.server(to)
 	if !ok {
-		return s.raft.LeadershipTransfer().Error() // it knows who has most, not who is alive
+		return s.raft.LeadershipTransfer().Error() // Raft picks the longest log, alive or not
 	}
 	return s.raft.LeadershipTransferToServer(server.ID, server.Address).Error()
 }
 
-// successor is a voter that seems to be alive, empty for none.
+// successor returns another voter that seems alive, or "" if there is none.
 func (s *Store) successor() wire.NodeName {
 	peers := s.directory.get()
 	for _, v := range s.Status().Voters {

@@ -11,14 +11,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// damaged says what to do about a Dir that cannot be read; err names the file.
+// damaged adds the remedy to an error about an unreadable Dir. err names the file.
 func damaged(dir string, err error) error {
-	return fmt.Errorf("%s is damaged: %w. If other agents have its data, move the directory away and start this agent with expect 0: it gets everything from them. "+
-		"If it was alone, restore the directory from a copy, or move it away to begin empty. If most voters are lost, see framedb raft recover", dir, err)
+	return fmt.Errorf("%s is damaged: %w. If other agents have its data, move the directory away and start this agent with expect 0: it will copy their state. "+
+		"If it was the only agent, restore the directory from a copy, or move it away to begin empty. If most voters are lost, see framedb raft recover", dir, err)
 }
 
-// lockDir takes the lock on dir, which ends with the process, too. Errors:
-// ErrConflict.
+// lockDir locks dir until unlockDir or the end of the process. Errors: ErrConflict.
 func lockDir(dir string) (*os.File, error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -34,26 +33,26 @@ func lockDir(dir string) (*os.File, error) {
 	return d, nil
 }
 
-// unlockDir gives the lock back at once, also when a child that is being started
-// has a copy of d for a moment.
+// unlockDir releases the lock explicitly. Closing d is not enough while a child process
+// that is being started holds a copy of it.
 func unlockDir(d *os.File) error {
 	return errors.Join(syscall.Flock(int(d.Fd()), syscall.LOCK_UN), d.Close())
 }
 
-// checkNew returns an error when a dir without a log was in use: openSnapshots
-// makes its directory when the log is there, and before Raft begins.
+// checkNew returns an error if dir, which has no log, has been used before. The snapshot
+// directory proves that: it is created after the log and before Raft starts.
 func checkNew(dir string) error {
 	_, err := os.Stat(filepath.Join(dir, snapshotDir))
 	switch {
 	case err == nil:
-		return damaged(dir, fmt.Errorf("%s is gone", filepath.Join(dir, logDir)))
+		return damaged(dir, fmt.Errorf("%s is missing", filepath.Join(dir, logDir)))
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
 	return fmt.Errorf("open %s: %w", dir, err)
 }
 
-// syncDir has what was made in dir survive a loss of power.
+// syncDir makes the entries of dir durable.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

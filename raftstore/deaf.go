@@ -9,12 +9,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// heartbeatProof is how long a leader sends heartbeats to a server that does not
-// answer before it knows of the failure: one connection and one message.
+// heartbeatProof is the longest time a leader needs to notice that heartbeats fail: one
+// timeout for the connection and one for the message.
 const heartbeatProof = 2 * transportTimeout
 
-// deaf are the servers that this node, as the leader, cannot reach: gossip may
-// see an agent whose Raft does not answer, and miss one whose Raft does.
+// deaf tracks which servers the leader's heartbeats fail to reach. Gossip may see an agent
+// whose Raft port is unreachable, and miss one whose port works.
 type deaf struct {
 	raft     *raft.Raft
 	observer *raft.Observer
@@ -68,8 +68,8 @@ func (d *deaf) has(name wire.NodeName) bool {
 	return d.names[name]
 }
 
-// hears reports whether heartbeats are known to reach a server: none has failed,
-// though each had the time to.
+// hears reports whether heartbeats are known to reach a server: none has failed, and this
+// node has led long enough to notice a failure.
 func (d *deaf) hears(name wire.NodeName) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,7 +78,7 @@ func (d *deaf) hears(name wire.NodeName) bool {
 
 func (d *deaf) forget(name wire.NodeName) { d.set(name, false) }
 
-// begin is called when this node begins to lead.
+// begin resets the tracker when this node becomes the leader.
 func (d *deaf) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -8,15 +8,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// isDiskFull reports whether err says that no more can be written: no space,
-// a quota, or a limit on the size of files.
+// isDiskFull reports whether err stems from a full disk, a quota or a file size limit.
 func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
 }
 
-// whyNotWritten is ErrDiskFull when err, of a failed write in dir, comes of
-// that, else err. Raft wraps some causes as text only; so where err does not
-// tell, a small file is tried.
+// whyNotWritten returns ErrDiskFull if a write in dir failed for lack of space, and err
+// otherwise. Raft passes some causes on as text only, so it tries a small write if err is
+// inconclusive.
 func whyNotWritten(dir string, err error) error {
 	var known *wire.Error
 	if err == nil || errors.As(err, &known) {
@@ -28,7 +27,7 @@ func whyNotWritten(dir string, err error) error {
 	return diskFull(dir, err)
 }
 
-// probe writes a little to a nameless file in dir.
+// probe writes 64 KiB to an unlinked file in dir.
 func probe(dir string) error {
 	f, err := os.CreateTemp(dir, "probe-*.tmp")
 	if err != nil {
@@ -44,8 +43,8 @@ func probe(dir string) error {
 	return f.Sync()
 }
 
-// DiskFull returns why the last write to the Raft log found no space, nil when
-// it found some. It never blocks. Errors: ErrDiskFull.
+// DiskFull returns ErrDiskFull if the last write to the Raft log ran out of space, and nil
+// otherwise. It never blocks.
 func (s *Store) DiskFull() error {
 	if full := s.logs.full.Load(); full != nil {
 		return full
@@ -53,7 +52,7 @@ func (s *Store) DiskFull() error {
 	return nil
 }
 
-// diskFull is the ErrDiskFull that names the remedy.
+// diskFull returns an ErrDiskFull that names the remedy.
 func diskFull(path string, err error) *wire.Error {
-	return wire.Errorf(wire.CodeDiskFull, "no space is left for %s: free some on its file system or raise the quota, and repeat (%v)", path, err)
+	return wire.Errorf(wire.CodeDiskFull, "no space is left for %s: free space on its file system or raise the quota, then retry (%v)", path, err)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log entry, as it stands in the log under its index and with a checksum of
-// package wal's. Numbers are big endian.
+// The encoding of a log entry. Package wal adds the index and a checksum. Numbers are big
+// endian.
 //
 //	offset size
 //	0      1    entryVersion
@@ -24,7 +24,7 @@ const (
 	entryHeader  = 22
 )
 
-var errEntryWrong = errors.New("log entry is none that this agent wrote")
+var errEntryWrong = errors.New("malformed log entry")
 
 // encodeEntry appends an entry to b.
 func encodeEntry(b []byte, l *raft.Log) []byte {
@@ -40,13 +40,13 @@ func encodeEntry(b []byte, l *raft.Log) []byte {
 	return append(b, l.Data...)
 }
 
-// decodeEntry fills l from b, which is l's from here on.
+// decodeEntry decodes b into l, which takes ownership of b.
 func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if len(b) < entryHeader {
 		return errEntryWrong
 	}
 	if b[0] != entryVersion {
-		return errors.New("log entry has another format than this agent knows: upgrade it")
+		return errors.New("log entry has a format unknown to this agent: upgrade it")
 	}
 	extEnd := uint64(entryHeader) + uint64(binary.BigEndian.Uint32(b[18:]))
 	if extEnd > uint64(len(b)) {
@@ -62,7 +62,7 @@ func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	return nil
 }
 
-// part is b, nil for nothing, and whoever appends to it copies it.
+// part returns b without spare capacity, or nil if b is empty.
 func part(b []byte) []byte {
 	if len(b) == 0 {
 		return nil
@@ -70,5 +70,5 @@ func part(b []byte) []byte {
 	return b[:len(b):len(b)]
 }
 
-// clone copies b; nil for nothing.
+// clone returns a copy of b, or nil if b is empty.
 func clone(b []byte) []byte { return append([]byte(nil), b...) }

@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// dialTimeout bounds reaching the leader. Lower: callers hear sooner that it
-	// is gone; higher: a slow network will do.
+	// dialTimeout limits connecting to the leader. A lower value reports a lost leader sooner;
+	// a higher one tolerates a slow network.
 	dialTimeout = time.Second
-	// dialPause is how long a leader that could not be reached is not tried
-	// again: whoever asks meanwhile hears of it at once.
+	// dialPause is how long a failed dial is cached. Calls fail immediately during that time.
 	dialPause = 250 * time.Millisecond
-	// answerTimeout bounds what this node does for another one that asked.
+	// answerTimeout limits the handling of another agent's RPC.
 	answerTimeout = 30 * time.Second
 )
 
-// forward has the leader apply an encoded command. Nothing is repeated here.
+// forward sends an encoded command to the leader. It does not retry.
 func (s *Store) forward(ctx context.Context, entry []byte) (state.Result, error) {
 	var reply ApplyReply
 	if err := s.askLeader(ctx, "Apply", &ApplyArgs{Entry: entry}, &reply); err != nil {
@@ -40,8 +39,8 @@ func (s *Store) forward(ctx context.Context, entry []byte) (state.Result, error)
 	return res, nil
 }
 
-// askLeader calls a method of the leader's answers. Errors: ErrNoLeader (it was
-// not asked), ErrOutcomeUnknown (it gave no answer, or ctx ended first).
+// askLeader makes an RPC to the leader. Errors: ErrNoLeader (nothing was sent),
+// ErrOutcomeUnknown (no reply arrived, or ctx ended first).
 func (s *Store) askLeader(ctx context.Context, method string, args, reply any) error {
 	return s.ask(ctx, func() error {
 		conn, err := s.leader.connect()
@@ -56,8 +55,8 @@ func (s *Store) askLeader(ctx context.Context, method string, args, reply any) e
 	})
 }
 
-// leaderLink is the connection over which this node asks the leader. Calls on
-// it end when another one leads: the former may never answer.
+// leaderLink is the RPC connection to the leader. A change of leader aborts pending calls,
+// because the old leader may never reply.
 type leaderLink struct {
 	store    *Store
 	observer *raft.Observer
@@ -69,7 +68,7 @@ type leaderLink struct {
 	mu       sync.Mutex
 	to       raft.ServerAddress // guarded by mu, as are those below
 	conn     *peer.Conn         // nil while there is none
-	failedAt time.Time          // when to could not be reached
+	failedAt time.Time          // when the last dial failed
 	failure  error
 	closed   bool
 }
@@ -86,7 +85,7 @@ func newLeaderLink(s *Store) *leaderLink {
 	return l
 }
 
-// follow ends the connection to a leader that is none any more, and counts.
+// follow counts leader changes and closes the connection to a former leader.
 func (l *leaderLink) follow() {
 	var last raft.ServerAddress
 	for range l.elected {
@@ -111,11 +110,11 @@ func (l *leaderLink) dropLocked() {
 	l.to, l.failure = "", nil
 }
 
-// connect returns the connection to the leader of now. Errors: ErrNoLeader.
+// connect returns the connection to the current leader. Errors: ErrNoLeader.
 func (l *leaderLink) connect() (*peer.Conn, error) {
 	leader, _ := l.store.raft.LeaderWithID()
 	if leader == "" || leader == l.store.transport.LocalAddr() {
-		return nil, noLeader("there is no leader just now; nothing was changed")
+		return nil, noLeader("there is no leader at the moment; nothing was changed")
 	}
 	if conn, err := l.known(leader); conn != nil || err != nil {
 		return conn, err
@@ -132,8 +131,8 @@ func (l *leaderLink) connect() (*peer.Conn, error) {
 	return l.keep(leader, conn, err)
 }
 
-// known is what is known of the way to the leader: a connection, that there is
-// none just now, or nothing.
+// known returns the cached connection or dial error. If both are nil, the caller must
+// dial.
 func (l *leaderLink) known(leader raft.ServerAddress) (*peer.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -165,7 +164,7 @@ func (l *leaderLink) keep(leader raft.ServerAddress, conn *peer.Conn, err error)
 	return conn, l.failure
 }
 
-// close ends the connection, and the calls on it. Raft has stopped before.
+// close closes the connection and aborts its calls. Raft must have stopped.
 func (l *leaderLink) close() {
 	l.store.raft.DeregisterObserver(l.observer)
 	close(l.elected)
@@ -176,13 +175,13 @@ func (l *leaderLink) close() {
 	l.dropLocked()
 }
 
-// answers are the calls that other agents make of this one.
+// answers holds the RPC methods that other agents call.
 type answers struct{ s *Store }
 
 // ApplyArgs is an encoded command to apply.
 type ApplyArgs struct{ Entry []byte }
 
-// ApplyReply is a state.Result, or why there is none.
+// ApplyReply holds a state.Result, or the failure that prevented one.
 type ApplyReply struct {
 	Index   uint64
 	Value   []byte
@@ -190,7 +189,7 @@ type ApplyReply struct {
 	Failure *Failure
 }
 
-// Failure is a wire.Error that crosses between agents.
+// Failure is a wire.Error as it is sent between agents.
 type Failure struct {
 	Code       wire.Code
 	Message    string
@@ -237,17 +236,16 @@ func (a *answers) Apply(args *ApplyArgs, reply *ApplyReply) error {
 	return nil
 }
 
-// nudge has followers hear at once of what was committed for one of them, which
-// waits for it. Raft tells them with the next entry, and without one after 50
-// to 100 ms only; so when none comes by itself, one that does nothing is made.
+// nudge tells followers promptly that a forwarded command was committed. Raft sends the
+// commit index with the next entry, or else only after 50 to 100 ms. If no entry follows
+// soon, nudge appends a barrier.
 type nudge struct {
 	raft  *raft.Raft
-	asked chan struct{} // holds one
+	asked chan struct{} // capacity 1
 }
 
-// nudgePause is how long to wait for an entry that comes by itself. Lower: a
-// change through a follower is answered sooner; higher: fewer entries for
-// nothing.
+// nudgePause is how long nudge waits for a regular entry. A lower value answers forwarded
+// writes sooner; a higher one writes fewer barriers.
 const nudgePause = time.Millisecond
 
 func newNudge(r *raft.Raft) *nudge { return &nudge{r, make(chan struct{}, 1)} }
@@ -259,7 +257,7 @@ func (n *nudge) ask() {
 	}
 }
 
-// run ends with stop.
+// run handles requests until stop is closed.
 func (n *nudge) run(stop <-chan struct{}) {
 	for {
 		select {
@@ -285,7 +283,7 @@ type ReadIndexReply struct {
 	Failure *Failure
 }
 
-// ReadIndex answers if this node leads.
+// ReadIndex returns the read index if this node is the leader.
 func (a *answers) ReadIndex(_ struct{}, reply *ReadIndexReply) error {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()

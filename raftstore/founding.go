@@ -13,14 +13,14 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// maxForerunners is how many agents with lower names a founder may have that
-// do not found: further ones would all ask each other.
+// maxForerunners is how many agents may precede a founder in name order. Without a limit,
+// every agent would query all agents before it.
 const maxForerunners = 16
 
-// PromiseReply is nothing, or why the agent does not take part.
+// PromiseReply holds the reason if the agent refuses to take part.
 type PromiseReply struct{ Failure *Failure }
 
-// Promise takes part in a founding.
+// Promise commits this agent to a founding.
 func (a *answers) Promise(f *Founding, reply *PromiseReply) error {
 	reply.Failure = failureOf(a.s.membership.promise(*f))
 	return nil
@@ -33,7 +33,7 @@ func (m *membership) promise(f Founding) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.s.hasState() {
-		return wire.Errorf(wire.CodeConflict, "agent %s has data", m.s.cfg.Node)
+		return wire.Errorf(wire.CodeConflict, "agent %s already has data", m.s.cfg.Node)
 	}
 	r, err := m.record.promise(f, m.s.cfg.Node, m.s.DataID())
 	if err != nil {
@@ -42,9 +42,9 @@ func (m *membership) promise(f Founding) error {
 	return m.becomeLocked(r)
 }
 
-// found founds a cluster if that is this node's to do: it is the first by name
-// of those who may, Expect agents are alive, and none of all that are has, or
-// knows of, a cluster.
+// found bootstraps a cluster if three conditions hold: this node is the first eligible
+// agent by name, Expect agents are alive, and no live agent belongs to a cluster or knows
+// of one.
 func (m *membership) found() {
 	others := m.others()
 	if m.s.cfg.Expect < 2 || len(others)+1 < m.s.cfg.Expect || !m.quiet(others) {
@@ -60,26 +60,26 @@ func (m *membership) found() {
 	first := m.askAll(m.life, others[:forerunners])
 	for _, p := range others[:forerunners] {
 		if said, ok := first[p.Name]; !ok || said.Expect > 1 {
-			return // it founds
+			return // that agent is the founder
 		}
 	}
 	said := m.askAll(m.life, others)
 	for _, p := range others {
 		s, ok := said[p.Name]
 		if !ok {
-			m.log.Warn("no cluster is founded: an agent that gossip sees cannot be asked whether it has data", "agent", p.Name, "addr", p.Addr)
+			m.log.Warn("cannot bootstrap the deployment: an agent that may have data does not answer on its Raft port; check the firewall and its TLS settings", "agent", p.Name, "addr", p.Addr)
 			return
 		}
 		if s.HasState || s.Cluster != "" || s.Leader != "" {
-			m.log.Info("no cluster is founded: an agent belongs to one", "agent", p.Name)
+			m.log.Info("not bootstrapping: another agent already belongs to a deployment", "agent", p.Name)
 			return
 		}
 	}
 	m.foundWith(m.plan(others, said))
 }
 
-// quiet reports whether gossip has seen the same agents for a moment: one that
-// has just begun may not know yet of those who have data.
+// quiet reports whether gossip's member list has been stable for half an interval. Right
+// after the start it may still lack agents that have data.
 func (m *membership) quiet(others []Peer) bool {
 	same := func(a, b Peer) bool { return a.Name == b.Name && a.Addr == b.Addr }
 	if !slices.EqualFunc(m.crowd, others, same) {
@@ -88,11 +88,11 @@ func (m *membership) quiet(others []Peer) bool {
 	if time.Since(m.crowded) >= m.s.cfg.Membership.Interval/2 {
 		return true
 	}
-	m.failures = 0 // the next round is not far
+	m.failures = 0 // check again soon
 	return false
 }
 
-// plan is a founding by this node and the first others.
+// plan returns a founding by this node and the first Expect-1 other agents.
 func (m *membership) plan(others []Peer, said map[wire.NodeName]StatusReply) Founding {
 	n := m.s.cfg.Expect
 	f := Founding{
@@ -108,17 +108,18 @@ func (m *membership) plan(others []Peer, said map[wire.NodeName]StatusReply) Fou
 // oddUpTo is the largest odd number up to n, at least 1.
 func oddUpTo(n int) int { return max(1, n-(n+1)%2) }
 
-// foundWith gathers the promises and bootstraps when it has all, or withdraws.
+// foundWith collects the promises. It bootstraps if it gets all of them, and withdraws
+// otherwise.
 func (m *membership) foundWith(f Founding) {
-	if err := m.promise(f); err != nil { // its own comes first
-		m.log.Debug("no cluster is founded", "err", err)
+	if err := m.promise(f); err != nil { // the founder promises first
+		m.log.Debug("not bootstrapping", "err", err)
 		return
 	}
 	if m.allPromise(f) {
 		if err := m.bootstrap(f); err != nil {
-			m.log.Warn("cannot found a cluster", "err", err)
+			m.log.Warn("cannot bootstrap the deployment", "err", err)
 		} else {
-			m.log.Info("founded a cluster", "agents", len(f.Members), "voters", f.Voters)
+			m.log.Info("bootstrapped the deployment", "agents", len(f.Members), "voters", f.Voters)
 			return
 		}
 	}
@@ -138,7 +139,7 @@ func (m *membership) allPromise(f Founding) bool {
 			err = reply.Failure.err()
 		}
 		if err != nil {
-			m.log.Debug("an agent does not take part in founding a cluster", "agent", p.Name, "err", err)
+			m.log.Debug("an agent did not agree to bootstrap", "agent", p.Name, "err", err)
 			return
 		}
 		granted.Add(1)
@@ -146,13 +147,13 @@ func (m *membership) allPromise(f Founding) bool {
 	return int(granted.Load()) == len(others)
 }
 
-// bootstrap makes this node the first of the cluster; it is elected by those
-// who promised, since they have nothing yet.
+// bootstrap writes the initial configuration on this node. The other members have empty
+// logs, so they elect it.
 func (m *membership) bootstrap(f Founding) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.record.belongs() != f.ID {
-		return wire.Errorf(wire.CodeConflict, "the founding was given up")
+		return wire.Errorf(wire.CodeConflict, "the bootstrap was abandoned")
 	}
 	if err := m.s.logs.forgetVotes(); err != nil {
 		return err
@@ -177,20 +178,19 @@ func (f *Founding) configuration() raft.Configuration {
 	return c
 }
 
-// withdraw ends this node's own founding, unless it bootstrapped. Those who
-// promised hear of it when they ask.
+// withdraw cancels this node's founding, unless it has bootstrapped. The other members
+// find out when they next query its status.
 func (m *membership) withdraw() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.s.logs.isEmpty() {
 		if err := m.becomeLocked(m.record.release()); err != nil {
-			m.log.Warn("cannot withdraw from founding a cluster", "err", err)
+			m.log.Warn("cannot withdraw the bootstrap attempt", "err", err)
 		}
 	}
 }
 
-// reconsider sees whether the founding that this node promised to can still
-// succeed, and is free for another one if not.
+// reconsider releases this node's promise if the founding can no longer succeed.
 func (m *membership) reconsider(f Founding) {
 	said := m.askAll(m.life, m.alive(f.Members))
 	if said[f.founder().Name].DataID == f.founder().DataID {
@@ -207,7 +207,7 @@ func (m *membership) reconsider(f Founding) {
 	}
 }
 
-// alive are the members that gossip sees, but this node, where they are now.
+// alive returns the other members that gossip sees, with their current addresses.
 func (m *membership) alive(members []Member) []Peer {
 	all := m.s.directory.get()
 	var found []Peer
@@ -219,7 +219,7 @@ func (m *membership) alive(members []Member) []Peer {
 	return found
 }
 
-// abandon gives the founding up, if it left nothing behind.
+// abandon gives up the founding, unless this node has received entries from it.
 func (m *membership) abandon(f Founding) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -228,18 +228,18 @@ func (m *membership) abandon(f Founding) {
 	}
 	err := m.leaveLocked()
 	if err == nil {
-		m.log.Warn("the founder of the cluster does not answer; another founding begins once most of the voters to be say so too. If that cannot be any more, start this agent with an empty data directory",
+		m.log.Warn("the agent that began the bootstrap does not answer; a new attempt starts once a majority of the intended voters agrees. If they are permanently lost, restart this agent with an empty data directory",
 			"founder", f.founder().Name, "voters", f.Voters)
 		err = m.becomeLocked(m.record.abandon())
 	}
 	if err != nil {
-		m.log.Debug("cannot give up a founding", "err", err)
+		m.log.Debug("cannot abandon the bootstrap attempt", "err", err)
 	}
 }
 
-// leaveLocked closes the door to where this node belongs, and waits until what
-// came through it is done. Errors: ErrConflict (it left something behind, the
-// door is open again), or ctx's when the store closes.
+// leaveLocked stops accepting Raft connections and waits for messages in flight. If the
+// node has Raft state by then, it accepts connections again and returns ErrConflict. It
+// returns a context error if the store closes.
 func (m *membership) leaveLocked() error {
 	if err := m.s.port.SetCluster(m.life, ""); err != nil {
 		return err
@@ -247,11 +247,12 @@ func (m *membership) leaveLocked() error {
 	if !m.s.hasState() {
 		return nil
 	}
-	conflict := wire.Errorf(wire.CodeConflict, "this agent has data of the cluster that it helped to found")
+	conflict := wire.Errorf(wire.CodeConflict, "this agent already has data from the deployment that it helped to bootstrap")
 	return errors.Join(conflict, m.s.port.SetCluster(m.life, m.record.belongs()))
 }
 
-// release is free for another founding once f is over.
+// release drops the promise to f, which is over, so that this node can join another
+// founding.
 func (m *membership) release(f Founding) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -259,7 +260,7 @@ func (m *membership) release(f Founding) {
 		return
 	}
 	if err := m.becomeLocked(m.record.release()); err != nil {
-		m.log.Warn("cannot be free for another founding", "err", err)
+		m.log.Warn("cannot clear the failed bootstrap attempt", "err", err)
 		return
 	}
 	m.lost, m.failures = time.Time{}, 0

@@ -16,8 +16,8 @@ var _ raft.BatchingFSM = fsm{}
 // Apply returns a state.Result.
 func (f fsm) Apply(l *raft.Log) any { return f.State.Apply(l.Index, l.Data) }
 
-// ApplyBatch returns a state.Result for each command; Raft sends its changes of
-// configuration as well, which are none of ours.
+// ApplyBatch returns a state.Result for each command. It skips the configuration changes
+// that Raft passes in as well.
 func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]state.Entry, 0, len(logs))
 	for _, l := range logs {
@@ -38,7 +38,7 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	return results
 }
 
-// Snapshot fixes the state of now; Persist writes it beside further Applies.
+// Snapshot captures the current state. Persist writes it concurrently with Apply.
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) { return snapshot{f.State.Snapshot()}, nil }
 
 func (f fsm) Restore(r io.ReadCloser) error { return f.State.Restore(r) }
@@ -49,7 +49,7 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := s.WriteTo(sink); err != nil {
 		return err // Raft cancels the sink
 	}
-	return nil // and closes it
+	return nil // Raft closes the sink
 }
 
 func (snapshot) Release() {}

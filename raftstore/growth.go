@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// maxGrowth is how many bytes of entries there are between snapshots, about;
-	// Raft counts entries alone, of up to MaxEntry. Lower: a restart replays
-	// less (32 MiB in half a second) and the log stays small; higher: the whole
-	// state is written less often. A last snapshot that is larger counts in its
-	// place, so that no more is written in snapshots than in entries.
+	// maxGrowth is roughly how many bytes the log grows between snapshots. Raft itself only
+	// counts entries, which can be MaxEntry bytes each. A lower value keeps the log and the
+	// replay short (32 MiB take half a second); a higher one writes the whole state less
+	// often. If the last snapshot is larger, its size is the limit, so that snapshots never
+	// cost more writes than entries do.
 	maxGrowth = 32 << 20
-	// trailingBytes is what trailingLogs come to at most.
+	// trailingBytes limits the total size of trailingLogs.
 	trailingBytes = 32 << 20
 	// compactRetry is the pause after a snapshot that failed.
 	compactRetry = 5 * time.Second
 )
 
-// growth is how far the log has grown since the last snapshot.
+// growth tracks how much the log has grown since the last snapshot.
 type growth struct {
 	bytes atomic.Int64
-	limit atomic.Int64  // from which on a snapshot is due
+	limit atomic.Int64  // the size at which a snapshot is due
 	due   chan struct{} // holds one token when bytes has reached limit
-	trail int           // how many bytes of entries stay behind a snapshot
+	trail int           // bytes of entries to keep after a snapshot
 }
 
 func newGrowth() *growth {
@@ -45,14 +45,13 @@ func (g *growth) add(bytes int) {
 	}
 }
 
-// snapshot notes one that covers that many bytes.
+// snapshot records a snapshot of the given size that replaces covers bytes of the log.
 func (g *growth) snapshot(covers, size int64) {
 	g.limit.Store(max(maxGrowth, size))
 	g.bytes.Add(-covers)
 }
 
-// grown sets growth to what is behind the last snapshot, of which the newest is
-// the first.
+// grown initializes growth with the entries after the newest snapshot, shots[0].
 func (s *logStore) grown(shots []*raft.SnapshotMeta) {
 	var last raft.SnapshotMeta
 	if len(shots) > 0 {
@@ -72,7 +71,7 @@ func (s *Store) compact() {
 		case <-s.logs.growth.due:
 		}
 		if err := s.compactOnce(); err != nil {
-			if !errors.Is(err, raft.ErrNothingNewToSnapshot) { // it is not replayed yet
+			if !errors.Is(err, raft.ErrNothingNewToSnapshot) { // the log is still being replayed
 				s.cfg.Logger.Warn("the Raft log could not be compacted", "err", err)
 			}
 			select {
@@ -103,7 +102,7 @@ func (s *Store) reload(set func(*raft.ReloadableConfig)) error {
 	c := s.raft.ReloadableConfig()
 	set(&c)
 	if err := s.raft.ReloadConfig(c); err != nil {
-		return fmt.Errorf("set Raft up: %w", err)
+		return fmt.Errorf("reconfigure Raft: %w", err)
 	}
 	return nil
 }

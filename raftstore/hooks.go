@@ -6,16 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hooks let tests come between a Store and the network and clock around it.
-// What is nil does nothing.
+// hooks let tests intercept a Store's network and clock. Zero values select the real ones.
 type hooks struct {
-	// transport takes the place of Raft's.
+	// transport wraps Raft's transport.
 	transport func(*raft.NetworkTransport) raft.Transport
-	// call makes a call of the leader, or loses it, or makes it twice.
+	// call wraps an RPC to the leader. It may drop or duplicate it.
 	call func(method string, reply any, call func(reply any) error) error
 	// now is the clock that commands carry.
 	now func() time.Time
-	// proof takes the place of heartbeatProof.
+	// proof overrides heartbeatProof.
 	proof time.Duration
 }
 

@@ -10,25 +10,24 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// JoinArgs is a node that wants to be in the configuration.
+// JoinArgs describes a node that asks to join the configuration.
 type JoinArgs struct {
 	Name wire.NodeName
 	Addr string
-	// Cluster is where the node belongs by its Dir. A node without one has
-	// nothing of what it may have acknowledged before.
+	// Cluster is the cluster recorded in the node's Dir. If it is empty, the node has lost any
+	// entries that it acknowledged earlier.
 	Cluster string
-	// Promised says that it has nothing of Cluster either: it only takes part in
-	// founding it.
+	// Promised means that the node only takes part in founding Cluster and has no entries yet.
 	Promised bool
 }
 
-// JoinReply is the cluster that took the node up, or why none did.
+// JoinReply names the cluster that admitted the node, or gives the reason for refusing it.
 type JoinReply struct {
 	Cluster string
 	Failure *Failure
 }
 
-// Join takes a node up if this one leads.
+// Join admits a node if this one is the leader.
 func (a *answers) Join(args *JoinArgs, reply *JoinReply) error {
 	ctx, cancel := context.WithTimeout(a.s.membership.life, changeTimeout)
 	defer cancel()
@@ -42,14 +41,14 @@ func (a *JoinArgs) validate() error {
 		return wire.InField("name", err)
 	}
 	if _, _, err := net.SplitHostPort(a.Addr); err != nil {
-		return wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument, "%q is no host:port: %v", a.Addr, err))
+		return wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument, "%q is not a host:port address: %v", a.Addr, err))
 	}
 	return nil
 }
 
-// takeUp has a node in the configuration and returns the name of the cluster. One that has nothing of the cluster only loses the vote that it
-// had, since it can keep none of what it acknowledged; it asks again when its
-// Raft may be spoken to.
+// takeUp adds a node to the configuration and returns the cluster's name. A node without
+// data is removed instead, because it has lost what it acknowledged and must not vote. It
+// asks again once it accepts this cluster's Raft connections.
 func (m *membership) takeUp(ctx context.Context, args *JoinArgs) (string, error) {
 	if err := args.validate(); err != nil {
 		return "", err
@@ -58,11 +57,11 @@ func (m *membership) takeUp(ctx context.Context, args *JoinArgs) (string, error)
 	blank := args.Cluster == "" || args.Promised && args.Cluster != ours
 	switch {
 	case !m.s.isLeader():
-		return "", noLeader("another agent leads")
+		return "", noLeader("this agent is not the leader")
 	case args.Name == m.s.cfg.Node:
 		return "", wire.Errorf(wire.CodeConflict, "two agents are named %q: give one of them another name", args.Name)
 	case !blank && args.Cluster != ours:
-		return "", wire.Errorf(wire.CodeConflict, "the data of agent %q is of another cluster, or of before its recovery: end the agent, put its data directory aside, and start it with an empty one", args.Name)
+		return "", wire.Errorf(wire.CodeConflict, "the data of agent %q belongs to another deployment or predates a recovery: stop the agent, move its data directory aside, and start it with an empty one", args.Name)
 	}
 	return ours, m.change(ctx, func() error {
 		_, known := m.s.server(args.Name)
@@ -75,23 +74,23 @@ func (m *membership) takeUp(ctx context.Context, args *JoinArgs) (string, error)
 		case blank || known:
 			return nil
 		}
-		m.log.Info("takes up an agent", "agent", args.Name, "addr", args.Addr)
+		m.log.Info("admitting an agent", "agent", args.Name, "addr", args.Addr)
 		err := m.s.configured(m.s.raft.AddNonvoter(raft.ServerID(args.Name), peer.Address(args.Name, args.Addr), 0, changeTimeout))
 		if err == nil {
-			m.deaf.forget(args.Name) // a heartbeat to the one before may have failed since it was removed
+			m.deaf.forget(args.Name) // a heartbeat to its predecessor may have failed after the removal
 		}
 		return err
 	})
 }
 
-// livesElsewhere reports whether the agent that has the name answers at another
-// address: the one that asks is a second one, and has not lost its data.
+// livesElsewhere reports whether an agent with the same name answers at another address.
+// If so, the caller is a duplicate, not a member that lost its data.
 func (m *membership) livesElsewhere(ctx context.Context, args *JoinArgs) bool {
 	known := Peer{Name: args.Name, Addr: m.s.addrOf(args.Name)}
 	return known.Addr != args.Addr && m.differ(ctx, known, Peer{Name: args.Name, Addr: args.Addr})
 }
 
-// join asks the leader to have this node in the configuration.
+// join asks the leader to add this node to the configuration.
 func (m *membership) join(leader Peer) {
 	err := m.askToJoin(leader)
 	switch {
@@ -100,9 +99,9 @@ func (m *membership) join(leader Peer) {
 		m.setRefused(nil)
 	case wire.CodeOf(err) == wire.CodeConflict:
 		m.setRefused(err)
-		m.log.Warn("the leader does not take this agent up", "leader", leader.Name, "err", err)
+		m.log.Warn("the leader refuses to admit this agent", "leader", leader.Name, "err", err)
 	default:
-		m.log.Debug("not taken up yet", "leader", leader.Name, "err", err)
+		m.log.Debug("not admitted yet", "leader", leader.Name, "err", err)
 	}
 }
 
@@ -130,8 +129,8 @@ func (m *membership) askToJoin(leader Peer) error {
 	}
 }
 
-// belong lets the cluster in that is to take this node up, instead of a
-// founding of which it has nothing.
+// belong switches this node to the given cluster. It leaves any founding from which it has
+// no entries.
 func (m *membership) belong(cluster string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

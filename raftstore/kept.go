@@ -10,23 +10,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// keptFormat is the format of kept and of all that is in Dir.
+// keptFormat is the format version of kept and of everything else in Dir.
 const keptFormat = 1
 
-// kept is what a node has to remember beside its log's entries, and is kept with
-// them, as JSON. It never changes: there is another one then.
+// kept is the node's metadata, stored in the log as JSON. Values are immutable: an update
+// replaces the whole value.
 type kept struct {
 	Format int           `json:"format"` // keptFormat
 	Node   wire.NodeName `json:"node"`
-	// ID names Dir: it is made with it.
+	// ID identifies Dir. It is generated when Dir is initialized.
 	ID string `json:"id"`
 	// Belongs says which cluster the node belongs to.
 	Belongs record `json:"belongs"`
-	// Stable is what Raft keeps of its term and vote, under its own keys; numbers
-	// are 8 bytes big endian.
+	// Stable holds Raft's term and vote under Raft's own keys. Numbers are 8 bytes, big
+	// endian.
 	Stable map[string][]byte `json:"stable,omitempty"`
-	// First are the first entries of a cluster of one, encoded, until they are
-	// in the log.
+	// First holds the encoded initial entries of a single-node cluster until they are copied
+	// into the log.
 	First [][]byte `json:"first,omitempty"`
 }
 
@@ -46,13 +46,13 @@ func (k *kept) set(key string, value []byte) {
 	k.Stable[key] = clone(value)
 }
 
-// encode is decodeKept's.
+// encode is the inverse of decodeKept.
 func (k *kept) encode() ([]byte, error) { return json.Marshal(k) }
 
 func decodeKept(b []byte) (*kept, error) {
 	k := new(kept)
 	if err := json.Unmarshal(b, k); err != nil {
-		return nil, fmt.Errorf("what is kept beside the log: %w", err)
+		return nil, fmt.Errorf("decode the log's metadata: %w", err)
 	}
 	if k.Format != keptFormat {
 		return nil, fmt.Errorf("the log has format %d; this agent knows %d: upgrade it", k.Format, keptFormat)
@@ -60,7 +60,7 @@ func decodeKept(b []byte) (*kept, error) {
 	return k, nil
 }
 
-// keep changes what is kept.
+// keep updates and stores the metadata.
 func (s *logStore) keep(change func(*kept)) error {
 	if s.founding != nil {
 		change(s.founding)
@@ -81,7 +81,7 @@ func (s *logStore) keep(change func(*kept)) error {
 	return nil
 }
 
-// atomically has all that f writes be on disk, or nothing.
+// atomically stores all writes of f, or none of them.
 func (s *logStore) atomically(f func(*logStore) error) error {
 	next := s.kept.Load().clone()
 	s.founding = next
@@ -96,7 +96,7 @@ func (s *logStore) atomically(f func(*logStore) error) error {
 	return s.finishFounding()
 }
 
-// finishFounding puts the first entries into the log, if they are not.
+// finishFounding copies pending initial entries into the log.
 func (s *logStore) finishFounding() error {
 	first := s.kept.Load().First
 	if len(first) == 0 {
@@ -115,12 +115,11 @@ func (s *logStore) finishFounding() error {
 	return s.keep(func(k *kept) { k.First = nil })
 }
 
-// record reads what putRecord wrote; nothing at first.
+// record returns what putRecord stored, or the zero record.
 func (s *logStore) record() record { return s.kept.Load().Belongs }
 
 func (s *logStore) putRecord(r record) error { return s.keep(func(k *kept) { k.Belongs = r }) }
 
-// forgetVotes drops term and vote. Only a founder does, before anything of its
-// cluster is there: Raft founds nothing on a node that has a term, which this
-// one may have of a founding that is over.
+// forgetVotes drops the term and the vote. Only a founder calls it, before it bootstraps:
+// Raft refuses to bootstrap a node that has a term, which a failed founding may have left.
 func (s *logStore) forgetVotes() error { return s.keep(func(k *kept) { k.Stable = nil }) }

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/raftstore/wal"
 )
 
-// errStopping answers writes after stop.
+// errStopping is returned by writes after stop.
 var errStopping = errors.New("the Raft log is closing")
 
 // logDir is the directory of the log's segments in Dir.
@@ -30,17 +30,17 @@ type logStore struct {
 
 	keeping sync.Mutex // held while kept is replaced
 	kept    *atomic.Pointer[kept]
-	// founding collects what is written in atomically; nil outside of it.
+	// founding collects the writes during atomically. It is nil otherwise.
 	founding *kept
 
-	// write runs one write: as it is, but in tests that inject faults.
+	// write runs one write. Tests replace it to inject faults.
 	write func(func() error) error
-	// written is told how long each write took, fsync included.
+	// written receives the duration of each write, including fsync.
 	written func(time.Duration)
 
 	recent   recent
 	growth   *growth
-	full     *atomic.Pointer[wire.Error] // why the last write found no space
+	full     *atomic.Pointer[wire.Error] // set if the last write ran out of space
 	stopping chan struct{}
 	stopOnce sync.Once
 }
@@ -71,8 +71,8 @@ func (s *logStore) do(write func() error) error {
 	return err
 }
 
-// stop makes the store refuse all writes from now on, so that a Raft which
-// waits for disk space can end. See SetUint64 about terms.
+// stop rejects all further writes, so that Raft can shut down while it waits for disk
+// space. SetUint64 explains what happens to terms.
 func (s *logStore) stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
 // node is the name of the node that dir belongs to.
@@ -80,7 +80,7 @@ func (s *logStore) node() wire.NodeName { return s.kept.Load().Node }
 
 func (s *logStore) close() error { return errors.Join(s.log.Close(), unlockDir(s.lock)) }
 
-// IsMonotonic has Raft delete the log when a snapshot takes its place.
+// IsMonotonic makes Raft delete the log after it installs a snapshot.
 func (s *logStore) IsMonotonic() bool { return true }
 
 // FirstIndex returns 0 for an empty log.
@@ -113,9 +113,9 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 // StoreLog stores one entry.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores entries that follow each other, all or none. A gap before
-// them means that a snapshot took the place of what was there, and that Raft
-// ended before it deleted the rest: that is done here.
+// StoreLogs stores consecutive entries atomically. A gap before them means that Raft
+// installed a snapshot and stopped before it deleted the old entries, so StoreLogs deletes
+// those first.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	switch {
 	case len(logs) == 0:
@@ -144,9 +144,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// DeleteRange deletes the entries min to max, both included, which are at one
-// end of the log: those that a snapshot covers, or those whose place another
-// leader's take.
+// DeleteRange deletes the entries from minIndex to maxIndex inclusive. The range must be a
+// prefix of the log (compaction) or a suffix (conflict with a new leader).
 func (s *logStore) DeleteRange(minIndex, maxIndex uint64) error {
 	return s.do(func() error {
 		first, last := s.log.First(), s.log.Last()
@@ -165,8 +164,8 @@ func (s *logStore) DeleteRange(minIndex, maxIndex uint64) error {
 	})
 }
 
-// openLogStore opens or makes the log in dir, which must exist. Without node it
-// opens whosever there is.
+// openLogStore opens or creates the log in dir, which must exist. An empty node accepts
+// the log of any node.
 //
 // Errors: ErrConflict (another process has dir, or it belongs to another node),
 // ErrDiskFull, or a damaged file.
@@ -203,7 +202,7 @@ func openLogStore(dir string, node wire.NodeName, written func(time.Duration)) (
 	return s, nil
 }
 
-// makeLog makes an empty log of the node's.
+// makeLog creates an empty log for the node.
 func makeLog(dir string, node wire.NodeName) error {
 	if err := checkNew(dir); err != nil {
 		return err
@@ -212,7 +211,7 @@ func makeLog(dir string, node wire.NodeName) error {
 	if err != nil {
 		return err
 	}
-	// Under another name first: what is called log is whole.
+	// Create it under a temporary name, so that logDir is never incomplete.
 	tmp := filepath.Join(dir, logDir+tmpSuffix)
 	if err := wal.Create(tmp, b); err != nil {
 		return err
@@ -223,7 +222,7 @@ func makeLog(dir string, node wire.NodeName) error {
 	return syncDir(dir)
 }
 
-// claim reads what is kept beside the log, and refuses another node's.
+// claim loads the metadata and rejects a log that belongs to another node.
 func (s *logStore) claim(node wire.NodeName) error {
 	k, err := decodeKept(s.log.Kept())
 	if err != nil {

@@ -14,17 +14,15 @@ import (
 )
 
 const (
-	// maxDoublings is how often a node's patience doubles while it is not taken
-	// up: it asks every four intervals at last.
+	// maxDoublings caps the backoff of a node that has not joined yet at four intervals.
 	maxDoublings = 2
-	// askTimeout bounds one question to one agent.
+	// askTimeout limits one RPC to one agent.
 	askTimeout = 2 * time.Second
-	// maxAsked bounds the agents that are asked at the same time.
+	// maxAsked limits how many agents are queried concurrently.
 	maxAsked = 32
 )
 
-// membership keeps this node in a cluster: it founds one or joins one, and on
-// the leader sees to who votes.
+// membership founds or joins a cluster. On the leader, it also manages the voters.
 type membership struct {
 	s       *Store
 	log     *slog.Logger
@@ -33,28 +31,28 @@ type membership struct {
 	working sync.WaitGroup // run
 
 	mu      sync.Mutex
-	record  record                  // guarded by mu; what is kept beside the log
-	leaving bool                    // guarded by mu: this node had itself forgotten
-	refused error                   // guarded by mu: why the leader does not take this node up
+	record  record                  // guarded by mu; a copy of the stored record
+	leaving bool                    // guarded by mu: this node called Forget on itself
+	refused error                   // guarded by mu: why the leader refuses to admit this node
 	rivals  map[wire.NodeName]rival // guarded by mu
 
-	meeting sync.Mutex    // held while other voters are asked in a new term
-	met     atomic.Uint64 // the last term in which they were
+	meeting sync.Mutex    // held while mayLead queries the other voters
+	met     atomic.Uint64 // the last term in which mayLead did so
 
 	deaf *deaf
 
-	// changing holds one token, for whoever changes Raft's configuration. Guarded
-	// by it are
+	// changing is a semaphore held during a configuration change. It also guards term and
+	// seen.
 	changing chan struct{}
-	term     uint64 // in which seen began
+	term     uint64 // the term to which seen applies
 	seen     map[wire.NodeName]sighting
 
-	// Of run alone:
-	failures int       // rounds in which this node did not get where it belongs
-	lost     time.Time // since when the founder does not answer
-	crowd    []Peer    // whom gossip saw when this node might have founded
-	crowded  time.Time // since when it sees them
-	looked   time.Time // when it looked for rivals
+	// Used only by run:
+	failures int       // consecutive rounds without a leader or outside the configuration
+	lost     time.Time // when the founder stopped answering
+	crowd    []Peer    // the live peers at the last attempt to found
+	crowded  time.Time // when that list last changed
+	looked   time.Time // when lookForRivals last ran
 }
 
 func newMembership(s *Store, r record) *membership {
@@ -69,8 +67,7 @@ func newMembership(s *Store, r record) *membership {
 
 func (m *membership) start() { m.working.Go(m.run) }
 
-// wait waits until the goroutines have ended, after end and after Raft has
-// stopped.
+// wait waits for the goroutines. Call it after end, once Raft has stopped.
 func (m *membership) wait() {
 	m.working.Wait()
 	m.deaf.close()
@@ -84,14 +81,14 @@ func (m *membership) run() {
 		case <-m.life.Done():
 		case <-time.After(m.pause()):
 		case <-changed:
-			// Gossip tells of many at a time: look once.
+			// Gossip changes come in bursts; handle each burst in one round.
 			m.sleep(m.s.cfg.Membership.Interval / 10)
 		}
 	}
 }
 
-// pause is the time to the next round, each time another one, so that agents
-// which started together do not ask together.
+// pause returns the delay before the next round. Jitter spreads out agents that started
+// together.
 func (m *membership) pause() time.Duration {
 	d := m.s.cfg.Membership.Interval << min(m.failures, maxDoublings)
 	return d/2 + rand.N(d)
@@ -122,8 +119,8 @@ func (m *membership) round() {
 	m.lookForRivals()
 }
 
-// settled reports whether there is nothing to ask for: a leader is heard, and
-// this node is in the configuration.
+// settled reports whether this node needs no join: it is in the configuration and knows a
+// leader, or it is leaving.
 func (m *membership) settled() bool {
 	if m.isLeaving() {
 		return true
@@ -150,15 +147,14 @@ func (m *membership) isLeaving() bool {
 	return m.leaving
 }
 
-// look asks others for a leader to join, or founds a cluster where there is
-// none.
+// look joins the leader if it finds one, and otherwise works on founding a cluster.
 func (m *membership) look() {
 	if leader, ok := m.findLeader(); ok {
 		m.join(leader)
 		return
 	}
 	switch r := m.belonging(); {
-	case r.Cluster != "": // its leader will be back
+	case r.Cluster != "": // wait for the cluster's leader to return
 	case r.Promise != nil:
 		m.reconsider(*r.Promise)
 	default:
@@ -173,7 +169,7 @@ func (m *membership) belonging() record {
 	return m.record
 }
 
-// arrived notes that the founding has become a cluster.
+// arrived records that the founding has become a cluster.
 func (m *membership) arrived() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -181,13 +177,12 @@ func (m *membership) arrived() {
 		return
 	}
 	if err := m.becomeLocked(m.record.join(m.record.belongs())); err != nil {
-		m.log.Warn("cannot note the cluster", "err", err)
+		m.log.Warn("cannot store the deployment ID", "err", err)
 	}
 }
 
-// becomeLocked writes what the record is from now on and lets in the Raft of
-// where this node then belongs. What came from elsewhere has been dealt with
-// when it returns.
+// becomeLocked stores r and accepts Raft connections only from r's cluster. It returns
+// once all messages from other clusters have been handled.
 func (m *membership) becomeLocked(r record) error {
 	if err := m.s.logs.putRecord(r); err != nil {
 		return err
@@ -196,11 +191,11 @@ func (m *membership) becomeLocked(r record) error {
 	return m.s.port.SetCluster(m.life, r.belongs())
 }
 
-// hasState reports whether Raft has an entry or a snapshot. A term alone is
-// none: it may come of a founding that was given up.
+// hasState reports whether Raft has an entry or a snapshot. A term alone does not count,
+// because an abandoned founding may have left it.
 func (s *Store) hasState() bool { return s.raft.LastIndex() > 0 }
 
-// server is a node in Raft's latest configuration.
+// server looks up a node in Raft's latest configuration.
 func (s *Store) server(name wire.NodeName) (raft.Server, bool) {
 	for _, server := range s.configuration().Servers {
 		if server.ID == raft.ServerID(name) {

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// metrics are the Store's own; Raft's go nowhere.
+// metrics holds the Store's metrics. Those of the Raft library are discarded.
 type metrics struct {
 	apply     prometheus.Histogram
 	write     prometheus.Histogram
@@ -31,10 +31,10 @@ func newMetrics() *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
 		proposals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "framedb_raft_proposals_total", Help: "Proposals by how Raft answered: ok, or an error code.",
+			Name: "framedb_raft_proposals_total", Help: "Proposals by result: ok, or an error code.",
 		}, []string{"code"}),
 		leaderChanges: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "framedb_raft_leader_changes_total", Help: "How often this agent heard of another leader than before.",
+			Name: "framedb_raft_leader_changes_total", Help: "Leader changes seen by this agent.",
 		}),
 	}
 }
@@ -72,7 +72,7 @@ func oneIf(b bool) float64 {
 	return 0
 }
 
-// unregister takes everything back, so that the same process may open again.
+// unregister removes all collectors, so that the process can open a Store again.
 func (m *metrics) unregister() {
 	for _, c := range m.registered {
 		m.registerer.Unregister(c)

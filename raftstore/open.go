@@ -15,40 +15,38 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Raft's settings, where they are ours to choose.
+// Raft's settings.
 const (
-	// heartbeatTimeout is how long a follower hears nothing before it stands
-	// for election. Lower: a lost leader is replaced sooner; higher: a slow
-	// disk or a busy machine is not taken for a lost leader. An election takes
-	// one to three times as long, because a follower grants no vote while it
-	// believes in the leader itself. Agents share their nodes with Redis; a
-	// leader's heartbeats, ten in this time, do not wait for its disk. A node
-	// that is its own only voter does not wait for it: see hurry.
+	// heartbeatTimeout is how long a follower waits for the leader before it starts an
+	// election. A lower value replaces a lost leader sooner; a higher one tolerates a slow
+	// disk or a machine that Redis keeps busy. An election takes one to three timeouts,
+	// because a follower grants no vote while it still has a leader. The leader sends ten
+	// heartbeats per timeout, independently of its disk. A sole voter skips the timeout: see
+	// hurry.
 	heartbeatTimeout = 700 * time.Millisecond
 	// electionTimeout bounds one round of votes; not below heartbeatTimeout.
 	electionTimeout = 700 * time.Millisecond
-	// leaderLease is how long a leader that reaches no majority goes on; not
-	// above heartbeatTimeout.
+	// leaderLease is how long a leader stays in office without reaching a majority. It must
+	// not exceed heartbeatTimeout.
 	leaderLease = 500 * time.Millisecond
-	// snapshotThreshold is how many entries there are between snapshots, at
-	// least, unless they are large: see maxGrowth. Lower: a restart replays
-	// less; higher: the whole state is written less often. 8192 entries replay
-	// in well under a second.
+	// snapshotThreshold is the minimum number of entries between snapshots, unless maxGrowth
+	// is reached first. A lower value shortens the replay at a restart; a higher one writes
+	// the whole state less often. 8192 entries replay in well under a second.
 	snapshotThreshold = 8192
-	// snapshotInterval is how often the threshold is looked at, up to twice.
+	// snapshotInterval is how often the threshold is checked. Raft adds up to the same amount
+	// as jitter.
 	snapshotInterval = 2 * time.Minute
-	// trailingLogs is how many entries stay behind a snapshot at most, so that
-	// a follower which was away briefly needs no snapshot. See trailingBytes.
+	// trailingLogs is the maximum number of entries kept after a snapshot, so that a follower
+	// can catch up from the log after a short outage. See trailingBytes.
 	trailingLogs = 10240
 
 	// transportTimeout bounds one exchange with another node.
 	transportTimeout = 10 * time.Second
 	// transportPool is how many idle connections are kept to each node.
 	transportPool = 3
-	// transportInFlight is how many messages are under way to a node at a time. 1
-	// does without Raft's pipelines: where a follower refuses a message, they may
-	// never send it another one, and never end (raft#612). They would overlap the
-	// leader's next message with the follower's fsync of this one.
+	// transportInFlight is the number of messages in flight to one node. 1 disables
+	// pipelining, which would overlap the next message with the follower's fsync. A pipeline
+	// can hang forever after a follower rejects a message (raft#612).
 	transportInFlight = 1
 )
 
@@ -79,7 +77,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, dirError(cfg.Dir, err)
 	}
-	// The lock on Dir comes first: nothing in it is touched before.
+	// Lock Dir before touching anything in it.
 	if s.logs, err = openLogStore(cfg.Dir, cfg.Node, s.metrics.written); err != nil {
 		return nil, err
 	}
@@ -135,7 +133,7 @@ func dirError(dir string, err error) error {
 func raftConfig(node wire.NodeName, log *raftLogger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(node)
-	// A little more than what hurry or the first reload sets: see hurry.
+	// One millisecond extra lets hurry lower the timeouts.
 	c.HeartbeatTimeout = heartbeatTimeout + time.Millisecond
 	c.ElectionTimeout = electionTimeout + time.Millisecond
 	c.LeaderLeaseTimeout = leaderLease
@@ -147,8 +145,7 @@ func raftConfig(node wire.NodeName, log *raftLogger) *raft.Config {
 	return c
 }
 
-// start founds a cluster of one where that is due and starts Raft on what is in
-// the log.
+// start bootstraps a single-node cluster if required, and starts Raft on the log.
 func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	belongs := s.logs.record()
 	last, err := s.logs.LastIndex()
@@ -163,7 +160,7 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	switch state := last > 0 || len(shots) > 0; {
 	case !state:
 		belongs, err = s.begin(belongs, conf, snaps)
-	case belongs.belongs() == "": // it was alone when clusters had no names
+	case belongs.belongs() == "": // a single-node log written before clusters had names
 		belongs = belongs.join(rand.Text())
 		err = s.logs.putRecord(belongs)
 	}
@@ -177,8 +174,8 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	return belongs, err
 }
 
-// begin is for a node without state. One that was about to found a cluster was
-// stopped before there was any, so nothing can come of it.
+// begin prepares a node without Raft state. If the node was a founder, it stopped before
+// it bootstrapped, so its founding is withdrawn.
 func (s *Store) begin(belongs record, conf *raft.Config, snaps *snapshots) (record, error) {
 	if p := belongs.Promise; p != nil && p.founder().DataID == s.DataID() {
 		belongs = belongs.release()
@@ -193,9 +190,9 @@ func (s *Store) begin(belongs record, conf *raft.Config, snaps *snapshots) (reco
 	return belongs, s.bootstrap(belongs, conf, snaps)
 }
 
-// bootstrap founds a cluster of one. Raft writes the term and the first entry
-// one after the other; a kill between the two would leave a node with state
-// and without a configuration, for ever. So both are one write.
+// bootstrap founds a single-node cluster. Raft writes the term and the first entry
+// separately, and a crash in between would leave the node with state but no configuration
+// forever. bootstrap therefore combines both in one write.
 func (s *Store) bootstrap(belongs record, conf *raft.Config, snaps *snapshots) error {
 	voters := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: conf.LocalID, Address: s.transport.LocalAddr(),
@@ -215,8 +212,8 @@ func (s *Store) bootstrap(belongs record, conf *raft.Config, snaps *snapshots) e
 	return nil
 }
 
-// newRaft is raft.NewRaft, which reads a snapshot and all entries behind it,
-// and panics at one that is damaged or missing.
+// newRaft calls raft.NewRaft, which reads the snapshot and all later entries. It turns
+// Raft's panic on a damaged or missing entry into an error.
 func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, trans raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -233,12 +230,11 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	return r, nil
 }
 
-// hurry has a node stand for election at once instead of after one to two
-// heartbeat timeouts, when there is nobody whom it could disturb: it is the
-// only voter, or has just founded the cluster. Lowering the timeout makes Raft
-// look right away whether it is past, and it is, since no leader was ever
-// heard. So a cluster is ready in milliseconds with the timeouts that it needs
-// later. It works once.
+// hurry starts an election now rather than after one to two heartbeat timeouts. It is for
+// a sole voter or a founder, which cannot disrupt a leader. Lowering the timeout makes
+// Raft check it immediately, and it has expired because no leader was ever seen. The
+// cluster is thus ready in milliseconds and keeps its normal timeouts. Only the first call
+// has an effect.
 func (s *Store) hurry() error {
 	s.log.expectWarning()
 	return s.reload(func(c *raft.ReloadableConfig) {

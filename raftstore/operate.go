@@ -12,12 +12,12 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// changeTimeout bounds one change of Raft's configuration: waiting for the one
-// before, writing it, and a majority's answer.
+// changeTimeout limits one configuration change: waiting for the previous one, writing the
+// entry and committing it.
 const changeTimeout = 10 * time.Second
 
-// RaftStatus is what this node knows of Raft, with all servers by name. It
-// costs as much as there are servers; Status has what is asked often.
+// RaftStatus returns this node's view of Raft, with all servers sorted by name. Its cost
+// grows with the number of servers; frequent callers should use Status.
 func (s *Store) RaftStatus() wire.RaftStatus {
 	st := s.Status()
 	return wire.RaftStatus{
@@ -45,16 +45,16 @@ func (s *Store) servers(leader wire.NodeName) []wire.RaftServer {
 	return all
 }
 
-// reaches reports whether this node leads and its heartbeats arrive. It speaks
-// for those of whom gossip has not heard yet, as after a restart, and for those
-// that gossip calls dead while heartbeats are known to reach them.
+// reaches reports whether this node is the leader and its heartbeats reach the server.
+// That covers servers that gossip does not know yet, as after a restart, and those that
+// gossip wrongly considers dead.
 func (s *Store) reaches(name wire.NodeName, known bool) bool {
 	return s.isLeader() && (s.membership.deaf.hears(name) || !known && !s.membership.deaf.has(name))
 }
 
-// Answers reports whether an agent of this cluster answers over Raft's port just
-// now. That is proof that it lives, whatever gossip and heartbeats say; silence
-// proves nothing.
+// Answers reports whether an agent of this deployment responds on its Raft port. A
+// response proves that it is alive, whatever gossip and heartbeats say. No response proves
+// nothing.
 func (s *Store) Answers(ctx context.Context, name wire.NodeName) bool {
 	to := Peer{Name: name, Addr: s.addrOf(name)}
 	if to.Addr == "" {
@@ -65,8 +65,8 @@ func (s *Store) Answers(ctx context.Context, name wire.NodeName) bool {
 	return err == nil && said.Cluster != "" && said.Cluster == s.Deployment()
 }
 
-// addrOf is where an agent is by gossip, or else by Raft's configuration; empty
-// if neither knows it.
+// addrOf returns an agent's address from gossip, or else from Raft's configuration. It
+// returns "" if neither has one.
 func (s *Store) addrOf(name wire.NodeName) string {
 	if p := s.directory.get()[name]; p.Addr != "" {
 		return p.Addr
@@ -76,13 +76,12 @@ func (s *Store) addrOf(name wire.NodeName) string {
 	return addr
 }
 
-// TransferLeadership gives the lead to a voter, or to any that is alive when to
-// is empty, and returns once this node knows who leads. It may be
-// called on any node.
+// TransferLeadership makes the given voter the leader, or any live voter if to is empty.
+// It returns once this node knows the new leader, and may be called on any node.
 //
-// Errors: ErrInvalidArgument (to is no voter), ErrConflict (there is no other
-// voter, or it does not keep up), ErrNoLeader, ErrOutcomeUnknown (the leader
-// gave no answer, or ctx ended first).
+// Errors: ErrInvalidArgument (to is not a voter), ErrConflict (there is no other voter, or
+// the target did not take over), ErrNoLeader, ErrOutcomeUnknown (the leader did not reply,
+// or ctx ended first).
 func (s *Store) TransferLeadership(ctx context.Context, to wire.NodeName) error {
 	former := s.Status().Leader
 	err := s.operate(ctx, "Transfer", OperateArgs{to}, s.transferHere)
@@ -105,7 +104,7 @@ func (s *Store) transferHere(ctx context.Context, to wire.NodeName) error {
 		}
 	}
 	if voters == 0 && to != "" {
-		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "agent %q is no voter: name one that is", to))
+		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "agent %q is not a voter: choose one of the voters", to))
 	}
 	if voters == 0 {
 		return wire.Errorf(wire.CodeConflict, "there is no other voter: start more agents first")
@@ -118,7 +117,7 @@ func (s *Store) transferHere(ctx context.Context, to wire.NodeName) error {
 	})
 }
 
-// waitForLeader returns once this node knows a leader that will do.
+// waitForLeader waits until this node knows a leader that accept approves.
 func (s *Store) waitForLeader(ctx context.Context, will func(wire.NodeName) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
@@ -130,16 +129,15 @@ func (s *Store) waitForLeader(ctx context.Context, will func(wire.NodeName) bool
 		case <-s.closing:
 			return noLeader("the agent is stopping")
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeOutcomeUnknown, "who leads is not known yet"), ctx.Err())
+			return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeOutcomeUnknown, "the new leader is not known yet"), ctx.Err())
 		}
 	}
 	return nil
 }
 
-// Forget takes an agent that is gone for good out of Raft's configuration; one
-// that is not in it is forgotten already. It may be called on any node. An
-// agent may forget itself before it ends for good: it is not taken up again
-// until it is started anew.
+// Forget removes a permanently lost agent from Raft's configuration. An unknown name is
+// not an error. It may be called on any node. An agent may also forget itself before it is
+// retired; it then does not rejoin until it restarts.
 //
 // Errors: ErrConflict (the agent is alive, or those left would have no
 // majority), ErrNoLeader, ErrOutcomeUnknown (the leader gave no answer, or ctx
@@ -147,7 +145,7 @@ func (s *Store) waitForLeader(ctx context.Context, will func(wire.NodeName) bool
 func (s *Store) Forget(ctx context.Context, name wire.NodeName) error {
 	if name != s.cfg.Node {
 		if s.directory.get()[name].Alive || s.Answers(ctx, name) {
-			return wire.Errorf(wire.CodeConflict, "agent %q is alive: end it first", name)
+			return wire.Errorf(wire.CodeConflict, "agent %q is alive: stop it first", name)
 		}
 		return s.operate(ctx, "Forget", OperateArgs{name}, s.forgetHere)
 	}
@@ -177,13 +175,13 @@ func (s *Store) forgetHere(ctx context.Context, name wire.NodeName) error {
 	})
 }
 
-// OperateArgs is the agent that an operator's call is about.
+// OperateArgs names the agent that an operator's call applies to.
 type OperateArgs struct{ Name wire.NodeName }
 
-// OperateReply is nothing, or why it was not done.
+// OperateReply holds the error, if any.
 type OperateReply struct{ Failure *Failure }
 
-// Transfer gives the lead away if this node has it.
+// Transfer transfers leadership if this node is the leader.
 func (a *answers) Transfer(args *OperateArgs, reply *OperateReply) error {
 	return a.operate(args, reply, a.s.transferHere)
 }
@@ -200,15 +198,15 @@ func (a *answers) operate(args *OperateArgs, reply *OperateReply, here func(cont
 	return nil
 }
 
-// operate does it here if this node leads, else has the leader do it, over a
-// connection of its own: the one of forward ends with the leader's lead.
+// operate runs here on the leader, or sends the call to the leader. It uses a separate
+// connection, because leaderLink closes when leadership changes.
 func (s *Store) operate(ctx context.Context, method string, args OperateArgs, here func(context.Context, wire.NodeName) error) error {
 	if s.isLeader() {
 		return here(ctx, args.Name)
 	}
 	leader, addr := s.leaderNow()
 	if leader == "" {
-		return noLeader("there is no leader just now; nothing was changed")
+		return noLeader("there is no leader at the moment; nothing was changed")
 	}
 	var reply OperateReply
 	err := s.port.Ask(ctx, leader, addr, method, &args, &reply)
@@ -221,9 +219,8 @@ func (s *Store) operate(ctx context.Context, method string, args OperateArgs, he
 	return err
 }
 
-// leave gives the lead to another voter before this node stops, so that nobody
-// has to wait for an election. It is the leader's last change, and takes at
-// most Membership.HandOver.
+// leave transfers leadership before this node stops, which saves the others an election
+// timeout. It takes at most Membership.HandOver.
 func (s *Store) leave() {
 	if !s.handsOver.Load() || !s.isLeader() || len(s.Status().Voters) < 2 {
 		return

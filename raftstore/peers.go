@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// directory is what gossip knows, by name. Raft asks for an address before each
-// message, so that it is built anew only when something changed.
+// directory caches gossip's members by name, because Raft looks up an address before each
+// message.
 type directory struct {
 	peers Peers
 	me    Peer
-	every time.Duration // how old it may be when nothing is heard of changes
+	every time.Duration // maximum age of the cache
 
 	mu      sync.Mutex
 	all     map[wire.NodeName]Peer // guarded by mu, as are those below; not changed once made
@@ -24,7 +24,7 @@ type directory struct {
 	changed <-chan struct{}
 }
 
-// get returns every agent, this one among them. Do not change it.
+// get returns all agents, including this one. The caller must not modify the map.
 func (d *directory) get() map[wire.NodeName]Peer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,8 +44,8 @@ func (d *directory) get() map[wire.NodeName]Peer {
 	return d.all
 }
 
-// ServerAddr tells Raft where a node is now. A node that gossip does not know
-// is looked for where Raft's configuration has it.
+// ServerAddr returns a node's current address. If gossip does not know the node, Raft
+// falls back to the address in its configuration.
 func (d *directory) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if p := d.get()[wire.NodeName(id)]; p.Addr != "" {
 		return peer.Address(p.Name, p.Addr), nil
@@ -53,7 +53,7 @@ func (d *directory) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", wire.Errorf(wire.CodeNotFound, "gossip does not know the agent %q", id)
 }
 
-// configuration is Raft's latest, perhaps not committed yet.
+// configuration returns Raft's latest configuration, which may be uncommitted.
 func (s *Store) configuration() raft.Configuration {
 	return s.raft.GetConfiguration().Configuration()
 }

@@ -17,22 +17,21 @@ const (
 	// and in order, so a large one holds up all others behind it: 64 entries
 	// of 1 MiB at once were seen to take 4.5 s each.
 	MaxEntry = 512 << 10
-	// maxProposals bounds the proposals that Raft has not answered; further
-	// ones wait for their turn until their context ends.
+	// maxProposals limits the proposals in flight. Further ones wait until there is room or
+	// their context ends.
 	maxProposals = 1024
-	// enqueueTimeout bounds how long Raft may take to look at a proposal.
+	// enqueueTimeout limits how long Raft may take to accept a proposal.
 	enqueueTimeout = 5 * time.Second
 	// drainTimeout bounds how long Close waits for proposals under way.
 	drainTimeout = 2 * time.Second
-	// retryAfter is the advice to callers while there is no leader. An election
-	// is over after one to two seconds; lower: callers go on sooner then;
-	// higher: fewer ask in vain.
+	// retryAfter is the retry delay suggested while there is no leader. An election takes one
+	// to two seconds. A lower value resumes sooner; a higher one wastes fewer requests.
 	retryAfter = 200 * time.Millisecond
 )
 
-// Propose has the command applied, by the leader if that is another node, and
-// returns its result; a refused command
-// gives its *wire.Error. With an ID the command is applied at most once.
+// Propose replicates and applies a command, forwarding it to the leader if necessary, and
+// returns its result. A refused command returns its *wire.Error. A command with an ID is
+// applied at most once.
 //
 // Errors besides the command's own:
 //
@@ -47,7 +46,7 @@ const (
 //	                    was at it: the command may still be applied; repeat it
 //	                    with the same ID, here or at another node
 //
-// The last two match ctx's error as well when it was ctx that ended.
+// If ctx ended, the last two also match ctx's error.
 func (s *Store) Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error) {
 	entry, err := s.encode(id, cmd)
 	if err != nil {
@@ -77,8 +76,7 @@ func (s *Store) encode(id wire.RequestID, cmd state.Command) ([]byte, error) {
 	return entry, nil
 }
 
-// apply has an encoded command applied: here if this node leads, else by the
-// leader.
+// apply applies an encoded command locally on the leader, and forwards it otherwise.
 func (s *Store) apply(ctx context.Context, entry []byte) (state.Result, error) {
 	start := time.Now()
 	do := s.forward
@@ -90,8 +88,7 @@ func (s *Store) apply(ctx context.Context, entry []byte) (state.Result, error) {
 	return res, err
 }
 
-// applyHere has this node's Raft apply it. Errors: ErrNoLeader when this node
-// does not lead.
+// applyHere submits the entry to the local Raft. It returns ErrNoLeader on a follower.
 func (s *Store) applyHere(ctx context.Context, entry []byte) (res state.Result, err error) {
 	var applied state.Result
 	err = s.ask(ctx, func() error {
@@ -111,9 +108,8 @@ func (s *Store) applyHere(ctx context.Context, entry []byte) (res state.Result, 
 	return applied, nil
 }
 
-// ask runs f, which asks Raft and waits for its answer, and gives up waiting
-// when ctx ends or Raft has stopped. What f wrote may be read only when ask
-// returned no error.
+// ask runs f, a blocking call into Raft, and stops waiting for it when ctx ends or Raft
+// stops. The caller may read what f wrote only if ask returns nil.
 func (s *Store) ask(ctx context.Context, f func() error) error {
 	if full := s.logs.full.Load(); full != nil && !s.hasLeader() {
 		return full // Raft waits for space and would not answer
@@ -130,9 +126,9 @@ func (s *Store) ask(ctx context.Context, f func() error) error {
 	case err := <-answer:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeOutcomeUnknown, "it may still be applied; repeat it with the same request ID"), ctx.Err())
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeOutcomeUnknown, "the change may still be applied; retry with the same request ID"), ctx.Err())
 	case <-s.stopped:
-		return wire.Errorf(wire.CodeOutcomeUnknown, "the agent is stopping; repeat it with the same request ID")
+		return wire.Errorf(wire.CodeOutcomeUnknown, "the agent is stopping; retry with the same request ID")
 	}
 }
 
@@ -151,12 +147,12 @@ func (s *Store) takeSlot(ctx context.Context) error {
 	case <-s.closing:
 		return noLeader("the agent is stopping; nothing was changed")
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "%d others were waiting; nothing was changed", maxProposals), ctx.Err())
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeTimeout, "%d other requests were in progress; nothing was changed", maxProposals), ctx.Err())
 	}
 }
 
-// drain waits until Raft has answered all proposals, at most drainTimeout. It
-// keeps the slots, so that there are no further ones.
+// drain waits up to drainTimeout for the proposals in flight. It keeps their slots, which
+// blocks new proposals.
 func (s *Store) drain() {
 	timeout := time.After(drainTimeout)
 	for range maxProposals {
@@ -168,16 +164,16 @@ func (s *Store) drain() {
 	}
 }
 
-// failure is what to tell of an error of Raft's. An entry that was given an
-// index was begun, whatever the error; one without was not.
+// failure translates a Raft error for callers. begun means that the entry was assigned an
+// index, so it may still be applied.
 func (s *Store) failure(err error, begun bool) error {
 	switch full := s.logs.full.Load(); {
 	case errors.Is(err, wire.ErrDiskFull):
-		return err // the log took nothing of it
+		return err // the write was rolled back
 	case begun:
-		return wire.Errorf(wire.CodeOutcomeUnknown, "%v; repeat it with the same request ID", err)
+		return wire.Errorf(wire.CodeOutcomeUnknown, "%v; retry with the same request ID", err)
 	case full != nil:
-		return full // which is why there is no leader
+		return full // the reason why there is no leader
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return noLeader(fmt.Sprintf("Raft was busy for %v; nothing was changed", enqueueTimeout))
 	}

@@ -11,19 +11,19 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger sends Raft's log to slog. Raft tells of each election, snapshot
-// and connection at info; that is debug to someone who runs FrameDB.
+// raftLogger adapts slog to hclog. Raft logs each election, snapshot and connection at
+// info level, which becomes debug here.
 type raftLogger struct {
 	log     *slog.Logger
 	name    string
 	implied []any
-	// expected is set while the next warning is one that we cause ourselves.
+	// expected is set while the next warning is one that hurry causes.
 	expected atomic.Bool
 }
 
 var _ hclog.Logger = (*raftLogger)(nil)
 
-// expectWarning makes a debug message of the next warning.
+// expectWarning lowers the next warning to debug level.
 func (l *raftLogger) expectWarning() { l.expected.Store(true) }
 
 // Log maps the level and the arguments.
@@ -38,7 +38,7 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	l.log.Log(context.Background(), to, msg, plain(args)...)
 }
 
-// plain replaces hclog's own kinds of values.
+// plain converts hclog.Format values to strings.
 func plain(args []any) []any {
 	out := make([]any, len(args))
 	for i, a := range args {

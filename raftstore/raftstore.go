@@ -1,5 +1,5 @@
-// Package raftstore runs one Raft node over package state: it proposes
-// commands and lets everyone read, watch and wait.
+// Package raftstore runs one Raft node with package state as its state machine. Callers
+// propose commands, read the state and watch it for changes.
 package raftstore
 
 import (
@@ -17,40 +17,38 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Config says how one Raft node runs.
+// Config configures one Raft node.
 type Config struct {
-	// Node is the Raft identity. It stays with Dir: another name on the same
-	// directory is refused.
+	// Node is the Raft identity. It is stored in Dir, and opening Dir under another name
+	// fails.
 	Node wire.NodeName
-	// Dir holds log and snapshots; it is made when absent.
+	// Dir holds the log and the snapshots. It is created if necessary.
 	Dir string
-	// Label must be the same on all agents of one FrameDB: agents of another
-	// one are refused.
+	// Label must be the same on all agents of a deployment. Other agents are refused.
 	Label string
 	// Bind is the host:port for the other agents; port 0 picks one. It may
 	// change from run to run.
 	Bind string
-	// Advertise is the host:port that the other agents reach Bind at; empty:
-	// Bind. Port 0 is Bind's.
+	// Advertise is the host:port that other agents dial. Port 0 means the bound port. The
+	// default is Bind.
 	Advertise string
-	// Expect is how many agents found a cluster together, once, when no agent
-	// that gossip sees has state; 1 founds it alone, without asking anybody, 0
-	// waits to be taken up by others. On a Dir with state it does nothing, so it
-	// may stay set; but an agent that lost its Dir must not have 1.
+	// Expect is the number of agents that bootstrap the deployment together, provided that no
+	// agent visible to gossip has state. 1 bootstraps alone without any check, and 0 waits to
+	// join others. Expect is ignored once Dir has state, so it may stay set. An agent that has
+	// lost its Dir must not use 1.
 	Expect int
-	// MaxVoters bounds the agents that vote, odd; 0 is DefaultMaxVoters. The
-	// others hold the same state and follow. More: the cluster survives more
-	// deaths at a time; fewer: a change waits for fewer disks.
+	// MaxVoters limits the number of voters and must be odd; 0 means DefaultMaxVoters. Other
+	// agents replicate the state without voting. More voters tolerate more failures; fewer
+	// make a write wait for fewer disks.
 	MaxVoters int
-	// Membership times who belongs and who votes; the zero value is
+	// Membership holds the timing of membership changes. The zero value means
 	// DefaultMembership.
 	Membership Membership
-	// Peers are the other agents, as gossip knows them. Nil: there are none.
+	// Peers lists the other agents known to gossip. It may be nil.
 	Peers Peers
-	// Namesakes are agents that gossip saw under the name of another one; nil:
-	// nobody looks.
+	// Namesakes returns the agents that gossip saw using a name already taken. It may be nil.
 	Namesakes func() []Peer
-	// Network carries what agents say to each other; nil is TCP.
+	// Network connects the agents. Nil means TCP.
 	Network peer.Network
 
 	Logger     *slog.Logger          // nil logs nothing
@@ -67,18 +65,18 @@ func (c *Config) validate() error {
 		return wire.InField("dir", wire.Errorf(wire.CodeInvalidArgument, "name the directory for the Raft log"))
 	}
 	if _, _, err := net.SplitHostPort(c.Bind); err != nil {
-		return wire.InField("bind", wire.Errorf(wire.CodeInvalidArgument, "%q is no host:port: %v", c.Bind, err))
+		return wire.InField("bind", wire.Errorf(wire.CodeInvalidArgument, "%q is not a host:port address: %v", c.Bind, err))
 	}
 	if c.Expect < 0 {
-		return wire.InField("expect", wire.Errorf(wire.CodeInvalidArgument, "it is %d: give how many agents found the cluster, 0 or more", c.Expect))
+		return wire.InField("expect", wire.Errorf(wire.CodeInvalidArgument, "%d is negative: give the number of agents that bootstrap the deployment, or 0 to join one", c.Expect))
 	}
 	if c.MaxVoters < 1 || c.MaxVoters%2 == 0 {
-		return wire.InField("max_voters", wire.Errorf(wire.CodeInvalidArgument, "it is %d: give an odd number, such as 3 or 5; an even one survives no more deaths than the odd one below", c.MaxVoters))
+		return wire.InField("max_voters", wire.Errorf(wire.CodeInvalidArgument, "%d is invalid: give an odd number, such as 3 or 5; an even number tolerates no more failures than the odd number below it", c.MaxVoters))
 	}
 	return c.Membership.validate()
 }
 
-// fill puts defaults where nothing was given.
+// fill sets the defaults.
 func (c *Config) fill() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -98,10 +96,9 @@ func (c *Config) fill() {
 	c.hooks.fill()
 }
 
-// Peers is what gossip knows of the other agents. Its methods never block.
+// Peers is gossip's view of the other agents. Its methods never block.
 type Peers interface {
-	// Peers returns every agent that is known, dead ones and perhaps this one
-	// among them.
+	// Peers returns all known agents, including dead ones and possibly this one.
 	Peers() []Peer
 	// Changed returns a channel that closes at the next change of Peers.
 	Changed() <-chan struct{}
@@ -110,12 +107,12 @@ type Peers interface {
 // Peer is one agent.
 type Peer struct {
 	Name wire.NodeName
-	// Addr is where it is reached: its Store's Addr.
+	// Addr is the Addr of the agent's Store.
 	Addr  string
 	Alive bool
 }
 
-// nobody is Peers where there are none.
+// nobody is an empty Peers.
 type nobody struct{}
 
 func (nobody) Peers() []Peer            { return nil }
@@ -141,9 +138,9 @@ type Store struct {
 	membership *membership
 	compacting sync.WaitGroup // compact
 	reloading  sync.Mutex     // held while Raft's settings change
-	handsOver  atomic.Bool    // whether Close gives the lead away; tests let it die
-	// caughtUp is the last term in which this node, as its leader, had applied
-	// all that was committed before.
+	handsOver  atomic.Bool    // whether Close transfers leadership; tests clear it to simulate a crash
+	// caughtUp is the last term in which this node, as leader, applied all entries of earlier
+	// terms.
 	caughtUp atomic.Uint64
 
 	slots   chan struct{} // one for each proposal that Raft has not answered
@@ -152,11 +149,10 @@ type Store struct {
 	close   func() error  // runs once
 }
 
-// Close lets proposals under way end for at most two seconds, gives the lead to
-// another voter if this node has it, then stops Raft and closes the log. What
-// Raft did not answer by then gives ErrOutcomeUnknown. The node stays in the
-// configuration: see Forget. Close takes no snapshot: what was acknowledged is
-// on disk already. Further calls return what the first one did.
+// Close waits up to two seconds for proposals in flight, transfers leadership if this node
+// has it, stops Raft and closes the log. Unfinished proposals fail with ErrOutcomeUnknown.
+// The node stays in the configuration: see Forget. Close takes no snapshot, since all
+// acknowledged entries are on disk. Further calls return the first result.
 func (s *Store) Close() error { return s.close() }
 
 func (s *Store) closeOnce() func() error {
@@ -185,13 +181,13 @@ func (s *Store) closeOnce() func() error {
 	})
 }
 
-// View is the local state. On the leader it contains what Propose returned; on
-// others see WaitForIndex for reading one's own write.
+// View returns the local state. On the leader it includes every completed Propose. On a
+// follower, use WaitForIndex to read your own write.
 func (s *Store) View() *state.View { return s.state.View() }
 
-// Subscribe is state.State's. A subscription of before a restart goes on with
-// its last index: it misses nothing, and begins with a reset when the changes
-// since then are not in memory any more.
+// Subscribe calls state.State.Subscribe. A subscriber can resume from its last index after
+// a restart without missing anything: if those changes are no longer in memory, the stream
+// starts with a reset.
 func (s *Store) Subscribe(index uint64, tables ...wire.Table) *state.Subscription {
 	return s.state.Subscribe(index, tables...)
 }
@@ -199,9 +195,9 @@ func (s *Store) Subscribe(index uint64, tables ...wire.Table) *state.Subscriptio
 // Addr is the host:port that other agents reach this one at.
 func (s *Store) Addr() string { return s.port.Addr() }
 
-// Deployment names the cluster of agents that this one belongs to, from when
-// they came together; empty before.
+// Deployment returns the ID of this agent's deployment, or "" until it has founded or
+// joined one.
 func (s *Store) Deployment() string { return s.logs.record().Cluster }
 
-// DataID names Dir: it is made with it and never changes.
+// DataID returns the ID that was generated with Dir. It never changes.
 func (s *Store) DataID() string { return s.logs.kept.Load().ID }

@@ -40,7 +40,7 @@ func (s *Store) readIndex(ctx context.Context) (uint64, error) {
 	return reply.Index, reply.Failure.err()
 }
 
-// readIndexHere is reads.index, for as long as ctx lets it wait.
+// readIndexHere calls reads.index and stops waiting when ctx ends.
 func (s *Store) readIndexHere(ctx context.Context) (uint64, error) {
 	var index uint64
 	err := s.ask(ctx, func() (err error) {

@@ -11,27 +11,27 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// confirmTimeout bounds how long a leader waits for a majority to answer; one
-// that hears from none for that long leads no more.
+// confirmTimeout limits how long a leader waits for a majority. A leader that is cut off
+// for that long has stepped down.
 const confirmTimeout = heartbeatTimeout
 
-// reads finds the index that a linearizable read has to wait for. Those that
-// come while one is found share the next one.
+// reads finds the index that a linearizable read must wait for. Reads that arrive during
+// one round share the next.
 //
-// It asks the voters itself. Raft's VerifyLeader takes any answer for one to its
-// question, also those that were under way before: they prove nothing when the
-// lead was handed over, or this process stopped for a while, in between.
+// It queries the voters directly. Raft's VerifyLeader also counts replies that were
+// already in flight, and those prove nothing after a leadership transfer or a pause of
+// this process.
 type reads struct {
 	store   *Store
-	one     sync.Mutex // held while an index is found
+	one     sync.Mutex // held during a round
 	life    context.Context
 	end     context.CancelFunc
-	working sync.WaitGroup // questions; added to under mu
+	working sync.WaitGroup // RPCs to voters; added to under mu
 
 	mu     sync.Mutex
-	next   func() (uint64, error)       // guarded by mu: the one that has not begun; nil when nobody waits
+	next   func() (uint64, error)       // guarded by mu: the next round; nil if no read is waiting
 	conns  map[raft.ServerID]*peer.Conn // guarded by mu
-	asked  map[raft.ServerID]bool       // guarded by mu: voters that owe an answer
+	asked  map[raft.ServerID]bool       // guarded by mu: voters with an RPC in flight
 	closed bool                         // guarded by mu
 }
 
@@ -41,8 +41,8 @@ func newReads(s *Store) *reads {
 	return r
 }
 
-// index is an index that contains all that was acknowledged before the call.
-// Errors: ErrNoLeader when this node does not lead.
+// index returns an index that covers every write acknowledged before the call. It returns
+// ErrNoLeader on a follower.
 func (r *reads) index() (uint64, error) {
 	r.mu.Lock()
 	if r.next == nil {
@@ -53,9 +53,9 @@ func (r *reads) index() (uint64, error) {
 	return find()
 }
 
-// find: what any node has applied, this leader has committed, though perhaps not
-// applied yet; what former leaders committed is behind the barrier, and later
-// ones there were not when the majority answered.
+// find runs one round. The commit index covers whatever any node has applied. The barrier
+// covers the commits of earlier leaders, and the majority's confirmation rules out a later
+// leader.
 func (r *reads) find() (uint64, error) {
 	r.one.Lock()
 	defer r.one.Unlock()
@@ -64,7 +64,7 @@ func (r *reads) find() (uint64, error) {
 	r.mu.Unlock()
 	s := r.store
 	if !s.isLeader() {
-		return 0, noLeader("this agent does not lead any more")
+		return 0, noLeader("this agent is no longer the leader")
 	}
 	if err := s.membership.mayLead(); err != nil {
 		return 0, err
@@ -75,12 +75,12 @@ func (r *reads) find() (uint64, error) {
 			return 0, s.failure(err, false) // a barrier changes nothing
 		}
 		if s.raft.CurrentTerm() != term {
-			return 0, noLeader("this agent does not lead any more")
+			return 0, noLeader("this agent is no longer the leader")
 		}
 		s.caughtUp.Store(term)
 	}
 	if !s.isLeader() {
-		return 0, noLeader("this agent does not lead any more")
+		return 0, noLeader("this agent is no longer the leader")
 	}
 	index, err := s.lastCommand(s.raft.CommitIndex())
 	if err != nil {
@@ -89,14 +89,14 @@ func (r *reads) find() (uint64, error) {
 	return index, r.confirm(term)
 }
 
-// lastCommand is an index that View reaches once it contains all commands up to
-// the given one, where Raft may have an entry of its own.
+// lastCommand returns the index that View has once it includes all commands up to index.
+// The two differ because View skips Raft's internal entries.
 func (s *Store) lastCommand(index uint64) (uint64, error) {
 	applied := s.View().Index()
 	for ; index > applied; index-- {
 		var l raft.Log
 		switch err := s.logs.GetLog(index, &l); {
-		case errors.Is(err, raft.ErrLogNotFound): // a snapshot of View took its place
+		case errors.Is(err, raft.ErrLogNotFound): // compacted, so View includes it
 			return s.View().Index(), nil
 		case err != nil:
 			return 0, fmt.Errorf("look for the last command: %w", err)
@@ -107,9 +107,8 @@ func (s *Store) lastCommand(index uint64) (uint64, error) {
 	return applied, nil
 }
 
-// confirm returns nil when a majority of the voters has said, after it was
-// asked here, that it is in this term, in which this node led. Errors:
-// ErrNoLeader.
+// confirm asks the voters for their term. It returns ErrNoLeader unless a majority is
+// still in the given term, in which this node was the leader.
 func (r *reads) confirm(term uint64) error {
 	voters := r.store.voters()
 	missing, waiting := len(voters)/2+1, 0
@@ -128,7 +127,7 @@ func (r *reads) confirm(term uint64) error {
 	}
 	for ; missing > 0; waiting-- {
 		if waiting == 0 {
-			return noLeader("no majority confirms that this agent leads")
+			return noLeader("no majority confirms this agent as the leader")
 		}
 		if <-answers {
 			missing--
@@ -137,7 +136,8 @@ func (r *reads) confirm(term uint64) error {
 	return nil
 }
 
-// begin reports whether a voter is to be asked: not one that owes an answer.
+// begin registers an RPC to a voter. It returns false if one is in flight or reads is
+// closed.
 func (r *reads) begin(id raft.ServerID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -156,8 +156,8 @@ func (r *reads) done(id raft.ServerID) {
 	r.working.Done()
 }
 
-// isIn asks a voter which term it is in. One that voted for a later leader is
-// not in this one, and one that lost its data since is in none.
+// isIn reports whether a voter is in the given term. That is false if it has voted for a
+// later leader or lost its data.
 func (r *reads) isIn(v raft.Server, term uint64) bool {
 	ctx, cancel := context.WithTimeout(r.life, confirmTimeout)
 	defer cancel()
@@ -173,8 +173,7 @@ func (r *reads) isIn(v raft.Server, term uint64) bool {
 	return reply.Term == term
 }
 
-// connect returns the connection to a voter. It is not called for the same one
-// twice at a time.
+// connect returns the connection to a voter. Calls for one voter must not overlap.
 func (r *reads) connect(ctx context.Context, v raft.Server) (*peer.Conn, error) {
 	r.mu.Lock()
 	conn := r.conns[v.ID]
@@ -197,7 +196,7 @@ func (r *reads) connect(ctx context.Context, v raft.Server) (*peer.Conn, error) 
 	return conn, nil
 }
 
-// close ends the questions under way; there are no further ones.
+// close aborts the RPCs in flight and prevents new ones.
 func (r *reads) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -212,7 +211,7 @@ func (r *reads) close() {
 // TermReply is the term that an agent is in.
 type TermReply struct{ Term uint64 }
 
-// Term answers at once.
+// Term returns this agent's current term.
 func (a *answers) Term(_ struct{}, reply *TermReply) error {
 	reply.Term = a.s.raft.CurrentTerm()
 	return nil

@@ -6,23 +6,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recent are the last entries in memory: Raft reads each one that it stored
-// again, a leader for each follower, a follower to apply it.
+// recent caches the newest entries. Raft reads back every entry that it stores: a leader
+// once per follower, and a follower to apply it.
 type recent struct {
 	mu    sync.RWMutex
 	logs  [recentEntries]*raft.Log // each at its index modulo recentEntries
-	bytes int                      // of their data
-	next  uint64                   // behind the last one
-	n     int                      // how many there are
+	bytes int                      // total size of their data
+	next  uint64                   // the index after the last entry
+	n     int                      // number of entries
 }
 
-// Bounds of what is kept, whichever is met first.
+// Limits of the cache.
 const (
 	recentEntries = 1024
 	recentBytes   = 4 << 20
 )
 
-// get is GetLog's; it reports whether the entry is here.
+// get copies the entry at index into l and reports whether it was cached.
 func (r *recent) get(index uint64, l *raft.Log) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -33,7 +33,7 @@ func (r *recent) get(index uint64, l *raft.Log) bool {
 	return true
 }
 
-// add takes entries that were stored. Nobody changes them from here on.
+// add caches stored entries. They must not be modified afterwards.
 func (r *recent) add(logs []*raft.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +75,7 @@ func (r *recent) cutLocked(index uint64) {
 	}
 }
 
-// forget is for the first or the last entry.
+// forget evicts the entry at index, which must be the first or the last.
 func (r *recent) forget(index uint64) {
 	l := &r.logs[index%recentEntries]
 	r.bytes -= len((*l).Data)

@@ -8,9 +8,9 @@ import (
 
 // Founding is one attempt of several agents to found a cluster together.
 type Founding struct {
-	ID      string   // names the cluster that comes of it
+	ID      string   // becomes the cluster's name
 	Members []Member // the founder first, the others by name
-	Voters  int      // how many of Members vote, from the first on
+	Voters  int      // the first Voters members vote
 }
 
 // Member is one agent in a Founding.
@@ -24,40 +24,39 @@ func (f *Founding) founder() Member { return f.Members[0] }
 
 func (f *Founding) voters() []Member { return f.Members[:f.Voters] }
 
-// includes reports whether the agent takes part with the data that it has now.
+// includes reports whether the agent is a member with the given data directory.
 func (f *Founding) includes(name wire.NodeName, dataID string) bool {
 	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Name == name && m.DataID == dataID })
 }
 
 func (f *Founding) validate() error {
 	if f.ID == "" || len(f.Members) == 0 || f.Voters < 1 || f.Voters > len(f.Members) {
-		return wire.Errorf(wire.CodeInvalidArgument, "no agents can found a cluster by %+v", *f)
+		return wire.Errorf(wire.CodeInvalidArgument, "invalid bootstrap request %+v", *f)
 	}
 	return nil
 }
 
-// record is what a node remembers of where it belongs. Its methods decide and
-// change nothing else; see DESIGN.md for why there are no two clusters.
+// record is a node's durable cluster membership. Its methods are pure functions. DESIGN.md
+// explains how they prevent two clusters.
 type record struct {
-	// Cluster names the cluster whose data is in Dir, or is to come.
+	// Cluster names the cluster whose data Dir holds or is about to receive.
 	Cluster string `json:"cluster,omitempty"`
-	// Promise is the founding that this node takes part in. It stays until it is
-	// known that nothing can come of it.
+	// Promise is the founding that this node takes part in. It is kept until the founding is
+	// known to have failed.
 	Promise *Founding `json:"promise,omitempty"`
-	// Abandoned are the foundings from which this node will never take an entry.
+	// Abandoned lists the foundings from which this node will never accept an entry.
 	Abandoned []string `json:"abandoned,omitempty"`
-	// Recovered is what the last Recover wrote, so that repeating it changes
-	// nothing.
+	// Recovered is the server list of the last Recover. It makes Recover idempotent.
 	Recovered string `json:"recovered,omitempty"`
-	// Former are the clusters that Recover with Lost took this node out of: whoever
-	// still belongs to one of them was declared lost.
+	// Former lists the clusters that this node left through Recover with Lost. Any agent still
+	// in one of them was declared lost.
 	Former []string `json:"former,omitempty"`
-	// Superseded names the cluster that declared this node's lost. Recover makes an
-	// end of it.
+	// Superseded names the recovered cluster that replaced this node's cluster. Recover clears
+	// it.
 	Superseded string `json:"superseded,omitempty"`
 }
 
-// belongs names the cluster whose Raft this node listens to, empty for none.
+// belongs returns the cluster whose Raft connections this node accepts, or "".
 func (r record) belongs() string {
 	switch {
 	case r.Cluster != "":
@@ -68,25 +67,25 @@ func (r record) belongs() string {
 	return ""
 }
 
-// promise takes part in f. Errors: ErrConflict.
+// promise commits the node to f. Errors: ErrConflict.
 func (r record) promise(f Founding, name wire.NodeName, dataID string) (record, error) {
 	switch held := r.Promise; {
 	case r.Cluster != "":
-		return r, wire.Errorf(wire.CodeConflict, "agent %s belongs to a cluster", name)
+		return r, wire.Errorf(wire.CodeConflict, "agent %s already belongs to a deployment", name)
 	case !f.includes(name, dataID):
-		return r, wire.Errorf(wire.CodeConflict, "agent %s does not have the data that was meant", name)
+		return r, wire.Errorf(wire.CodeConflict, "agent %s has a different data directory than expected", name)
 	case slices.Contains(r.Abandoned, f.ID):
-		return r, wire.Errorf(wire.CodeConflict, "agent %s has given this founding up", name)
+		return r, wire.Errorf(wire.CodeConflict, "agent %s has abandoned this bootstrap attempt", name)
 	case held != nil && (held.founder().Name != f.founder().Name || held.founder().DataID != f.founder().DataID):
-		// Another one of the same founder's ends the one before.
-		return r, wire.Errorf(wire.CodeConflict, "agent %s takes part in the founding of %s", name, held.founder().Name)
+		// Only the same founder may replace a founding with a new one.
+		return r, wire.Errorf(wire.CodeConflict, "agent %s is already bootstrapping with %s", name, held.founder().Name)
 	}
 	r.Promise = &f
 	return r, nil
 }
 
-// abandon takes no more part in the founding, though it may still succeed by
-// others. The caller has seen that this node has no entry of it.
+// abandon leaves the founding, which may still succeed without this node. The caller must
+// have checked that the node has no entries.
 func (r record) abandon() record {
 	if r.Promise != nil && !slices.Contains(r.Abandoned, r.Promise.ID) {
 		r.Abandoned = append(slices.Clip(r.Abandoned), r.Promise.ID)
@@ -94,13 +93,13 @@ func (r record) abandon() record {
 	return r
 }
 
-// release is free for another founding.
+// release drops the promise.
 func (r record) release() record {
 	r.Promise = nil
 	return r
 }
 
-// join belongs to a cluster from now on, whatever became of a founding.
+// join makes the node a member of cluster and abandons any other founding.
 func (r record) join(cluster string) record {
 	if r.Promise != nil && r.Promise.ID != cluster {
 		r = r.abandon()
@@ -109,9 +108,8 @@ func (r record) join(cluster string) record {
 	return r
 }
 
-// isOver reports whether nothing can come of f any more: its founder has
-// withdrawn it, or so many of its voters have abandoned it that the rest is no
-// majority.
+// isOver reports whether f can no longer succeed: its founder has withdrawn it, or a
+// majority of its voters has abandoned it.
 func (f *Founding) isOver(said map[wire.NodeName]StatusReply) bool {
 	founder := said[f.founder().Name]
 	if founder.DataID == f.founder().DataID && founder.Cluster == "" && founder.Promise != f.ID {

@@ -19,43 +19,39 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// RecoverConfig says how Recover writes Raft's configuration anew.
+// RecoverConfig holds the arguments of Recover.
 type RecoverConfig struct {
-	// Dir is Config.Dir of an agent that does not run.
+	// Dir is the Config.Dir of a stopped agent.
 	Dir string
-	// Servers are all that are to be in the configuration, Dir's agent among
-	// them: Name, Address and Voter count, and at least one votes.
+	// Servers is the new configuration. It must include Dir's agent and at least one voter.
+	// Only Name, Address and Voter are used.
 	Servers []wire.RaftServer
-	// Lost says that voters of before which are not in Servers are lost for
-	// good. They, and all others that are not recovered with this list, are of
-	// another cluster from then on: they are not taken up until they start with
-	// an empty directory, and should most of them come back, they go on as that
-	// other cluster.
+	// Lost declares that former voters missing from Servers are permanently lost. From then
+	// on, every agent not recovered with this list belongs to a different cluster and can join
+	// only with an empty directory. If a majority of the old voters returns, they continue as
+	// that other cluster.
 	Lost   bool
 	Logger *slog.Logger // nil logs nothing
 }
 
-// Recovery is what Recover found and did.
+// Recovery is the result of Recover.
 type Recovery struct {
 	Node          wire.NodeName     // whose directory it is
 	Before, After []wire.RaftServer // in Raft's order; Alive and Leader are not known
-	// Term and Index are of the last entry: of several agents, the one with the
-	// highest term, and of those the highest index, has most.
+	// Term and Index identify the last entry. The most up-to-date agent has the highest term,
+	// and then the highest index.
 	Term, Index uint64
-	// Cluster names the cluster from now on. On all agents that are recovered it
-	// must be the same.
+	// Cluster is the cluster's name after recovery. It must match on all recovered agents.
 	Cluster string
 }
 
-// Recover writes Raft's configuration in Dir anew without asking anybody, for
-// when the agents cannot do it themselves: all their addresses changed and
-// gossip does not tell the new ones, or most voters are lost for good. End all
-// agents, call it with the same list for each agent on the list, then start
-// them. It may be repeated.
+// Recover rewrites Raft's configuration in Dir offline. Use it when most voters are
+// permanently lost, or when all addresses have changed and gossip cannot supply the new
+// ones. Stop all agents, call Recover with the same list for each listed agent, then start
+// them. Recover is idempotent.
 //
-// It is not safe in general. All entries in Dir count as acknowledged from then
-// on, also those that no majority had. What the lost ones had acknowledged and
-// nobody on the list has is lost.
+// Recover is unsafe in general. It commits all entries in Dir, even those that never
+// reached a majority. Acknowledged writes that only the lost agents had are gone.
 //
 // Errors: ErrInvalidArgument (Field says which part), ErrConflict (an agent
 // runs on Dir, or voters would be left out without Lost), ErrNotFound (there is
@@ -90,10 +86,10 @@ func (c *RecoverConfig) validate() error {
 			return wire.InField("servers", err)
 		}
 		if _, _, err := net.SplitHostPort(s.Address); err != nil {
-			return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "%q of %s is no host:port: %v", s.Address, s.Name, err))
+			return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "%q of %s is not a host:port address: %v", s.Address, s.Name, err))
 		}
 		if seen[s.Name] {
-			return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "%q is there twice: name each agent once", s.Name))
+			return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "%q is listed twice: name each agent once", s.Name))
 		}
 		seen[s.Name] = true
 		if s.Voter {
@@ -101,12 +97,12 @@ func (c *RecoverConfig) validate() error {
 		}
 	}
 	if voters == 0 {
-		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "nobody votes: name at least one voter"))
+		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "there is no voter: name at least one voter"))
 	}
 	return nil
 }
 
-// recovery is one Recover.
+// recovery holds the state of one call to Recover.
 type recovery struct {
 	cfg   RecoverConfig
 	logs  *logStore
@@ -128,7 +124,7 @@ func (r *recovery) run() (Recovery, error) {
 	if err := raft.RecoverCluster(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans, r.configuration()); err != nil {
 		return Recovery{}, fmt.Errorf("recover %s: %w", r.cfg.Dir, whyNotWritten(r.logs.dir, err))
 	}
-	// Last, so that a repetition after a failure comes to the same.
+	// Store the record last, so that a retry after a failure has the same result.
 	if err := r.logs.putRecord(after); err != nil {
 		return Recovery{}, err
 	}
@@ -138,7 +134,7 @@ func (r *recovery) run() (Recovery, error) {
 
 func (r *recovery) raftConfig() *raft.Config { return raftConfig(r.logs.node(), r.log) }
 
-// look reads what there is, as Raft would.
+// look reads the last entry and the current configuration.
 func (r *recovery) look() (Recovery, error) {
 	found := Recovery{Node: r.logs.node()}
 	last, err := r.logs.LastIndex()
@@ -172,7 +168,7 @@ func (r *recovery) look() (Recovery, error) {
 	return found, nil
 }
 
-// configurationBefore is Raft's latest; it panics at a damaged entry.
+// configurationBefore returns Raft's latest configuration. Raft panics on a damaged entry.
 func (r *recovery) configurationBefore() (_ raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -182,17 +178,17 @@ func (r *recovery) configurationBefore() (_ raft.Configuration, err error) {
 	return raft.GetConfiguration(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans)
 }
 
-// check refuses what would leave somebody out.
+// check rejects a list that omits this agent, or omits a voter without Lost.
 func (r *recovery) check(found Recovery) error {
 	named := func(name wire.NodeName, voter bool) bool {
 		return slices.ContainsFunc(r.cfg.Servers, func(s wire.RaftServer) bool { return s.Name == name && (s.Voter || !voter) })
 	}
 	if !named(found.Node, false) {
-		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "agent %q, whose directory it is, is not among them: name it, or recover the directories of those that are", found.Node))
+		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "this directory belongs to agent %q, which is not listed: add it, or recover the directories of the listed agents", found.Node))
 	}
 	for _, s := range found.Before {
 		if s.Voter && !r.cfg.Lost && !named(s.Name, true) {
-			return wire.InField("servers", wire.Errorf(wire.CodeConflict, "agent %q votes: name it as a voter, or say that it is lost for good", s.Name))
+			return wire.InField("servers", wire.Errorf(wire.CodeConflict, "agent %q is a voter: list it as a voter, or pass --lost if it is lost for good", s.Name))
 		}
 	}
 	return nil
@@ -212,10 +208,9 @@ func (r *recovery) configuration() raft.Configuration {
 	return c
 }
 
-// belongsAfter has the agents of a recovery with Lost belong to a cluster of
-// their own: the voters that are lost could otherwise elect one of theirs when
-// they come back. All on the list come to the same name, and a repetition does
-// not change it.
+// belongsAfter returns the record after recovery. With Lost, the cluster gets a new name,
+// because returning voters could otherwise elect one of themselves as its leader. All
+// listed agents derive the same name, and a retry does not change it.
 func (r *recovery) belongsAfter(before record) record {
 	after := before.join(before.belongs())
 	after.Superseded = ""

@@ -10,34 +10,33 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Two things make rivals of agents that should be one cluster. Agents that were
-// declared lost, by Recover with Lost, come back with their directories and go on
-// as the cluster of before. And two machines have one node name. Each side asks
-// others for their Status, takes the answers for proof, and tells what to do.
+// A rival is an agent that conflicts with this cluster. Either it was declared lost by
+// Recover and has returned with its old data, or it shares its node name with another
+// machine. Both sides detect this through Status calls and report the remedy.
 
 const (
-	// rivalPause is how many intervals pass between two looks for rivals of an
-	// agent that does not lead; a leader looks in each.
+	// rivalPause is the number of intervals between a follower's checks for rivals. A leader
+	// checks in every interval.
 	rivalPause = 10
 	// rivalsKept is for how many intervals a rival is reported after it was last
 	// seen.
 	rivalsKept = 60
-	// meetTimeout bounds what a new leader waits for other voters before its first
-	// change. Lower: a dead voter delays that less; higher: a slow one is heard
-	// that knows of a recovery.
+	// meetTimeout limits how long a new leader waits for the other voters before its first
+	// write. A lower value shortens the delay caused by a dead voter; a higher one lets a slow
+	// voter report a recovery.
 	meetTimeout = 200 * time.Millisecond
 )
 
-// rival is another agent that is in the way of this cluster.
+// rival describes a conflict with another agent.
 type rival struct {
 	problem string
 	seen    time.Time
 }
 
-// supersededBy says why a node of a cluster that was declared lost takes no
-// changes. It is no leader for its callers, which then ask the other side.
+// supersededBy returns the error with which a node that was declared lost rejects writes.
+// It is ErrNoLeader, so that clients try another agent.
 func supersededBy(cluster string) error {
-	return noLeader(fmt.Sprintf("this agent was declared lost by framedb raft recover --lost, and its data is of before; nothing was changed. End it, put its data directory aside, and start it with an empty one: it then joins the recovered cluster (%s)", cluster))
+	return noLeader(fmt.Sprintf("this agent was declared lost by framedb raft recover --lost, and its data is outdated; nothing was changed. Stop it, move its data directory aside, and start it with an empty one: it then joins the recovered deployment (%s)", cluster))
 }
 
 // superseded returns an error if this node's cluster was declared lost.
@@ -48,9 +47,9 @@ func (s *Store) superseded() error {
 	return nil
 }
 
-// mayLead is asked before a leader takes a change or confirms a read. In each
-// term it first asks the other voters whether they were recovered without this
-// node: only then are there two clusters, and a change here would be lost.
+// mayLead must succeed before a leader accepts a write or confirms a read. Once per term,
+// it asks the other voters whether they were recovered without this node. If so, there are
+// two clusters, and a write to this one would be lost.
 func (m *membership) mayLead() error {
 	term := m.s.raft.CurrentTerm()
 	if m.met.Load() != term {
@@ -74,8 +73,8 @@ func (m *membership) otherVoters() []Peer {
 	return all
 }
 
-// lookForRivals asks some of the agents that gossip sees: those that do not
-// belong to Raft here or do not hear this leader, and any other one.
+// lookForRivals queries a few live agents that are outside the configuration or miss this
+// leader's heartbeats, plus one random other agent.
 func (m *membership) lookForRivals() {
 	pause := m.s.cfg.Membership.Interval
 	if !m.s.isLeader() && m.settled() {
@@ -99,13 +98,13 @@ func (m *membership) lookForRivals() {
 	}
 }
 
-// some are at most n of the peers, chosen at random.
+// some returns up to n random peers. It shuffles its argument.
 func some(peers []Peer, n int) []Peer {
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	return peers[:min(n, len(peers))]
 }
 
-// meet asks peers where they belong.
+// meet compares the cluster of each peer with this node's.
 func (m *membership) meet(timeout time.Duration, peers []Peer) {
 	if len(peers) == 0 {
 		return
@@ -128,19 +127,19 @@ func (m *membership) judge(p Peer, said StatusReply) {
 	switch {
 	case r.Cluster == "" || said.Cluster == "" || said.Cluster == r.Cluster:
 	case slices.Contains(r.Former, said.Cluster):
-		m.rivals[p.Name] = rival{fmt.Sprintf("agent %s at %s was declared lost by framedb raft recover --lost, and is back with its old data: end it, put its data directory aside, and start it with an empty one", p.Name, p.Addr), time.Now()}
+		m.rivals[p.Name] = rival{fmt.Sprintf("agent %s at %s was declared lost by framedb raft recover --lost, and is back with its old data: stop it, move its data directory aside, and start it with an empty one", p.Name, p.Addr), time.Now()}
 	case slices.Contains(said.Former, r.Cluster) && r.Superseded == "":
-		m.log.Error("this agent was declared lost; it takes no changes any more", "by", p.Name, "cluster", said.Cluster)
+		m.log.Error("this agent was declared lost; it rejects all writes. Stop it and start it with an empty data directory", "by", p.Name, "cluster", said.Cluster)
 		r.Superseded = said.Cluster
 		if err := m.s.logs.putRecord(r); err != nil {
-			m.log.Warn("cannot note that this agent was declared lost", "err", err)
+			m.log.Warn("cannot record that this agent was declared lost", "err", err)
 		}
 		m.record = r
 	}
 }
 
-// compare asks two agents of one name, of which gossip told, for their data. One
-// that has moved is no rival: it answers at one address, or with the same data.
+// compare checks whether two addresses that gossip saw under one name are different
+// agents. An agent that has moved answers at one address only, or with the same DataID.
 func (m *membership) compare(p Peer) {
 	other := Peer{Name: p.Name, Addr: m.s.addrOf(p.Name)}
 	if p.Addr == other.Addr || !m.differ(m.life, p, other) {
@@ -152,16 +151,16 @@ func (m *membership) compare(p Peer) {
 }
 
 func namesakes(name wire.NodeName, one, other string) string {
-	return fmt.Sprintf("two agents are named %s, at %s and at %s: end the one that came last, and start it with a name of its own (--node-name) and an empty data directory", name, one, other)
+	return fmt.Sprintf("two agents are named %s, at %s and at %s: stop the newer one, and start it with a name of its own (--node-name) and an empty data directory", name, one, other)
 }
 
-// differ reports whether both answer, and with different data.
+// differ reports whether both agents answer and have different DataIDs.
 func (m *membership) differ(ctx context.Context, a, b Peer) bool {
 	first, second := m.dataID(ctx, a), m.dataID(ctx, b)
 	return first != "" && second != "" && first != second
 }
 
-// dataID is what an agent says of itself, empty if it does not answer.
+// dataID returns an agent's DataID, or "" if it does not answer.
 func (m *membership) dataID(ctx context.Context, p Peer) string {
 	if p.Name == m.s.cfg.Node && p.Addr == m.s.Addr() {
 		return m.s.DataID()
@@ -173,8 +172,8 @@ func (m *membership) dataID(ctx context.Context, p Peer) string {
 	return said.DataID
 }
 
-// Problem is why this node does not belong to the cluster that it should be in,
-// nil if it does or nothing is known. Errors: ErrNoLeader, ErrConflict.
+// Problem returns the reason why this node cannot take part in its deployment, or nil if
+// none is known. Errors: ErrNoLeader, ErrConflict.
 func (s *Store) Problem() error {
 	if err := s.superseded(); err != nil {
 		return err
@@ -188,8 +187,7 @@ func (s *Store) Problem() error {
 	return m.refused
 }
 
-// Rivals says which other agents are in the way of this cluster, and what to do,
-// by name.
+// Rivals returns a sorted list of conflicts with other agents, each with its remedy.
 func (s *Store) Rivals() []string {
 	m := s.membership
 	m.mu.Lock()

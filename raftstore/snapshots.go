@@ -21,16 +21,15 @@ const snapshotDir = "snapshots"
 // tmpSuffix ends the name of a snapshot that is being written.
 const tmpSuffix = ".tmp"
 
-// snapshots is Raft's store of snapshot files, which leaves a half-written
-// snapshot behind when the disk is full or the process is killed: one more at
-// each try, until there is no space for anything. This one removes them.
+// snapshots wraps Raft's file snapshot store and removes incomplete snapshots. Raft leaves
+// one behind after each crash or failed attempt, which would fill the disk.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	dir    string
 	growth *growth
 }
 
-// openSnapshots makes the directory snapshots in dir.
+// openSnapshots opens or creates the snapshot directory next to the log.
 func openSnapshots(logs *logStore, log hclog.Logger) (*snapshots, error) {
 	dir := logs.dir
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, log)
@@ -58,7 +57,7 @@ func (s *snapshots) removeUnfinished(pattern string) error {
 	return nil
 }
 
-// Create is FileSnapshotStore's.
+// Create starts a snapshot, and cleans up if that fails.
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
@@ -84,7 +83,7 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close makes the snapshot count; on an error there is nothing of it.
+// Close commits the snapshot, or removes it on an error.
 func (s *snapshotSink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return errors.Join(err, os.RemoveAll(s.unfinished))

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// diskFullRetry is how long to wait before a term is stored again.
+// diskFullRetry is the delay between attempts to store a term on a full disk.
 const diskFullRetry = 250 * time.Millisecond
 
 // Set stores a stable value.
@@ -22,11 +22,10 @@ func (s *logStore) Get(key []byte) ([]byte, error) {
 	return clone(s.kept.Load().Stable[string(key)]), nil
 }
 
-// SetUint64 stores a term. Raft panics when it cannot, which would end the
-// agent with all its reads; so while the disk is full this waits for space
-// and takes Raft out of play meanwhile. After stop it drops the term: votes
-// and entries are refused from then on, so that nothing is ever done in a term
-// that was not stored.
+// SetUint64 stores a term. Raft panics if that fails, which would also stop the agent from
+// serving reads. On a full disk, SetUint64 therefore blocks Raft until there is space.
+// After stop it discards the term. That is safe because votes and entries are rejected
+// from then on.
 func (s *logStore) SetUint64(key []byte, value uint64) error {
 	for {
 		err := s.Set(key, binary.BigEndian.AppendUint64(nil, value))

@@ -8,20 +8,20 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Status is what Raft says now.
+// Status is the current state of the Raft node.
 type Status struct {
 	Leader   wire.NodeName // empty when none is known
 	IsLeader bool
 	Term     uint64
 	// AppliedIndex is the last command that View contains.
 	AppliedIndex uint64
-	// LastContact is how long ago the leader was heard; 0 on the leader. When
-	// none was heard yet it counts from Open.
+	// LastContact is the time since the last message from the leader, or since Open if there
+	// was none. It is 0 on the leader.
 	LastContact time.Duration
 	Voters      []wire.NodeName // in the order in which they were added
 }
 
-// Status never blocks.
+// Status returns the node's current state. It never blocks.
 func (s *Store) Status() Status {
 	_, leader := s.raft.LeaderWithID()
 	st := Status{
@@ -35,7 +35,7 @@ func (s *Store) Status() Status {
 	return st
 }
 
-// voters are those of Raft's latest configuration, perhaps not committed yet.
+// voters returns the voters of the latest configuration, which may be uncommitted.
 func (s *Store) voters() (voters []raft.Server) {
 	for _, server := range s.configuration().Servers {
 		if server.Suffrage == raft.Voter {
@@ -45,8 +45,8 @@ func (s *Store) voters() (voters []raft.Server) {
 	return voters
 }
 
-// Staleness is Status.LastContact alone: what this node does not know yet was
-// acknowledged since.
+// Staleness returns Status.LastContact. The local state may lack writes acknowledged
+// within that time.
 func (s *Store) Staleness() time.Duration {
 	if s.isLeader() {
 		return 0

@@ -6,37 +6,33 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// DefaultMaxVoters survives the death of two at a time.
+// DefaultMaxVoters tolerates two simultaneous failures.
 const DefaultMaxVoters = 5
 
-// Membership times who belongs to Raft and who votes.
+// Membership holds the timing of changes to Raft's servers and voters.
 type Membership struct {
-	// Interval is how often a node looks at what gossip says, changes aside.
-	// Lower: it founds, joins and replaces sooner; higher: fewer calls.
+	// Interval is how often a node checks membership, in addition to gossip events. A lower
+	// value founds, joins and replaces sooner; a higher one makes fewer calls.
 	Interval time.Duration
-	// FounderLost is how long a founder is not heard of before those who
-	// promised to it give it up. Lower: founding goes on sooner without it;
-	// higher: a founder that only pauses is waited for. Either is safe.
+	// FounderLost is how long a founder may be silent before the members abandon its founding.
+	// A lower value retries sooner; a higher one tolerates a paused founder. Any value is
+	// safe.
 	FounderLost time.Duration
-	// Stable is how long an agent must have been alive before it is made a
-	// voter. Lower: a dead voter is replaced sooner; higher: agents that come
-	// and go stay out of quorum.
+	// Stable is how long an agent must be alive before it becomes a voter. A lower value
+	// replaces a dead voter sooner; a higher one keeps flapping agents out of the quorum.
 	Stable time.Duration
-	// StableFew is Stable while there are fewer than three voters: while the
-	// cluster grows, and nothing protects it yet.
+	// StableFew replaces Stable while there are fewer than three voters, so that a growing
+	// cluster soon tolerates a failure.
 	StableFew time.Duration
-	// DeadAfter is how long a voter must have been dead before another one takes
-	// its place. Lower: the next death is survived sooner; higher: a node that
-	// restarts keeps its vote.
+	// DeadAfter is how long a voter must be dead before it is replaced. A lower value restores
+	// fault tolerance sooner; a higher one lets a restarting node keep its vote.
 	DeadAfter time.Duration
-	// ForgetAfter is how long an agent that does not vote must have been dead
-	// before it is taken out of Raft's configuration; it joins again when it
-	// comes back. Lower: less is carried along; higher: less moves when a rack
-	// is off for the weekend.
+	// ForgetAfter is how long a non-voter must be dead before it is removed from the
+	// configuration. It rejoins if it returns. A lower value keeps the configuration small; a
+	// higher one avoids changes when a rack is off for a weekend.
 	ForgetAfter time.Duration
-	// HandOver bounds how long Close waits for another voter to take the lead.
-	// Lower: Close is quicker; higher: a slow follower still spares everybody
-	// the election timeout.
+	// HandOver limits how long Close waits for a leadership transfer. A lower value closes
+	// faster; a higher one avoids the election timeout even with a slow follower.
 	HandOver time.Duration
 }
 
@@ -59,7 +55,7 @@ func (m Membership) validate() error {
 		"dead_after": m.DeadAfter, "forget_after": m.ForgetAfter, "hand_over": m.HandOver,
 	} {
 		if d <= 0 {
-			return wire.InField("membership."+name, wire.Errorf(wire.CodeInvalidArgument, "it is %v: give a time above 0, or nothing at all for the defaults", d))
+			return wire.InField("membership."+name, wire.Errorf(wire.CodeInvalidArgument, "%v is invalid: give a positive duration, or omit all membership settings to use the defaults", d))
 		}
 	}
 	return nil

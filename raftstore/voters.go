@@ -18,14 +18,14 @@ type server struct {
 	Draining bool
 }
 
-// deed is one change of the configuration.
+// deed is a kind of configuration change.
 type deed string
 
 const (
-	promote  deed = "promote"      // have it vote
-	demote   deed = "demote"       // have it vote no more
+	promote  deed = "promote"      // make it a voter
+	demote   deed = "demote"       // make it a non-voter
 	remove   deed = "remove"       // take it out of the configuration
-	handOver deed = "hand over to" // have it lead
+	handOver deed = "hand over to" // make it the leader
 )
 
 // change is what the leader does next.
@@ -34,19 +34,19 @@ type change struct {
 	Name wire.NodeName
 }
 
-// electorate is what planChange decides on.
+// electorate is the input of planChange.
 type electorate struct {
 	Leader  wire.NodeName
 	Max     int // voters
 	Times   Membership
 	Servers []server
-	// Unready are agents that must not be promoted yet: they do not keep up.
+	// Unready holds the agents that lag too much to be promoted.
 	Unready map[wire.NodeName]bool
 }
 
-// planChange is the next change towards the voters that there should be, if
-// any. It takes no vote away unless those left that are alive are a majority,
-// and promotes the one that replaces before it demotes the one replaced.
+// planChange returns the next step towards the desired set of voters, if any. It demotes a
+// voter only if the remaining live voters form a majority, and promotes a replacement
+// first.
 func planChange(e electorate) (change, bool) {
 	for _, rule := range []func(electorate) (wire.NodeName, deed){
 		electorate.relieved, electorate.superfluous, electorate.wanted, electorate.forgotten,
@@ -58,7 +58,7 @@ func planChange(e electorate) (change, bool) {
 	return change{}, false
 }
 
-// relieved is a voter to lead instead of a leader that drains.
+// relieved picks a voter to take over from a draining leader.
 func (e electorate) relieved() (wire.NodeName, deed) {
 	drains := slices.ContainsFunc(e.Servers, func(s server) bool { return s.Name == e.Leader && s.Draining })
 	best, found := e.best(func(s server) bool { return s.Voter && s.Alive && !s.Draining && s.Name != e.Leader })
@@ -68,8 +68,8 @@ func (e electorate) relieved() (wire.NodeName, deed) {
 	return "", ""
 }
 
-// superfluous is a voter to be none: it was replaced, or there are too many, or
-// the cluster survives more deaths without it.
+// superfluous picks a voter to demote: it has been replaced, there are too many voters, or
+// the cluster tolerates more failures without it.
 func (e electorate) superfluous() (wire.NodeName, deed) {
 	target := e.target()
 	voters := e.count(func(s server) bool { return s.Voter })
@@ -79,17 +79,17 @@ func (e electorate) superfluous() (wire.NodeName, deed) {
 	switch {
 	case !found || !e.safeWithout(worst):
 	case voters > e.Max,
-		// A dead one of which nothing is to be hoped.
+		// It is dead, and only raises the quorum.
 		!e.present(worst) && spare(min(alive, target), target) > spare(alive, voters),
 		e.present(worst) && worst.Draining && good >= target,
-		// An even number survives no more than the odd one below.
+		// An even number tolerates no more failures than the odd number below.
 		e.present(worst) && voters > target && voters%2 == 0 && target >= 3:
 		return worst.Name, demote
 	}
 	return "", ""
 }
 
-// wanted is a voter to be: the cluster has fewer than it should.
+// wanted picks an agent to promote if there are too few voters.
 func (e electorate) wanted() (wire.NodeName, deed) {
 	target := e.target()
 	voters := e.count(func(s server) bool { return s.Voter && e.present(s) })
@@ -98,7 +98,7 @@ func (e electorate) wanted() (wire.NodeName, deed) {
 	if voters < 3 {
 		stable = min(stable, e.Times.StableFew)
 	}
-	// A draining agent is better than none, but no better than a draining one.
+	// A draining agent may fill a vacancy, but never replaces a draining voter.
 	best, found := e.best(func(s server) bool {
 		return !s.Voter && s.Alive && s.For >= stable && !e.Unready[s.Name] && (!s.Draining || voters < target)
 	})
@@ -108,7 +108,7 @@ func (e electorate) wanted() (wire.NodeName, deed) {
 	return "", ""
 }
 
-// forgotten is an agent that has been dead for very long and does not vote.
+// forgotten picks a non-voter that has been dead for ForgetAfter.
 func (e electorate) forgotten() (wire.NodeName, deed) {
 	worst, found := e.worst(func(s server) bool { return !s.Voter && !s.Alive && s.For >= e.Times.ForgetAfter })
 	if found {
@@ -117,18 +117,17 @@ func (e electorate) forgotten() (wire.NodeName, deed) {
 	return "", ""
 }
 
-// target is how many voters there should be: of the agents that are present
-// the largest odd number up to Max.
+// target returns the desired number of voters: the largest odd number that exceeds neither
+// Max nor the number of present agents.
 func (e electorate) target() int { return oddUpTo(min(e.Max, e.count(e.present))) }
 
-// present counts an agent that is alive, or was until lately.
+// present reports whether an agent is alive or died less than DeadAfter ago.
 func (e electorate) present(s server) bool { return s.Alive || s.For < e.Times.DeadAfter }
 
-// spare is how many more voters may die.
+// spare returns how many more voters may fail.
 func spare(alive, voters int) int { return alive - majority(voters) }
 
-// safeWithout reports whether those left that are alive are a majority when s
-// has no vote any more.
+// safeWithout reports whether the live voters still form a majority without s.
 func (e electorate) safeWithout(s server) bool {
 	left := func(o server) bool { return o.Voter && o.Name != s.Name }
 	return e.count(func(o server) bool { return left(o) && o.Alive }) >= majority(e.count(left))
@@ -144,7 +143,7 @@ func (e electorate) count(which func(server) bool) int {
 	return n
 }
 
-// best is who should rather vote than others.
+// best returns the matching server that is most suitable as a voter.
 func (e electorate) best(which func(server) bool) (server, bool) {
 	return e.first(which, e.compare)
 }

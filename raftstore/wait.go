@@ -9,10 +9,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// readyPoll is how often WaitReady looks whether there is a leader.
+// readyPoll is how often WaitReady checks for a leader.
 const readyPoll = 5 * time.Millisecond
 
-// catchUpTimeout bounds one try of WaitReady's: another agent may lead by then.
+// catchUpTimeout limits one attempt of WaitReady, since the leader may change.
 const catchUpTimeout = 5 * time.Second
 
 // WaitForIndex returns once View contains the command that was applied at
@@ -33,8 +33,8 @@ func (s *Store) WaitForIndex(ctx context.Context, index uint64) error {
 // WaitReady returns once there is a leader and this node has applied what was
 // committed when it was called.
 //
-// Errors: ErrDiskFull (no leader can be, see Propose), or ErrNoLeader together
-// with ctx's error.
+// Errors: ErrDiskFull (a full disk prevents an election), or ErrNoLeader together with
+// ctx's error.
 func (s *Store) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()

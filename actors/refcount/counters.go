@@ -6,32 +6,30 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The ways of this package by which keys are unlinked and counts lowered. Who
-// serves requests has others.
+// Values of the "by" label that this package uses. The API adds its own.
 const (
 	byQueue    = "queue"     // decrement batches in a cluster's queues
-	byDelQueue = "del_queue" // names that old clients left
-	byLease    = "lease"     // leases that lapsed
-	bySweep    = "sweep"     // what was left over
+	byDelQueue = "del_queue" // keys that old clients queued for deletion
+	byLease    = "lease"     // expired leases
+	bySweep    = "sweep"     // leaked keys
 )
 
-// Counters tell what one agent did to the counts of all clusters, by cluster and
-// by the way that it came. A nil *Counters counts nothing. Safe for concurrent
-// use.
+// Counters holds an agent's reference count metrics, labeled by cluster and origin. A nil
+// *Counters counts nothing. It is safe for concurrent use.
 type Counters struct {
 	lowered, missing, ended, unlinked *prometheus.CounterVec
 }
 
-// NewCounters makes the counters. Errors: those of reg.
+// NewCounters creates the counters and registers them with reg.
 func NewCounters(reg prometheus.Registerer) (*Counters, error) {
 	counters := func(name, help string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "framedb_refcount_" + name, Help: help}, []string{"cluster", "by"})
 	}
 	c := &Counters{
-		lowered:  counters("decrements_total", "Counts that decrement batches lowered, by how they came: queue, http or socket. Over the latter two a retry counts again."),
-		missing:  counters("missing_total", "Keys of decrement batches whose count was not there."),
-		ended:    counters("frames_ended_total", "Frames whose count came to zero by a decrement batch."),
-		unlinked: counters("unlinked_keys_total", "Keys that were unlinked, by why: as decrements_total, or del_queue, lease or sweep."),
+		lowered:  counters("decrements_total", "Reference counts decremented, by origin: queue, http or socket. Retries over http or socket are counted again."),
+		missing:  counters("missing_total", "Keys in decrement batches that had no reference count."),
+		ended:    counters("frames_ended_total", "Frames whose reference count reached zero through a decrement batch."),
+		unlinked: counters("unlinked_keys_total", "Keys unlinked, by origin: queue, http, socket, del_queue, lease or sweep."),
 	}
 	for _, v := range c.all() {
 		if err := reg.Register(v); err != nil {
@@ -45,7 +43,7 @@ func (c *Counters) all() []*prometheus.CounterVec {
 	return []*prometheus.CounterVec{c.lowered, c.missing, c.ended, c.unlinked}
 }
 
-// Decremented counts what became of a batch that came by a way.
+// Decremented counts the results of a batch. by names its origin.
 func (c *Counters) Decremented(cluster wire.ClusterName, by string, results []wire.Decremented) {
 	if c == nil {
 		return
@@ -76,7 +74,7 @@ func (c *Counters) addUnlinked(cluster wire.ClusterName, by string, keys int64) 
 	}
 }
 
-// Forget forgets a cluster that came by these ways, or by all if none is named.
+// Forget deletes a cluster's series for the given origins, or for all if none is given.
 func (c *Counters) Forget(cluster wire.ClusterName, by ...string) {
 	if c == nil {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// metrics are those of one cluster, besides Counters; each carries its name.
+// metrics holds the metrics of one cluster other than Counters. All have a cluster label.
 type metrics struct {
 	poison       *prometheus.CounterVec
 	lapsed       prometheus.Counter
@@ -34,23 +34,22 @@ func newMetrics() *metrics {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "framedb_refcount_" + name, Help: help}, []string{label})
 	}
 	return &metrics{
-		poison:       counters("poison_total", "Entries of queues that were set aside.", "queue"),
-		lapsed:       counter("leases_lapsed_total", "Leases that lapsed and gave back all they held."),
-		lapsedFrames: counter("lease_frames_given_back_total", "Frames of which lapsed leases gave back uses."),
-		leaks:        counters("leaks_found_total", "What was left over of frames for longer than the grace time.", "kind"),
-		suspects:     gauges("suspects", "What seems to be left over of frames, in the last round.", "kind"),
-		swept:        counter("swept_keys_total", "Keys that sweeps looked at."),
-		retired:      counters("retention_frames_total", "Frames that their source's retention ended.", "source"),
-		retiredBytes: counters("retention_bytes_total", "Bytes of those.", "source"),
-		kept:         gauges("source_frames", "Frames of a source with a retention, after the last round.", "source"),
-		keptBytes:    gauges("source_bytes", "Bytes of those.", "source"),
-		untracked:    gauges("source_untracked_frames", "Frames beyond those that retention can remember.", "source"),
-		failures:     counters("failures_total", "Steps that failed, to be tried again.", "step"),
+		poison:       counters("poison_total", "Queue entries moved to the dead-letter list.", "queue"),
+		lapsed:       counter("leases_lapsed_total", "Expired leases whose frames have all been released."),
+		lapsedFrames: counter("lease_frames_given_back_total", "Frames released by expired leases."),
+		leaks:        counters("leaks_found_total", "Leaked frame data or reference counts that outlasted the grace period.", "kind"),
+		suspects:     gauges("suspects", "Suspected leaks in the last sweep.", "kind"),
+		swept:        counter("swept_keys_total", "Keys scanned by sweeps."),
+		retired:      counters("retention_frames_total", "Frames deleted by their source's retention.", "source"),
+		retiredBytes: counters("retention_bytes_total", "Bytes deleted by their source's retention.", "source"),
+		kept:         gauges("source_frames", "Frames stored for a source with retention, as of the last sweep.", "source"),
+		keptBytes:    gauges("source_bytes", "Bytes stored for a source with retention, as of the last sweep.", "source"),
+		untracked:    gauges("source_untracked_frames", "Frames beyond the number that retention can track.", "source"),
+		failures:     counters("failures_total", "Maintenance steps that failed and will be retried.", "step"),
 	}
 }
 
-// register registers all with reg, if that is not nil; the returned function
-// takes them out again.
+// register registers all collectors with reg, which may be nil.
 func (m *metrics) register(reg prometheus.Registerer, cluster wire.ClusterName) (unregister func(), err error) {
 	if reg == nil {
 		return func() {}, nil
@@ -73,7 +72,7 @@ func (m *metrics) register(reg prometheus.Registerer, cluster wire.ClusterName) 
 	return unregister, nil
 }
 
-// sweep takes over what a round found; of one that failed, what it did.
+// sweep records the result of a round, which is partial if the round failed.
 func (m *metrics) sweep(s frames.Swept) {
 	m.swept.Add(float64(s.Keys))
 	for _, kind := range []frames.Leftover{frames.LeftData, frames.LeftCount, frames.LeftSpent} {

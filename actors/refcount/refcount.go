@@ -1,6 +1,6 @@
-// Package refcount keeps the reference counts of one cluster in order, on the
-// node that owns it: it does what waits in its Redis' queues, gives back what
-// lapsed leases held, and ends what is left over or too much. See DESIGN.md.
+// Package refcount maintains the reference counts of one cluster on its owner's node. It
+// processes the decrement queues in Redis, releases the frames of expired leases, deletes
+// leaked keys and enforces retention. See DESIGN.md.
 package refcount
 
 import (
@@ -19,8 +19,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Frames is what the service needs of a cluster's data path. Each call goes to
-// the master of that moment, and to none that was not seen to be it.
+// Frames is the part of a cluster's data path that the service uses. Each call goes to the
+// current, verified master.
 type Frames interface {
 	DeleteWaiting(ctx context.Context, limit int) (frames.Deletes, error)
 	Waiting(ctx context.Context, q frames.Queue, limit int) ([]frames.Entry, error)
@@ -30,7 +30,7 @@ type Frames interface {
 	Learn(ctx context.Context, sizes map[wire.SourceID][]string) error
 }
 
-// Sweeper finds what is left over; see frames.Sweeper.
+// Sweeper finds leaked keys; see frames.Sweeper.
 type Sweeper interface {
 	Round(ctx context.Context, rules map[wire.SourceID]frames.SourceRule) (frames.Swept, error)
 }
@@ -48,54 +48,53 @@ const (
 	Group     = "framedb"
 )
 
-// Config says what the service works on. The functions must not block.
+// Config configures a Service. Its functions must not block.
 type Config struct {
 	Cluster wire.ClusterName
 	Frames  Frames
 	Sweeper Sweeper
-	// Sources are those that are mapped to the cluster, with what their
-	// metadata and retention say; the map stays as it is. Nil for none.
+	// Sources returns the sizes and retention of the sources mapped to the cluster. The
+	// returned map must not change afterwards. Sources may be nil.
 	Sources func() map[wire.SourceID]frames.SourceRule
 	Timing  Timing // zero is DefaultTiming
 	// Logger is silent when nil.
 	Logger *slog.Logger
 	// Registerer gets the metrics while Run runs; nil for none.
 	Registerer prometheus.Registerer
-	// Counters are those of the agent; nil for none. What this service counted
-	// is forgotten when Run ends.
+	// Counters are the agent's shared counters, or nil. Run deletes this service's series when
+	// it returns.
 	Counters *Counters
 }
 
-// Timing says how often is looked.
+// Timing holds the polling intervals.
 type Timing struct {
-	// Queues is the longest pause between two looks at the queues: what is
-	// pushed waits so long at most. Each look costs the master some 50 µs.
+	// Queues is the interval for polling idle queues, and thus the longest wait of a new
+	// entry. Each poll costs the master about 50 µs.
 	Queues time.Duration
-	// Leases is the pause between two looks for lapsed leases.
+	// Leases is the interval for checking for expired leases.
 	Leases time.Duration
-	// Sizes is the pause between two looks at the sources' metadata.
+	// Sizes is the interval for checking the sources' metadata.
 	Sizes time.Duration
-	// Sweep is the pause between two rounds, or four times as long as the last
-	// one took, if that is longer. A round costs the master some 2 s of its
-	// processor for a million keys, in steps of less than a millisecond. What is
-	// left over is found after two rounds, and the grace time; retention is one
-	// late.
+	// Sweep is the minimum pause between rounds. The pause is also at least four times the
+	// duration of the last round. A million keys cost the master about 2 s of CPU time, in
+	// steps below a millisecond. A leak is found after two rounds plus the grace period, and
+	// retention lags by one round.
 	Sweep time.Duration
 	// MaxBackoff is the longest pause after failures.
 	MaxBackoff time.Duration
 }
 
-// DefaultTiming is right for clusters of up to some million keys.
+// DefaultTiming suits clusters with up to a few million keys.
 func DefaultTiming() Timing {
 	return Timing{Queues: 500 * time.Millisecond, Leases: time.Second, Sizes: 5 * time.Second, Sweep: time.Minute, MaxBackoff: 30 * time.Second}
 }
 
-// Service keeps one cluster's counts in order.
+// Service maintains the reference counts of one cluster.
 type Service struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics
-	known   map[wire.SourceID][]string // that Redis was told; of the loop "sizes"
+	known   map[wire.SourceID][]string // the sizes already stored in Redis; used only by the sizes loop
 }
 
 // New makes the service; Run starts it.
@@ -117,12 +116,12 @@ func New(cfg Config) *Service {
 	}
 }
 
-// Run works until ctx ends, and returns when all has stopped: at most the
-// command that is under way is then still done by Redis. Every step may be done
-// by two agents at once, so it needs no lease: ctx has to end when the node is
-// not the owner any more, a moment too late does no harm. It is called once.
+// Run works until ctx ends and all loops have stopped. Redis may still finish a command
+// that was in flight. Every step is safe if two agents run it concurrently, so the service
+// needs no lease: cancel ctx when ownership ends, and a short delay is harmless. Call Run
+// only once.
 //
-// Errors: ctx's; another one says that the metrics could not be registered.
+// It returns ctx's error, or an error from registering the metrics.
 func (s *Service) Run(ctx context.Context) error {
 	unregister, err := s.metrics.register(s.cfg.Registerer, s.cfg.Cluster)
 	if err != nil {
@@ -138,12 +137,11 @@ func (s *Service) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// loop is one thing that is done again and again. Step reports whether there is
-// more to do at once.
+// loop is a periodic task. step reports whether more work is waiting.
 type loop struct {
 	name  string
 	pause time.Duration
-	rest  int // the pause is at least so many times as long as the step took
+	rest  int // the minimum pause, as a multiple of the step's duration
 	step  func(context.Context) (more bool, err error)
 }
 
@@ -161,8 +159,7 @@ func (s *Service) loops() []loop {
 	}
 }
 
-// repeat does one thing until ctx ends, with a pause when there is nothing to
-// do, and growing ones after failures.
+// repeat runs a loop until ctx ends. It pauses when idle and backs off after failures.
 func (s *Service) repeat(ctx context.Context, l loop) {
 	failures := backoff.NewExponentialBackOff()
 	failures.InitialInterval, failures.MaxInterval = min(l.pause, s.cfg.Timing.MaxBackoff), s.cfg.Timing.MaxBackoff
@@ -178,12 +175,12 @@ func (s *Service) repeat(ctx context.Context, l loop) {
 			s.metrics.failures.WithLabelValues(l.name).Inc()
 			pause = failures.NextBackOff()
 			if !failed {
-				s.log.Warn("reference counts: it fails and is tried again", "step", l.name, "err", err)
+				s.log.Warn("reference count maintenance failed, will retry", "step", l.name, "err", err)
 			}
 			failed = true
 		default:
 			if failed {
-				s.log.Info("reference counts: it works again", "step", l.name)
+				s.log.Info("reference count maintenance recovered", "step", l.name)
 			}
 			failed = false
 			failures.Reset()
@@ -204,8 +201,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// sizes tells Redis which sizes the mappings' metadata name, as far as it was
-// not told.
+// sizes stores new or changed sizes from the mappings' metadata in Redis.
 func (s *Service) sizes(ctx context.Context) (more bool, err error) {
 	rules := s.cfg.Sources()
 	maps.DeleteFunc(s.known, func(source wire.SourceID, _ []string) bool {

@@ -6,8 +6,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 )
 
-// Sizes are those that a mapping's metadata name; what is of no use there, or
-// cannot be the size of a frame, is left out: writers say so themselves.
+// Sizes returns the sizes listed in a mapping's metadata. It skips invalid entries, which
+// writers report themselves.
 func Sizes(metadata json.RawMessage) []string {
 	var plain struct {
 		Sizes []string `json:"sizes"`

@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// namesAtOnce bounds the names of keys of one step: about half a millisecond.
+	// namesAtOnce limits the keys deleted in one step, to about half a millisecond.
 	namesAtOnce = 500
 	// entriesAtOnce bounds the batches that are held in memory.
 	entriesAtOnce = 16
 )
 
-// deletes unlinks what old clients left to be unlinked.
+// deletes unlinks the keys that old clients queued for deletion.
 func (s *Service) deletes(ctx context.Context) (more bool, err error) {
 	d, err := s.cfg.Frames.DeleteWaiting(ctx, namesAtOnce)
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *Service) deletes(ctx context.Context) (more bool, err error) {
 	return d.Taken == namesAtOnce, nil
 }
 
-// batches settles what waits in a queue of decrement batches.
+// batches applies the decrement batches that wait in a queue.
 func (s *Service) batches(ctx context.Context, q frames.Queue) (more bool, err error) {
 	entries, err := s.cfg.Frames.Waiting(ctx, q, entriesAtOnce)
 	if err != nil {
@@ -46,7 +46,7 @@ func (s *Service) batch(ctx context.Context, q frames.Queue, e frames.Entry) err
 		return s.setAside(ctx, q, e, e.Err)
 	}
 	settled, err := s.cfg.Frames.Settle(ctx, q, e, nil)
-	if errors.Is(err, wire.ErrInvalidArgument) { // it never will be
+	if errors.Is(err, wire.ErrInvalidArgument) { // a retry would fail too
 		return s.setAside(ctx, q, e, err)
 	}
 	if err != nil || !settled.Done {
@@ -69,10 +69,10 @@ func (s *Service) poison(queue string, n int64, reason error) {
 		return
 	}
 	s.metrics.poison.WithLabelValues(queue).Add(float64(n))
-	s.log.Error("what waits in a queue is of no use and was set aside", "queue", queue, "entries", n, "in", frames.PoisonKey, "err", reason)
+	s.log.Error("moved invalid queue entries to the dead-letter list", "queue", queue, "entries", n, "in", frames.PoisonKey, "err", reason)
 }
 
-// leases gives back what lapsed leases held.
+// leases releases the frames of an expired lease.
 func (s *Service) leases(ctx context.Context) (more bool, err error) {
 	back, err := s.cfg.Frames.LapseLease(ctx)
 	if err != nil || back.Lease == "" {
@@ -82,12 +82,12 @@ func (s *Service) leases(ctx context.Context) (more bool, err error) {
 	s.cfg.Counters.addUnlinked(s.cfg.Cluster, byLease, back.Deleted)
 	if back.Held == 0 {
 		s.metrics.lapsed.Inc()
-		s.log.Info("a lease lapsed and gave back what it held", "lease", back.Lease)
+		s.log.Info("a lease expired and its frames were released", "lease", back.Lease)
 	}
 	return true, nil
 }
 
-// sweep looks at all keys once.
+// sweep scans all keys once.
 func (s *Service) sweep(ctx context.Context) (more bool, err error) {
 	swept, err := s.cfg.Sweeper.Round(ctx, s.cfg.Sources())
 	s.metrics.sweep(swept)
@@ -96,10 +96,10 @@ func (s *Service) sweep(ctx context.Context) (more bool, err error) {
 		return false, fmt.Errorf("sweep: %w", err)
 	}
 	if swept.Unlinked > 0 {
-		s.log.Info("what was left over of frames was unlinked", "keys", swept.Unlinked, "found", swept.Found)
+		s.log.Info("unlinked leaked frame keys", "keys", swept.Unlinked, "found", swept.Found)
 	}
 	if swept.More {
-		s.log.Warn("more is left over than one round can remember: the next ones go on")
+		s.log.Warn("too many leaked keys for one sweep; later sweeps will continue")
 	}
 	return false, nil
 }

@@ -1,6 +1,6 @@
-// Package round is how the actors of clusters and of persistent FrameDBs work:
-// in rounds, one at a time, with a pause behind each that is the shorter the
-// more there is to do, and at once when somebody pokes.
+// Package round is the reconciliation loop shared by the actors of clusters and persistent
+// instances. Rounds run one at a time. The pause between them is shorter while there is
+// work to do, and Poke skips it.
 package round
 
 import (
@@ -17,50 +17,48 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Outcome is what a round came to.
+// Outcome is the result of a round.
 type Outcome struct {
-	// Err says that this node may not act, that nothing could be observed, or
-	// that the report is not stored.
+	// Err is set if this node may not act, the observation failed or the report was not
+	// stored.
 	Err error
-	// Untold is why what was seen is not in the store.
+	// Untold is the reason why the report was not stored.
 	Untold error
-	// Gone is true when what it works on is not this node's in this epoch (any
-	// more).
+	// Gone means that this node no longer owns the item in this epoch.
 	Gone bool
-	// Ready is true when all is well, Acted when something was done.
+	// Ready means that the item is healthy, and Acted that the round took an action.
 	Ready, Acted bool
 }
 
-// Pauses lie between rounds.
+// Pauses holds the delays between rounds.
 type Pauses struct {
 	Ready, Unready time.Duration
-	// Acted is the first one after something was done; it doubles up to Unready
-	// while there is always something to do.
+	// Acted is the delay after an action. It doubles up to Unready while consecutive rounds
+	// act.
 	Acted time.Duration
 }
 
-// Config says what a loop does.
+// Config configures a Loop.
 type Config[T any] struct {
-	// Context ends every round; Jobs counts those that run.
+	// Context cancels all rounds. Jobs tracks their goroutines.
 	Context context.Context
 	Jobs    *sync.WaitGroup
 	// Begin is when the first round may begin.
 	Begin time.Time
-	// What is worked on, as texts name it: cluster "c1".
+	// What names the item in messages: cluster "c1".
 	What   string
 	Record *Record
 	Pauses Pauses
-	// Do is one round, in a goroutine of its own; it holds the record's turn.
-	// What it panics with, the actor panics with.
+	// Do runs one round in its own goroutine, with the record's turn held. A panic in Do is
+	// raised again in the actor.
 	Do func(context.Context) (T, Outcome)
-	// Observe hears how long each round took, and what went wrong.
+	// Observe receives the duration and the error of each round.
 	Observe func(took time.Duration, err error)
 	Logger  *slog.Logger
 }
 
-// Loop is the part of an actor that runs its rounds: the actor hands it each
-// message. Its fields are lost at a restart; what has to outlive one is in the
-// Record.
+// Loop runs an actor's rounds; the actor passes every message to it. A restart loses its
+// fields, so lasting state belongs in the Record.
 type Loop[T any] struct {
 	cfg Config[T]
 
@@ -79,11 +77,11 @@ type (
 		by     *Loop[T]
 		result T
 		Outcome
-		crash any // what it panicked with, if it did
+		crash any // the panic value, if any
 	}
 )
 
-// Messages to an actor that has ended are no news.
+// These messages may arrive after the actor has stopped.
 func (poke) IgnoreDeadLetterLogging()    {}
 func (tick) IgnoreDeadLetterLogging()    {}
 func (done[T]) IgnoreDeadLetterLogging() {}
@@ -93,8 +91,8 @@ func New[T any](cfg Config[T]) *Loop[T] {
 	return &Loop[T]{cfg: cfg, pause: cfg.Pauses.Acted}
 }
 
-// Receive never blocks. It returns what a round came to, when it ended and what
-// is worked on is still the node's.
+// Receive handles a message without blocking. It returns a result and true if a round has
+// finished and the node still owns the item.
 func (l *Loop[T]) Receive(c actor.Context) (result T, ended bool) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
@@ -145,8 +143,8 @@ func (l *Loop[T]) runIn(c actor.Context, wait time.Duration) {
 	l.timer = time.AfterFunc(wait, func() { root.Send(self, tick{}) })
 }
 
-// job is one round, in its own goroutine. A former incarnation's may still be
-// running: it ends soon, as its context has ended.
+// job runs one round. It may have to wait briefly for a canceled round from before a
+// restart.
 func (l *Loop[T]) job() (end done[T]) {
 	end.by = l
 	release, err := l.cfg.Record.turn.Take(l.ctx)
@@ -169,27 +167,27 @@ func (l *Loop[T]) job() (end done[T]) {
 	return end
 }
 
-// answer is what those hear who wait for a round.
+// answer returns the error for callers that wait for the round.
 func (l *Loop[T]) answer(o Outcome) error {
 	switch {
 	case o.Err != nil:
 		return fmt.Errorf("%w: %s: %w", wire.ErrUnavailable, l.cfg.What, o.Err)
 	case o.Gone:
-		return wire.Errorf(wire.CodeNotFound, "%s is not this node's any more", l.cfg.What)
+		return wire.Errorf(wire.CodeNotFound, "%s is no longer owned by this node", l.cfg.What)
 	}
 	return nil
 }
 
 func (l *Loop[T]) finish(c actor.Context, end done[T]) (stays bool) {
 	if end.by != l {
-		return false // of a former incarnation
+		return false // from before a restart
 	}
 	l.running = false
 	if end.crash != nil {
 		panic(end.crash)
 	}
 	if end.Gone || l.ctx.Err() != nil {
-		return false // the node actor ends this one when it sees the same
+		return false // the node actor will stop this actor
 	}
 	if end.Err != nil {
 		l.cfg.Logger.Warn("a round failed", "of", l.cfg.What, "err", end.Err)
@@ -202,8 +200,8 @@ func (l *Loop[T]) finish(c actor.Context, end done[T]) (stays bool) {
 	return true
 }
 
-// next is the pause until the next round. Those of all actors are kept apart by
-// up to a fifth at random, so that they do not march in step.
+// next returns the pause before the next round. Jitter of 10% keeps actors from running in
+// lockstep.
 func (l *Loop[T]) next(o Outcome) time.Duration {
 	p := l.cfg.Pauses
 	if o.Err == nil && o.Acted {

@@ -5,26 +5,25 @@ import (
 	"sync"
 )
 
-// Record is what has to outlive a restart of the actor. Safe for concurrent
-// use.
+// Record holds the state that survives an actor's restart. It is safe for concurrent use.
 type Record struct {
 	turn Turn
 
 	mu      sync.Mutex
 	wake    func()       // guarded by mu: pokes the actor; may be nil
-	woken   bool         // guarded by mu: it was poked and has not looked yet
-	waiting []chan error // guarded by mu: for a round that begins after now
+	woken   bool         // guarded by mu: a poke is pending
+	waiting []chan error // guarded by mu: callers that wait for the next round
 	untold  error        // guarded by mu: why the last report is not in the store
 }
 
-// Turn is held by the one job that works on something. It outlives the record:
-// what is made anew under its old name has to wait for the old job.
+// Turn is the lock that allows one job per item. It outlives the record, so that an item
+// recreated under the same name waits for the old job.
 type Turn chan struct{}
 
-// NewTurn makes a turn that nobody holds.
+// NewTurn returns an unlocked Turn.
 func NewTurn() Turn { return make(Turn, 1) }
 
-// Take waits until no other job holds the turn. The returned function ends it.
+// Take acquires the turn and returns a function that releases it.
 func (t Turn) Take(ctx context.Context) (end func(), err error) {
 	select {
 	case t <- struct{}{}:
@@ -38,13 +37,13 @@ func (t Turn) Take(ctx context.Context) (end func(), err error) {
 	}
 }
 
-// NewRecord makes a record of what is worked on by turns.
+// NewRecord returns a record whose rounds hold turn.
 func NewRecord(turn Turn) *Record { return &Record{turn: turn} }
 
-// Close ends whatever waits, with err.
+// Close fails all waiting callers with err.
 func (r *Record) Close(err error) { answer(r.takeWaiting(), err) }
 
-// Poke asks for a round soon; it does not block, and many pokes are one.
+// Poke requests a round without blocking. Pending pokes are coalesced.
 func (r *Record) Poke() {
 	r.mu.Lock()
 	wake, woken := r.wake, r.woken
@@ -55,8 +54,8 @@ func (r *Record) Poke() {
 	}
 }
 
-// Round has a fresh round run and returns what it came to once its report is
-// stored. The channel gets exactly one value.
+// Round requests a new round. The channel receives exactly one value: the round's error,
+// after its report is stored.
 func (r *Record) Round() <-chan error {
 	ch := make(chan error, 1)
 	r.mu.Lock()
@@ -72,7 +71,7 @@ func (r *Record) onPoke(wake func()) {
 	r.wake, r.woken = wake, false
 }
 
-// heard notes that the actor looks now.
+// heard clears the pending poke.
 func (r *Record) heard() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,8 +98,7 @@ func (r *Record) told(untold error) {
 	r.untold = untold
 }
 
-// Untold returns why the store does not have what the last round saw, nil if it
-// has.
+// Untold returns the reason why the last report was not stored, or nil.
 func (r *Record) Untold() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

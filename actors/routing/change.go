@@ -7,15 +7,15 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Change is one change of a mapping. It carries no entry: that is made from
-// the newest state at the moment it is sent.
+// Change is a change of a mapping. Its payload is built from the latest state when it is
+// sent.
 type Change struct {
 	Source  wire.SourceID
 	NodeTag wire.NodeTag
 	Command wire.RoutingCommand
 }
 
-// key is what the order of changes matters for.
+// key identifies a mapping. Changes with the same key stay in order.
 type key struct {
 	source wire.SourceID
 	tag    wire.NodeTag
@@ -23,8 +23,7 @@ type key struct {
 
 func (c Change) key() key { return key{c.Source, c.NodeTag} }
 
-// merge is the one change that has the effect of two after each other, when
-// neither was heard.
+// merge combines two consecutive unsent changes into one with the same effect.
 func merge(first, second Change) Change {
 	merged := second
 	switch {
@@ -38,8 +37,8 @@ func merge(first, second Change) Change {
 	return merged
 }
 
-// changeOf reads a change of the mappings; ok is false when nothing differs
-// that writers care about. clusters are those that it went from and to.
+// changeOf converts a change of a mapping row, and returns the old and new cluster. ok is
+// false if the change is irrelevant to writers.
 func changeOf(row state.Change) (c Change, clusters []wire.ClusterName, ok bool) {
 	before, _ := row.Before.(*wire.Mapping)
 	after, _ := row.After.(*wire.Mapping)

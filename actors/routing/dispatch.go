@@ -23,7 +23,7 @@ func Dispatch(ctx context.Context, store Store, boxes Outboxes) error {
 		switch {
 		case err != nil:
 			return err
-		case boxes.NoOutboxes(): // nobody hears of it
+		case boxes.NoOutboxes(): // this node manages no cluster
 		case missed != nil:
 			startOver(missed, boxes)
 		default:
@@ -56,8 +56,8 @@ func dispatch(v *state.View, boxes Outboxes, changes []state.Change) {
 			}
 		}
 	}
-	// The change by which a cluster begins to be removed is of the same index as
-	// the moves of its sources: close behind them.
+	// A cluster's removal and the moves of its sources have the same index. Close the outbox
+	// only after adding the moves.
 	for _, row := range changes {
 		if c, ok := row.After.(*wire.Cluster); ok {
 			closeIfRemoving(boxes, c)

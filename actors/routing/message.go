@@ -24,8 +24,8 @@ func newComposer(v *state.View, namespace string) *composer {
 	return &composer{view: v, namespace: namespace, members: map[wire.ClusterName][]wire.Instance{}}
 }
 
-// change makes the message of one change as it stands now; ok is false when it
-// was overtaken by a later one that is still to come.
+// change builds the message for a change from the current state. It returns false if the
+// mapping has since been removed; a later change reports that.
 func (c *composer) change(ch Change) (message, bool, error) {
 	if ch.Command == wire.CommandRemove {
 		m, err := compose(ch.Source, ch.Command, []wire.NodeTag{ch.NodeTag})
@@ -44,7 +44,7 @@ func (c *composer) change(ch Change) (message, bool, error) {
 	return m, true, err
 }
 
-// present makes the message with all entries that a source has now.
+// present builds a message with all current entries of a source.
 func (c *composer) present(s wire.SourceID) (message, bool, error) {
 	var entries []wire.NodeEntry
 	for _, row := range c.view.MappingsOf(s) {

@@ -7,9 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxPending bounds the changes that wait in one outbox. More are merged, and
-// if that is not enough they are forgotten and everything that is mapped is
-// sent anew; then only removals can go unheard.
+// maxPending limits the changes in one outbox. Beyond it they are merged. If that is not
+// enough, they are dropped and all mappings are resent, which loses only removals.
 const maxPending = 65536
 
 // Outbox holds the changes that are to be sent on one cluster's Redis, and
@@ -17,25 +16,25 @@ const maxPending = 65536
 type Outbox struct {
 	mu      sync.Mutex
 	pending []Change      // guarded by mu, in order
-	refresh bool          // guarded by mu: send everything that is mapped anew
-	closing bool          // guarded by mu: the last change of this cluster is in
+	refresh bool          // guarded by mu: resend all mappings
+	closing bool          // guarded by mu: no more changes will be added
 	changed chan struct{} // guarded by mu: closed and replaced at each change
-	wake    func()        // guarded by mu: tells the publisher; may be nil
-	woken   bool          // guarded by mu: it was told and has not looked yet
+	wake    func()        // guarded by mu: wakes the publisher; may be nil
+	woken   bool          // guarded by mu: a wakeup is pending
 	merges  int           // guarded by mu: how often pending was rewritten
 }
 
 // NewOutbox makes an empty outbox.
 func NewOutbox() *Outbox { return &Outbox{changed: make(chan struct{})} }
 
-// OnWork sets what is called after something was put in; it must not block.
+// OnWork sets the function to call when there is new work. It must not block.
 func (o *Outbox) OnWork(wake func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.wake, o.woken = wake, false
 }
 
-// Add puts changes in, oldest first.
+// Add queues changes, oldest first.
 func (o *Outbox) Add(changes ...Change) {
 	o.update(func() {
 		o.pending = append(o.pending, changes...)
@@ -49,11 +48,10 @@ func (o *Outbox) Add(changes ...Change) {
 	})
 }
 
-// Refresh has everything that is mapped to the cluster sent anew.
+// Refresh requests that all mappings of the cluster be resent.
 func (o *Outbox) Refresh() { o.update(func() { o.refresh = !o.closing }) }
 
-// Close says that the cluster is being removed, and that nothing follows on
-// what is in already.
+// Close marks the cluster as being removed. No more changes will follow.
 func (o *Outbox) Close() { o.update(func() { o.closing, o.refresh = true, false }) }
 
 func (o *Outbox) update(f func()) {
@@ -87,7 +85,7 @@ func (o *Outbox) Flush(ctx context.Context) bool {
 	}
 }
 
-// batch is what next took a look at.
+// batch is the result of next.
 type batch struct {
 	changes []Change
 	merges  int
@@ -95,8 +93,7 @@ type batch struct {
 	refresh bool
 }
 
-// next returns at most limit of the oldest changes; they stay in until sent is
-// called.
+// next returns up to limit of the oldest changes. They stay queued until sent is called.
 func (o *Outbox) next(limit int) batch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -104,8 +101,8 @@ func (o *Outbox) next(limit int) batch {
 	return batch{append([]Change(nil), o.pending[:n]...), o.merges, n == 0 && o.refresh}
 }
 
-// sent takes out what next gave. If it was merged with newer changes
-// meanwhile, it stays and is sent again.
+// sent removes a batch from the queue. If the queue was merged in the meantime, the
+// changes stay and are sent again.
 func (o *Outbox) sent(b batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -116,23 +113,21 @@ func (o *Outbox) sent(b batch) {
 	o.changed = make(chan struct{})
 }
 
-// heard notes that the publisher looks now.
+// heard clears the pending wakeup.
 func (o *Outbox) heard() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.woken = false
 }
 
-// refreshing notes that a refresh begins; what comes from here on asks for
-// another.
+// refreshing marks the start of a refresh. A later Refresh requests another one.
 func (o *Outbox) refreshing() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.refresh = false
 }
 
-// failed merges what waits, so that a cluster that cannot be reached for long
-// hears of each mapping once.
+// failed merges the queue, so that a long outage ends with one message per mapping.
 func (o *Outbox) failed() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -170,8 +165,8 @@ func compact(changes []Change) []Change {
 // Outboxes finds the outbox of a cluster that this node works on.
 type Outboxes interface {
 	Outbox(wire.ClusterName) (*Outbox, bool)
-	// NoOutboxes reports whether this node works on no cluster.
+	// NoOutboxes reports whether this node manages no cluster.
 	NoOutboxes() bool
-	// AllOutboxes are those of all clusters that this node works on.
+	// AllOutboxes returns the outboxes of all clusters that this node manages.
 	AllOutboxes() []*Outbox
 }

@@ -17,15 +17,14 @@ import (
 const (
 	firstPause = 200 * time.Millisecond
 	maxPause   = 5 * time.Second
-	// reconnectAfter is when the present entries are sent a second time after a
-	// failover: Sentinel has the new master end its subscriptions, and writers
-	// need a moment to come back.
+	// reconnectAfter is the delay before the second refresh after a failover. Sentinel
+	// disconnects the new master's subscribers, and writers need a moment to resubscribe.
 	reconnectAfter = 5 * time.Second
 )
 
-// Config says for which cluster a publisher works.
+// Config configures the publisher of one cluster.
 type Config struct {
-	// Context ends all sending; Jobs counts the sending that is under way.
+	// Context cancels sending. Jobs tracks the sending goroutine.
 	Context context.Context
 	Jobs    *sync.WaitGroup
 
@@ -51,19 +50,19 @@ type (
 	done  struct { // one run of the sender ended
 		by  *Publisher
 		err error
-		// crash is what it panicked with, if it did.
+		// crash is the panic value, if any.
 		crash any
 	}
 )
 
-// Messages to an actor that has ended are no news.
+// These messages may arrive after the actor has stopped.
 func (work) IgnoreDeadLetterLogging()   {}
 func (retry) IgnoreDeadLetterLogging()  {}
 func (done) IgnoreDeadLetterLogging()   {}
 func (Master) IgnoreDeadLetterLogging() {}
 
-// Publisher is the actor that sends what is in the outbox to the master. It
-// keeps nothing that matters: the outbox outlives it.
+// Publisher is the actor that sends an outbox to the master. A restart loses nothing,
+// because the outbox outlives it.
 type Publisher struct {
 	cfg    Config
 	sender sender
@@ -120,8 +119,8 @@ func (p *Publisher) stop() {
 	stopTimer(p.repeat)
 }
 
-// follow sends the present entries to a new master; the first one may be new
-// only to us.
+// follow switches to a new master and resends the current entries. The first master after
+// a start is not a failover, so it gets no second refresh.
 func (p *Publisher) follow(c actor.Context, master wire.Endpoint) {
 	if p.master == master {
 		return
@@ -165,7 +164,7 @@ func (p *Publisher) send(c actor.Context) {
 
 func (p *Publisher) finish(c actor.Context, end done) {
 	if end.by != p {
-		return // of a former incarnation
+		return // from before a restart
 	}
 	p.running = false
 	switch {

@@ -26,8 +26,8 @@ type sender struct {
 	before    func(context.Context, wire.ClusterName)
 }
 
-// run sends everything that waits, until there is no more, ctx ends, or an
-// error. It returns how many messages were sent.
+// run sends until the outbox is empty, ctx ends or an error occurs. It returns the number
+// of messages sent.
 func (s *sender) run(ctx context.Context, rdb *redis.Client) (int, error) {
 	total := 0
 	for ctx.Err() == nil {
@@ -71,7 +71,7 @@ func (s *sender) sendChanges(ctx context.Context, rdb *redis.Client, b batch) (i
 	return len(messages), nil
 }
 
-// sendPresent sends every source of the cluster its present entries.
+// sendPresent publishes the current entries of every source of the cluster.
 func (s *sender) sendPresent(ctx context.Context, rdb *redis.Client) (int, error) {
 	s.box.refreshing()
 	view := s.store.View()

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/actors/sweep"
 )
 
-// Storage is the actor of one persistent FrameDB. Its fields are lost at a
-// restart; what has to outlive one is in the Record.
+// Storage is the actor of one persistent instance. A restart loses its fields, so lasting
+// state belongs in the Record.
 type Storage struct {
 	cfg  Config
 	loop *round.Loop[struct{}]

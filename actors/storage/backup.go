@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// askForBackup fills in what the plan has to know of backups.
+// askForBackup fills in the backup state of the planner's input.
 func (w *worker) askForBackup(in *Input) {
 	plan := in.Row.Backup
 	in.Backup.Running, in.Backup.Ended = w.cfg.Record.backedUp()
@@ -28,13 +28,13 @@ func (w *worker) askForBackup(in *Input) {
 	}
 }
 
-// backUp starts a backup, which goes on beside the rounds, and ends with the
-// actor: the next owner makes one.
+// backUp starts a backup in the background. It is canceled when the actor stops; the next
+// owner then starts a new one.
 func (w *worker) backUp(plan wire.BackupPlan) {
 	if !w.cfg.Record.beginBackup() {
 		return
 	}
-	begun, ctx := w.now(), w.ctx // the next round sets it again
+	begun, ctx := w.now(), w.ctx // copied, because the next round overwrites it
 	end := &backupEnd{at: begun}
 	w.cfg.Jobs.Go(func() {
 		defer func() {

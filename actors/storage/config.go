@@ -1,6 +1,6 @@
-// Package storage is the actor that keeps one persistent FrameDB in line with
-// the store: it observes, plans and acts, again and again, and has it backed up
-// when its plan says so. The plan is a pure function of what was observed.
+// Package storage is the actor that reconciles one persistent instance with the store and
+// runs its scheduled backups. Each round observes, plans and acts. The plan is a pure
+// function of the observation.
 package storage
 
 import (
@@ -22,7 +22,7 @@ type Store interface {
 	View() *state.View
 }
 
-// Login is where a database is and how one gets in.
+// Login holds the address and the credentials of a database.
 type Login struct {
 	Address string // host:port
 	// Socket is its unix socket on this machine; empty for TCP.
@@ -32,52 +32,51 @@ type Login struct {
 	TLS            bool
 }
 
-// Database is what is asked of a database, and made in it.
+// Database probes and initializes databases.
 type Database interface {
-	// Ask logs in anew and asks the server what it is.
+	// Ask opens a new connection and returns the server's engine and version.
 	//
-	// Errors: ErrForbidden (it does not take the password), ErrUnavailable,
-	// ctx's, and others that say what is wrong.
+	// Errors: ErrForbidden (wrong password), ErrUnavailable, ctx's error, or a descriptive
+	// error from the server.
 	Ask(ctx context.Context, at Login) (engine wire.Engine, version string, err error)
-	// Prepare makes what is missing of the database and what is in it.
+	// Prepare creates the database and its tables if they are missing.
 	Prepare(ctx context.Context, at Login) error
 }
 
-// Backups backs up FrameDBs. Safe for concurrent use.
+// Backups backs up persistent instances. It must be safe for concurrent use.
 type Backups interface {
-	// Due reports whether the plan asks for a backup now, when the last one
-	// that is complete was made at last; zero for none. It does not block.
+	// Due reports whether the plan requires a backup now. last is the time of the last
+	// complete backup, or zero. Due does not block.
 	//
 	// Errors: ErrInvalidArgument (the schedule, the target) with the Field.
 	Due(id wire.FrameDBID, plan wire.BackupPlan, last, now time.Time) (bool, error)
-	// Run makes one backup, or finds that another owner has made it, and sees
-	// to it that no more stay than the plan keeps. It goes on for as long as
-	// that takes, and ends with ctx. At is when the backup was begun: what was
-	// written later may not be in it. A name that comes with an error is that of
-	// a backup that was made: what failed is to see to the others.
+	// Run makes one backup, unless another owner has already made it, and prunes old backups
+	// according to the plan. Only ctx limits its duration. at is the start of the backup;
+	// later writes may be missing from it. A name together with an error means that the backup
+	// succeeded and pruning failed.
 	Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPlan) (name string, at time.Time, err error)
 }
 
-// Config says which persistent FrameDB an actor works on, and with what.
+// Config configures the actor of one persistent instance.
 type Config struct {
-	// Context ends every job; Jobs counts those that run.
+	// Context cancels all jobs. Jobs tracks their goroutines.
 	Context context.Context
 	Jobs    *sync.WaitGroup
 
 	ID wire.FrameDBID
-	// Node works on it while it owns it in Epoch, and nothing is done before
-	// Begin, when a former owner has stopped for certain.
+	// The actor works while Node owns the instance in Epoch. It waits until Begin, by which
+	// time any former owner has stopped.
 	Node  wire.NodeName
 	Epoch uint64
 	Begin time.Time
 	Lease instance.Lease
-	// Password is the deployment's, for those without one of their own.
+	// Password is the deployment's password, the default for instances without their own.
 	Password string
 
 	Store    Store
 	Driver   deploy.StorageDriver
 	Database Database
-	Backups  Backups       // nil: nothing is backed up, and a plan says so
+	Backups  Backups       // nil disables backups; an instance with a plan reports that
 	Objects  sweep.Objects // nil: nothing is swept
 	Record   *Record
 	Observer instance.Observer

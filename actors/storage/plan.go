@@ -12,101 +12,100 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// A spec that cannot be brought about, or a server that dies again and again,
-// is tried after pauses that double from the first to the longest.
+// If a spec cannot be applied or a server keeps dying, retries back off exponentially from
+// firstPause to longestPause.
 const (
 	firstPause   = time.Second
 	longestPause = time.Minute
-	// calm is how long a server has run well when its next death is its first.
+	// calm is how long a server must run before the backoff resets.
 	calm = 5 * time.Minute
-	// overlap is how long a former password is still taken where the database
-	// can do that, once everybody is told the new one.
+	// overlap is how long the old password stays valid after a change, if the database
+	// supports two passwords.
 	overlap = time.Minute
-	// backupPause is between a backup that failed and the next try.
+	// backupPause is the delay before a failed backup is retried.
 	backupPause = 10 * time.Minute
 )
 
-// Input is what a plan is made of.
+// Input is the input of MakePlan.
 type Input struct {
 	Now time.Time
 	Row wire.PersistentInstance
 	// Changing says that the database may still have the former password.
 	Changing bool
-	// Bound says that what was deployed is on one node, with its data.
+	// Bound means that the servers and their data are tied to one node.
 	Bound bool
 	Seen  Observation
 	Past  Past
-	// Backup is what there is to know of backups, where there is a plan.
+	// Backup is the backup state, if the instance has a backup plan.
 	Backup BackupState
 }
 
 // Observation is what was seen in one round.
 type Observation struct {
-	// Err says that nothing could be seen.
+	// Err is set if the observation failed.
 	Err error
 	deploy.Storage
-	// AskErr is what the server answered when it was asked, if it runs; Engine
-	// and Version are its answer else.
+	// AskErr is the error from probing a running server. On success, Engine and Version are
+	// set.
 	AskErr error
 }
 
-// answers reports whether a server runs and lets us in.
+// answers reports whether a server is running and accepts the login.
 func (o *Observation) answers() bool { return o.Running && o.AskErr == nil }
 
-// Past is what was done; it is lost with the process, which then tries once.
+// Past records earlier actions. It is kept in memory, so a restarted agent repeats them
+// once.
 type Past struct {
-	// Applied is the generation that the driver has brought about, Tried the
-	// last that it was asked for, Prepared the one in which the database was
-	// seen to have all that it needs.
+	// Applied is the last generation that the driver applied, Tried the last that it
+	// attempted, and Prepared the last for which Prepare succeeded.
 	Applied, Tried, Prepared uint64
 	// Failure is why the last Apply or Prepare failed.
 	Failure string
-	// AppliedAt is when the driver was last asked, and Pause how long it is
-	// left alone from then on.
+	// AppliedAt is the time of the last attempt, and Pause the backoff after it.
 	AppliedAt time.Time
 	Pause     time.Duration
-	// Overlap says since when the database takes two passwords; zero if not.
+	// Overlap is when the database began to accept two passwords, or zero.
 	Overlap time.Time
 	// BackupFailedAt is zero when the last backup did not fail.
 	BackupFailedAt time.Time
 }
 
-// BackupState is what there is to know of a FrameDB's backups.
+// BackupState is the state of an instance's backups.
 type BackupState struct {
 	Running bool
 	Due     bool
-	// Err is why nothing can be backed up: the plan itself is wrong.
+	// Err is set if the backup plan cannot be used.
 	Err error
-	// Ended is how the last one ended, if that is news.
+	// Ended is the result of the last backup, until it has been reported.
 	Ended *backupEnd
 }
 
-// backupEnd is how a backup ended.
+// backupEnd is the result of a backup.
 type backupEnd struct {
 	name string    // of the backup; empty when none was made
-	at   time.Time // when it was begun: what was written later may not be in it
-	err  error     // with a name: what failed behind the backup
+	at   time.Time // the start time; later writes may be missing
+	err  error     // if name is set, the error from pruning
 }
 
-// made reports whether there is a backup, whatever failed behind it.
+// made reports whether the backup succeeded, even if pruning failed.
 func (e *backupEnd) made() bool { return e.name != "" }
 
 // Action is one step of a plan.
 type Action interface {
-	// String says in a few words what is done.
+	// String describes the action in a few words.
 	String() string
 }
 
-// Apply has the driver bring about the spec and the password.
+// Apply asks the driver to apply the spec and the password.
 type Apply struct{}
 
-// Prepare makes what is missing in the database.
+// Prepare creates the missing database and tables.
 type Prepare struct{}
 
 // BackUp starts a backup.
 type BackUp struct{}
 
-// Purge removes everything of the FrameDB, then its row.
+// Purge removes the instance's servers and data, then its row.
 type Purge struct{}
 
 func (Apply) String() string   { return "deploy its servers" }
@@ -120,15 +119,15 @@ type Plan struct {
 	Report  wire.StorageStatus
 }
 
-// MakePlan decides. It is pure.
+// MakePlan is the pure function that decides the actions and the report of a round.
 func MakePlan(in Input) Plan {
 	p := planner{Input: in}
 	switch {
 	case in.Row.Status.Phase == wire.PhaseRemoving:
 		p.do(Purge{})
 		return Plan{p.actions, in.Row.Status}
-	case in.Seen.Err != nil: // what could not be seen is not wrong
-		return Plan{nil, p.unseen(fmt.Sprintf("it could not be seen: %v", in.Seen.Err))}
+	case in.Seen.Err != nil: // never act on a failed observation
+		return Plan{nil, p.unseen(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
 	}
 	if p.wantsApply() && !p.vanished() && p.due() {
 		p.do(Apply{})
@@ -150,7 +149,7 @@ type planner struct {
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }
 
-// wantsApply reports whether anything differs from what there is to be.
+// wantsApply reports whether the observed state differs from the desired state.
 func (p *planner) wantsApply() bool {
 	return !p.Seen.Exists || p.Seen.NeedsApply || !p.settled() ||
 		errors.Is(p.Seen.AskErr, wire.ErrForbidden) || p.overlapIsOver()
@@ -160,28 +159,28 @@ func (p *planner) overlapIsOver() bool {
 	return !p.Changing && !p.Past.Overlap.IsZero() && p.Now.Sub(p.Past.Overlap) >= overlap
 }
 
-// vanished reports that nothing is left of what was there: made anew it would
-// be empty, and nobody would notice that the data is gone.
+// vanished reports whether a once ready instance no longer exists. It is not recreated,
+// because an empty database would hide the data loss.
 func (p *planner) vanished() bool {
 	return !p.Seen.Exists && p.Row.Status.Phase != wire.PhaseCreating
 }
 
-// whyVanished says what to do about it. What is bound to a node may be there
-// again when its disk is; of what is not somebody has deleted all.
+// whyVanished returns the reason with its remedy. A node-bound instance may reappear with
+// its disk; any other instance was deleted.
 func (p *planner) whyVanished() string {
 	if p.Bound {
-		return fmt.Sprintf("nothing is left of it on %s: bring its files back from a backup, or remove it and create it anew", p.Row.Status.Owner)
+		return fmt.Sprintf("nothing is left of it on %s: restore its files from a backup, or remove and recreate it", p.Row.Status.Owner)
 	}
-	return "nothing is left of it: somebody has deleted it with its data; remove it and create it anew, from a backup if there is one"
+	return "nothing is left of it: it was deleted outside FrameDB, with its data; remove and recreate it, from a backup if there is one"
 }
 
-// due reports whether the driver may be asked: at once for what is new, and
-// after a pause for what was tried.
+// due reports whether Apply may run: immediately for a new generation, otherwise after the
+// backoff.
 func (p *planner) due() bool {
 	return p.Past.Tried != p.Row.Generation || p.Now.Sub(p.Past.AppliedAt) >= p.Past.Pause
 }
 
-// tried is the past once the driver was asked.
+// tried returns p updated for an attempt to apply the generation.
 func (p Past) tried(now time.Time, generation uint64) Past {
 	switch {
 	case p.Tried != generation || now.Sub(p.AppliedAt) > calm:
@@ -230,7 +229,7 @@ func (p *planner) reportBackup(s *wire.StorageStatus) {
 	}
 }
 
-// problems are what keeps it from being ready, in words that a user reads.
+// problems returns the user-facing reasons why the instance is not ready.
 func (p *planner) problems() []string {
 	var all []string
 	never := p.Row.Status.ObservedGeneration == 0
@@ -240,31 +239,31 @@ func (p *planner) problems() []string {
 	case p.Past.Failure != "" && !(p.settled() && p.prepared() && seen.answers()):
 		all = append(all, p.Past.Failure)
 	case !seen.Exists:
-		all = append(all, "it is being made")
+		all = append(all, "it is being created")
 	case seen.Reason != "":
 		all = append(all, seen.Reason)
 	case !seen.Running:
-		all = append(all, "its server does not run")
+		all = append(all, "its server is not running")
 	case errors.Is(seen.AskErr, wire.ErrForbidden) && p.Changing && !p.settled():
 		all = append(all, "its password is being changed")
 	case errors.Is(seen.AskErr, wire.ErrForbidden):
 		all = append(all, "its server refuses the password that FrameDB has: set the right one")
 	case seen.AskErr != nil:
-		all = append(all, fmt.Sprintf("its server runs and does not answer yet: %v", seen.AskErr))
+		all = append(all, fmt.Sprintf("its server is running but does not answer yet: %v", seen.AskErr))
 	case never && !p.settled():
-		all = append(all, "it is being made")
+		all = append(all, "it is being created")
 	case never && !p.prepared():
 		all = append(all, "its database is being prepared")
 	}
 	return all
 }
 
-// settled reports whether the driver has brought about the newest generation,
-// and prepared whether all was in the database then.
+// settled reports whether the current generation has been applied, and prepared whether
+// its database has been prepared.
 func (p *planner) settled() bool  { return p.Past.Applied == p.Row.Generation }
 func (p *planner) prepared() bool { return p.Past.Prepared == p.Row.Generation }
 
-// unseen leaves everything that was seen earlier as it is.
+// unseen returns the previous status, marked as unhealthy for the given reason.
 func (p *planner) unseen(reason string) wire.StorageStatus {
 	s := p.Row.Status
 	s.Reason = reason
@@ -272,13 +271,14 @@ func (p *planner) unseen(reason string) wire.StorageStatus {
 	return s
 }
 
-// Crashed is the report of a FrameDB whose actor crashed: only the reason is
-// new.
+// Crashed returns the report for an instance whose actor crashed. It keeps the last
+// observation.
 func Crashed(row wire.PersistentInstance, reason string) wire.StorageStatus {
 	return (&planner{Input: Input{Row: row}}).unseen(reason)
 }
 
-// phase is what follows on old: creating lasts until all was well once.
+// phase returns the next phase. An instance stays in PhaseCreating until it is first
+// healthy.
 func phase(old wire.Phase, well bool) wire.Phase {
 	switch {
 	case well:

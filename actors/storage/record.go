@@ -6,26 +6,25 @@ import (
 	"github.com/framedb/framedb/actors/round"
 )
 
-// Record is what has to outlive a restart of the actor. Safe for concurrent
-// use.
+// Record holds the state that survives an actor's restart. It is safe for concurrent use.
 type Record struct {
 	*round.Record
-	past Past // belongs to the holder of the turn
+	past Past // guarded by the turn
 
 	mu     sync.Mutex
 	backup backup // guarded by mu
 }
 
-// backup is the one that is under way, and how the last one ended.
+// backup tracks the running backup and the last result.
 type backup struct {
 	running bool
-	ended   *backupEnd // until the store was told
+	ended   *backupEnd // until it has been reported
 }
 
 // NewRecord makes the record of one persistent FrameDB.
 func NewRecord(turn round.Turn) *Record { return &Record{Record: round.NewRecord(turn)} }
 
-// beginBackup reports whether there is none under way, and notes one.
+// beginBackup marks a backup as running. It returns false if one is already running.
 func (r *Record) beginBackup() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,15 +42,14 @@ func (r *Record) endBackup(end *backupEnd) {
 	r.Poke()
 }
 
-// backedUp returns whether a backup is under way, and how the last one ended if
-// the store was not told of that yet.
+// backedUp returns whether a backup is running, and the last result if it is unreported.
 func (r *Record) backedUp() (running bool, ended *backupEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.backup.running, r.backup.ended
 }
 
-// backupTold notes that the store was.
+// backupTold marks a result as reported.
 func (r *Record) backupTold(end *backupEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	// storeTimeout bounds storing a report; without a leader the next round
 	// tries again.
 	storeTimeout = 10 * time.Second
-	// askTimeout bounds one question to a database.
+	// askTimeout limits one probe of a database.
 	askTimeout = 5 * time.Second
 )
 
@@ -37,7 +37,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 		return round.Outcome{Err: err, Untold: err}
 	}
 	defer release()
-	// The report is stored also when the time for all else is over.
+	// The final report uses ctx, so that it is stored even after this timeout.
 	limited, cancel := context.WithTimeout(held, w.cfg.Timing.Round)
 	defer cancel()
 	row, secret, ok := w.owned(w.cfg.Store.View())
@@ -52,7 +52,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	w.askForBackup(&in)
 	plan := MakePlan(in)
 	if row.Status.Phase == wire.PhaseReady && plan.Report.Phase != wire.PhaseReady && len(plan.Actions) > 0 {
-		// Told before it is worked on: a server may take long to start.
+		// Report before acting, because a server may take long to start.
 		if w.store(limited, &in, plan.Report) == nil {
 			in.Row.Status = plan.Report
 		}
@@ -62,7 +62,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 		return round.Outcome{Gone: true}
 	}
 	if err := context.Cause(held); err != nil {
-		return round.Outcome{Err: err, Untold: err} // what was seen may be cut off
+		return round.Outcome{Err: err, Untold: err} // the observation may be incomplete
 	}
 	res.Ready = plan.Report.Phase == wire.PhaseReady
 	if res.Untold = w.store(ctx, &in, plan.Report); res.Untold == nil {
@@ -72,7 +72,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	return res
 }
 
-// owned is the row with its secret, if it is this node's in this epoch.
+// owned returns the row and its secret if this node owns the instance in this epoch.
 func (w *worker) owned(view *state.View) (*wire.PersistentInstance, state.Secret, bool) {
 	row, ok := view.Persistent(w.cfg.ID)
 	if !ok || row.Status.Owner != w.cfg.Node || row.Status.OwnerEpoch != w.cfg.Epoch {
@@ -85,8 +85,8 @@ func (w *worker) owned(view *state.View) (*wire.PersistentInstance, state.Secret
 	return row, secret, true
 }
 
-// mayAct is asked before each step; the reasons are those of a cluster's
-// (actors/instance): the order matters.
+// mayAct is checked before each step. As in actors/instance, the order of the checks
+// matters.
 func (w *worker) mayAct(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -115,7 +115,7 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 	return o
 }
 
-// login is with the password that the database is to have.
+// login returns the login with the desired password.
 func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) Login {
 	at := Login{
 		Address: net.JoinHostPort(seen.Host, strconv.Itoa(seen.Port)),
@@ -133,11 +133,11 @@ func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *
 	return at
 }
 
-// act does the plan's steps in their order, as long as this node may.
+// act runs the plan's steps in order while this node may act.
 func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *Plan) (purged bool) {
 	for _, a := range plan.Actions {
 		if err := w.mayAct(ctx); err != nil {
-			w.cfg.Logger.Warn("a round ends early", "framedb_id", w.cfg.ID, "before", a.String(), "err", err)
+			w.cfg.Logger.Warn("aborting a reconciliation round", "framedb_id", w.cfg.ID, "before", a.String(), "err", err)
 			return false
 		}
 		w.cfg.Logger.Info("reconcile", "framedb_id", w.cfg.ID, "do", a.String())
@@ -153,7 +153,7 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 	return false
 }
 
-// blame puts a step that failed into the report.
+// blame records a failed step in the report.
 func (p *Plan) blame(err error) {
 	p.Report.Reason = wire.AsError(err).Message
 	p.Report.Phase = phase(p.Report.Phase, false)
@@ -197,7 +197,7 @@ func (w *worker) apply(ctx context.Context, in *Input, secret state.Secret) erro
 	return nil
 }
 
-// failed notes why a step failed, or that it did not.
+// failed records the error of a step. Nil clears it.
 func (p *Past) failed(err error) {
 	p.Failure = ""
 	if err != nil {
@@ -213,7 +213,7 @@ func (w *worker) purge(ctx context.Context) error {
 	return err
 }
 
-// store stores the report if anything in it is new.
+// store stores the report if it has changed.
 func (w *worker) store(ctx context.Context, in *Input, s wire.StorageStatus) error {
 	old := in.Row.Status
 	if reflect.DeepEqual(s, old) {

@@ -1,5 +1,5 @@
-// Package sweep has the objects of one FrameDB swept now and then, by its owner:
-// what nobody can see any more is freed.
+// Package sweep periodically frees the expired and unreachable objects of one instance. It
+// runs on the instance's owner.
 package sweep
 
 import (
@@ -18,15 +18,15 @@ import (
 // DefaultEvery is the pause between two sweeps.
 const DefaultEvery = 10 * time.Minute
 
-// Objects sweeps the objects of a FrameDB, in memory or on disk. A sweep does a
-// bounded part of what there is to do.
+// Objects sweeps the objects of an in-memory or persistent instance. Each sweep does a
+// bounded amount of work.
 type Objects interface {
 	Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, error)
 }
 
-// Config says what is swept.
+// Config configures a Sweeper.
 type Config struct {
-	// Context ends every sweep; Jobs counts those that run.
+	// Context cancels all sweeps. Jobs tracks their goroutines.
 	Context context.Context
 	Jobs    *sync.WaitGroup
 
@@ -41,11 +41,11 @@ type (
 	swept struct{ by *Sweeper }
 )
 
-// Messages to an actor that has ended are no news.
+// These messages may arrive after the actor has stopped.
 func (due) IgnoreDeadLetterLogging()   {}
 func (swept) IgnoreDeadLetterLogging() {}
 
-// Sweeper is the actor. It needs no lease: two who sweep at once harm nobody.
+// Sweeper is the actor. It needs no lease, because concurrent sweeps are harmless.
 type Sweeper struct {
 	cfg    Config
 	ctx    context.Context
@@ -61,7 +61,7 @@ func (s *Sweeper) Receive(c actor.Context) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
 		s.ctx, s.cancel = context.WithCancel(s.cfg.Context)
-		s.rest(c, rand.N(s.cfg.Every+1)) // so that they do not march in step
+		s.rest(c, rand.N(s.cfg.Every+1)) // spread the sweeps of different instances
 	case *actor.Stopping, *actor.Restarting:
 		s.cancel()
 		s.timer.Stop()
@@ -72,7 +72,7 @@ func (s *Sweeper) Receive(c actor.Context) {
 			root.Send(self, swept{s})
 		})
 	case swept:
-		if msg.by == s { // else of a former incarnation
+		if msg.by == s { // ignore sweeps from before a restart
 			s.rest(c, s.cfg.Every)
 		}
 	}

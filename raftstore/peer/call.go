@@ -15,16 +15,15 @@ import (
 // service is the name under which an agent's calls are registered.
 const service = "Agent"
 
-// Server answers calls with the exported methods of one value, as net/rpc
-// wants them. A method's error crosses as text: what must keep its meaning
-// travels in the reply.
+// Server serves the exported methods of one value through net/rpc. A method's error is
+// sent as plain text, so typed errors belong in the reply.
 type Server struct {
 	rpc      *rpc.Server
 	listener net.Listener
 	working  sync.WaitGroup // accept, and one for each connection
 }
 
-// Serve answers what comes in on the port until Close.
+// Serve handles the port's RPC connections until Close.
 func (p *Port) Serve(methods any) (*Server, error) {
 	s := &Server{rpc: rpc.NewServer(), listener: p.call}
 	if err := s.rpc.RegisterName(service, methods); err != nil {
@@ -58,7 +57,7 @@ type Conn struct {
 	broken *atomic.Bool
 }
 
-// watched remembers that its connection broke.
+// watched is a connection that records read errors in broken.
 type watched struct {
 	net.Conn
 	broken *atomic.Bool
@@ -72,7 +71,7 @@ func (w watched) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Connect connects for calls. Errors are Dial's.
+// Connect opens an RPC connection. It returns the same errors as Dial.
 func (p *Port) Connect(ctx context.Context, to wire.NodeName, addr string) (*Conn, error) {
 	conn, err := p.Dial(ctx, KindCall, to, addr)
 	if err != nil {
@@ -85,16 +84,15 @@ func (p *Port) Connect(ctx context.Context, to wire.NodeName, addr string) (*Con
 // Broken reports whether the connection has ended.
 func (c *Conn) Broken() bool { return c.broken.Load() }
 
-// Close ends the calls under way with ErrOutcomeUnknown.
+// Close closes the connection. Pending calls fail with ErrOutcomeUnknown.
 func (c *Conn) Close() { _ = c.rpc.Close() }
 
-// Call asks and waits for the answer, until the connection ends or ctx does;
-// reply must not be used after an error. Errors: ErrUnavailable (nothing was
-// sent), ErrOutcomeUnknown (no answer came), or the method's own as
-// ErrInternal.
+// Call makes an RPC and waits until the reply arrives, the connection closes or ctx ends.
+// Do not use reply after an error. Errors: ErrUnavailable (nothing was sent),
+// ErrOutcomeUnknown (no reply arrived), ErrInternal (the method returned an error).
 func (c *Conn) Call(ctx context.Context, method string, args, reply any) error {
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "agent %s was not asked", c.to), err)
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "the request to agent %s was not sent", c.to), err)
 	}
 	call := c.rpc.Go(service+"."+method, args, reply, make(chan *rpc.Call, 1))
 	select {
@@ -112,7 +110,7 @@ func (c *Conn) Call(ctx context.Context, method string, args, reply any) error {
 	return wire.Errorf(wire.CodeOutcomeUnknown, "agent %s gave no answer: %v", c.to, call.Error)
 }
 
-// Ask is one call over a connection of its own.
+// Ask makes one RPC over a new connection.
 func (p *Port) Ask(ctx context.Context, to wire.NodeName, addr, method string, args, reply any) error {
 	conn, err := p.Connect(ctx, to, addr)
 	if err != nil {

@@ -7,23 +7,23 @@ import (
 )
 
 const (
-	// maxWaiting bounds the bytes that wait to be written; who comes then waits.
+	// maxWaiting is the number of buffered bytes above which Write blocks.
 	maxWaiting = 4 << 20
-	// lastWrite bounds how long Close waits for what was written before.
+	// lastWrite limits how long Close waits for the buffer to drain.
 	lastWrite = time.Second
 )
 
-// coalesced is a connection whose writes do not wait for the network: what comes
-// while something is being written goes out together. net/rpc writes each call
-// and each answer on its own, one system call each.
+// coalesced is a connection that writes in the background. Data that arrives during a
+// write is sent in one batch. Without it, net/rpc makes one system call per request and
+// reply.
 type coalesced struct {
 	net.Conn
 	done chan struct{} // closed when flush has ended
 
 	mu      sync.Mutex
-	changed sync.Cond // of those below
+	changed sync.Cond // signals changes to the fields below
 	waiting []byte
-	err     error // why nothing more is written
+	err     error // set once writing has stopped
 }
 
 func coalesce(conn net.Conn) *coalesced {
@@ -33,7 +33,7 @@ func coalesce(conn net.Conn) *coalesced {
 	return c
 }
 
-// Write returns the error of an earlier write.
+// Write buffers b. An error stems from an earlier write.
 func (c *coalesced) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,8 +48,8 @@ func (c *coalesced) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Read ends the writing as well when the connection has ended: net/rpc leaves a
-// connection that its other end closed as it is.
+// Read also stops the writer on an error, because net/rpc does not close a connection that
+// the peer closed.
 func (c *coalesced) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *coalesced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// end has nothing more written than what waits.
+// end rejects further writes. Buffered data is still sent.
 func (c *coalesced) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,7 +68,7 @@ func (c *coalesced) end(err error) {
 	c.changed.Broadcast()
 }
 
-// flush writes what waits, until Close or an error.
+// flush writes buffered data until Close or an error.
 func (c *coalesced) flush() {
 	defer close(c.done)
 	var spare []byte
@@ -96,7 +96,7 @@ func (c *coalesced) flush() {
 	}
 }
 
-// Close writes what waits, for a moment.
+// Close flushes the buffer for at most lastWrite and closes the connection.
 func (c *coalesced) Close() error {
 	c.end(net.ErrClosed)
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(lastWrite))

@@ -1,7 +1,6 @@
-// Package peer carries what agents say to each other: Raft and calls, over one
-// port. Each connection begins with who speaks to whom, so that an address that
-// now belongs to another agent, or to another FrameDB, is never taken for the
-// one that had it before.
+// Package peer multiplexes Raft traffic and RPCs between agents over one port. Each
+// connection starts with a preface that names both ends, so that an agent or deployment
+// that reuses an address is never mistaken for its predecessor.
 package peer
 
 import (
@@ -20,7 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Kind is what a connection is for.
+// Kind identifies a connection's protocol.
 type Kind byte
 
 const (
@@ -28,8 +27,8 @@ const (
 	KindCall Kind = 'C' // net/rpc with gob
 )
 
-// handshakeTimeout bounds the preface and its answer. Lower: a silent agent is
-// given up sooner; higher: a busy one is not taken for a silent one.
+// handshakeTimeout limits the preface and its answer. A lower value detects an
+// unresponsive agent sooner; a higher one tolerates a busy agent.
 const handshakeTimeout = 5 * time.Second
 
 // Network makes connections. TCP is the real one.
@@ -49,15 +48,15 @@ func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// Config says who this agent is to the others.
+// Config holds this agent's identity and addresses.
 type Config struct {
 	Node wire.NodeName
-	// Label must be the same on all agents of one FrameDB; at most 255 bytes.
+	// Label must be the same on all agents of a deployment; at most 255 bytes.
 	Label string
 	// Bind is the host:port to listen on; port 0 picks one.
 	Bind string
-	// Advertise is the host:port that others reach Bind at; its port 0 is
-	// Bind's. Empty: Bind itself.
+	// Advertise is the host:port that other agents dial. Port 0 means the bound port. The
+	// default is Bind.
 	Advertise string
 	Network   Network      // nil is TCP
 	Logger    *slog.Logger // nil logs nothing
@@ -79,7 +78,7 @@ type Port struct {
 	once    sync.Once
 }
 
-// Listen takes the port. Errors: ErrInvalidArgument, ErrConflict (it is taken),
+// Listen opens the port. Errors: ErrInvalidArgument, ErrConflict (the port is in use),
 // both with Field.
 func Listen(cfg Config) (*Port, error) {
 	if cfg.Network == nil {
@@ -107,12 +106,12 @@ func Listen(cfg Config) (*Port, error) {
 
 func bindError(bind string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return wire.InField("bind", wire.Errorf(wire.CodeConflict, "%v: end what listens there, or give another address for Raft", err))
+		return wire.InField("bind", wire.Errorf(wire.CodeConflict, "%v: stop the program that listens there, or choose another address for Raft", err))
 	}
 	return wire.InField("bind", wire.Errorf(wire.CodeInvalidArgument, "%q: %v: give an address of this machine that the other agents can reach", bind, err))
 }
 
-// reachable is what to tell the others of the bound address.
+// reachable returns the address to advertise for the bound address.
 func (c *Config) reachable(bound string) (string, error) {
 	field, tell := "advertise", c.Advertise
 	if tell == "" {
@@ -120,7 +119,7 @@ func (c *Config) reachable(bound string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(tell)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
-		return "", wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%q is no address that other agents can reach: give the host:port of this machine", tell))
+		return "", wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%q is not an address that other agents can reach: give the host:port of this machine", tell))
 	}
 	if port == "0" {
 		_, port, _ = net.SplitHostPort(bound)
@@ -131,8 +130,8 @@ func (c *Config) reachable(bound string) (string, error) {
 // Addr is the host:port that others reach this agent at.
 func (p *Port) Addr() string { return p.addr }
 
-// Close ends everything that came in; connections that were dialled are their
-// users' to close.
+// Close closes the listener and all accepted connections. Callers must close the
+// connections that they dialed.
 func (p *Port) Close() error {
 	var err error
 	p.once.Do(func() {
@@ -144,8 +143,7 @@ func (p *Port) Close() error {
 	return err
 }
 
-// acceptPause is how long to wait after a failed accept, such as of too many
-// open files.
+// acceptPause is the delay after a failed accept, for example with too many open files.
 const acceptPause = 50 * time.Millisecond
 
 func (p *Port) accept() {
@@ -167,7 +165,7 @@ func (p *Port) accept() {
 	}
 }
 
-// greet reads the preface of a new connection and hands it on.
+// greet checks the preface of a new connection and passes it to the listener for its kind.
 func (p *Port) greet(conn net.Conn) {
 	stop := make(chan struct{})
 	defer close(stop)
@@ -202,20 +200,19 @@ func (p *Port) greet(conn net.Conn) {
 func (p *Port) check(hello preface) error {
 	switch {
 	case hello.label != p.cfg.Label:
-		return wire.Errorf(wire.CodeForbidden, "this agent is of the FrameDB %q, not %q", p.cfg.Label, hello.label)
+		return wire.Errorf(wire.CodeForbidden, "this agent has the gossip label %q, not %q", p.cfg.Label, hello.label)
 	case hello.to != "" && hello.to != p.cfg.Node:
 		return wire.Errorf(wire.CodeForbidden, "this is the agent %q, not %q", p.cfg.Node, hello.to)
 	case hello.kind == KindRaft && !p.inCluster(hello.cluster):
-		return wire.Errorf(wire.CodeForbidden, "this agent does not belong to that cluster")
+		return wire.Errorf(wire.CodeForbidden, "this agent does not belong to that deployment")
 	case hello.kind != KindRaft && hello.kind != KindCall:
 		return wire.Errorf(wire.CodeInvalidArgument, "connections of kind %q are unknown: upgrade this agent", hello.kind)
 	}
 	return nil
 }
 
-// Dial connects to an agent; to may be empty where the address is all that is
-// known. Errors: ErrUnavailable (nobody answers), ErrForbidden (somebody else
-// does).
+// Dial connects to an agent. An empty to accepts any agent at addr. Errors: ErrUnavailable
+// (no answer), ErrForbidden (a different agent answered).
 func (p *Port) Dial(ctx context.Context, kind Kind, to wire.NodeName, addr string) (net.Conn, error) {
 	conn, err := p.cfg.Network.Dial(ctx, addr)
 	if err != nil {
@@ -261,8 +258,8 @@ func named(to wire.NodeName, addr string) string {
 	return string(to) + " at " + addr
 }
 
-// Address joins name and host:port to what Raft holds for an address, so that
-// a connection can name the one it is for.
+// Address combines a name and a host:port into a Raft address, so that the dialer knows
+// which agent to expect.
 func Address(name wire.NodeName, addr string) raft.ServerAddress {
 	return raft.ServerAddress(string(name) + "@" + addr)
 }
@@ -275,10 +272,10 @@ func SplitAddress(a raft.ServerAddress) (name wire.NodeName, addr string) {
 	return "", string(a)
 }
 
-// SetCluster says which cluster this agent belongs to; at first it is none.
-// Raft's connections of any other, and of none, are refused. When SetCluster
-// returns, those that were of another one have ended, and what came over them
-// has been answered. Errors: ctx's, when that was not so in time.
+// SetCluster sets the Raft cluster of this agent, which initially has none. Raft
+// connections from any other cluster, or from none, are refused. SetCluster closes those
+// that are open and waits until their messages have been handled. It returns ctx's error
+// if ctx ends first.
 func (p *Port) SetCluster(ctx context.Context, cluster string) error {
 	p.mu.Lock()
 	p.cluster = cluster
@@ -327,17 +324,16 @@ type incoming struct {
 	live   map[*accepted]bool // guarded by mu; nil when closed
 }
 
-// accepted is a connection that ends with its listener, because Raft's
-// transport leaves those that came in open.
+// accepted is a connection that closes with its listener. Raft's transport leaves accepted
+// connections open.
 type accepted struct {
 	arrival
 	l    *incoming
 	once sync.Once
-	done chan struct{} // closed by Close: its user is through with it
+	done chan struct{} // closed by Close
 }
 
-// Read ends like one whose caller went when it was closed here: that is how
-// connections end in good order.
+// Read reports a local close as io.EOF, which callers treat as a clean shutdown.
 func (c *accepted) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if errors.Is(err, net.ErrClosed) {
@@ -392,7 +388,7 @@ func (l *incoming) Accept() (net.Conn, error) {
 	}
 }
 
-// take notes a connection, unless the cluster changed since its preface.
+// take registers a connection, unless the cluster has changed since its preface.
 func (l *incoming) take(c *accepted) (taken, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -406,8 +402,8 @@ func (l *incoming) take(c *accepted) (taken, closed bool) {
 	return true, false
 }
 
-// endOthers closes the connections of other clusters and waits until their
-// users are through with them.
+// endOthers closes the connections of other clusters and waits for their handlers to
+// finish.
 func (l *incoming) endOthers(ctx context.Context, cluster string) error {
 	var others []*accepted
 	l.mu.Lock()
@@ -444,7 +440,7 @@ func (l *incoming) Close() error {
 	return nil
 }
 
-// Addr is an Address.
+// Addr returns the port's address in the form of Address.
 func (l *incoming) Addr() net.Addr { return netAddr(Address(l.port.cfg.Node, l.port.addr)) }
 
 type netAddr string

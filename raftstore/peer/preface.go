@@ -17,8 +17,8 @@ import (
 //	to            the node name that is meant, empty for whoever is there
 //	cluster       the cluster that the caller belongs to, empty for none
 //
-// and the answer: 1 byte length and as many bytes of why it is refused, 0 for
-// welcome. What follows is the kind's own protocol.
+// The answer is a length byte followed by the reason for a refusal. Length 0 accepts the
+// connection. The protocol of the kind follows.
 type preface struct {
 	kind     Kind
 	label    string
@@ -36,14 +36,14 @@ func (p preface) encode() []byte {
 	return b
 }
 
-// readPreface reads no byte behind the preface.
+// readPreface reads the preface and nothing beyond it.
 func readPreface(r io.Reader) (preface, error) {
 	head := make([]byte, len(magic)+1)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return preface{}, err
 	}
 	if !bytes.Equal(head[:len(magic)], magic) {
-		return preface{}, fmt.Errorf("%q is not the beginning of a connection between agents", head[:len(magic)])
+		return preface{}, fmt.Errorf("invalid connection preface %q", head[:len(magic)])
 	}
 	words := make([]string, 4)
 	for i := range words {
@@ -69,7 +69,7 @@ func readWord(r io.Reader) (string, error) {
 	return string(word), err
 }
 
-// writeAnswer tells the caller why it is refused, or that it is not.
+// writeAnswer accepts the connection, or sends the reason for refusing it.
 func writeAnswer(w io.Writer, refused error) error {
 	why := ""
 	if refused != nil {

@@ -168,8 +168,8 @@ func (c ReportCluster) apply(t *tx) (any, error) {
 	return nil, t.replaceInstances(c.Name, c.Instances)
 }
 
-// replaceInstances makes the list the cluster's complete one, touching only
-// rows that differ.
+// replaceInstances replaces the cluster's instances with list. It writes only rows that
+// differ.
 func (t *tx) replaceInstances(name wire.ClusterName, list []wire.Instance) error {
 	keep := map[wire.FrameDBID]bool{}
 	for _, i := range list {

@@ -30,8 +30,8 @@ func (c CreateMapping) apply(t *tx) (any, error) {
 	return row, nil
 }
 
-// target is the named cluster if it can take sources of the tag, or the least
-// loaded one when none is named.
+// target returns the named cluster if it accepts sources on the tag, or the least loaded
+// cluster if name is empty.
 func (t *tx) target(tag wire.NodeTag, name wire.ClusterName) (*wire.Cluster, error) {
 	if name == "" {
 		return t.leastLoaded(tag, "")

@@ -6,23 +6,23 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Leftover says that a node owned an item and may still have something of it:
-// what it started there, with its data. It outlives the item.
+// Leftover records that a former owner may still have processes or data of an item. It
+// outlives the item.
 type Leftover struct {
 	Item
 	Node wire.NodeName `json:"node"`
-	// Epoch is the last in which the node was the owner.
+	// Epoch is the last epoch in which the node was the owner.
 	Epoch uint64 `json:"epoch"`
 }
 
-// owned is a copy of an item's row, with what the rules of ownership need.
+// owned points to the ownership fields in a copy of an item's row.
 type owned struct {
 	tag    wire.NodeTag
 	phase  *wire.Phase
 	reason *string
 	owner  *wire.NodeName
 	epoch  *uint64
-	// row is the stored one, as a result; store puts the changed copy.
+	// row is the unchanged row. store saves the modified copy and returns it.
 	row   any
 	store func() any
 }
@@ -70,8 +70,8 @@ func (c AssignOwner) apply(t *tx) (any, error) {
 	return o.store(), nil
 }
 
-// mayOwn: an item that is being removed may be ended by any node, so that it
-// can be where no node carries its tag any more.
+// mayOwn checks whether a node may own the item. An item that is being removed needs no
+// matching tag, so that removal works when no node has the tag.
 func (t *tx) mayOwn(name wire.NodeName, o owned) error {
 	n, err := t.node(name)
 	switch {
@@ -101,7 +101,7 @@ func (c ReportUnattended) apply(t *tx) (any, error) {
 	return nil, nil
 }
 
-// unattended notes that what was reported last need not be so any more.
+// unattended marks the last reported status as possibly stale.
 func unattended(o owned, reason string) {
 	*o.reason = reason
 	if *o.phase == wire.PhaseReady {
@@ -109,8 +109,7 @@ func unattended(o owned, reason string) {
 	}
 }
 
-// otherEpoch refuses what was decided or seen in an epoch that is not the
-// stored one.
+// otherEpoch returns the error for a command from a different owner epoch.
 func otherEpoch(i Item, owner wire.NodeName, stored, epoch uint64) error {
 	who := "has no owner"
 	if owner != "" {

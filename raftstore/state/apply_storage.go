@@ -8,15 +8,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Secret is the password of one persistent FrameDB. It is in no table that can
-// be watched, and in no answer but that to the agents' own question.
+// Secret is the password of a persistent instance. Its table cannot be watched, and only
+// the agents read it.
 type Secret struct {
 	ID       wire.FrameDBID `json:"framedb_id"`
 	Password string         `json:"password"` // empty: the deployment's
-	// Former is the password before, until the owner has seen to it that the
-	// database has the new one.
+	// Former is the previous password. It is kept until the owner has set the new one in the
+	// database.
 	Former string `json:"former,omitempty"`
-	// Changing says that Former may still be the one that the database has.
+	// Changing means that the database may still use Former.
 	Changing bool `json:"changing,omitempty"`
 }
 
@@ -110,7 +110,7 @@ func (c UpdateStorage) change(spec *wire.StorageSpec) {
 	}
 }
 
-// changeParameters replaces those of one kind of server; {} takes them away.
+// changeParameters returns the new parameters for one kind of server. {} clears them.
 func changeParameters(old, by json.RawMessage) json.RawMessage {
 	switch string(by) {
 	case "":
@@ -131,13 +131,13 @@ func (t *tx) changePassword(id wire.FrameDBID, password *string) (changed bool, 
 	}
 	row := &Secret{ID: id, Password: *password, Former: old.Password, Changing: true}
 	if old.Changing {
-		row.Former = old.Former // the one in between may never have been set
+		row.Former = old.Former // the intermediate password may never have been set
 	}
 	t.insert(tableSecrets, row)
 	return true, nil
 }
 
-// openStorage finds one that is not being removed.
+// openStorage finds a persistent instance that is not being removed.
 func (t *tx) openStorage(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 	row, err := t.storage(id)
 	if err == nil && row.Status.Phase == wire.PhaseRemoving {

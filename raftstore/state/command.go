@@ -7,11 +7,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Command is one typed change of the state. Each command type below documents
-// its result, as it comes out of Result.Decode, and the errors it is refused
-// with; a refused command changes nothing.
+// Command is a typed change of the state. Each command type documents its result
+// (Result.Value) and its errors. A refused command changes nothing.
 type Command interface {
-	// Type is the stable name under which the command stands in the Raft log.
+	// Type returns the command's stable name in the Raft log.
 	Type() CommandType
 }
 
@@ -28,12 +27,12 @@ type CommandType string
 type CreateClusters struct {
 	Names []wire.ClusterName `json:"names"`
 	Spec  wire.ClusterSpec   `json:"spec"`
-	// Metadata is that of each.
+	// Metadata applies to each cluster.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
-// UpdateCluster changes the parts of a spec that are not nil and bumps
-// Generation if anything differs; and the metadata, which is no part of it.
+// UpdateCluster applies the non-nil fields and increments Generation if the spec changes.
+// Metadata is not part of the spec.
 //
 // Result: wire.Cluster; unchanged if nothing differs.
 // Errors: ErrNotFound, ErrInvalidArgument, ErrTooLarge (the metadata),
@@ -43,11 +42,9 @@ type UpdateCluster struct {
 	wire.UpdateCluster
 }
 
-// RemoveCluster puts the cluster into PhaseRemoving and moves each of its
-// sources to the least loaded cluster that remains on the node tag (fewest
-// mappings, then name; never one that is being removed, and one whose owner is
-// draining only where there is no other). Sources for which none remains lose
-// the mapping. Removing twice changes nothing more.
+// RemoveCluster puts the cluster into PhaseRemoving and moves each of its sources to the
+// least loaded remaining cluster on the node tag (see View.LeastLoaded). If no cluster
+// remains, the mappings are deleted. The command is idempotent.
 //
 // Result: wire.RemovedCluster.
 // Errors: ErrNotFound.
@@ -55,9 +52,8 @@ type RemoveCluster struct {
 	Name wire.ClusterName `json:"name"`
 }
 
-// PurgeCluster deletes a cluster in PhaseRemoving and its instances, once
-// nothing of it runs. An owner says in which epoch it does so; 0 is not
-// checked.
+// PurgeCluster deletes a cluster in PhaseRemoving and its instances, after they have
+// stopped. Epoch is the owner's epoch; 0 skips that check.
 //
 // Result: none. Errors: ErrConflict (it is not being removed, or Epoch is not
 // the stored one). A cluster that is gone already is no error.
@@ -66,14 +62,14 @@ type PurgeCluster struct {
 	Epoch uint64           `json:"epoch,omitempty"`
 }
 
-// Item names what has an owner: a cluster or a persistent FrameDB, one of the
-// two.
+// Item identifies something that has an owner: a cluster or a persistent instance. Exactly
+// one field is set.
 type Item struct {
 	Cluster wire.ClusterName `json:"cluster,omitempty"`
 	Storage wire.FrameDBID   `json:"storage,omitempty"`
 }
 
-// String is how an operator reads it: cluster "a", persistent FrameDB "disk-1".
+// String formats the item for messages: cluster "a", persistent FrameDB "disk-1".
 func (i Item) String() string {
 	if i.Storage != "" {
 		return fmt.Sprintf("persistent FrameDB %q", string(i.Storage))
@@ -81,13 +77,13 @@ func (i Item) String() string {
 	return fmt.Sprintf("cluster %q", string(i.Cluster))
 }
 
-// AssignOwner makes a node the owner of an item and raises OwnerEpoch by one,
-// which fences the former owner: of that one a Leftover remains. A ready item
-// is degraded until its new owner has reported.
+// AssignOwner makes a node the owner of an item and increments OwnerEpoch, which fences
+// the former owner. It records a Leftover for that owner. A ready item is degraded until
+// its new owner reports.
 //
-// Epoch is the OwnerEpoch that the proposer saw, so that one of two who decide
-// at once is refused. An item that the node owns in Epoch or the one after is
-// left alone, so that a repeated command changes nothing.
+// Epoch is the OwnerEpoch that the proposer saw, so only one of two concurrent assignments
+// succeeds. If the node already owns the item in Epoch or Epoch+1, nothing changes, which
+// makes retries safe.
 //
 // Result: wire.Cluster or wire.PersistentInstance.
 // Errors: ErrNotFound (the item, or the node: Field is owner), ErrConflict
@@ -99,9 +95,8 @@ type AssignOwner struct {
 	Epoch uint64        `json:"epoch"`
 }
 
-// ReportUnattended says why nobody works on an item: a ready one becomes
-// degraded. Owner and epoch stay; the next report of the owner, or the next
-// owner, takes the reason away.
+// ReportUnattended records why no agent manages an item, and degrades a ready one. Owner
+// and epoch do not change. The next report or assignment replaces the reason.
 //
 // Result: none. Errors: ErrNotFound, ErrConflict (another epoch).
 type ReportUnattended struct {
@@ -110,7 +105,7 @@ type ReportUnattended struct {
 	Reason string `json:"reason"`
 }
 
-// ForgetLeftover says that a former owner has nothing of an item any more.
+// ForgetLeftover records that a former owner has cleaned up an item.
 //
 // Result: none. A leftover that is not stored, or is of another epoch, is no
 // error.
@@ -129,10 +124,9 @@ type ReportCluster struct {
 	Instances []wire.Instance    `json:"instances"`
 }
 
-// ImportCluster stores a cluster that was found running and is not known yet,
-// in PhaseCreating, so that its owner brings it under control. Owner is the
-// node on which its data is, where it is bound to one, and owns it from the
-// start, in epoch 1.
+// ImportCluster stores an unknown cluster that was found running. It starts in
+// PhaseCreating, so that its owner adopts it. If its data is tied to a node, Owner names
+// that node, which owns it in epoch 1.
 //
 // Result: wire.Cluster. Errors: ErrInvalidArgument, ErrAlreadyExists, those of
 // AssignOwner.
@@ -189,24 +183,23 @@ type UpdateMetadata struct {
 	Metadata json.RawMessage `json:"metadata"`
 }
 
-// RegisterNode stores an agent's registration. Label and Draining, which are
-// the users', stay as they are. Result: wire.Node. Errors: ErrInvalidArgument.
+// RegisterNode stores an agent's registration. It preserves Label and Draining, which
+// users set. Result: wire.Node. Errors: ErrInvalidArgument.
 type RegisterNode struct {
 	Node wire.Node `json:"node"`
 }
 
-// DrainNode has a node take no further clusters, and no further sources where
-// another cluster on the tag can take them; or ends that.
-// Result: wire.Node. Errors: ErrNotFound.
+// DrainNode starts or stops draining a node. A draining node gets no new clusters, and no
+// new sources if another cluster on the tag can take them. Result: wire.Node. Errors:
+// ErrNotFound.
 type DrainNode struct {
 	Name     wire.NodeName `json:"name"`
 	Draining bool          `json:"draining"`
 }
 
-// RemoveNode forgets a node, and what it may still have of clusters. An agent
-// that lives registers again when it starts.
-// Result: wire.Node as it was. Errors: ErrNotFound, ErrConflict (it owns
-// clusters; one is named).
+// RemoveNode deletes a node and its leftovers. Its agent registers again at its next
+// start. Result: the deleted wire.Node. Errors: ErrNotFound, ErrConflict (it owns items;
+// the error names one).
 type RemoveNode struct {
 	Name wire.NodeName `json:"name"`
 }
@@ -218,8 +211,8 @@ type LabelNode struct {
 	Label wire.NodeTag  `json:"label"`
 }
 
-// CreateStorage creates a persistent FrameDB in PhaseCreating with Generation 1
-// and without an owner. An empty Password means the deployment's.
+// CreateStorage creates a persistent instance in PhaseCreating with Generation 1 and no
+// owner. An empty Password selects the deployment's password.
 //
 // Result: wire.PersistentInstance.
 // Errors: ErrInvalidArgument (the ID, which must not have the form of a
@@ -231,9 +224,9 @@ type CreateStorage struct {
 	Password string           `json:"password,omitempty"`
 }
 
-// UpdateStorage changes the parts of a spec that are not nil, and the password,
-// and bumps Generation if anything differs. Of Replicas and Parameters each kind
-// of server is a part: zero and absent leave it as it is.
+// UpdateStorage applies the non-nil fields and increments Generation if the spec or the
+// password changes. Replicas and Parameters are updated per kind of server; zero or absent
+// values change nothing.
 //
 // Result: wire.PersistentInstance; unchanged if nothing differs.
 // Errors: ErrNotFound, ErrInvalidArgument, ErrConflict (it is being removed;
@@ -244,17 +237,16 @@ type UpdateStorage struct {
 	wire.UpdateStorage
 }
 
-// RemoveStorage puts a persistent FrameDB into PhaseRemoving. Removing twice
-// changes nothing more.
+// RemoveStorage puts a persistent instance into PhaseRemoving. It is idempotent.
 //
-// Result: wire.PersistentInstance. Errors: ErrNotFound, ErrConflict (an
-// ingestion has it for its target).
+// Result: wire.PersistentInstance. Errors: ErrNotFound, ErrConflict (it is the target of
+// an ingestion).
 type RemoveStorage struct {
 	ID wire.FrameDBID `json:"framedb_id"`
 }
 
-// PurgeStorage deletes a persistent FrameDB in PhaseRemoving, once nothing of
-// it runs. An owner says in which epoch it does so; 0 is not checked.
+// PurgeStorage deletes a persistent instance in PhaseRemoving, after it has stopped. Epoch
+// is the owner's epoch; 0 skips that check.
 //
 // Result: none. Errors: ErrConflict (it is not being removed, or Epoch is not
 // the stored one). One that is gone already is no error.
@@ -273,7 +265,7 @@ type ReportStorage struct {
 	Status wire.StorageStatus `json:"status"`
 }
 
-// PutIngestion stores how a source is taken in, new or instead of what was.
+// PutIngestion creates or replaces the ingestion settings of a source.
 //
 // Result: wire.Ingestion. Errors: ErrInvalidArgument, ErrNotFound (with the
 // Field: target or queue.cluster is unknown), ErrConflict (it is being
@@ -283,8 +275,8 @@ type PutIngestion struct {
 	Spec   wire.IngestionSpec `json:"spec"`
 }
 
-// DeleteIngestion takes it away; the source's frames are then taken in by the
-// defaults. Result: wire.Ingestion as it was. Errors: ErrNotFound.
+// DeleteIngestion deletes a source's ingestion settings, so that the defaults apply.
+// Result: the deleted wire.Ingestion. Errors: ErrNotFound.
 type DeleteIngestion struct {
 	Source wire.SourceID `json:"source_id"`
 }

@@ -11,8 +11,8 @@ import (
 // EnvelopeVersion is the format of Envelope that this build writes and reads.
 const EnvelopeVersion = 1
 
-// Envelope is a command as it stands in the log. What Apply would otherwise
-// have to look up travels in it. Numbers are big endian:
+// Envelope is a command as stored in the log. It carries everything that Apply needs to be
+// deterministic. Numbers are big endian:
 //
 //	size
 //	1    EnvelopeVersion
@@ -24,16 +24,16 @@ const EnvelopeVersion = 1
 //	…    body, the command as JSON
 type Envelope struct {
 	Type CommandType
-	// RequestID deduplicates; empty means never.
+	// RequestID deduplicates the command. An empty ID disables deduplication.
 	RequestID wire.RequestID
 	// At is the proposer's clock, used only to forget old request IDs.
 	At   time.Time
 	Body json.RawMessage
 }
 
-// Encode puts a command into the form in which it is logged.
+// Encode encodes a command for the log.
 func Encode(cmd Command, id wire.RequestID, at time.Time) ([]byte, error) {
-	if err := id.Validate(); err != nil { // its length fits a byte then
+	if err := id.Validate(); err != nil { // ensures that the length fits in a byte
 		return nil, err
 	}
 	body, err := json.Marshal(cmd)
@@ -50,8 +50,8 @@ func Encode(cmd Command, id wire.RequestID, at time.Time) ([]byte, error) {
 	return append(b, body...), nil
 }
 
-// Decode reads what Encode wrote; Body stays a part of b. Errors: ErrMalformed,
-// ErrInvalidArgument (another version).
+// Decode is the inverse of Encode. Body aliases b. Errors: ErrMalformed,
+// ErrInvalidArgument (unknown version).
 func Decode(b []byte) (Envelope, error) {
 	if len(b) == 0 {
 		return Envelope{}, noCommand(b)
@@ -75,7 +75,7 @@ func noCommand(b []byte) error {
 	return wire.Errorf(wire.CodeMalformed, "log entry is no command: it has %d bytes", len(b))
 }
 
-// cutPart cuts off a part that begins with its length.
+// cutPart splits a length-prefixed part off b.
 func cutPart(b []byte) (part, rest []byte, ok bool) {
 	if len(b) == 0 || len(b)-1 < int(b[0]) {
 		return nil, nil, false

@@ -11,15 +11,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What is remembered of changes for subscribers that are behind; those further
-// behind start over with a reset. A change keeps both rows in memory.
+// Limits of the history. A subscriber that lags further gets a reset. Each change keeps
+// the old and the new row in memory.
 const (
 	historySize  = 16384
 	historyBytes = 16 << 20
 )
 
-// history is the last changes, in memory only. It never blocks Apply: a
-// subscriber that falls out of it is told to start over.
+// history holds the most recent changes in memory. It never blocks Apply: a subscriber
+// that falls too far behind gets a reset.
 type history struct {
 	mu      sync.Mutex
 	commits []commit      // guarded by mu, by index
@@ -63,7 +63,7 @@ func (h *history) add(c commit) {
 		h.floor = first.index
 		h.changes -= len(first.changes)
 		h.bytes -= first.bytes
-		h.commits[0] = commit{} // the slice stays until it grows
+		h.commits[0] = commit{} // the backing array would keep it alive
 		h.commits = h.commits[1:]
 	}
 	h.broadcastLocked()
@@ -82,8 +82,9 @@ func (h *history) broadcastLocked() {
 	h.wake = make(chan struct{})
 }
 
-// after returns the first commit behind index, or a channel that closes at the
-// next change, or lost when commits behind index are forgotten.
+// after returns the first commit after index. If there is none yet, it returns a channel
+// that closes at the next change. lost means that the history no longer reaches back to
+// index.
 func (h *history) after(index uint64) (c commit, wake <-chan struct{}, lost bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -99,8 +100,8 @@ func (h *history) after(index uint64) (c commit, wake <-chan struct{}, lost bool
 	return h.commits[i], nil, false
 }
 
-// inOrder sorts the changes of one command by table and key, and makes one of
-// those of one row.
+// inOrder sorts the changes of one command by table and key, and merges changes to the
+// same row.
 func inOrder(changes []Change) []Change {
 	slices.SortStableFunc(changes, func(a, b Change) int {
 		if d := slices.Index(wire.Tables, a.Table) - slices.Index(wire.Tables, b.Table); d != 0 {
@@ -119,7 +120,7 @@ func inOrder(changes []Change) []Change {
 	return slices.DeleteFunc(kept, func(c Change) bool { return c.Before == nil && c.After == nil })
 }
 
-// rowSize is about how many bytes a row takes, apart from what all rows take.
+// rowSize estimates the memory that a row uses.
 func rowSize(row any) int {
 	const fields = 256
 	switch r := row.(type) {
@@ -152,10 +153,9 @@ func rowKey(row any) string {
 	return ""
 }
 
-// Subscribe streams the changes of the tables (all, when none is named) from
-// those after index on. When they are not remembered any more, or index is 0,
-// or lies ahead of this state, the stream begins with an OpReset event and the
-// rows of now.
+// Subscribe streams the changes after index in the given tables, or in all tables if none
+// is given. If index is 0, too old or ahead of this state, the stream starts with an
+// OpReset event followed by the current rows.
 func (s *State) Subscribe(index uint64, tables ...wire.Table) *Subscription {
 	if len(tables) == 0 {
 		tables = wire.Tables
@@ -163,7 +163,7 @@ func (s *State) Subscribe(index uint64, tables ...wire.Table) *Subscription {
 	return &Subscription{state: s, tables: tables, index: index, reset: index == 0 || index > s.View().Index()}
 }
 
-// Subscription is one reader of the changes; for one goroutine.
+// Subscription is a stream of changes. It is not safe for concurrent use.
 type Subscription struct {
 	state  *State
 	tables []wire.Table
@@ -180,9 +180,9 @@ func (s *Subscription) Next(ctx context.Context) ([]wire.Event, error) {
 	return slices.Collect(events), nil
 }
 
-// NextSeq is Next for a reader who takes its time: events, at least one, that
-// are made when they are asked for, so that a reset costs a row at a time. They
-// stay those of their index however long that takes, and can be asked for again.
+// NextSeq is like Next, but builds the events lazily, so that a reset needs memory for one
+// row at a time. The sequence is never empty, is unaffected by later commands and can be
+// iterated repeatedly.
 func (s *Subscription) NextSeq(ctx context.Context) (iter.Seq[wire.Event], error) {
 	changes, missed, err := s.NextChanges(ctx)
 	switch {
@@ -194,9 +194,9 @@ func (s *Subscription) NextSeq(ctx context.Context) (iter.Seq[wire.Event], error
 	return s.events(changes), nil
 }
 
-// NextChanges is Next for a reader in this process, who needs no JSON: changes,
-// at least one and of any table, which are not to be changed. Where Next resets
-// there are none, but missed, the state that those which were missed led to.
+// NextChanges is like Next, but returns the changes without encoding them. They may
+// include other tables and must not be modified. In place of a reset, it returns the
+// current state as missed.
 func (s *Subscription) NextChanges(ctx context.Context) (changes []Change, missed *View, err error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -245,7 +245,7 @@ func (s *Subscription) events(changes []Change) iter.Seq[wire.Event] {
 	}
 }
 
-// startOver is a reset and all rows of the subscribed tables.
+// startOver yields a reset, followed by all rows of the subscribed tables.
 func (s *Subscription) startOver(v *View) iter.Seq[wire.Event] {
 	index := v.Index()
 	return func(yield func(wire.Event) bool) {

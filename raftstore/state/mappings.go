@@ -12,29 +12,27 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// mappings is the table of the mappings at one index. There are a million of
-// them, and they are what is written most, so they are in two B-trees beside
-// memdb: a write to one of its radix trees copies a dozen nodes, each with a
-// channel of its own. They become visible together with all else, as the one
-// row of tableMappings.
+// mappings is the mapping table at one index. It can have a million rows and gets the most
+// writes, so it uses two B-trees: a write to memdb's radix tree would copy a dozen nodes,
+// each with a channel. The trees are stored as the only row of tableMappings, and so
+// commit atomically with the other tables.
 //
-// A transaction writes to a clone, which copies the nodes that it writes to;
-// what a View has never changes.
+// A transaction writes to a copy-on-write clone. The trees of a View never change.
 type mappings struct {
 	byID      *btree.BTreeG[*wire.Mapping] // source, tag
 	byCluster *btree.BTreeG[*wire.Mapping] // cluster, source, tag
-	// wakes are closed by the commit of a change of a source in their group.
+	// wakes has one signal per group of sources. A commit fires those of the groups it
+	// changed.
 	wakes   [wakeGroups]*wake
-	touched map[int]bool // of a clone: the groups in which it has changed a source
+	touched map[int]bool // the groups that this clone has changed
 }
 
 const (
-	// treeDegree is half of how many mappings a node of a tree holds at most.
-	// Lower: a write copies less; higher: fewer nodes.
+	// treeDegree is half the capacity of a tree node. A lower value copies less per write; a
+	// higher one needs fewer nodes.
 	treeDegree = 16
-	// wakeGroups is how many groups sources are in, of which each is woken as a
-	// whole. Lower: a commit copies fewer pointers; higher: fewer wake for a
-	// source that is not theirs.
+	// wakeGroups is the number of groups into which sources are hashed for watching. A lower
+	// value copies fewer pointers per commit; a higher one causes fewer spurious wakeups.
 	wakeGroups = 256
 )
 
@@ -58,12 +56,12 @@ func compareIDs(a, b *wire.Mapping) int {
 	return strings.Compare(string(a.NodeTag), string(b.NodeTag))
 }
 
-// clone is for the one writer.
+// clone returns a writable copy. Only the single writer may call it.
 func (m *mappings) clone() *mappings {
 	return &mappings{byID: m.byID.Clone(), byCluster: m.byCluster.Clone(), wakes: m.wakes, touched: map[int]bool{}}
 }
 
-// put takes row in place of old, which is nil for none.
+// put replaces old with row. old is nil for a new mapping.
 func (m *mappings) put(old, row *wire.Mapping) {
 	if old != nil && old.Cluster != row.Cluster {
 		m.byCluster.Delete(old)
@@ -79,8 +77,7 @@ func (m *mappings) delete(row *wire.Mapping) {
 	m.touched[groupOf(row.Source)] = true
 }
 
-// seal makes what a clone has become fit to be seen, and returns what to end
-// when it is.
+// seal prepares a clone for commit and returns the signals to fire afterwards.
 func (m *mappings) seal() []*wake {
 	var over []*wake
 	for group := range m.touched {
@@ -109,21 +106,20 @@ func (m *mappings) to(c wire.ClusterName) iter.Seq[*wire.Mapping] {
 	}
 }
 
-// from yields the mappings of this source and those behind it.
+// from yields the mappings of s and all later sources.
 func (m *mappings) from(s wire.SourceID) iter.Seq[*wire.Mapping] {
 	return func(yield func(*wire.Mapping) bool) { m.byID.AscendGreaterOrEqual(&wire.Mapping{Source: s}, yield) }
 }
 
-// watch is closed when a mapping of the source changes, or of another one in
-// its group.
+// watch returns a channel that closes when a mapping in the source's group changes.
 func (m *mappings) watch(s wire.SourceID) <-chan struct{} { return m.wakes[groupOf(s)].channel() }
 
 func groupOf(s wire.SourceID) int { return int(xxh3.HashString(string(s)) % wakeGroups) }
 
-// wake is a channel that is made when somebody asks for it.
+// wake is a one-time signal whose channel is allocated on demand.
 type wake struct {
 	mu   sync.Mutex
-	ch   chan struct{} // guarded by mu; nil when nobody asked
+	ch   chan struct{} // guarded by mu; nil until requested
 	over bool          // guarded by mu: ch is closed
 }
 

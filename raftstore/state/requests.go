@@ -8,10 +8,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of what is remembered of request IDs and their results. A retry that
-// comes later than any of them is applied again; but age alone forgets none of
-// the last requestFew, because the clock of one proposer that is ahead makes
-// those of all others look old.
+// Limits on remembered request IDs and their results. A retry that arrives after its ID
+// was evicted is applied again. The newest requestFew IDs never expire by age, because one
+// proposer with a fast clock makes all other IDs look old.
 const (
 	requestAge   = 10 * time.Minute
 	requestFew   = 4096
@@ -19,20 +18,20 @@ const (
 	requestBytes = 64 << 20
 )
 
-// request is a request ID that was applied, and what it gave.
+// request is an applied request ID with its result.
 type request struct {
 	ID     wire.RequestID `json:"id"`
 	At     time.Time      `json:"at"`
 	Result Result         `json:"result"`
 }
 
-// requests is what a transaction keeps of tableRequests; see tx.
+// requests is a transaction's overlay on tableRequests; see tx.
 type requests struct {
 	base  *View
-	added map[wire.RequestID]*request // nil for what was forgotten
-	queue []*request                  // those that were added and are not forgotten, the oldest first
-	old   memdb.ResultIterator        // those of base, the oldest first, behind next; nil at first
-	next  *request                    // the oldest one of base that is not forgotten; nil when there is none
+	added map[wire.RequestID]*request // nil marks an evicted ID
+	queue []*request                  // added and not evicted, oldest first
+	old   memdb.ResultIterator        // the rows of base after next, oldest first; created lazily
+	next  *request                    // the oldest row of base that is not evicted, or nil
 }
 
 func (r *requests) get(id wire.RequestID) (*request, bool) {
@@ -42,7 +41,7 @@ func (r *requests) get(id wire.RequestID) (*request, bool) {
 	return one[request](r.base, tableRequests, byID, string(id))
 }
 
-// oldest is the one that was applied first, of at least one.
+// oldest returns the oldest request. There must be at least one.
 func (r *requests) oldest() *request {
 	if r.old == nil {
 		var err error

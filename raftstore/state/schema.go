@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Tables beside wire.Tables; they cannot be watched.
+// Internal tables. Unlike wire.Tables, they produce no events.
 const (
 	tableCounters  = "counters"
 	tableLeftovers = "leftovers"
@@ -21,8 +21,8 @@ const (
 	tableSecrets   = "secrets"
 )
 
-// Indexes. Every index is unique: what would not be has the primary key behind
-// it, so that all keys are built in one place with their exact size.
+// Indexes. The primary key is appended where needed to make each index unique, so that all
+// keys are built here with their exact size.
 const (
 	byID      = "id"
 	byTag     = "tag"     // clusters, loads, nodes
@@ -31,8 +31,8 @@ const (
 	byIndex   = "index"   // requests, oldest first
 )
 
-// counter is a named number that lives and dies with the transaction that sets
-// it: the applied index, the last index of each table, and sizes.
+// counter is a named number that is updated transactionally: the applied index, the last
+// index of a table, or a size.
 type counter struct {
 	Name string
 	N    uint64
@@ -43,15 +43,14 @@ const (
 	countSources  = "sources"
 	countMappings = "mappings"
 	countRequests = "requests"
-	// countRequestBytes is how long their results are.
+	// countRequestBytes is the total size of the remembered results.
 	countRequestBytes = "requests/bytes"
 )
 
 func countTable(t wire.Table) string { return "table/" + string(t) }
 
-// load is how many mappings lead to a cluster. It is derived, hence in no
-// snapshot, and stands beside the cluster so that a mapping does not count as
-// a change of the cluster.
+// load counts the mappings of a cluster. It is derived, so snapshots omit it. It has its
+// own table so that a new mapping does not count as a change of the cluster.
 type load struct {
 	Cluster  wire.ClusterName
 	NodeTag  wire.NodeTag
@@ -119,7 +118,7 @@ func index(name string, indexer memdb.Indexer) *memdb.IndexSchema {
 	return &memdb.IndexSchema{Name: name, Unique: true, AllowMissing: name != byID, Indexer: indexer}
 }
 
-// ownerKey leaves out what nobody owns.
+// ownerKey returns nil for an item without an owner, which omits it from the index.
 func ownerKey(owner wire.NodeName, name string) []byte {
 	if owner == "" {
 		return nil
@@ -169,8 +168,8 @@ func nodeTagKeys(n *wire.Node) [][]byte {
 	return keys
 }
 
-// key joins parts, each ended by a zero byte, which no valid name contains; so
-// the first parts alone are a prefix that matches whole names only.
+// key joins parts and terminates each with a zero byte, which no valid name contains. A
+// key of leading parts is therefore a prefix that matches whole names only.
 func key(parts ...string) []byte {
 	n := len(parts)
 	for _, p := range parts {
@@ -190,7 +189,7 @@ func appendPart(k []byte, part string) []byte {
 // errNoSuchKey says that no row can have the key that was asked for.
 var errNoSuchKey = errors.New("no row can have this key")
 
-// keyFromArgs is key for strings that a caller asked for, valid or not.
+// keyFromArgs builds a key from query arguments, which may be invalid names.
 func keyFromArgs(args []any) ([]byte, error) {
 	parts := make([]string, len(args))
 	for i, a := range args {

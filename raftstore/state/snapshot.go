@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A snapshot is JSON lines: a header, one line a row, and a trailer with the
-// number of rows, without which it was cut off.
+// A snapshot consists of JSON lines: a header, one line per row, and a trailer with the
+// number of rows. A missing trailer means that it is truncated.
 //
 //	{"framedb_snapshot":1,"index":42,"tables":{"clusters":40}}
 //	{"t":"clusters","r":{…}}
@@ -74,11 +74,11 @@ func (s snapshot) WriteTo(w io.Writer) (int64, error) {
 	return counted.n, err
 }
 
-// mappingLine is what comes before a mapping in its line.
+// mappingLine is the prefix of a line that holds a mapping.
 const mappingLine = `{"t":"mappings","r":`
 
-// writeRow writes a line to buf, to which enc writes too. Of mappings there are
-// a million.
+// writeRow writes one line to buf, which must be enc's writer. Mappings take a fast path,
+// since there can be a million.
 func writeRow(buf *bufio.Writer, enc *json.Encoder, table string, row any) error {
 	m, ok := row.(*wire.Mapping)
 	if !ok {
@@ -153,12 +153,11 @@ func (s *State) Restore(r io.Reader) error {
 	return nil
 }
 
-// restoreAtOnce rows are decoded while those before them are put back: each of
-// the two takes about half of the time.
+// restoreAtOnce is the batch size of Restore. One batch is decoded while the previous one
+// is inserted; each step takes about half of the time.
 const restoreAtOnce = 512
 
-// decoded are rows as they came from a snapshot, or why no more of them come:
-// errLastRow behind the last one.
+// decoded is a batch of snapshot rows. err ends the stream, and is errLastRow on success.
 type decoded struct {
 	rows []tableRow
 	err  error
@@ -175,7 +174,7 @@ type lineReader struct {
 	long []byte // holds a line that is longer than r's buffer
 }
 
-// next is one line, until the next call.
+// next returns the next line, which is valid until the next call.
 func (l *lineReader) next() ([]byte, error) {
 	line, err := l.r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -203,7 +202,7 @@ func (l *lineReader) decode(to any) error {
 func (t *tx) restoreRows(lines *lineReader) error {
 	parts, stop := make(chan decoded, 4), make(chan struct{})
 	var decoder sync.WaitGroup
-	defer decoder.Wait() // the reader is the caller's
+	defer decoder.Wait() // the reader must not be used after returning
 	defer close(stop)
 	decoder.Go(func() {
 		for n := 0; ; {
@@ -237,10 +236,10 @@ func (t *tx) restoreRows(lines *lineReader) error {
 	}
 }
 
-// errLastRow says that a snapshot ended as it should.
-var errLastRow = errors.New("that was the last row")
+// errLastRow marks the regular end of a snapshot.
+var errLastRow = errors.New("end of snapshot")
 
-// decodeRows reads rows behind the n-th.
+// decodeRows decodes the next batch. n is the number of rows read so far.
 func decodeRows(lines *lineReader, n int) (part decoded) {
 	for len(part.rows) < restoreAtOnce {
 		at := n + len(part.rows)
@@ -256,7 +255,7 @@ func decodeRows(lines *lineReader, n int) (part decoded) {
 			err = json.Unmarshal(text, &line)
 		}
 		if err != nil {
-			part.err = fmt.Errorf("snapshot is cut off behind row %d: %w", at, err)
+			part.err = fmt.Errorf("snapshot is truncated after row %d: %w", at, err)
 			return part
 		}
 		if line.End != nil {
@@ -280,8 +279,7 @@ func decodeRows(lines *lineReader, n int) (part decoded) {
 	return part
 }
 
-// plainMapping is the mapping in a line, if it is as writeRow writes it and
-// nobody has to look closer.
+// plainMapping is the fast path for a mapping line exactly as writeRow writes it.
 func plainMapping(line []byte) (*wire.Mapping, bool) {
 	row, ok := bytes.CutPrefix(line, []byte(mappingLine))
 	if !ok {
@@ -312,14 +310,14 @@ func readRow[T any](raw json.RawMessage) (any, error) {
 	return row, json.Unmarshal(raw, row)
 }
 
-// restorer puts rows back. It looks at nothing that it wrote: see tx.
+// restorer inserts snapshot rows. It never reads its own writes: see tx.
 type restorer struct {
 	*tx
 	clusters map[wire.ClusterName]*wire.Cluster
-	last     wire.SourceID // of the mapping before; they stand by source
+	last     wire.SourceID // the source of the previous mapping; mappings are sorted by source
 }
 
-// row puts one back with its own indexes, and what is derived of it.
+// row inserts a row unchanged and updates the derived counters and loads.
 func (t *restorer) row(r tableRow) error {
 	switch row := r.row.(type) {
 	case *wire.Cluster:
@@ -328,12 +326,12 @@ func (t *restorer) row(r tableRow) error {
 	case *wire.Mapping:
 		c, ok := t.clusters[row.Cluster]
 		if !ok {
-			return fmt.Errorf("mapping leads to cluster %q, which is not there", row.Cluster)
+			return fmt.Errorf("mapping refers to unknown cluster %q", row.Cluster)
 		}
 		if row.Source < t.last {
-			return fmt.Errorf("source %q stands behind %q", row.Source, t.last)
+			return fmt.Errorf("source %q is out of order after %q", row.Source, t.last)
 		}
-		if row.Cluster = c.Name; row.NodeTag == c.NodeTag { // the same, but once in memory for all
+		if row.Cluster = c.Name; row.NodeTag == c.NodeTag { // share the strings to save memory
 			row.NodeTag = c.NodeTag
 		}
 		t.addLoad(row.Cluster, 1)

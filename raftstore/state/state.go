@@ -13,10 +13,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Result is what applying a command gave.
+// Result is the outcome of a command.
 type Result struct {
-	// Index is the log index at which the command was applied; for a repeated
-	// request ID, that of the first time.
+	// Index is the log index at which the command was applied. A repeated request ID returns
+	// the original index.
 	Index uint64 `json:"index"`
 	// Value is the result as JSON, empty where the command has none.
 	Value json.RawMessage `json:"value,omitempty"`
@@ -24,8 +24,8 @@ type Result struct {
 	Err *wire.Error `json:"error,omitempty"`
 }
 
-// State is the tables. Apply and Restore are called by one goroutine; all
-// else is safe for concurrent use.
+// State holds the tables. Only one goroutine may call Apply and Restore. All other methods
+// are safe for concurrent use.
 type State struct {
 	tables atomic.Pointer[tables]
 	events *history
@@ -34,7 +34,7 @@ type State struct {
 // tables is what Restore replaces as a whole.
 type tables struct {
 	db       *memdb.MemDB
-	replaced chan struct{} // closed when other tables took this one's place
+	replaced chan struct{} // closed when Restore replaces these tables
 }
 
 // New returns an empty state.
@@ -44,7 +44,7 @@ func New() *State {
 	return s
 }
 
-// View returns the state as of one index. It never blocks and stays as it is.
+// View returns an immutable view of the current state. It never blocks.
 func (s *State) View() *View {
 	t := s.tables.Load()
 	return newView(t.db.Txn(false), t.replaced)
@@ -65,15 +65,14 @@ func (s *State) Apply(index uint64, envelope []byte) Result {
 	return s.ApplyAll([]Entry{{index, envelope}})[0]
 }
 
-// ApplyAll is Apply of one entry after the other, in the order of their
-// indexes. Views see all of them or none, and together they cost little more
-// than one.
+// ApplyAll applies entries in index order. Views see all of them or none, and a batch
+// costs little more than a single entry.
 func (s *State) ApplyAll(entries []Entry) []Result {
 	if results, ok := s.together(entries); ok {
 		return results
 	}
-	// One was refused when it had written already: what it wrote is undone by
-	// dropping the transaction.
+	// A command was refused after it had written, so the transaction was aborted. Apply the
+	// entries one by one.
 	results := make([]Result, 0, len(entries))
 	for i := range entries {
 		one, ok := s.together(entries[i : i+1])
@@ -85,9 +84,8 @@ func (s *State) ApplyAll(entries []Entry) []Result {
 	return results
 }
 
-// together applies entries in one transaction, which is dropped when a command
-// was refused that had written something. The last result is that command's
-// then.
+// together applies entries in one transaction. If a command is refused after it has
+// written, it aborts and returns false; the last result is then that command's.
 func (s *State) together(entries []Entry) (results []Result, ok bool) {
 	t := newTx(s.tables.Load().db)
 	defer t.txn.Abort()
@@ -111,7 +109,7 @@ func (s *State) together(entries []Entry) (results []Result, ok bool) {
 	return results, true
 }
 
-// refuse changes nothing but the applied index and what is remembered.
+// refuse records a refusal. It updates only the applied index and the request IDs.
 func (s *State) refuse(e Entry, res Result) {
 	t := newTx(s.tables.Load().db)
 	t.begin(e.Index)
@@ -121,9 +119,9 @@ func (s *State) refuse(e Entry, res Result) {
 	t.commit()
 }
 
-// run returns the result and the envelope under which it is to be remembered,
-// which is empty where it is not. A refusal is remembered too: else one that
-// the caller takes for refused could be applied when its double comes late.
+// run applies one entry. It returns the result and the envelope to remember it under,
+// which is empty if there is nothing to remember. Refusals are remembered too; otherwise a
+// late duplicate of a refused request could succeed.
 func (t *tx) run(e Entry) (Envelope, Result) {
 	env, cmd, err := decode(e.Envelope)
 	if err != nil {
@@ -223,5 +221,5 @@ func encodeRow(row any) (json.RawMessage, error) {
 	return json.Marshal(row)
 }
 
-// mappingSize is about how long a mapping without metadata is.
+// mappingSize is the approximate JSON size of a mapping without metadata.
 const mappingSize = 160

@@ -9,20 +9,20 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tx is the transaction of one command after the other: it reads like a View
-// and writes. What several commands change in the same place is written once.
+// tx is a write transaction for a batch of commands. It embeds a View for reads. Counters
+// and loads that several commands change are written once.
 //
-// Nothing that every command does looks at an index of memdb's that commands
-// write to: it would clone the index's transaction, and then copy each node once
-// more that the next command writes to.
+// The code that runs for every command must not read a memdb index that commands write to.
+// Such a read clones the index's transaction, so the next write copies all its nodes
+// again.
 type tx struct {
 	*View
 	touched  map[wire.Table]uint64    // the last index that changed the table
-	counts   map[string]uint64        // counters as they will be
-	loads    map[wire.ClusterName]int // what rows of tableLoads lack so far; see settleLoads
+	counts   map[string]uint64        // pending counter values
+	loads    map[wire.ClusterName]int // pending changes to tableLoads; see settleLoads
 	requests requests
 
-	// Of the command of now:
+	// State of the current command:
 	index   uint64
 	changes []Change
 	wrote   bool
@@ -37,13 +37,13 @@ func newTx(db *memdb.MemDB) *tx {
 	return t
 }
 
-// begin turns to the command at index.
+// begin starts the command at index.
 func (t *tx) begin(index uint64) { t.index, t.changes, t.wrote = index, nil, false }
 
 // put inserts or replaces a row of a watched table.
 func (t *tx) put(table wire.Table, row any) { t.replace(table, t.before(table, row), row) }
 
-// replace is put of a row of which the caller knows what is there; nil is nothing.
+// replace is like put, but takes the previous row, or nil, from the caller.
 func (t *tx) replace(table wire.Table, before, row any) {
 	t.note(Change{table, rowKey(row), before, row})
 	t.insert(string(table), row)
@@ -60,13 +60,13 @@ func (t *tx) before(table wire.Table, row any) any {
 	return before
 }
 
-// note remembers a change for those who watch.
+// note records a change for subscribers.
 func (t *tx) note(c Change) {
 	t.touched[c.Table] = t.index
 	t.changes = append(t.changes, c)
 }
 
-// insert and remove are for tables that nobody watches.
+// insert and remove write a row without producing an event.
 func (t *tx) insert(table string, row any) {
 	t.wrote = true
 	must(t.txn.Insert(table, row))
@@ -77,7 +77,7 @@ func (t *tx) remove(table string, row any) {
 	must(t.txn.Delete(table, row))
 }
 
-// commit makes the transaction visible, as of the command of now.
+// commit publishes the transaction at the index of the current command.
 func (t *tx) commit() {
 	t.settleLoads()
 	t.set(countApplied, t.index)
@@ -107,7 +107,7 @@ func (t *tx) count(name string, by int) {
 	t.set(name, uint64(int(t.quiet(name))+by))
 }
 
-// quiet is View's, with what will be.
+// quiet is like View.quiet, but includes pending values.
 func (t *tx) quiet(name string) uint64 {
 	if n, ok := t.counts[name]; ok {
 		return n
@@ -156,8 +156,8 @@ func (t *tx) deleteMapping(m *wire.Mapping) {
 
 func (t *tx) addLoad(c wire.ClusterName, by int) { t.loads[c] += by }
 
-// settleLoads writes the loads that changed: once for all mappings of a batch
-// that name their cluster, and before anybody reads them.
+// settleLoads writes the pending load changes. It runs before loads are read and at
+// commit, so a batch of mappings that name their cluster writes each load once.
 func (t *tx) settleLoads() {
 	for _, name := range slices.Sorted(maps.Keys(t.loads)) {
 		row, err := t.txn.First(tableLoads, byID, string(name))
@@ -169,7 +169,7 @@ func (t *tx) settleLoads() {
 	clear(t.loads)
 }
 
-// LeastLoadedBut is View's, with what will be.
+// LeastLoadedBut is like View.LeastLoadedBut, but includes pending loads.
 func (t *tx) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (*wire.Cluster, bool) {
 	t.settleLoads()
 	return t.View.LeastLoadedBut(tag, but)

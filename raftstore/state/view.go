@@ -13,16 +13,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxWatches bounds what one view watches finely; a view that was asked more
-// waits for the next command of any kind.
+// maxWatches limits the individual watches of a view. Beyond it, any command wakes the
+// view.
 const maxWatches = 256
 
-// View is a read-only state at one index. Rows are shared: do not change them.
-// A view costs next to nothing; take a new one for each look. It is safe for
-// concurrent use.
+// View is the read-only state at one index. Rows are shared and must not be modified.
+// Views are cheap, so take a new one for each read. A View is safe for concurrent use.
 type View struct {
 	txn *memdb.Txn
-	own *mappings // a transaction's, as they will be; nil in others
+	own *mappings // the writable clone in a transaction; nil otherwise
 	// replaced is closed when Restore put other tables in place.
 	replaced <-chan struct{}
 
@@ -38,10 +37,10 @@ func newView(txn *memdb.Txn, replaced <-chan struct{}) *View {
 	return v
 }
 
-// watch notes a channel that closes when what was just asked for changes.
+// watch registers a channel that closes when the result of a query changes.
 func (v *View) watch(ch <-chan struct{}) {
 	if v.replaced == nil {
-		return // a write transaction reads, nobody waits on it
+		return // write transactions are never watched
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -55,10 +54,10 @@ func (v *View) watch(ch <-chan struct{}) {
 	}
 }
 
-// Changed returns nil when anything changed in a table that this view was
-// asked for so far, finer where the query names a row or a cluster, and when
-// the state was restored from a snapshot; or ctx's error. It may wake without
-// a change that matters. A view that was asked nothing waits for Restore only.
+// Changed blocks until the result of an earlier query on this view may have changed, or a
+// snapshot is restored. It returns ctx's error if ctx ends first. A query that names a row
+// or a cluster watches only that; others watch the whole table. Spurious wakeups are
+// possible. Without any query, only Restore wakes it.
 func (v *View) Changed(ctx context.Context) error {
 	set := memdb.NewWatchSet()
 	set.Add(v.replaced)
@@ -120,19 +119,19 @@ func (v *View) ClustersOwnedBy(n wire.NodeName) []*wire.Cluster {
 	return many[wire.Cluster](v, string(wire.TableClusters), byOwner, string(n))
 }
 
-// LeftoversOn returns what a node may still have of items that it owned.
+// LeftoversOn returns the leftovers of items that a node used to own.
 func (v *View) LeftoversOn(n wire.NodeName) []*Leftover {
 	return many[Leftover](v, tableLeftovers, byID, string(n))
 }
 
-// LeastLoaded returns the cluster on a node tag with the fewest mappings, of
-// several the first by name; none that is being removed, and one whose owner
-// is draining only where there is no other.
+// LeastLoaded returns the cluster with the fewest mappings on a node tag; the first name
+// wins a tie. It skips clusters that are being removed, and returns one with a draining
+// owner only if there is no other.
 func (v *View) LeastLoaded(tag wire.NodeTag) (*wire.Cluster, bool) {
 	return v.LeastLoadedBut(tag, "")
 }
 
-// LeastLoadedBut is LeastLoaded among the clusters other than one.
+// LeastLoadedBut is like LeastLoaded, but excludes one cluster.
 func (v *View) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (least *wire.Cluster, ok bool) {
 	for l := range rows[load](v, tableLoads, byTag, string(tag)) {
 		if l.Cluster == but {
@@ -149,8 +148,8 @@ func (v *View) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (least *wi
 	return least, least != nil
 }
 
-// MostLoaded returns the cluster on a node tag with the most mappings, of
-// several the last by name; none that is being removed.
+// MostLoaded returns the cluster with the most mappings on a node tag; the last name wins
+// a tie. It skips clusters that are being removed.
 func (v *View) MostLoaded(tag wire.NodeTag) (*wire.Cluster, bool) {
 	it, err := v.txn.GetReverse(tableLoads, byTag, string(tag))
 	if errors.Is(err, errNoSuchKey) {
@@ -200,17 +199,17 @@ func (v *View) Secret(id wire.FrameDBID) (*Secret, bool) {
 	return one[Secret](v, tableSecrets, byID, string(id))
 }
 
-// Ingestion returns how a source is taken in, where it was said.
+// Ingestion returns the ingestion settings of a source, if it has any.
 func (v *View) Ingestion(s wire.SourceID) (*wire.Ingestion, bool) {
 	return one[wire.Ingestion](v, string(wire.TableIngestions), byID, string(s))
 }
 
-// Ingestions returns how sources are taken in, by source.
+// Ingestions returns all ingestion settings, sorted by source.
 func (v *View) Ingestions() []*wire.Ingestion {
 	return many[wire.Ingestion](v, string(wire.TableIngestions), byID)
 }
 
-// mappings are those that the view contains.
+// mappings returns the view's mapping table.
 func (v *View) mappings() *mappings {
 	if v.own != nil {
 		return v.own
@@ -249,7 +248,7 @@ func (v *View) MappingsOf(s wire.SourceID) []*wire.Mapping {
 
 // MappingsTo returns the mappings that lead to one cluster, by source.
 func (v *View) MappingsTo(c wire.ClusterName) []*wire.Mapping {
-	v.CountMappingsTo(c) // each change of a mapping writes its cluster's row
+	v.CountMappingsTo(c) // watches the load, which every mapping change writes
 	return slices.Collect(v.mappings().to(c))
 }
 
@@ -262,8 +261,8 @@ func (v *View) MappingsOnTag(t wire.NodeTag) []*wire.Mapping {
 	return all
 }
 
-// SourcesAfter returns at most limit mapped sources behind after that begin
-// with prefix, in order; it watches all mappings.
+// SourcesAfter returns, in order, up to limit mapped sources that start with prefix and
+// are greater than after. It watches all mappings.
 func (v *View) SourcesAfter(prefix string, after wire.SourceID, limit int) []wire.SourceID {
 	v.TableIndex(wire.TableMappings)
 	var found []wire.SourceID
@@ -358,7 +357,7 @@ func many[T any](v *View, table, index string, prefix ...any) []*T {
 	return all
 }
 
-// must stops at an error that only a wrong schema can cause.
+// must panics on an error that only a wrong schema can cause.
 func must(err error) {
 	if err != nil {
 		panic(err)

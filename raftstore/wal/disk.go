@@ -12,23 +12,21 @@ import (
 	"syscall"
 )
 
-// disk holds segments by their numbers. Tests have one that loses what was not
-// synced.
+// disk stores numbered segments. Tests use an implementation that loses unsynced data.
 type disk interface {
 	// list returns the numbers of all segments, in order.
 	list() ([]uint64, error)
-	// create makes a segment with that head and zeros behind it. It has all of
-	// its size when it is there, and is there for good when create returns. One
-	// of the same number is replaced.
+	// create atomically and durably creates a segment that holds head, padded with zeros to
+	// size. It replaces a segment with the same number.
 	create(seq uint64, head []byte, size int64) (file, error)
 	open(seq uint64) (file, error)
-	// remove removes a segment for good.
+	// remove durably removes a segment.
 	remove(seq uint64) error
-	// clear makes the directory if there is none, and removes all that is in it.
+	// clear creates the directory, or empties it.
 	clear() error
 }
 
-// file is a segment's.
+// file is an open segment file.
 type file interface {
 	io.ReaderAt
 	io.WriterAt
@@ -63,7 +61,7 @@ func (d directory) list() ([]uint64, error) {
 		var seq uint64
 		if strings.HasSuffix(e.Name(), suffix) {
 			if _, err := fmt.Sscanf(e.Name(), "%d"+suffix, &seq); err != nil || filepath.Base(d.name(seq)) != e.Name() {
-				return nil, fmt.Errorf("%w: %s is none of its files", ErrDamaged, filepath.Join(d.path, e.Name()))
+				return nil, fmt.Errorf("%w: %s is not a valid segment name", ErrDamaged, filepath.Join(d.path, e.Name()))
 			}
 			found = append(found, seq)
 		}
@@ -72,9 +70,8 @@ func (d directory) list() ([]uint64, error) {
 	return found, nil
 }
 
-// create writes the zeros instead of only reserving them: then a Sync has data
-// to write and nothing of the file system's, which takes half as long, and it
-// is here that a full disk is met.
+// create writes the zeros rather than reserving space. Later syncs then flush no file
+// system metadata, which halves their time, and a full disk is detected here.
 func (d directory) create(seq uint64, head []byte, size int64) (file, error) {
 	tmp := d.name(seq) + tmpSuffix
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
@@ -136,7 +133,7 @@ func (d directory) sync() error {
 
 type osFile struct {
 	*os.File
-	name string // since it was renamed
+	name string // the name after the rename
 }
 
 func (f osFile) Name() string { return f.name }

@@ -5,10 +5,10 @@ import (
 	"hash/crc32"
 )
 
-// A log is a directory of segments, 00000001.log, 00000002.log and so on, of
-// which the oldest ones are removed when nothing in them counts any more. A
-// segment has its full size, filled with zeros, before the first frame goes into
-// it, and is made under another name. Numbers are big endian, checksums CRC-32C.
+// A log is a directory of segments: 00000001.log, 00000002.log and so on. The oldest
+// segments are removed once they hold no live entries. A segment is zero-filled to its
+// full size under a temporary name before it is used. Numbers are big endian, and
+// checksums are CRC-32C.
 //
 //	offset size
 //	0      8    "framedbL"
@@ -19,8 +19,8 @@ import (
 //	40     4    checksum of the bytes before
 //	44     4    zero
 //
-// From there on it is frames, one behind the other, each at a multiple of 8.
-// Each was one write, and was on disk before the next one was written.
+// Frames follow the header, aligned to 8 bytes. Each frame is one write, and is synced
+// before the next is written.
 //
 //	offset size
 //	0      4    kind, see below
@@ -77,7 +77,7 @@ type frame struct {
 	count  uint32
 }
 
-// encode puts the header at the beginning of b, which goes to offset.
+// encode writes the header to the start of b. offset is the frame's position in the file.
 func (f frame) encode(b []byte, salt uint64, offset int64) {
 	copy(b, f.kind[:])
 	binary.BigEndian.PutUint32(b[4:], f.length)
@@ -99,7 +99,7 @@ func decodeFrame(b []byte, salt uint64, offset int64) (f frame, ok bool) {
 	return f, true
 }
 
-// sum is the checksum of b where it stands: a frame's offset or an entry's index.
+// sum returns the checksum of b and its position: a frame's offset or an entry's index.
 func sum(salt, where uint64, b []byte) uint32 {
 	var head [16]byte
 	binary.BigEndian.PutUint64(head[:], salt)
@@ -113,8 +113,8 @@ func sealEntry(b []byte, salt, index uint64) {
 	binary.BigEndian.PutUint32(b[4:], sum(salt, index, b[entryPrefix:]))
 }
 
-// openEntry returns the bytes of an entry that b begins with; ok is false when
-// it is not as sealEntry left it.
+// openEntry returns the payload of the entry at the start of b. ok is false if it is
+// truncated or corrupt.
 func openEntry(b []byte, salt, index uint64) (entry []byte, ok bool) {
 	if len(b) < entryPrefix {
 		return nil, false
@@ -127,7 +127,7 @@ func openEntry(b []byte, salt, index uint64) (entry []byte, ok bool) {
 	return entry, binary.BigEndian.Uint32(b[4:]) == sum(salt, index, entry)
 }
 
-// header is a segment's.
+// header is the header of a segment.
 type header struct {
 	seq, base uint64
 	size      int64

@@ -22,12 +22,12 @@ func open(d disk, segmentSize int64) (_ *Log, err error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%w: no segment of the log is there", ErrDamaged)
+		return nil, fmt.Errorf("%w: all segments are missing", ErrDamaged)
 	}
 	var last scanner
 	for i, seq := range all {
 		if i > 0 && seq != all[i-1]+1 {
-			return nil, fmt.Errorf("%w: segment %d of the log is gone", ErrDamaged, all[i-1]+1)
+			return nil, fmt.Errorf("%w: segment %d of the log is missing", ErrDamaged, all[i-1]+1)
 		}
 		if i > 0 && !last.sealed {
 			if err := l.takeBack(last, seq, all[i+1:]); err != nil {
@@ -40,7 +40,7 @@ func open(d disk, segmentSize int64) (_ *Log, err error) {
 		}
 	}
 	if last.sealed {
-		return nil, fmt.Errorf("%w: segment %d of the log is gone", ErrDamaged, last.seq+1)
+		return nil, fmt.Errorf("%w: segment %d of the log is missing", ErrDamaged, last.seq+1)
 	}
 	if err := last.end(); err != nil {
 		return nil, err
@@ -48,9 +48,8 @@ func open(d disk, segmentSize int64) (_ *Log, err error) {
 	return l, l.removeUnused()
 }
 
-// takeBack is for a segment that is not sealed though it has a successor: the
-// process ended in between, so nothing can be in the successor, and nothing
-// else can come behind it.
+// takeBack undoes an interrupted rollover: the process created the successor but died
+// before it sealed last. The successor must be empty and must be the final segment.
 func (l *Log) takeBack(last scanner, successor uint64, further []uint64) error {
 	f, err := l.disk.open(successor)
 	if err != nil {
@@ -59,7 +58,7 @@ func (l *Log) takeBack(last scanner, successor uint64, further []uint64) error {
 	next := scanner{segment: &segment{file: f}}
 	err = next.load(successor)
 	if err == nil && (len(further) > 0 || !next.isFresh()) {
-		err = fmt.Errorf("%w: %s has no end, and yet %s goes on", ErrDamaged, last.file.Name(), f.Name())
+		err = fmt.Errorf("%w: %s is not sealed, but the log continues in %s", ErrDamaged, last.file.Name(), f.Name())
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
@@ -77,7 +76,7 @@ type scanner struct {
 	sealed bool
 }
 
-// scan reads a segment and what it does to the log.
+// scan reads a segment and replays its frames.
 func (l *Log) scan(seq uint64, oldest bool) (scanner, error) {
 	f, err := l.disk.open(seq)
 	if err != nil {
@@ -92,11 +91,11 @@ func (l *Log) scan(seq uint64, oldest bool) (scanner, error) {
 		l.first, l.next = s.base, s.base
 	}
 	if s.base != l.next {
-		return s, s.wrong(0, "it does not follow on the segment before")
+		return s, s.wrong(0, "the first index does not match the previous segment")
 	}
 	s.written = segmentHeader
 	if f, ok := s.frame(); !ok || f.kind != kindKept {
-		return s, s.wrong(segmentHeader, "it does not begin with what is kept")
+		return s, s.wrong(segmentHeader, "the metadata frame is missing")
 	}
 	for !s.sealed {
 		frame, ok := s.frame()
@@ -109,7 +108,7 @@ func (l *Log) scan(seq uint64, oldest bool) (scanner, error) {
 		s.written += frameHeader + int64(frame.length)
 	}
 	if s.sealed && !s.isZero(s.written) {
-		return s, s.wrong(s.written, "something stands behind its end")
+		return s, s.wrong(s.written, "unexpected data after the seal")
 	}
 	return s, nil
 }
@@ -126,7 +125,7 @@ func (s *scanner) load(seq uint64) error {
 	}
 	var ok bool
 	if s.header, ok = decodeHeader(s.b); !ok || s.seq != seq {
-		return s.wrong(0, "it does not begin as it was made")
+		return s.wrong(0, "invalid segment header")
 	}
 	if s.size != size {
 		return s.wrong(0, fmt.Sprintf("it has %d bytes, not %d", size, s.size))
@@ -138,8 +137,7 @@ func (s *scanner) wrong(at int64, what string) error {
 	return fmt.Errorf("%w: %s, offset %d: %s", ErrDamaged, s.file.Name(), at, what)
 }
 
-// frame is the frame where the segment is written up to, if a whole one stands
-// there.
+// frame returns the frame at s.written, if it is intact.
 func (s *scanner) frame() (frame, bool) {
 	f, ok := decodeFrame(s.b[s.written:], s.salt, s.written)
 	if !ok || int64(f.length) > s.size-s.written-frameHeader {
@@ -151,8 +149,7 @@ func (s *scanner) frame() (frame, bool) {
 	return f, true
 }
 
-// places are where the entries of a frame stand; ok is false when one of them is
-// not whole.
+// places returns the positions of a frame's entries. ok is false if any entry is corrupt.
 func (s *scanner) places(f frame) (_ []place, ok bool) {
 	at := s.written + frameHeader
 	body := s.b[at : at+int64(f.length)]
@@ -169,13 +166,13 @@ func (s *scanner) places(f frame) (_ []place, ok bool) {
 	return all, len(body) < alignment
 }
 
-// replay does what a frame says.
+// replay applies a frame to the in-memory index.
 func (l *Log) replay(s *scanner, f frame) error {
 	follows := f.index == l.next
 	switch f.kind {
 	case kindEntries:
 		if !follows {
-			return s.wrong(s.written, fmt.Sprintf("entry %d does not follow on %d", f.index, l.next-1))
+			return s.wrong(s.written, fmt.Sprintf("entry %d does not follow entry %d", f.index, l.next-1))
 		}
 		all, _ := s.places(f)
 		s.add(f.index, all)
@@ -183,7 +180,7 @@ func (l *Log) replay(s *scanner, f frame) error {
 	case kindKept:
 		at, _ := s.places(f)
 		if len(at) != 1 {
-			return s.wrong(s.written, "it keeps nothing, or more than one thing")
+			return s.wrong(s.written, "a metadata frame must have exactly one entry")
 		}
 		from := at[0].offset + entryPrefix
 		l.kept = slices.Clone(s.b[from : from+at[0].length])
@@ -205,20 +202,19 @@ func (l *Log) replay(s *scanner, f frame) error {
 	return nil
 }
 
-// end cuts off what was being written when the process or the machine died.
-// That can only be one frame, since each was on disk before the next one was
-// written, and only zeros come behind it.
+// end erases a write that a crash tore. Only the last frame can be torn, since each frame
+// is synced before the next, and only zeros may follow it.
 func (s *scanner) end() error {
 	from, to := s.written, s.used(s.written)
 	if to == from {
 		return nil
 	}
 	if f, ok := decodeFrame(s.b[from:], s.salt, from); ok && to > from+frameHeader+int64(f.length) {
-		return s.wrong(from, "a frame is wrong, and there is something behind it")
+		return s.wrong(from, "corrupt frame followed by more data")
 	}
 	for at := from + alignment; at < to; at += alignment {
 		if _, ok := decodeFrame(s.b[at:], s.salt, at); ok {
-			return s.wrong(from, fmt.Sprintf("a frame is wrong, and another one is behind it at %d", at))
+			return s.wrong(from, fmt.Sprintf("corrupt frame followed by another frame at %d", at))
 		}
 	}
 	if _, err := s.file.WriteAt(make([]byte, to-from), from); err != nil {
@@ -227,17 +223,17 @@ func (s *scanner) end() error {
 	return s.file.Sync()
 }
 
-// isFresh reports whether nothing came into the segment since it was made.
+// isFresh reports whether nothing was appended to the segment after its creation.
 func (s *scanner) isFresh() bool {
 	s.written = segmentHeader
 	f, ok := s.frame()
 	return ok && f.kind == kindKept && s.isZero(segmentHeader+frameHeader+int64(f.length))
 }
 
-// isZero reports whether there is nothing from there on.
+// isZero reports whether all bytes starting at from are zero.
 func (s *scanner) isZero(from int64) bool { return s.used(from) == from }
 
-// used is behind the last byte from there on that is not zero.
+// used returns the offset after the last non-zero byte, but at least from.
 func (s *scanner) used(from int64) int64 {
 	rest := s.b[from:]
 	var zeros [4096]byte

@@ -7,15 +7,14 @@ type segment struct {
 	header
 	file    file
 	first   uint64  // the index of entries[0]
-	entries []place // those that count; guarded by Log.mu
-	written int64   // how far it is written; the writer's, and set before others see it
+	entries []place // live entries; guarded by Log.mu
+	written int64   // the append offset; used only by the writer
 }
 
-// place is where an entry's prefix stands in the file, and how long the entry is.
+// place holds the file offset of an entry's prefix and the entry's length.
 type place struct{ offset, length uint32 }
 
-// newSegment makes a segment on disk, which has room for a frame of that many
-// bytes and is no smaller than size.
+// newSegment creates a segment of at least size bytes that fits a frame of room bytes.
 func newSegment(d disk, seq, base uint64, kept []byte, size, room int64) (*segment, error) {
 	h := header{seq: seq, base: base, salt: newSalt()}
 	f, b := keptFrame(kept, h.salt)
@@ -24,13 +23,13 @@ func newSegment(d disk, seq, base uint64, kept []byte, size, room int64) (*segme
 	h.size = max(size, written+room+frameHeader)
 	file, err := d.create(seq, append(h.encode(), b...), h.size)
 	if err != nil {
-		return nil, fmt.Errorf("begin a segment of the log: %w", err)
+		return nil, fmt.Errorf("create a log segment: %w", err)
 	}
 	return &segment{header: h, file: file, written: written}, nil
 }
 
-// keptFrame is a frame of what is kept beside the entries, its header and its
-// body, of which the header is not filled in.
+// keptFrame returns the header and the buffer of a metadata frame. The caller encodes the
+// header into the buffer.
 func keptFrame(kept []byte, salt uint64) (frame, []byte) {
 	b := append(make([]byte, frameHeader+entryPrefix), kept...)
 	sealEntry(b[frameHeader:], salt, 0)
@@ -38,12 +37,12 @@ func keptFrame(kept []byte, salt uint64) (frame, []byte) {
 	return frame{kind: kindKept, count: 1, length: uint32(len(b) - frameHeader)}, b
 }
 
-// pad fills b up to where the next frame may begin.
+// pad pads b with zeros to the frame alignment.
 func pad(b []byte) []byte { return append(b, make([]byte, padded(len(b))-int64(len(b)))...) }
 
 func padded(bytes int) int64 { return (int64(bytes) + alignment - 1) / alignment * alignment }
 
-// add takes entries that follow on those that it has, if it has any.
+// add appends entries, which must directly follow any existing ones.
 func (s *segment) add(first uint64, entries []place) {
 	if len(s.entries) == 0 {
 		s.first = first
@@ -61,7 +60,7 @@ func (s *segment) cut(index uint64) {
 	}
 }
 
-// drop forgets all entries when they are before index.
+// drop forgets the entries if all of them precede index.
 func (s *segment) drop(index uint64) {
 	if s.first+uint64(len(s.entries)) <= index {
 		s.entries = nil

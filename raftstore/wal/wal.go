@@ -1,7 +1,6 @@
-// Package wal is a log of numbered entries in files that only grow. Whatever a
-// call wrote is on disk when it returns. What was being written when the
-// process or the machine died is cut off at the next Open; whatever else is
-// wrong in the files is an error.
+// Package wal is an append-only log of numbered entries. Every write is durable when the
+// call returns. Open discards a write that a crash tore, and reports any other corruption
+// as an error.
 package wal
 
 import (
@@ -13,42 +12,41 @@ import (
 	"sync"
 )
 
-// DefaultSegmentSize is what is reserved on disk at a time. Lower: less is
-// reserved, and deleted entries leave the disk sooner; higher: the pause of some
-// 5 ms, in which the next segment is filled with zeros, comes more rarely.
+// DefaultSegmentSize is the size of a segment file. A lower value reserves less space and
+// frees deleted entries sooner; a higher one pauses less often to zero-fill the next
+// segment, which takes about 5 ms.
 const DefaultSegmentSize = 1 << 20
 
-// maxKept bounds the buffer that stays for the next write.
+// maxKept is the largest write buffer that is reused.
 const maxKept = 1 << 20
 
 var (
 	// ErrNotFound is returned when there is no such entry.
 	ErrNotFound = errors.New("the log has no such entry")
-	// ErrDamaged is returned by Open when the files are not as they were left,
-	// and by Read when an entry cannot be read where it was written.
+	// ErrDamaged is returned by Open and Read when the files are corrupt or incomplete.
 	ErrDamaged = errors.New("log damaged")
 	errClosed  = errors.New("the log is closed")
 )
 
-// Log is the entries First to Last, without gaps. Reads may run beside each
-// other and beside one writer.
+// Log holds the entries from First to Last, without gaps. Reads may run concurrently with
+// each other and with one writer.
 type Log struct {
 	disk        disk
 	segmentSize int64
 
 	writing sync.Mutex // held while something is written; taken before mu
 	frame   []byte     // guarded by writing: the buffer of one write
-	broken  int        // guarded by writing: how many bytes a failed write may have left behind the last frame
+	broken  int        // guarded by writing: bytes that a failed write may have left after the last frame
 
 	mu       sync.RWMutex // guards those below
 	segments []*segment   // the oldest first; the last one is written to. Nil when closed
 	first    uint64       // the first entry, if there is one
-	next     uint64       // the index behind the last entry
-	kept     []byte       // what is kept beside the entries; never changed, but replaced
+	next     uint64       // the index after the last entry
+	kept     []byte       // the caller's metadata; replaced, never modified
 }
 
-// Create makes an empty log in dir, in place of whatever a Create that did not
-// end left there, and keeps something beside it.
+// Create creates an empty log in dir, with kept as its metadata. It deletes anything that
+// an interrupted Create left there.
 func Create(dir string, kept []byte) error { return create(newDir(dir), kept, DefaultSegmentSize) }
 
 func create(d disk, kept []byte, size int64) error {
@@ -62,8 +60,8 @@ func create(d disk, kept []byte, size int64) error {
 	return s.file.Close()
 }
 
-// Open opens the log in dir, which nobody else may use. It reads all of it.
-// Errors: ErrDamaged.
+// Open opens and verifies the whole log in dir. The caller must have exclusive access to
+// dir. Errors: ErrDamaged.
 func Open(dir string) (*Log, error) { return open(newDir(dir), DefaultSegmentSize) }
 
 // First is the index of the first entry, 0 when there is none.
@@ -119,7 +117,7 @@ func (l *Log) findLocked(index uint64) (*segment, place, error) {
 	return nil, place{}, errClosed
 }
 
-// Size is what the entries from index on come to, in bytes.
+// Size returns the total size of the entries from index on.
 func (l *Log) Size(index uint64) (bytes int) {
 	l.eachBack(func(i uint64, size int) bool {
 		if i >= index {
@@ -130,8 +128,7 @@ func (l *Log) Size(index uint64) (bytes int) {
 	return bytes
 }
 
-// Newest is how many entries, from the last one back, come to at most that many
-// bytes.
+// Newest returns how many of the newest entries fit in the given number of bytes.
 func (l *Log) Newest(bytes int) (n uint64) {
 	l.eachBack(func(_ uint64, size int) bool {
 		if bytes -= size; bytes < 0 {
@@ -143,8 +140,7 @@ func (l *Log) Newest(bytes int) (n uint64) {
 	return n
 }
 
-// eachBack calls f with each entry and its size, the last one first, while f
-// says so.
+// eachBack calls f for each entry, newest first, until f returns false.
 func (l *Log) eachBack(f func(index uint64, size int) bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -156,9 +152,9 @@ func (l *Log) eachBack(f func(index uint64, size int) bool) {
 	}
 }
 
-// Append adds n entries, of which the first has index first; encode appends the
-// i-th one, which is not empty, to b. All are stored, or none. An empty log may
-// go on at any index, others at Last+1 only. It returns the size of the entries.
+// Append atomically adds n entries, starting at index first, and returns their total size.
+// encode appends the i-th entry, which must not be empty, to b. first must be Last+1
+// unless the log is empty.
 func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (size int, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -197,8 +193,7 @@ func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (
 	return size, nil
 }
 
-// turnTo has the next entry be index, which it is by itself unless the log is
-// empty.
+// turnTo checks that index is the next index. An empty log is moved to it.
 func (l *Log) turnTo(index uint64) error {
 	l.mu.RLock()
 	empty, next := l.emptyLocked(), l.next
@@ -207,21 +202,21 @@ func (l *Log) turnTo(index uint64) error {
 	case index == next:
 		return nil
 	case !empty:
-		return fmt.Errorf("entry %d does not follow on %d", index, next-1)
+		return fmt.Errorf("entry %d does not follow entry %d", index, next-1)
 	case index < next:
 		return l.cut(index)
 	}
 	return l.drop(index)
 }
 
-// Kept is what Keep was given last. Nobody may change it.
+// Kept returns the metadata. The caller must not modify it.
 func (l *Log) Kept() []byte {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.kept
 }
 
-// Keep keeps kept beside the entries, in place of what was kept before.
+// Keep replaces the metadata that is stored with the entries.
 func (l *Log) Keep(kept []byte) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -298,7 +293,7 @@ func (l *Log) dropLocked(index uint64) {
 	}
 }
 
-// peekNext is for the writer.
+// peekNext returns the next index. It stays valid while the caller holds writing.
 func (l *Log) peekNext() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -314,8 +309,8 @@ func (l *Log) mark(f frame) error {
 	return l.write(s, f, make([]byte, frameHeader))
 }
 
-// room is the segment for a frame of that many bytes: the last one, or a new
-// one.
+// room returns a segment that fits a frame of the given size, and creates one if
+// necessary.
 func (l *Log) room(bytes int) (*segment, error) {
 	l.mu.RLock()
 	segments := l.segments
@@ -324,13 +319,13 @@ func (l *Log) room(bytes int) (*segment, error) {
 		return nil, errClosed
 	}
 	s := segments[len(segments)-1]
-	if s.written+padded(bytes)+frameHeader > s.size { // the last one seals it
+	if s.written+padded(bytes)+frameHeader > s.size { // leave space for the SEAL frame
 		return l.rotate(s, padded(bytes))
 	}
 	return s, nil
 }
 
-// write puts a frame, whose header is filled in here, behind the last one of s.
+// write encodes f's header into b, appends b to s and syncs it.
 func (l *Log) write(s *segment, f frame, b []byte) error {
 	if err := l.mend(s); err != nil {
 		return err
@@ -344,15 +339,15 @@ func (l *Log) write(s *segment, f frame, b []byte) error {
 	}
 	if err != nil {
 		l.broken = len(b)
-		// At once, so that what the caller hears of as failed does not come back
-		// should the process end here. If it fails too, the next write begins with it.
+		// Erase the frame now, so that a write reported as failed cannot reappear after a crash.
+		// If that fails too, the next write retries it.
 		return errors.Join(err, l.mend(s))
 	}
 	s.written += int64(len(b))
 	return nil
 }
 
-// mend takes back what a failed write may have left.
+// mend erases what a failed write may have left.
 func (l *Log) mend(s *segment) error {
 	if l.broken == 0 {
 		return nil
@@ -367,9 +362,8 @@ func (l *Log) mend(s *segment) error {
 	return nil
 }
 
-// rotate begins a segment in which a frame of that many bytes has room. The one
-// before is sealed when its successor is on disk, so that the loss of either is
-// seen.
+// rotate starts a segment that fits a frame of room bytes. It seals the old segment once
+// the new one is durable, so that Open detects the loss of either.
 func (l *Log) rotate(old *segment, room int64) (*segment, error) {
 	if err := l.mend(old); err != nil {
 		return nil, err
@@ -387,7 +381,7 @@ func (l *Log) rotate(old *segment, room int64) (*segment, error) {
 	return s, nil
 }
 
-// removeUnused removes the oldest segments while nothing in them counts.
+// removeUnused removes leading segments that have no live entries.
 func (l *Log) removeUnused() error {
 	for {
 		l.mu.RLock()
@@ -408,8 +402,8 @@ func (l *Log) removeUnused() error {
 	}
 }
 
-// Close marks the log as complete, so that the loss of what was written last is
-// seen as well, and closes the files.
+// Close closes the files. It first marks the log as complete, so that Open can tell damage
+// to the last entries from a torn write.
 func (l *Log) Close() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -417,7 +411,7 @@ func (l *Log) Close() error {
 	if errors.Is(err, errClosed) {
 		return nil
 	}
-	err = nil // a full disk has no room for it, nor need
+	err = nil // the mark is optional, and a full disk may have no room for it
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
@@ -427,7 +421,7 @@ func (l *Log) Close() error {
 	return err
 }
 
-// newSalt makes checksums of one segment mean nothing in another.
+// newSalt returns a random salt, which ties checksums to one segment.
 func newSalt() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
