@@ -36,7 +36,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(quiet{}) // it tells of each failed dial
+	redis.SetLogger(quiet{}) // go-redis logs every failed dial
 	leaktest.Main(m)
 }
 
@@ -44,7 +44,7 @@ type quiet struct{}
 
 func (quiet) Printf(context.Context, string, ...any) {}
 
-// bed is one agent's actors over a store and a driver.
+// bed is a test bed: one agent's actors with a store and a driver.
 type bed struct {
 	*actors.Actors
 	t        *testing.T
@@ -59,13 +59,13 @@ type bed struct {
 	registry *prometheus.Registry
 	timing   instance.Timing
 	restarts actors.Restarts
-	owning   actors.Ownership // zero for an agent's
+	owning   actors.Ownership // zero for the defaults
 	stop     func()
 	// oldAgents says that some agent needs SENTINEL FAILOVER with the shared password.
 	oldAgents atomic.Bool
 }
 
-// quick looks more often than an agent does.
+// quick returns shorter intervals than the defaults.
 func quick() instance.Timing {
 	t := instance.DefaultTiming()
 	t.Ready, t.Unready, t.Acted = 500*time.Millisecond, 200*time.Millisecond, 50*time.Millisecond
@@ -77,7 +77,7 @@ func newBed(t *testing.T, driver deploy.Driver) *bed {
 	return newRing().join(t, newStore(), node, driver)
 }
 
-// join is one more agent on the same store, which carries tag.
+// join adds an agent that carries tag and shares the store.
 func (r *ring) join(t *testing.T, s *store, name wire.NodeName, driver deploy.Driver) *bed {
 	t.Helper()
 	b := &bed{
@@ -137,8 +137,7 @@ func (l *tlog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// eventually polls until check is content, for a minute: a right run does not
-// wait for its end.
+// eventually polls check until it returns nil, for up to a minute.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	const within = time.Minute
@@ -158,7 +157,7 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// spec leaves failovers to whoever forces them: Sentinel would wait a minute.
+// spec returns a spec in which only forced failovers are quick: Sentinel waits a minute.
 func spec(replicas int) wire.ClusterSpec {
 	s := wire.ClusterSpec{NodeTag: tag, Replicas: replicas, Quorum: replicas/2 + 1}
 	s.ApplyDefaults()

@@ -14,10 +14,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// TestOwnersKeepCountsInOrder has two clusters of one node have their queues
-// read, their sources' sizes learned, their leaks swept and their retention
-// kept, each with metrics of its own; and nothing is done any more once a
-// cluster is being removed.
+// The owner processes queues, learns sizes, sweeps leaks and enforces retention for two
+// clusters, with separate metrics. It stops when a cluster is being removed.
 func TestOwnersKeepCountsInOrder(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t))
@@ -75,7 +73,7 @@ func wantNumber(what string, got, want int64) error {
 	return nil
 }
 
-// countsMetrics is how many there are of a cluster's counts.
+// countsMetrics returns the number of a cluster's reference count series.
 func (b *bed) countsMetrics(cluster string) (n int) {
 	b.t.Helper()
 	families, err := b.registry.Gather()

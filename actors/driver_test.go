@@ -55,14 +55,14 @@ func (f *faulty) removesWith(err error) {
 	f.remove = err
 }
 
-// observed is how often a cluster was looked at.
+// observed returns the number of Observe calls for a cluster.
 func (f *faulty) observed(name wire.ClusterName) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[name]
 }
 
-// span is when a cluster was looked at first and last; zero for never.
+// span returns the times of the first and last Observe call, or zero.
 func (f *faulty) span(name wire.ClusterName) (first, last time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func (f *faulty) span(name wire.ClusterName) (first, last time.Time) {
 	return first, last
 }
 
-// has is what was deployed, as text.
+// has returns the deployed names as text.
 func (f *faulty) has() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -124,8 +124,7 @@ func TestOneJobAtATime(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
-	// The old job ends late, whatever its context says, while the cluster is
-	// made anew under its name.
+	// The old job ignores its context and is still running when the cluster is recreated.
 	hold := make(chan struct{})
 	var first atomic.Bool
 	d.onApply("alpha", func(context.Context) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// heard is a store that confirms what it shows, or not.
+// heard is a fake store whose CatchUp can fail.
 type heard struct {
 	mu    sync.Mutex
 	fails func(context.Context) error // guarded by mu; nil confirms
@@ -103,8 +103,8 @@ func TestALeaseLapses(t *testing.T) {
 	}
 }
 
-// The time counts from the question: what the leader said since, it may have
-// said to another.
+// A lease starts when CatchUp is called, because ownership may change while the reply is
+// in flight.
 func TestALeaseCountsFromTheQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLease(func(context.Context) error { <-time.After(3 * time.Second); return nil }, 5*time.Second)

@@ -41,8 +41,7 @@ func TestMayWork(t *testing.T) {
 	}
 }
 
-// TestAChildIsOfOneEpoch: when ownership went to another and came back between
-// two looks, the actor is of a time before.
+// If ownership moves away and back between two reconciliations, the old actor is stale.
 func TestAChildIsOfOneEpoch(t *testing.T) {
 	t.Parallel()
 	k := &child{item: item{created: 3, epoch: 1}}

@@ -50,7 +50,7 @@ func ownersOf(items, nodes string) owners {
 	return in
 }
 
-// goneFor has every owner that is unfit be so for a time already.
+// goneFor marks every owner as unfit for the last d.
 func (in owners) goneFor(d time.Duration) owners {
 	for _, i := range in.items {
 		in.unfit[tenure{i.Item, i.created, i.epoch}] = in.now.Add(-d)
@@ -171,7 +171,7 @@ type world struct {
 	alive map[wire.NodeName]bool
 	unfit map[tenure]time.Time
 	bound bool
-	// owner is who had a cluster in an epoch.
+	// owner records the owner of each epoch.
 	owner map[tenure]wire.NodeName
 }
 
@@ -189,7 +189,7 @@ func (w *world) do(t rapid.TB, cmd state.Command) error {
 
 func (w *world) bindings() bindings { return bindings{clusters: w.bound, storage: w.bound} }
 
-// item is what there is now of one.
+// item returns the current state of an item.
 func (w *world) item(of state.Item) *item {
 	for _, i := range w.bindings().all(w.View()) {
 		if i.Item == of {
@@ -206,7 +206,7 @@ func (w *world) plan() ownersPlan {
 	return plan
 }
 
-// lead lets the leader look until it has nothing to do.
+// lead runs the planner until it has nothing to do.
 func (w *world) lead(t *rapid.T) {
 	for range 2 {
 		plan := w.plan()
@@ -264,7 +264,7 @@ func TestOwnersWhateverHappens(t *testing.T) {
 			node := rapid.SampledFrom(names).Draw(t, "node")
 			name := rapid.SampledFrom([]wire.ClusterName{"x", "y"}).Draw(t, "cluster")
 			tag := rapid.SampledFrom(tags).Draw(t, "tag")
-			// What the state refuses does not happen.
+			// Refused commands are ignored.
 			disk := rapid.SampledFrom([]wire.FrameDBID{"d", "e"}).Draw(t, "disk")
 			switch rapid.IntRange(0, 11).Draw(t, "event") {
 			case 0:

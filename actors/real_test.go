@@ -22,7 +22,7 @@ func TestKilledMasterIsReplacedAtOnce(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	b := newBed(t, m)
-	// The death has to be noticed by itself, not at the next look.
+	// The actor must notice the death without polling.
 	b.timing.Ready = time.Hour
 	b.start()
 	b.create("alpha", spec(3))
@@ -153,7 +153,7 @@ func TestScalingKeepsTheData(t *testing.T) {
 	}
 }
 
-// scale changes the replicas and waits until that is brought about.
+// scale changes the number of replicas and waits until the cluster is ready.
 func (b *bed) scale(name wire.ClusterName, replicas, quorum int) {
 	b.t.Helper()
 	b.store.must(b.t, state.UpdateCluster{Name: name, UpdateCluster: wire.UpdateCluster{Replicas: &replicas, Quorum: &quorum}})
@@ -284,7 +284,7 @@ func TestSynchronizeImportsWhatRuns(t *testing.T) {
 	b.ready("found")
 }
 
-// TestTheTagLeadsToWhatItsSourcesUse: programs use its socket for all of them.
+// Programs use a tag's socket for all sources on the tag.
 func TestTheTagLeadsToWhatItsSourcesUse(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -352,8 +352,7 @@ func TestRedisGauges(t *testing.T) {
 	}
 }
 
-// TestDeletedSocketsAreMadeAnew has every member start anew, the master by
-// handing over, while a writer goes on.
+// Every member restarts, the master after a handover, while a client keeps writing.
 func TestDeletedSocketsAreMadeAnew(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)

@@ -24,7 +24,8 @@ func (b *bed) listen(name wire.ClusterName, s wire.SourceID) *redis.PubSub {
 	return ps
 }
 
-// hear expects the next message.
+// hear expects a message. It skips updates, because the refresh after a publisher's start
+// can arrive at any time.
 func hear(t *testing.T, ps *redis.PubSub, want string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -66,7 +67,7 @@ func TestWritersHearOfEveryChange(t *testing.T) {
 	hear(t, onAlpha, moved)
 	hear(t, onBeta, moved)
 
-	// The dying cluster tells where to go before it ends.
+	// A removed cluster redirects its writers before it stops.
 	b.store.must(t, state.RemoveCluster{Name: "beta"})
 	back := `{"command":"update","payload":[` + b.entry("alpha", `{"ref_count":2}`) + `]}`
 	hear(t, onBeta, back)

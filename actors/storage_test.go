@@ -21,8 +21,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// storageOf is what an agent with that driver has for persistent FrameDBs. On a
-// faulty one nothing listens, and what is asked answers all the same.
+// storageOf returns the storage dependencies for a driver. The faulty driver starts no
+// server, so it gets a fake database.
 func storageOf(d deploy.Driver) actors.Storage {
 	if f, ok := d.(*faulty); ok {
 		return actors.Storage{Driver: f, External: f, Database: answers{}}
@@ -41,7 +41,7 @@ func (answers) Ask(context.Context, storage.Login) (wire.Engine, string, error) 
 }
 func (answers) Prepare(context.Context, storage.Login) error { return nil }
 
-// database is the one of an agent.
+// database is the real implementation.
 type database struct{}
 
 func server(at storage.Login) sqlstore.Server {
@@ -71,8 +71,8 @@ func (s *store) disk(id wire.FrameDBID) wire.PersistentInstance {
 	return *row
 }
 
-// TestADiskStaysOnItsNode: nobody takes over what another node has on its disk,
-// unless it is to be removed; and then its node deletes it when it is back.
+// A pinned instance is taken over only for removal. Its node deletes the files when it
+// returns.
 func TestADiskStaysOnItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
@@ -122,7 +122,7 @@ func TestADiskStaysOnItsNode(t *testing.T) {
 	})
 }
 
-// TestADrainingNodeKeepsItsDisk, and hands on what is on an external server.
+// A draining node keeps pinned instances and hands over external ones.
 func TestADrainingNodeKeepsItsDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
@@ -170,7 +170,7 @@ func TestADiskThatCannotBeRemovedSaysWhy(t *testing.T) {
 	})
 }
 
-// TestACrashOfADiskHarmsNobodyElse, and is told.
+// A crashing storage actor is reported and does not affect others.
 func TestACrashOfADiskHarmsNobodyElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaulty()
@@ -191,7 +191,7 @@ func TestACrashOfADiskHarmsNobodyElse(t *testing.T) {
 	})
 }
 
-// backups are due every half hour, and end as they are told to.
+// backups is a fake whose backups are due every half hour and fail with err.
 type backups struct {
 	mu   sync.Mutex
 	runs int   // guarded by mu

@@ -106,7 +106,7 @@ func (r *replica) followLocked() {
 	}
 }
 
-// cut has the agent hear nothing of the others, or hear of all it missed.
+// cut disconnects the replica, or reconnects it and applies what it missed.
 func (r *replica) cut(off bool) {
 	r.of.mu.Lock()
 	defer r.of.mu.Unlock()
@@ -130,11 +130,11 @@ func (r *replica) CatchUp(context.Context) error {
 	return nil
 }
 
-// ring is who lives and who leads, as every agent sees it.
+// ring is the liveness and leadership that all agents see.
 type ring struct {
 	mu     sync.Mutex
 	alive  map[wire.NodeName]bool // guarded by mu
-	answer map[wire.NodeName]bool // guarded by mu: who answers though it is not alive
+	answer map[wire.NodeName]bool // guarded by mu: nodes that respond to probes although considered dead
 	leader wire.NodeName          // guarded by mu
 	term   uint64                 // guarded by mu
 }
@@ -150,7 +150,7 @@ func (r *ring) set(name wire.NodeName, alive bool) {
 	r.alive[name] = alive
 }
 
-// answers has an agent answer, or not, when it is asked.
+// answers sets whether an agent responds to probes.
 func (r *ring) answers(name wire.NodeName, answers bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 
 const second = wire.NodeName("node-2")
 
-// pair is two agents on one tag, of which the first is to own what is created.
+// pair returns two agents with the same tag. The first gets the first new item.
 func pair(t *testing.T) (b1, b2 *bed, d1, d2 *faulty) {
 	t.Helper()
 	s, r := newStore(), newRing()
@@ -44,7 +44,7 @@ func TestAnOwnerIsNamedAtOnce(t *testing.T) {
 	})
 }
 
-// TestSynchronizeWaitsForAnOwner, but not for a leader that does not come.
+// Synchronize waits for an owner, but only up to ownerWait.
 func TestSynchronizeWaitsForAnOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, newFaulty())
@@ -67,8 +67,7 @@ func TestSynchronizeWaitsForAnOwner(t *testing.T) {
 	})
 }
 
-// TestOnlyWhatCanStayIsImported: its data is on this node, which has to carry
-// its tag.
+// A node-bound cluster is imported only if this node carries its tag.
 func TestOnlyWhatCanStayIsImported(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
@@ -217,8 +216,8 @@ func TestAClusterThatNobodyCanTakeSaysWhy(t *testing.T) {
 	})
 }
 
-// TestOnlyWhatIsCertainlyNotOursIsEnded: what the store does not know may be
-// somebody's only copy.
+// Only recorded leftovers are removed. An unknown cluster may hold the only copy of some
+// frames.
 func TestOnlyWhatIsCertainlyNotOursIsEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, _ := pair(t)
@@ -251,8 +250,7 @@ func TestOnlyWhatIsCertainlyNotOursIsEnded(t *testing.T) {
 	})
 }
 
-// TestAnOwnerAnewCleansUpFirst: what it had of the cluster is older than what
-// was there in between.
+// A returning owner first removes its stale copy of the cluster.
 func TestAnOwnerAnewCleansUpFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, _, d1, _ := pair(t)
@@ -278,8 +276,7 @@ func TestAnOwnerAnewCleansUpFirst(t *testing.T) {
 	})
 }
 
-// TestAnotherNodeTakesOver has real Redis on two nodes, and the owner's agent
-// end while its Redis runs on.
+// Two nodes run real Redis servers. The owner's agent stops while its Redis keeps running.
 func TestAnotherNodeTakesOver(t *testing.T) {
 	t.Parallel()
 	s, r := newStore(), newRing()

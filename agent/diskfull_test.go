@@ -38,7 +38,7 @@ func TestDiskFullAtTheDataDirectory(t *testing.T) {
 		p := newProc(t)
 		p.attr = isolated()
 		p.env = []string{tmpfsEnv + "=8k"}
-		if said := p.fails(); !strings.Contains(said, "free some") {
+		if said := p.fails(); !strings.Contains(said, "free space") {
 			t.Errorf("the agent says\n%s", said)
 		}
 	})
@@ -53,7 +53,7 @@ func TestDiskFullAtTheDataDirectory(t *testing.T) {
 		eventually(t, func() error {
 			// The log has space of its own, which these fill, though they are refused.
 			status, answer := p.call(http.MethodPost, "/v1/sources/s/mappings", fmt.Sprintf(`{"node_tag": "t", "cluster": "none", "metadata": {"x": %q}}`, strings.Repeat("x", 60<<10)))
-			if status != http.StatusInsufficientStorage || answer["code"] != "disk_full" || !strings.Contains(fmt.Sprint(answer["message"]), "free some") {
+			if status != http.StatusInsufficientStorage || answer["code"] != "disk_full" || !strings.Contains(fmt.Sprint(answer["message"]), "free space") {
 				return fmt.Errorf("%d %v", status, answer)
 			}
 			return nil

@@ -16,8 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
-	gossipnet "github.com/framedb/framedb/internal/testkit/gossipnet"
-	raftnet "github.com/framedb/framedb/internal/testkit/raftnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
@@ -26,8 +25,8 @@ import (
 // fleet is many agents in one process: real stores on disk, real gossip and
 // membership with their default times, and networks in memory.
 type fleet struct {
-	gossip *gossipnet.Network
-	raft   *raftnet.Network
+	gossip *memnet.Network
+	raft   *memnet.Network
 	agents []*simulated
 	join   []string // the first agents' addresses
 }
@@ -43,7 +42,7 @@ type simulated struct {
 const fleetSeeds = 5
 
 func startFleet(t testing.TB, size int) *fleet {
-	f := &fleet{gossip: gossipnet.New(), raft: raftnet.New()}
+	f := &fleet{gossip: memnet.New(), raft: memnet.New()}
 	t.Cleanup(f.stop)
 	for i := range size {
 		name := fmt.Sprintf("node-%04d", i+1)
@@ -202,7 +201,7 @@ func TestManyAgentsConverge(t *testing.T) {
 // in the end, and there is one cluster.
 func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	const size = 7
-	f := &fleet{gossip: gossipnet.New(), raft: raftnet.New()}
+	f := &fleet{gossip: memnet.New(), raft: memnet.New()}
 	t.Cleanup(f.stop)
 	var names []string
 	for i := range size {

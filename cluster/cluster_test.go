@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/gossipnet"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -73,7 +73,7 @@ func isGone(name wire.NodeName) func([]Member) bool {
 	return func(all []Member) bool { m, ok := find(all, name); return ok && !m.Alive }
 }
 
-// poll waits for what nobody tells of.
+// poll waits for a condition that has no notification.
 func poll(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -130,10 +130,9 @@ func TestAFirstAgentHasNobodyToMeet(t *testing.T) {
 	}
 }
 
-// TestOpenAndCloseDoNotWait has somebody to join who takes the connection and
-// never answers.
+// The join target accepts the connection and never answers.
 func TestOpenAndCloseDoNotWait(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		silent := network.Transport("silent")
 		start := time.Now()
 		a := open(t, memConfig(network, "a", silent.Addr()))
@@ -149,7 +148,7 @@ func TestOpenAndCloseDoNotWait(t *testing.T) {
 }
 
 func TestLeavingIsSeenAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		a := open(t, memConfig(network, "a"))
 		b := open(t, memConfig(network, "b", a.Addr()))
 		eventually(t, a, time.Minute, "a sees b", isAlive("b"))
@@ -165,7 +164,7 @@ func TestLeavingIsSeenAtOnce(t *testing.T) {
 }
 
 func TestLeavingAloneDoesNotWait(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		a := open(t, memConfig(network, "a"))
 		ctx, cancel := context.WithTimeout(t.Context(), leaveTimeout/2)
 		defer cancel()

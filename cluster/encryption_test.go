@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/gossipnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 )
 
 // rollout restarts agents one after the other, as a DaemonSet does.
 type rollout struct {
 	t       *testing.T
-	network *gossipnet.Network
+	network *memnet.Network
 	agents  []*Cluster
 	joins   []string
 }
 
-func newRollout(t *testing.T, network *gossipnet.Network, size int) *rollout {
+func newRollout(t *testing.T, network *memnet.Network, size int) *rollout {
 	r := &rollout{t: t, network: network}
 	for i := range size {
 		r.agents = append(r.agents, nil)
@@ -48,7 +48,7 @@ func (r *rollout) restart(i int, keyFile string, step Encryption) {
 // TestEncryptionIsSwitchedOnWhileAgentsRun goes through the steps agent by agent
 // and back again: all see each other after each restart.
 func TestEncryptionIsSwitchedOnWhileAgentsRun(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		r, keys := newRollout(t, network, 3), keyFile(t, key1)
 		for _, step := range []Encryption{EncryptionAccepted, EncryptionSent, EncryptionRequired, EncryptionSent, EncryptionAccepted, ""} {
 			file := keys
@@ -66,9 +66,9 @@ func TestEncryptionIsSwitchedOnWhileAgentsRun(t *testing.T) {
 	})
 }
 
-// TestRequiredEncryptionKeepsPlainGossipOut, which is the default with keys.
+// Encryption is required by default once there are keys.
 func TestRequiredEncryptionKeepsPlainGossipOut(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		r := newRollout(t, network, 2)
 		r.restart(0, keyFile(t, key1), "")
 		eventually(t, r.agents[1], time.Minute, "the plain agent misses the encrypted one", isGone("n0"))

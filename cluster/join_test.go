@@ -13,19 +13,19 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/gossipnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 )
 
-// bubble runs a test in a time of its own, over a network in memory.
-func bubble(t *testing.T, test func(*testing.T, *gossipnet.Network)) {
+// bubble runs a test with a fake clock and an in-memory network.
+func bubble(t *testing.T, test func(*testing.T, *memnet.Network)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its own goroutines
-		test(t, gossipnet.New())
+		test(t, memnet.New())
 	})
 }
 
 // memConfig gives the agents their addresses in order: 10.0.0.1:7946 and on.
-func memConfig(network *gossipnet.Network, name wire.NodeName, join ...string) Config {
+func memConfig(network *memnet.Network, name wire.NodeName, join ...string) Config {
 	cfg := config(name, join...)
 	cfg.Transport = network.Transport(string(name))
 	return cfg
@@ -41,7 +41,7 @@ func converge(t *testing.T, agents []*Cluster, limit time.Duration) {
 	}
 }
 
-func openMany(t *testing.T, network *gossipnet.Network, n int, join ...string) (agents []*Cluster, names []string) {
+func openMany(t *testing.T, network *memnet.Network, n int, join ...string) (agents []*Cluster, names []string) {
 	t.Helper()
 	for i := range n {
 		names = append(names, fmt.Sprintf("n%03d", i))
@@ -51,7 +51,7 @@ func openMany(t *testing.T, network *gossipnet.Network, n int, join ...string) (
 }
 
 func TestFiftyAgentsConverge(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		agents, names := openMany(t, network, 50, "10.0.0.1:7946", "10.0.0.2:7946", "10.9.9.9:7946")
 		converge(t, agents, 10*time.Second)
 		for i, from := range names { // a bad network
@@ -69,15 +69,14 @@ func TestFiftyAgentsConverge(t *testing.T) {
 	})
 }
 
-// TestHalvesThatWereApartMeetAgain cuts a cluster for longer than memberlist
-// remembers the dead. Everybody's join address is in the one half.
+// The partition lasts longer than memberlist remembers dead members.
 func TestHalvesThatWereApartMeetAgain(t *testing.T) {
 	for name, join := range map[string][]string{
 		"one half has the address to join": {"10.0.0.1:7946"},
 		"each half has one":                {"10.0.0.1:7946", "10.0.0.4:7946"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, network *gossipnet.Network) {
+			bubble(t, func(t *testing.T, network *memnet.Network) {
 				agents, names := openMany(t, network, 6, join...)
 				converge(t, agents, 10*time.Second)
 				network.Partition(names[:3], names[3:])
@@ -91,9 +90,9 @@ func TestHalvesThatWereApartMeetAgain(t *testing.T) {
 	}
 }
 
-// TestThoseThatAreGoneAreAsked has nobody left to join on either side.
+// Neither side has a working join address left.
 func TestThoseThatAreGoneAreAsked(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		a := open(t, memConfig(network, "a"))
 		cfg := memConfig(network, "b", "framedb.test:7946")
 		resolver := &names{}
@@ -111,10 +110,9 @@ func TestThoseThatAreGoneAreAsked(t *testing.T) {
 	})
 }
 
-// TestDeadAddressesHoldNobodyUp has a hundred where packets vanish before the
-// one that lives.
+// Sixty unreachable addresses precede the live one.
 func TestDeadAddressesHoldNobodyUp(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		live := open(t, memConfig(network, "live"))
 		join := []string{}
 		for i := range 60 {
@@ -151,10 +149,10 @@ func (n *names) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, er
 	return n.addrs, nil
 }
 
-// TestJoinByName has a headless Service that knows nobody at first, then one who
-// is dead, then also one who lives.
+// The name resolves like a headless Service: first to nothing, then to a dead agent, then
+// also to a live one.
 func TestJoinByName(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		resolver := &names{}
 		a := open(t, memConfig(network, "a"))
 		cfg := memConfig(network, "b", "framedb.test:7946")
@@ -179,8 +177,7 @@ func TestJoinByName(t *testing.T) {
 	})
 }
 
-// TestLookupGivesAddressesAsMembersHaveThem matters because those that are known
-// are not asked.
+// Addresses must have the members' format, so that known members are skipped.
 func TestLookupGivesAddressesAsMembersHaveThem(t *testing.T) {
 	resolver := &names{}
 	resolver.set("::ffff:10.0.0.1", "fd00::0:1")
@@ -191,7 +188,7 @@ func TestLookupGivesAddressesAsMembersHaveThem(t *testing.T) {
 }
 
 func TestJoinByFile(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		file := filepath.Join(t.TempDir(), "seeds")
 		a := open(t, memConfig(network, "a"))
 		b := open(t, memConfig(network, "b", "file:"+file))
@@ -218,7 +215,7 @@ func TestStrangersDoNotMeet(t *testing.T) {
 		"no key":        func(_ *testing.T, c *Config) { c.KeyFile = "" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, network *gossipnet.Network) {
+			bubble(t, func(t *testing.T, network *memnet.Network) {
 				var ours []*Cluster
 				for _, name := range []wire.NodeName{"a", "b"} {
 					cfg := memConfig(network, name, "10.0.0.1:7946", "10.0.0.3:7946")
@@ -244,10 +241,9 @@ func TestStrangersDoNotMeet(t *testing.T) {
 	}
 }
 
-// TestARestartAtAnotherAddressIsSeen is TestACrashIsSeenAndTheNameComesBack with
-// all agents but one, whom nobody names to join.
+// The new address also reaches an agent that is in no join list.
 func TestARestartAtAnotherAddressIsSeen(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		agents, names := openMany(t, network, 3, "10.0.0.1:7946")
 		converge(t, agents, 10*time.Second)
 		if err := agents[2].Close(); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/gossipnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 )
 
 var key1, key2, key3 = key("1"), key("2"), key("3")
@@ -117,11 +117,10 @@ func TestKeysAreInstalledWhileTheyAreRead(t *testing.T) {
 	}
 }
 
-// TestKeysChangeWhileAgentsRun goes from one key to another as an operator does,
-// agent by agent, and looks after each step that nobody was lost, and at the end
-// that only the new key opens the door.
+// The key is rotated agent by agent. No member is lost at any step, and in the end only
+// the new key works.
 func TestKeysChangeWhileAgentsRun(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		var agents []*Cluster
 		var files []string
 		for i := range 3 {

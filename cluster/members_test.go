@@ -38,8 +38,7 @@ func TestOnlyTheLastThatWentAreRemembered(t *testing.T) {
 	}
 }
 
-// TestChangesWakeOnceTheyRest counts how often one who waits is woken by a storm
-// of changes, and that each waking comes after the change it is for.
+// A burst of changes causes few wakeups, and the last wakeup follows the last change.
 func TestChangesWakeOnceTheyRest(t *testing.T) {
 	n := &memberlist.Node{Name: "n", Addr: net.IPv4(127, 0, 0, 1)}
 	for _, c := range []struct {
@@ -58,7 +57,7 @@ func TestChangesWakeOnceTheyRest(t *testing.T) {
 				m := newMembers()
 				start := time.Now()
 				var woken []time.Duration
-				var last bool // whether the one who waits saw n alive last
+				var last bool // whether the waiter last saw n alive
 				stop := make(chan struct{})
 				waits := make(chan struct{})
 				go func() {

@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/testkit/gossipnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 )
 
-// TestTwoAgentsOfOneNameAreSeen by each other and by a third one, which keeps the
-// first.
+// Both agents see the conflict. So does a third agent, which keeps the first as its
+// member.
 func TestTwoAgentsOfOneNameAreSeen(t *testing.T) {
-	bubble(t, func(t *testing.T, network *gossipnet.Network) {
+	bubble(t, func(t *testing.T, network *memnet.Network) {
 		first := open(t, memConfig(network, "a"))
 		third := open(t, memConfig(network, "b", first.Addr()))
 		converge(t, []*Cluster{first, third}, 10*time.Second)

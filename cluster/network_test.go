@@ -53,8 +53,7 @@ func TestAdvertised(t *testing.T) {
 	}
 }
 
-// TestAllAddressesAreBound has an agent on all addresses meet one by another of
-// them than it tells.
+// An agent that binds all addresses is reachable at one that it does not advertise.
 func TestAllAddressesAreBound(t *testing.T) {
 	t.Parallel()
 	cfg := config("a")
@@ -71,7 +70,7 @@ func TestAllAddressesAreBound(t *testing.T) {
 	})
 }
 
-// The agent takes who is there without its label for a stranger, and logs it.
+// An agent logs an error for a connection without its label.
 func TestProbeShowsTheLabel(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,8 +18,8 @@ const (
 	// clientPace is how often each client begins an operation, unless the one
 	// before takes longer.
 	clientPace = 40 * time.Millisecond
-	// tryTimeout bounds one try at one node; patience all tries of some
-	// operations. The others have one try, so that more of them remain unknown.
+	// tryTimeout limits one attempt, and patience all attempts of an operation. Half of the
+	// operations are not retried, so that more outcomes stay unknown.
 	tryTimeout = time.Second
 	patience   = 8 * time.Second
 	// retryPause is between tries.
@@ -28,7 +28,7 @@ const (
 	keys = 6
 )
 
-// op is what one client did to one mapping, and what it was told.
+// op is one client operation on one mapping, with its outcome.
 type op struct {
 	client int
 	id     wire.RequestID
@@ -50,7 +50,7 @@ const (
 	wasDone    outcome = "done"
 	wasRefused outcome = "refused"
 	wasUnknown outcome = "unknown"
-	wasUndone  outcome = "undone" // by every try; for reads: not read
+	wasUndone  outcome = "undone" // no attempt had an effect; a read returned nothing
 )
 
 const chaosTag = wire.NodeTag("node-1")
@@ -132,7 +132,7 @@ func (w *clients) run(client int, r *rand.Rand) {
 	}
 }
 
-// do does one operation, at as many nodes as it takes, under one request ID.
+// do runs one operation. Retries go to random nodes with the same request ID.
 func (w *clients) do(o op, r *rand.Rand) {
 	ctx, cancel := context.WithTimeout(w.chaos.ctx, patience)
 	defer cancel()
@@ -160,7 +160,7 @@ func (w *clients) do(o op, r *rand.Rand) {
 	w.note(o, told)
 }
 
-// note ends an operation; what a read was told is in it already.
+// note records a finished operation. A read already contains its result.
 func (w *clients) note(o op, told request) {
 	o.end = time.Since(w.start)
 	switch {
@@ -204,7 +204,7 @@ func (w *clients) write(ctx context.Context, at *node, o op, told *request) erro
 	return err
 }
 
-// isRefusal reports whether a code is an answer of the command's own.
+// isRefusal reports whether the code comes from the command rather than from Raft.
 func isRefusal(c wire.Code) bool { return c == wire.CodeAlreadyExists || c == wire.CodeNotFound }
 
 func (w *clients) read(ctx context.Context, at *node, o *op) error {
@@ -226,11 +226,10 @@ func (w *clients) read(ctx context.Context, at *node, o *op) error {
 	return err
 }
 
-// minLoad is how many operations a second there must be before a fault for the
-// run to count.
+// minLoad is how many operations must complete before a fault is injected.
 const minLoad = 50
 
-// loaded waits until the clients are at work, so that a fault meets them there.
+// loaded waits until the clients are busy.
 func (w *clients) loaded() {
 	w.chaos.t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); {

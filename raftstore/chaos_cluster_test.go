@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/raftnet"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 	soakEnv = "FRAMEDB_TEST_SOAK"
 )
 
-// chance returns the random numbers of a test, and tells how to have them again.
+// chance returns a test's random source and logs its seed.
 func chance(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := rand.Uint64()
@@ -44,19 +44,19 @@ func chance(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, name.Sum64()))
 }
 
-// chaos is stores in one process on a network with faults.
+// chaos is a cluster of stores in one process, on a faulty network.
 type chaos struct {
 	t        *testing.T
 	ctx      context.Context
 	rand     *rand.Rand
-	net      *raftnet.Network
+	net      *memnet.Network
 	messages *messages
 	compacts bool
 	born     int // nodes so far
 	watching sync.WaitGroup
 
 	mu      sync.Mutex
-	nodes   []*node       // guarded by mu: those that are, or were and come back
+	nodes   []*node       // guarded by mu: running nodes, and killed ones that will restart
 	past    []*watch      // guarded by mu: of nodes that do not come back
 	changed chan struct{} // guarded by mu: closed and replaced when nodes change
 }
@@ -68,7 +68,7 @@ func newChaos(t *testing.T, n int, compacts bool) *chaos {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute+soak())
 	r := chance(t)
 	c := &chaos{
-		t: t, ctx: ctx, rand: r, net: raftnet.New(), compacts: compacts, changed: make(chan struct{}),
+		t: t, ctx: ctx, rand: r, net: memnet.New(), compacts: compacts, changed: make(chan struct{}),
 		messages: newMessages(rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))),
 	}
 	t.Cleanup(func() {
@@ -109,7 +109,7 @@ func (c *chaos) change(f func()) {
 	c.changed = make(chan struct{})
 }
 
-// Peers and Changed are the gossip of all nodes: it sees at once who is dead.
+// Peers and Changed simulate gossip that detects deaths immediately.
 func (c *chaos) Peers() []Peer {
 	var peers []Peer
 	for _, n := range c.all() {
@@ -124,7 +124,7 @@ func (c *chaos) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// until polls what must come true.
+// until polls until ok returns true.
 func (c *chaos) until(what string, ok func() bool) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.ctx, 2*time.Minute)
@@ -140,8 +140,8 @@ func (c *chaos) pass(d time.Duration) {
 	}
 }
 
-// leader is the node of the highest term that says it leads; it may not know
-// yet that it is none any more.
+// leader returns the self-declared leader with the highest term. It may already be
+// deposed.
 func (c *chaos) leader() *node {
 	c.t.Helper()
 	var leader *node
@@ -183,7 +183,7 @@ func (c *chaos) add() {
 	c.change(func() { c.nodes = append(c.nodes, n) })
 }
 
-// allVote waits until the voters are the nodes that there are.
+// allVote waits until exactly the current nodes are voters.
 func (c *chaos) allVote() {
 	c.t.Helper()
 	c.until("all nodes vote, and no others", func() bool {
@@ -239,7 +239,7 @@ func (c *chaos) heal() {
 	}
 }
 
-// node is one agent's store through all its lives.
+// node is one agent's store across restarts.
 type node struct {
 	chaos  *chaos
 	name   wire.NodeName
@@ -254,7 +254,7 @@ type node struct {
 	held chan struct{} // guarded by mu; nil while it runs, closed when it does again
 }
 
-// life is what ends when a node is killed.
+// life is one run of a node.
 type life struct {
 	store   *Store
 	ctx     context.Context
@@ -324,9 +324,8 @@ func (n *node) start() {
 	})
 }
 
-// kill ends the node as kill -9 does: nothing more leaves it, nothing more
-// reaches its log, nobody is told, and callers hear nothing. What is on disk by
-// then stays, synced or not, as it does when the machine goes on.
+// kill simulates kill -9: the node sends nothing more, writes nothing more and answers no
+// caller. Data already written stays, synced or not.
 func (n *node) kill() {
 	var l *life
 	n.chaos.change(func() {
@@ -342,11 +341,9 @@ func (n *node) kill() {
 	<-l.watched
 }
 
-// hold does what SIGSTOP looks like from outside: nothing that is sent to the
-// node or by it arrives, nor do answers to its callers, until release; all comes
-// late then. Its goroutines and timers run on, though, so it notices that it
-// hears nothing, where a stopped process would wake up and believe that no time
-// has passed; agents that are stopped are tested as processes.
+// hold simulates SIGSTOP: all traffic of the node, including replies to callers, is
+// delayed until release. Unlike in a stopped process, its timers keep running, so it
+// notices the silence. Package agent tests really stopped processes.
 func (n *node) hold() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -372,7 +369,7 @@ func (n *node) isHeld() bool {
 	return n.held != nil
 }
 
-// ask has a client ask the node, and hear what a client hears over a network.
+// ask runs f on the node and returns what a remote client would see.
 func (n *node) ask(ctx context.Context, f func(context.Context, *Store) error) error {
 	if n.whenReleased(ctx) != nil {
 		return errGone // it is in the node's socket

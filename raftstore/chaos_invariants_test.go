@@ -35,8 +35,8 @@ func (w *watch) last() uint64 {
 	return w.steps[len(w.steps)-1][0].Index
 }
 
-// follow goes on from where it was until ctx ends. As agents do, it waits until
-// the store is ready, and has what was seen elsewhere.
+// follow resumes the watch until ctx ends. Like an agent, it first waits until the store
+// is ready and has reached the watch's index.
 func (w *watch) follow(ctx context.Context, s *Store) {
 	if w.last() > 0 && (s.WaitReady(ctx) != nil || s.WaitForIndex(ctx, w.last()) != nil) {
 		return
@@ -71,16 +71,15 @@ func (c *chaos) wander() *watch {
 	return w
 }
 
-// request is what one client was told of one request ID.
+// request is the outcome that a client saw for one request ID.
 type request struct {
 	id        wire.RequestID
 	answered  bool // result is the answer, refusals included
 	result    state.Result
-	uncertain bool // it may have been done; when neither, it was not
+	uncertain bool // it may have been applied; if neither flag is set, it was not
 }
 
-// past is what really happened: the committed commands, applied one after the
-// other to a state of its own.
+// past is the reference history: the committed commands, applied to a separate state.
 type past struct {
 	state   *state.State
 	events  [][]wire.Event // by the indexes that changed something
@@ -125,9 +124,9 @@ func (h *past) apply(t *testing.T, l entry) {
 	}
 }
 
-// check holds after every run: there was one leader in each term, logs and
-// states agree, every acknowledged request was done once, every refused one not
-// at all, and all watches saw what happened, in order, without gap or repeat.
+// check verifies the invariants after a run: one leader per term, matching logs and
+// states, acknowledged requests applied once, refused ones never, and watches without gaps
+// or duplicates.
 func (c *chaos) check(requests []request, watches ...*watch) {
 	c.t.Helper()
 	last := c.converged()
@@ -274,7 +273,8 @@ func (h *past) checkRequests(t *testing.T, requests []request) {
 	}
 }
 
-// checkWatch compares what a watch saw with what happened; to the end if all.
+// checkWatch compares a watch with the history. If all is set, it must have reached the
+// end.
 func (h *past) checkWatch(t *testing.T, w *watch, all bool) {
 	t.Helper()
 	w.mu.Lock()
@@ -310,7 +310,7 @@ func (h *past) checkWatch(t *testing.T, w *watch, all bool) {
 	t.Logf("watch of %s: %d steps, %d resets", w.name, len(w.steps), resets)
 }
 
-// rows are all that there were at an index, and the next change behind it.
+// rows returns the rows at an index, and the position of the next change.
 func (h *past) rows(index uint64) (rows map[string]string, next int) {
 	rows = map[string]string{}
 	for next < len(h.events) && h.events[next][0].Index <= index {

@@ -10,8 +10,8 @@ import (
 // randomRun is how long random faults go on, without soakEnv.
 const randomRun = 12 * time.Second
 
-// TestRandomFaults has one fault after the other beside messages that get lost,
-// doubled and late all the time, with snapshots in place of most of the log.
+// Random faults follow each other while messages are dropped, duplicated and delayed, and
+// snapshots replace most of the log.
 func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	c := newChaos(t, 5, true)
@@ -25,7 +25,7 @@ func TestRandomFaults(t *testing.T) {
 	w.finish(roving)
 }
 
-// mischief is one random fault, and its end.
+// mischief injects one random fault and ends it.
 func (c *chaos) mischief() {
 	nodes := c.all()
 	victim := nodes[c.rand.IntN(len(nodes))]
@@ -59,7 +59,7 @@ func (c *chaos) mischief() {
 	}
 }
 
-// cut has a node not heard, or hear nothing, or both.
+// cut blocks a node's outgoing traffic, its incoming traffic, or both.
 func (c *chaos) cut(kind int, victim *node, while time.Duration) {
 	c.t.Logf("cut %s off (%d) for %v", victim.name, kind, while)
 	for _, n := range c.all() {
@@ -91,8 +91,7 @@ func TestALostAnswerIsUnknownAndDoneOnce(t *testing.T) {
 	c.check([]request{told})
 }
 
-// TestARefusalIsForGood: what arrives a second time is refused as the first
-// time, even if it could be done by then.
+// A duplicate of a refused request is refused again, even if it could succeed by then.
 func TestARefusalIsForGood(t *testing.T) {
 	t.Parallel()
 	c := newChaos(t, 3, false)

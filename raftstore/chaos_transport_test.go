@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// messageFaults are what happens to single calls between nodes, Raft's own and
-// those of the leader, each with a probability.
+// messageFaults holds the probabilities of faults in Raft's RPCs and in calls to the
+// leader.
 type messageFaults struct {
 	only       string  // the name of the calls that they happen to; empty for all
 	dropCall   float64 // it never arrives
@@ -28,7 +28,7 @@ type messageFaults struct {
 // maxLate is above one heartbeat, and below what ends leadership.
 const maxLate = 150 * time.Millisecond
 
-// messages passes single calls on, or does not.
+// messages injects faults into individual calls.
 type messages struct {
 	tap  *tap
 	done chan struct{} // closed at the end: nothing is late any more
@@ -51,7 +51,7 @@ func (m *messages) set(f messageFaults) {
 	m.faults = f
 }
 
-// close waits for what is late.
+// close waits for pending duplicates.
 func (m *messages) close() {
 	m.mu.Lock()
 	m.ended = true
@@ -60,7 +60,7 @@ func (m *messages) close() {
 	m.working.Wait()
 }
 
-// fate is what becomes of one call.
+// fate holds the faults drawn for one call.
 type fate struct {
 	dropCall, dropAnswer bool
 	again, late          time.Duration // 0 for not
@@ -84,8 +84,7 @@ func (m *messages) draw(method string) fate {
 	}
 }
 
-// pass makes a call, as fate has it; again makes it a second time, with an
-// answer that nobody reads.
+// pass makes a call with random faults. again sends a duplicate and discards its reply.
 func (m *messages) pass(method string, call func() error, again func()) error {
 	f := m.draw(method)
 	lost := wire.Errorf(wire.CodeOutcomeUnknown, "%s or its answer was lost", method)
@@ -171,9 +170,9 @@ func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *ra
 		func() { _ = t.NetworkTransport.TimeoutNow(id, to, &copied, new(raft.TimeoutNowResponse)) })
 }
 
-// tap knows who led in which term and all entries that went from node to node.
-// Who leads sends, so it sees every leader of more than one node; an observer
-// would miss one that is killed before it is asked for its term.
+// tap records each term's leader and all replicated entries. Every leader with followers
+// sends, so tap sees it. An observer would miss a leader that is killed before its term is
+// read.
 type tap struct {
 	mu      sync.Mutex
 	leaders map[uint64]wire.NodeName // guarded by mu: by term

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// children are what this test binary does instead of testing when childEnv
-// names one of them: processes of their own, to be limited and killed.
+// children are the programs that this binary runs instead of the tests when childEnv names
+// one. Tests limit and kill these processes.
 var children = map[string]func(dir string) error{
 	"limited":          childLimited,
 	"limited-open":     childLimitedOpen,

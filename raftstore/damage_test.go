@@ -105,8 +105,7 @@ func refused(t *testing.T, dir, what string) {
 	}
 }
 
-// TestDamageIsSeenOrHarmless: whatever some bytes of the log become, after it
-// was closed, it is refused or has all its entries.
+// After random corruption, a closed log is either rejected or complete.
 func TestDamageIsSeenOrHarmless(t *testing.T) {
 	t.Parallel()
 	used := filepath.Join(usedDir(t), logDir)

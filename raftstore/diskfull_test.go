@@ -15,8 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// fullDisk makes every write of the store fail as a full disk does while it is
-// full.
+// fullDisk makes the store's writes fail with ENOSPC while the returned flag is set.
 func fullDisk(s *Store) *atomic.Bool {
 	full := new(atomic.Bool)
 	s.logs.write = func(write func() error) error {
@@ -35,8 +34,8 @@ func TestAFullDiskIsSaidAndGotOver(t *testing.T) {
 	propose(t, ctx, s, "", create("a"))
 	full := fullDisk(s)
 	full.Store(true)
-	// The first loses leadership by it, the others meet a node that cannot
-	// store the term in which it would stand for election.
+	// The first proposal costs the leadership. After that, the node cannot store the term for
+	// an election.
 	for i := range 3 {
 		_, err := s.Propose(ctx, "", create("b"))
 		if !errors.Is(err, wire.ErrDiskFull) || !strings.Contains(err.Error(), dir) {
@@ -114,7 +113,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	out := runChild(t, "limited-open", dir)
-	opened(t, ctx, testConfig(dir)) // what it left is no hindrance
+	opened(t, ctx, testConfig(dir)) // the failed attempt must not prevent this
 	if !strings.Contains(out, "code="+string(wire.CodeDiskFull)) {
 		t.Errorf("child said:\n%s", out)
 	}

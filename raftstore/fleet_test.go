@@ -60,7 +60,7 @@ func (g *gossip) died(name wire.NodeName) {
 	g.set(p)
 }
 
-// fleet are agents that gossip with each other.
+// fleet is a set of stores with simulated gossip.
 type fleet struct {
 	t      *testing.T
 	ctx    context.Context
@@ -165,7 +165,7 @@ func (f *fleet) kill(name wire.NodeName) {
 	f.stop(name)
 }
 
-// wipe has the next start of the name find nothing.
+// wipe gives the agent an empty directory for its next start.
 func (f *fleet) wipe(name wire.NodeName) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -214,7 +214,7 @@ func (f *fleet) waitFor(what string, ok func() bool) {
 	}
 }
 
-// never fails when it comes to happen within a while.
+// never fails if happens returns true within the given time.
 func (f *fleet) never(what string, while time.Duration, happens func() bool) {
 	f.t.Helper()
 	end := time.After(while)
@@ -232,7 +232,7 @@ func (f *fleet) never(what string, while time.Duration, happens func() bool) {
 	}
 }
 
-// leader waits for one leader that all who run agree on.
+// leader waits until all running agents agree on a leader.
 func (f *fleet) leader() wire.NodeName {
 	f.t.Helper()
 	var leader wire.NodeName
@@ -249,7 +249,7 @@ func (f *fleet) leader() wire.NodeName {
 	return leader
 }
 
-// lead has the agent lead.
+// lead makes the agent the leader.
 func (f *fleet) lead(name wire.NodeName) {
 	f.t.Helper()
 	f.waitFor(fmt.Sprint(name, " leads"), func() bool { return f.store(name).TransferLeadership(f.ctx, name) == nil })
@@ -275,7 +275,7 @@ func (f *fleet) waitForVoters(want ...wire.NodeName) {
 	})
 }
 
-// write has clusters created through an agent, and returns their names.
+// write creates clusters through an agent.
 func (f *fleet) write(through wire.NodeName, clusters ...wire.ClusterName) {
 	f.t.Helper()
 	f.waitFor(fmt.Sprint(clusters, " is created through ", through), func() bool {
@@ -287,8 +287,8 @@ func (f *fleet) write(through wire.NodeName, clusters ...wire.ClusterName) {
 	})
 }
 
-// check fails unless all who run are of one cluster and have what was
-// acknowledged.
+// check verifies that all running agents are in one cluster and have the acknowledged
+// writes.
 func (f *fleet) check(acknowledged ...wire.ClusterName) {
 	f.t.Helper()
 	ids := map[string]bool{}

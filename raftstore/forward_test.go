@@ -117,8 +117,7 @@ func TestAnotherLeaderTakesOver(t *testing.T) {
 
 func mappingless(i int) state.CreateClusters { return create(wire.ClusterName(fmt.Sprint("c", i))) }
 
-// TestAnAddressOfAnotherAgentIsRefused: Raft never speaks to whoever happens
-// to have an address now.
+// Raft never talks to a different agent that has reused an address.
 func TestAnAddressOfAnotherAgentIsRefused(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
@@ -135,8 +134,8 @@ func TestAnAddressOfAnotherAgentIsRefused(t *testing.T) {
 	}
 }
 
-// TestAFollowerHearsAtOnce of what was committed for it: an entry that does
-// nothing follows where none comes by itself.
+// A barrier follows a forwarded command, so that the follower learns of the commit
+// promptly.
 func TestAFollowerHearsAtOnce(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)

@@ -92,8 +92,8 @@ func TestAFounderThatDiesIsReplaced(t *testing.T) {
 	f.check("a")
 }
 
-// TestTheWipedDoNotFound: most agents lost everything; a cluster of theirs
-// would hide what the last one has.
+// Most agents have lost their data. A new cluster would hide the data of the remaining
+// one.
 func TestTheWipedDoNotFound(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
@@ -109,7 +109,7 @@ func TestTheWipedDoNotFound(t *testing.T) {
 	})
 }
 
-// mute drops what one agent's Raft would say, and nothing else.
+// mute drops an agent's outgoing Raft traffic, but not its calls.
 type mute struct {
 	peer.TCP
 	on atomic.Bool
@@ -137,8 +137,7 @@ func (c *mutedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestAFounderThatComesBackTooLate had bootstrapped when it died; the others
-// went on without it.
+// The founder dies after bootstrapping, and the others found a cluster without it.
 func TestAFounderThatComesBackTooLate(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
@@ -169,8 +168,7 @@ func TestAFounderThatComesBackTooLate(t *testing.T) {
 	f.check("a")
 }
 
-// TestOneAloneDoesNotGiveTheFounderUp: n1 and n2, whom n3 does not see, may
-// have founded the cluster that it promised to be part of.
+// n3 cannot see n1 and n2, which may have completed the founding that it promised to join.
 func TestOneAloneDoesNotGiveTheFounderUp(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

@@ -52,7 +52,7 @@ func TestALogOfManyBytesIsCompacted(t *testing.T) {
 	}
 }
 
-// TestGrowthBelowTheLimitIsLeftAlone also when the limit is a large snapshot's.
+// No snapshot is due below the limit, which a large snapshot raises.
 func TestGrowthBelowTheLimitIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	g := newGrowth()

@@ -32,7 +32,7 @@ var register = porcupine.Model{
 		case wasRefused:
 			return string(code) == o.row, after
 		}
-		return true, after // nobody was told
+		return true, after // the outcome is unknown
 	},
 	DescribeOperation: func(_, output any) string { return output.(op).String() },
 }
@@ -60,8 +60,8 @@ func (o op) step(row string) (after, result string, code wire.Code) {
 	return after, after, ""
 }
 
-// history is the operations on one key; those of which nobody knows the outcome
-// may take effect at any time after.
+// history returns the operations on one key. One with an unknown outcome may take effect
+// at any later time.
 func history(ops []op, key wire.SourceID) (h []porcupine.Operation) {
 	for _, o := range ops {
 		if o.key != key || o.outcome == wasUndone {
@@ -96,7 +96,7 @@ func isLinearizable(t *testing.T, ops []op) (wrong []porcupine.Operation) {
 	return nil
 }
 
-// tell is a history in the order of its ends.
+// tell formats a history, sorted by completion time.
 func tell(h []porcupine.Operation) string {
 	slices.SortFunc(h, func(a, b porcupine.Operation) int { return int(a.Return>>1 - b.Return>>1) })
 	var b strings.Builder
@@ -178,8 +178,7 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 	}
 }
 
-// TestReadsOfADeposedLeaderAreCaught puts bugs into reads: they trust a leader
-// that does not know that it is none any more.
+// The checker must catch faulty reads that trust a deposed leader.
 func TestReadsOfADeposedLeaderAreCaught(t *testing.T) {
 	t.Parallel()
 	for name, read := range map[string]struct {
@@ -193,8 +192,8 @@ func TestReadsOfADeposedLeaderAreCaught(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			// The old leader must not notice too early, and on a loaded machine it
-			// often does; so a bug is to show in one try, and no error in any.
+			// On a busy machine the old leader often notices too early, so the scenario is retried. A
+			// faulty read must be caught once, and a correct read never.
 			done := false
 			for deadline := time.Now().Add(2 * time.Minute); !done; {
 				if time.Now().After(deadline) {
@@ -220,9 +219,9 @@ func leads(s *Store, ctx context.Context) error {
 	return s.WaitForIndex(ctx, s.View().Index())
 }
 
-// readOfDeposed is a history in which the last operation is a read at a leader
-// in whose place another one has written. The old one hears nothing of it, but
-// during the read an answer to a heartbeat of before.
+// readOfDeposed produces a history that ends with a read at the old leader, after a new
+// leader has written. During the read, the old leader receives a delayed reply to an
+// earlier heartbeat.
 func readOfDeposed(t *testing.T, catchUp func(*Store, context.Context) error) (ops []op, staged bool) {
 	t.Helper()
 	c := newChaos(t, 3, false)

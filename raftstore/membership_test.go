@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// founded is a fleet of n that is ready and has "a", acknowledged.
+// founded returns n ready agents that have created cluster "a".
 func founded(t *testing.T, n int) *fleet {
 	t.Helper()
 	f := newFleet(t, n)
@@ -36,8 +36,7 @@ func TestALateAgentJoins(t *testing.T) {
 	f.waitForVoters("m5", "n1", "n2", "n3", "n4")
 }
 
-// TestAllRestartElsewhere: each start has another address, and gossip is what
-// tells.
+// All agents restart at new addresses, which they learn from gossip.
 func TestAllRestartElsewhere(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
@@ -90,7 +89,7 @@ func TestAWipedVoterDoesNotVote(t *testing.T) {
 	f.check("a", "b", "c")
 }
 
-// TestAWipedVoterLosesItsVote until it has what the others have.
+// A voter that lost its data rejoins as a non-voter.
 func TestAWipedVoterLosesItsVote(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
@@ -149,7 +148,7 @@ func without(all []wire.NodeName, one wire.NodeName) []wire.NodeName {
 	return slices.DeleteFunc(all, func(n wire.NodeName) bool { return n == one })
 }
 
-// TestAVoterThatRaftCannotReachIsReplaced, though gossip sees it.
+// The voter is replaced although gossip sees it.
 func TestAVoterThatRaftCannotReachIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

@@ -61,8 +61,7 @@ func TestAnAgentIsForgotten(t *testing.T) {
 	f.check("a")
 }
 
-// TestForgettingKeepsAMajority: of three with one dead none of the others may
-// go.
+// With one of three voters dead, neither of the others can be removed.
 func TestForgettingKeepsAMajority(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
@@ -74,13 +73,12 @@ func TestForgettingKeepsAMajority(t *testing.T) {
 	f.check("a", "b")
 }
 
-// TestAStopIsNoElection: whoever leads hands over first, so that a rolling
-// restart costs no timeout.
+// A stopping leader transfers leadership, so that a rolling restart needs no election
+// timeout.
 func TestAStopIsNoElection(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
-	// An election takes at least heartbeatTimeout, each time; without one it is
-	// more only where the machine is busy.
+	// On a busy machine, leadership may move before the stop, so this is retried.
 	f.waitFor("another one leads within heartbeatTimeout", func() bool {
 		leader := f.leader()
 		others := without(names(3), leader)

@@ -6,8 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestAReadWaitsForCommandsOnly: View's index never reaches an entry of Raft's
-// own, which are committed all the same.
+// Raft's internal entries are committed, but never advance View's index.
 func TestAReadWaitsForCommandsOnly(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// world are agents without clocks and network: whatever can happen does, in
-// any order, and each sees of the others whom it happens to reach.
+// world models agents without clocks or a network. Steps run in any order, and each agent
+// reaches a random subset of the others.
 type world struct {
 	agents    []*settler
 	foundings []*attempt
@@ -139,7 +139,7 @@ func (w *world) abandon(t *rapid.T) {
 	}
 }
 
-// release is by what some of the agents say.
+// release decides on the status of a random subset of the agents.
 func (w *world) release(t *rapid.T) {
 	a := w.agent(t)
 	if a.state || a.record.Promise == nil || a.record.Promise.founder().DataID == a.dataID() {
@@ -156,8 +156,7 @@ func (w *world) release(t *rapid.T) {
 	}
 }
 
-// receive has an agent get the first entry of a cluster that began, as its
-// founder or somebody after it leads.
+// receive delivers the first entry of a bootstrapped cluster to random members.
 func (w *world) receive(t *rapid.T) {
 	f := w.attempt(t)
 	if !f.begun || w.supporters(f) < majority(f.Voters) {

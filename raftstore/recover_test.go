@@ -16,8 +16,7 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// hosts is a network of names: an agent listens at whatever address, under the
-// name that it tells others.
+// hosts is a network that maps advertised names to real addresses.
 type hosts struct {
 	peer.TCP
 	mu    sync.Mutex
@@ -54,7 +53,7 @@ func (h host) Listen(addr string) (net.Listener, error) {
 	return l, err
 }
 
-// unheard are agents that no gossip tells of, each at name<suffix>:1.
+// unheard disables gossip and makes each agent advertise name<suffix>:1.
 func unheard(f *fleet, network *hosts, suffix string) {
 	f.change = func(c *Config) {
 		c.Peers = nil
@@ -103,8 +102,8 @@ func TestRecoverTellsAllNewAddresses(t *testing.T) {
 	f.seesWithoutGossip()
 }
 
-// seesWithoutGossip: a leader that has restarted hears of some later only. They
-// are not dead for that, or others would take over what they own.
+// seesWithoutGossip checks that the leader does not consider agents dead just because
+// gossip has not seen them yet. That would trigger takeovers after a restart.
 func (f *fleet) seesWithoutGossip() {
 	f.t.Helper()
 	leader := f.leader()
@@ -125,8 +124,8 @@ func (f *fleet) seesWithoutGossip() {
 	f.waitFor("the leader sees who is dead", func() bool { return slices.Equal(dead(), others[:1]) })
 }
 
-// TestRecoverWithoutTheLost: two of five are left. When the three come back
-// they are a majority of the configuration of before, and must be no cluster.
+// Two of five agents are recovered. The other three return as a majority of the old
+// configuration and must not merge with them.
 func TestRecoverWithoutTheLost(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 5)

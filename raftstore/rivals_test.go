@@ -10,9 +10,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// TestTheLostTakeNoChanges: two of three are declared lost and come back with
-// their directories, a majority of the cluster of before. Nothing is
-// acknowledged there, and both sides say what to do.
+// Two of three agents are declared lost and return with their data, as a majority of the
+// old cluster. They acknowledge nothing, and both sides report the remedy.
 func TestTheLostTakeNoChanges(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
@@ -49,7 +48,7 @@ func TestTheLostTakeNoChanges(t *testing.T) {
 		said := strings.Join(f.store("n1").Rivals(), "\n")
 		return strings.Contains(said, "agent n2") && strings.Contains(said, "agent n3")
 	})
-	for _, name := range names(3) { // they remember, whoever is there
+	for _, name := range names(3) { // they must remember it without n1
 		f.kill(name)
 	}
 	f.startAll("n2", "n3")
@@ -80,8 +79,8 @@ func (f *fleet) second(name wire.NodeName, seen func() []Peer) *Store {
 	return s
 }
 
-// TestASecondAgentOfOneName does not take the place of the first, and is told
-// why, be the first one a follower or the leader.
+// A second agent with a member's name is refused with the reason, whether that member is a
+// follower or the leader.
 func TestASecondAgentOfOneName(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

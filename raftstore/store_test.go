@@ -39,7 +39,7 @@ func testConfig(dir string) Config {
 	return Config{Node: "n1", Dir: dir, Bind: "127.0.0.1:0", Expect: 1}
 }
 
-// within is a context that ends before go test loses patience.
+// within returns a context that expires before the timeout of go test.
 func within(t interface{ Cleanup(func()) }) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	t.Cleanup(cancel)
@@ -83,8 +83,7 @@ func mapping(source wire.SourceID) state.CreateMapping {
 	return state.CreateMapping{Source: source, NodeTag: "node-1"}
 }
 
-// propose has a command applied that must be, once. On a loaded machine a leader
-// may lose the lead meanwhile: it is repeated then, as callers do.
+// propose applies a command that must succeed.
 func propose(t tester, ctx context.Context, s *Store, id wire.RequestID, cmd state.Command) state.Result {
 	t.Helper()
 	if id == "" {
@@ -227,8 +226,7 @@ func TestARefusedOpenTouchesNothing(t *testing.T) {
 func TestStartToReadyIsQuick(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
-	// Without hurry it is at least heartbeatTimeout, each time; with it, more
-	// only where the machine is busy.
+	// Without hurry, a start takes at least heartbeatTimeout on the fake clock.
 	quickly := func(dir func() string) {
 		t.Helper()
 		waitFor(t, ctx, "a start within heartbeatTimeout", func() bool {
@@ -240,10 +238,10 @@ func TestStartToReadyIsQuick(t *testing.T) {
 			return took < heartbeatTimeout
 		})
 	}
-	quickly(t.TempDir) // it founds
+	quickly(t.TempDir) // bootstrap
 	dir := t.TempDir()
 	closeStore(t, open(t, ctx, testConfig(dir)))
-	quickly(func() string { return dir }) // it finds
+	quickly(func() string { return dir }) // restart
 }
 
 func TestARequestIsAppliedOnceAcrossReopening(t *testing.T) {
@@ -333,7 +331,7 @@ func TestCloseUnderLoadKeepsEveryAcknowledgedWrite(t *testing.T) {
 			for i := 0; ; i++ {
 				source := wire.SourceID(fmt.Sprintf("s%d-%d", w, i))
 				if _, err := s.Propose(ctx, "", mapping(source)); err != nil {
-					if !errors.Is(err, wire.ErrNoLeader) { // nothing is left open
+					if !errors.Is(err, wire.ErrNoLeader) { // every outcome is known
 						t.Errorf("at close: %v", err)
 					}
 					acked <- mine

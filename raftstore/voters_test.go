@@ -115,9 +115,8 @@ func TestTheNextChangeOfVoters(t *testing.T) {
 	}
 }
 
-// TestVotersSettle: whatever there is, the changes come to an end, none of
-// them leaves those who live without a majority that they had, and in the end
-// nothing would survive more deaths.
+// From any state, the changes terminate, never lose a live majority, and end with the best
+// possible fault tolerance.
 func TestVotersSettle(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

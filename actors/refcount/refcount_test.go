@@ -19,7 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(quiet{}) // it tells of each failed dial
+	redis.SetLogger(quiet{}) // go-redis logs every failed dial
 	leaktest.Main(m)
 }
 
@@ -27,7 +27,7 @@ type quiet struct{}
 
 func (quiet) Printf(context.Context, string, ...any) {}
 
-// fast has tests wait for nothing but Redis.
+// fast has short intervals for tests.
 var fast = refcount.Timing{
 	Queues: 5 * time.Millisecond, Leases: 5 * time.Millisecond, Sizes: 5 * time.Millisecond,
 	Sweep: 20 * time.Millisecond, MaxBackoff: 50 * time.Millisecond,
@@ -35,7 +35,7 @@ var fast = refcount.Timing{
 
 func key(n int) wire.FrameKey { return wire.NewFrameKey("cam-1", 1, 2, uint64(n)) }
 
-// bed is a cluster with a way to it that each service gets for itself.
+// bed is a Redis cluster. Each service opens its own connections to it.
 type bed struct {
 	*redistest.Cluster
 	t testing.TB
@@ -137,7 +137,7 @@ func TestTheServiceDoesAllThatWaits(t *testing.T) {
 	b.put(3, "0", "8x8") // del_queue
 	b.put(4, "3", "8x8") // a lease
 	b.put(5, "0", "8x8") // an old client died in between
-	b.put(6, "7", "8x8") // nobody
+	b.put(6, "7", "8x8") // must stay untouched
 	c := b.open()
 	if _, err := c.TakeLease(t.Context(), "t", frames.Take{Lease: "l", For: frames.MinLease, Uses: []frames.Use{{Key: key(4).Count(), By: 2}}}); err != nil {
 		t.Fatal(err)
@@ -213,8 +213,8 @@ func TestRetentionIsThatOfTheSource(t *testing.T) {
 	})
 }
 
-// TestTwoAgentsAtOnceCountOnce: for a moment both believe that the cluster is
-// theirs; producers push all the time, and one agent dies again and again.
+// Two agents both act as the owner while producers push, and one of them restarts
+// repeatedly.
 func TestTwoAgentsAtOnceCountOnce(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 1), t}

@@ -13,13 +13,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// rounds are those of one actor: each begins when the test takes it from began,
-// and ends as the test says.
+// rounds controls an actor's rounds. A round starts when the test receives from began, and
+// finishes when it sends to ends.
 type rounds struct {
 	record *Record
 	began  chan struct{}
 	ends   chan func() Outcome
-	ended  chan string // what the actor was told of
+	ended  chan string // the results that the actor received
 }
 
 // start spawns an actor that restarts when it panics. It pauses for an hour.
@@ -71,8 +71,8 @@ func (r *rounds) do(ctx context.Context) (string, Outcome) {
 
 func (r *rounds) end(o Outcome) { r.ends <- func() Outcome { return o } }
 
-// Who pokes in the middle of a round gets one more, however often they poke;
-// who asks for a round hears of one that began afterwards.
+// Any number of pokes during a round cause one more round. Round reports on a round that
+// started after the call.
 func TestPokesInARoundAreOneMore(t *testing.T) {
 	t.Parallel()
 	r := start(t)
@@ -100,11 +100,10 @@ func TestPokesInARoundAreOneMore(t *testing.T) {
 	default:
 	}
 	r.record.Poke()
-	<-r.began // a poke that comes later is news again
+	<-r.began // a later poke starts another round
 }
 
-// A round that panics is an answer too, and the actor's supervisor has it try
-// again.
+// A panic is reported to waiting callers, and the supervisor restarts the actor.
 func TestACrashIsAnsweredAndTriedAgain(t *testing.T) {
 	t.Parallel()
 	r := start(t)
@@ -127,7 +126,7 @@ func TestACrashIsAnsweredAndTriedAgain(t *testing.T) {
 	}
 }
 
-// What is not the node's any more is said, and no other round begins.
+// The loss of ownership is reported and stops the loop.
 func TestGoneEndsTheRounds(t *testing.T) {
 	t.Parallel()
 	r := start(t)

@@ -53,7 +53,7 @@ func TestOutboxSendsAgainWhatWasMergedMeanwhile(t *testing.T) {
 	b := o.next(10)
 	o.Add(change("a", wire.CommandRemove))
 	o.failed()
-	o.sent(b) // of the first try, which was heard after all
+	o.sent(b) // the first attempt succeeded after all
 	if got := o.next(10).changes; !slices.Equal(got, []Change{change("a", wire.CommandRemove)}) {
 		t.Errorf("left are %v, want the removal", got)
 	}
@@ -127,8 +127,7 @@ func TestFlush(t *testing.T) {
 	}
 }
 
-// TestMergingLosesNoState checks that whoever hears the merged changes ends up
-// where one is who hears them all.
+// Merged changes lead a subscriber to the same state as the original ones.
 func TestMergingLosesNoState(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// ending is backups that end in one way.
+// ending is a fake Backups with a fixed result.
 type ending struct {
 	name string
 	err  error
@@ -25,8 +25,8 @@ func (e ending) Run(context.Context, wire.FrameDBID, wire.BackupPlan) (string, t
 	return e.name, now.Add(-time.Hour), e.err
 }
 
-// TestBackupThatWasMade counts as the last one, whatever failed behind it, and
-// the next one is not put off; one that was not made does neither.
+// A completed backup is recorded and causes no retry delay, even if pruning fails. A
+// failed backup is not recorded and delays the next.
 func TestBackupThatWasMade(t *testing.T) {
 	t.Parallel()
 	stays := errors.New("b1 was made, but b0 could not be deleted")

@@ -13,7 +13,7 @@ import (
 
 var now = time.Unix(100_000, 0)
 
-// healthy is a FrameDB of generation 2 with which all is well.
+// healthy returns the input for a healthy instance in generation 2.
 func healthy() Input {
 	in := Input{Now: now, Bound: true}
 	in.Row = wire.PersistentInstance{ID: "disk", Generation: 2, Status: wire.StorageStatus{
@@ -28,7 +28,7 @@ func healthy() Input {
 	return in
 }
 
-// fresh was just created, and nothing of it is there.
+// fresh returns the input for a new instance that is not deployed yet.
 func fresh() Input {
 	in := healthy()
 	in.Row.Generation = 1
@@ -65,12 +65,12 @@ func TestMakePlan(t *testing.T) {
 		want string
 	}{
 		{"all is well", healthy(), " | ready 2: "},
-		{"nothing is there yet", fresh(), "deploy its servers | creating 0: it is being made"},
+		{"nothing is there yet", fresh(), "deploy its servers | creating 0: it is being created"},
 		{"its server starts", with(fresh(), func(in *Input) {
 			in.Past.Applied, in.Past.Tried = 1, 1
 			in.Seen = healthy().Seen
 			in.Seen.AskErr = silent
-		}), " | creating 0: its server runs and does not answer yet: no answer"},
+		}), " | creating 0: its server is running but does not answer yet: no answer"},
 		{"it answers", with(fresh(), func(in *Input) {
 			in.Past.Applied, in.Past.Tried = 1, 1
 			in.Seen = healthy().Seen
@@ -82,7 +82,7 @@ func TestMakePlan(t *testing.T) {
 		{"what cannot be seen is not wrong", with(healthy(), func(in *Input) {
 			in.Seen = Observation{Err: errors.New("no access")}
 			in.Past = Past{}
-		}), " | degraded 2: it could not be seen: no access"},
+		}), " | degraded 2: its state could not be observed: no access"},
 		{"a dead server is started", with(healthy(), dead), "deploy its servers | degraded 2: killed by signal 9"},
 		{"one that dies again and again, after a pause", with(healthy(), func(in *Input) {
 			dead(in)
@@ -93,7 +93,7 @@ func TestMakePlan(t *testing.T) {
 			in.Past.AppliedAt, in.Past.Pause = now.Add(-8*time.Second), 8*time.Second
 		}), "deploy its servers | degraded 2: killed by signal 9"},
 		{"a silent server is left alone", with(healthy(), func(in *Input) { in.Seen.AskErr = silent }),
-			" | degraded 2: its server runs and does not answer yet: no answer"},
+			" | degraded 2: its server is running but does not answer yet: no answer"},
 		{"an agent that started anew looks once", with(healthy(), func(in *Input) { in.Past = Past{} }), "deploy its servers | ready 2: "},
 		{"and prepares once", with(healthy(), func(in *Input) { in.Past = Past{Applied: 2, Tried: 2} }), "prepare its database | ready 2: "},
 		{"a change is brought about", with(healthy(), func(in *Input) { in.Row.Generation = 3 }), "deploy its servers | ready 2: "},
@@ -113,9 +113,9 @@ func TestMakePlan(t *testing.T) {
 		{"and no longer", with(healthy(), func(in *Input) { in.Past.Overlap = now.Add(-overlap) }), "deploy its servers | ready 2: "},
 		{"but as long as the store has it", with(healthy(), func(in *Input) { in.Past.Overlap, in.Changing = now.Add(-time.Hour), true }), " | ready 2: "},
 		{"data that vanished is not replaced by none", with(healthy(), func(in *Input) { in.Seen, in.Past = Observation{}, Past{} }),
-			" | degraded 2: nothing is left of it on n1: bring its files back from a backup, or remove it and create it anew"},
+			" | degraded 2: nothing is left of it on n1: restore its files from a backup, or remove and recreate it"},
 		{"nor where it is on no node of ours", with(healthy(), func(in *Input) { in.Seen, in.Past, in.Bound = Observation{}, Past{}, false }),
-			" | degraded 2: nothing is left of it: somebody has deleted it with its data; remove it and create it anew, from a backup if there is one"},
+			" | degraded 2: nothing is left of it: it was deleted outside FrameDB, with its data; remove and recreate it, from a backup if there is one"},
 		{"one that is removed is removed", with(healthy(), func(in *Input) { in.Row.Status.Phase = wire.PhaseRemoving }), "remove it | removing 2: "},
 		{"also when it cannot be seen", with(healthy(), func(in *Input) {
 			in.Row.Status.Phase = wire.PhaseRemoving
@@ -139,7 +139,7 @@ func TestMakePlan(t *testing.T) {
 	}
 }
 
-// TestReport: what was seen is told, and what was not stays.
+// The report contains the observed values and keeps the others.
 func TestReport(t *testing.T) {
 	t.Parallel()
 	got := MakePlan(with(healthy(), func(in *Input) {
@@ -156,7 +156,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestNoURLBeforeItRan: a port that was taken for it leads nowhere yet.
+// A reserved port is not reported before the server listens on it.
 func TestNoURLBeforeItRan(t *testing.T) {
 	t.Parallel()
 	got := MakePlan(with(fresh(), func(in *Input) {

@@ -172,7 +172,7 @@ func (l *tail) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range bytes.Lines(p) {
-		if now := time.Now(); bytes.Contains(line, []byte("keys of gossip changed")) {
+		if now := time.Now(); bytes.Contains(line, []byte("gossip keys changed")) {
 			l.keysAt.Store(&now)
 		}
 		if !bytes.Contains(line, []byte("msg=request")) {

@@ -40,7 +40,7 @@ func TestRaftIsOfOneCluster(t *testing.T) {
 		{"x", "y", KindRaft, wire.ErrForbidden},
 		{"", "y", KindRaft, wire.ErrForbidden},
 		{"x", "", KindRaft, wire.ErrForbidden},
-		{"", "", KindRaft, wire.ErrForbidden}, // who has no data is asked nothing
+		{"", "", KindRaft, wire.ErrForbidden}, // a node without a cluster accepts no Raft traffic
 		{"", "y", KindCall, nil},
 		{"x", "", KindCall, nil},
 	} {
@@ -55,7 +55,7 @@ func TestRaftIsOfOneCluster(t *testing.T) {
 	}
 }
 
-// TestChangingTheClusterEndsConnections, and waits for those who use them.
+// SetCluster closes the old connections and waits for their handlers.
 func TestChangingTheClusterEndsConnections(t *testing.T) {
 	t.Parallel()
 	a, b := listen(t, "a", "l", "x"), listen(t, "b", "l", "x")

@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// A reset that is read slowly is of the moment when it began, can be left in the
-// middle, and loses no change that comes meanwhile.
+// A reset shows the state at its start, can be abandoned midway, and loses no concurrent
+// change.
 func TestAResetMayBeReadSlowly(t *testing.T) {
 	l := populated(t)
 	sub := l.Subscribe(0, wire.TableClusters, wire.TableMappings)

@@ -13,8 +13,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// seen is what a view shows of the mappings, in all ways, and that its pointers
-// stay.
+// seen holds a view and the results of all its mapping queries, which must never change.
 type seen struct {
 	view *state.View
 	rows string
@@ -44,8 +43,8 @@ func show(v *state.View) string {
 	return fmt.Sprint(all)
 }
 
-// TestABatchIsOneAfterTheOther applies the same commands one by one and in
-// batches, which has to come to the same, and leave each view as it was.
+// Applying commands singly and in batches gives the same state and leaves earlier views
+// unchanged.
 func TestABatchIsOneAfterTheOther(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, two := newLog(), newLog()
@@ -120,8 +119,7 @@ func TestBatchesForgetRequestsAsSingleCommandsDo(t *testing.T) {
 	}
 }
 
-// TestChangedWakesForEachKindOfQuestion asks one question about the mappings,
-// makes a change that its answer shows, and waits.
+// Each kind of query wakes up on a change that affects its result.
 func TestChangedWakesForEachKindOfQuestion(t *testing.T) {
 	for what, ask := range map[string]func(*state.View){
 		"a mapping":           func(v *state.View) { v.Mapping("s1", "node-1") },
@@ -156,8 +154,7 @@ func TestChangedWakesForEachKindOfQuestion(t *testing.T) {
 	}
 }
 
-// TestNobodyIsWokenForNothing: a change of one source wakes hardly anybody who
-// waits for another one.
+// A change of one source wakes few watchers of other sources.
 func TestNobodyIsWokenForNothing(t *testing.T) {
 	l := populated(t)
 	var woken []int

@@ -49,8 +49,7 @@ func TestStorageLife(t *testing.T) {
 	}
 }
 
-// TestStorageTakeover: a former owner may have something of it, also after it
-// was removed.
+// A takeover records a leftover for the former owner.
 func TestStorageTakeover(t *testing.T) {
 	l := populated(t)
 	must(t, l.do(t, state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"node-1"}}}))
@@ -67,8 +66,8 @@ func TestStorageTakeover(t *testing.T) {
 	}
 }
 
-// TestStoragePassword: the former one is known until the owner has seen to the
-// new one, and none is in what anybody is shown.
+// The old password is kept until the owner has applied the new one. No event contains a
+// password.
 func TestStoragePassword(t *testing.T) {
 	l := populated(t)
 	sub := l.Subscribe(l.View().Index(), wire.TablePersistent)

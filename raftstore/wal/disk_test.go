@@ -14,14 +14,13 @@ var (
 	errDead = errors.New("the machine is dead")
 )
 
-// fakeDisk loses what was not synced when it crashes, but for any part of it.
+// fakeDisk loses a random part of its unsynced data in a crash.
 type fakeDisk struct {
 	files map[uint64]*fakeFile
 	// steps is how many writes, syncs, creates and removes go well before one
 	// fails; negative: all.
 	steps int
-	// dies: the one that fails is the last thing that happens. Else only it
-	// and the next few fail.
+	// dies makes the failure a crash. Otherwise only a few steps fail.
 	dies  bool
 	fails int // how many more fail
 	dead  bool
@@ -31,7 +30,7 @@ type fakeDisk struct {
 type fakeFile struct {
 	disk    *fakeDisk
 	seq     uint64
-	now     []byte // as who reads it sees it
+	now     []byte // the content that reads return
 	durable []byte
 	pending []pending
 	closed  bool
@@ -66,7 +65,7 @@ func (d *fakeDisk) step() error {
 	return errFull
 }
 
-// crash is the disk as it is found afterwards.
+// crash returns the disk's state after a crash.
 func (d *fakeDisk) crash() *fakeDisk {
 	after := newFakeDisk(d.t)
 	for _, seq := range slices.Sorted(maps.Keys(d.files)) {
@@ -80,7 +79,7 @@ func (d *fakeDisk) crash() *fakeDisk {
 	return after
 }
 
-// tear has some of a write reach b.
+// tear applies a random part of a write to b.
 func (d *fakeDisk) tear(b []byte, p pending) {
 	const sector = 16 // of the writes here, which are small
 	switch rapid.IntRange(0, 3).Draw(d.t, "tear") {

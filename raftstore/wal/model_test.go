@@ -20,7 +20,7 @@ type state struct {
 
 func (s state) next() uint64 { return s.first + uint64(len(s.entries)) }
 
-// is reports whether both hold the same; where an empty one goes on is not seen.
+// is reports whether two states are equal. It ignores the next index of an empty log.
 func (s state) is(other state) bool {
 	return s.kept == other.kept && slices.EqualFunc(s.entries, other.entries, bytes.Equal) && (len(s.entries) == 0 || s.first == other.first)
 }
@@ -28,7 +28,8 @@ func (s state) is(other state) bool {
 // modelSegment is small, so that there are many.
 const modelSegment = 256
 
-// model is a log beside what it may hold: the last of could, when all went well.
+// model holds a log and the states that it may have on disk. The last is its state in
+// memory.
 type model struct {
 	disk  *fakeDisk
 	log   *Log
@@ -36,9 +37,8 @@ type model struct {
 	n     int // makes entries differ
 }
 
-// TestNothingAcknowledgedIsLost: through writes that fail and crashes in which
-// any part of what was not synced is lost, the log holds what calls that
-// returned had put there, and of the one that did not all or nothing.
+// Despite failed writes and crashes, the log keeps every successful write, and all or
+// nothing of an interrupted one.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{disk: newFakeDisk(t), could: []state{{first: 1}}}
@@ -71,7 +71,7 @@ func (m *model) open(t *rapid.T) {
 // now is the one state that the log may be in.
 func (m *model) now() state { return m.could[len(m.could)-1] }
 
-// after notes the outcome of what leads from one state to the next.
+// after records the outcome of an operation that leads to next.
 func (m *model) after(t *rapid.T, err error, next state) {
 	switch {
 	case err == nil && next.is(m.now()): // nothing was written
@@ -135,13 +135,13 @@ func (m *model) keep(t *rapid.T) {
 	m.after(t, m.log.Keep([]byte(s.kept)), s)
 }
 
-// fault has one of the next steps of the disk, and some behind it, fail.
+// fault makes a few upcoming disk operations fail.
 func (m *model) fault(t *rapid.T) {
 	m.disk.steps = rapid.IntRange(0, 4).Draw(t, "after")
 	m.disk.dies, m.disk.fails = false, rapid.IntRange(1, 4).Draw(t, "fails")
 }
 
-// crashSoon has one of the next steps of the disk be the last.
+// crashSoon schedules a crash at an upcoming disk operation.
 func (m *model) crashSoon(t *rapid.T) {
 	m.disk.steps, m.disk.dies = rapid.IntRange(0, 6).Draw(t, "after"), true
 }
@@ -159,7 +159,7 @@ func (m *model) reopen(t *rapid.T) {
 	m.found(t)
 }
 
-// found opens what a former life left.
+// found reopens the log and checks its state.
 func (m *model) found(t *rapid.T) {
 	m.open(t)
 	seen := m.seen(t)

@@ -182,7 +182,7 @@ func TestAMissingSegmentIsSeen(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if l, err := Open(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is gone") {
+		if l, err := Open(dir); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "is missing") {
 			t.Errorf("it opens: %v, %v", l, err)
 		}
 		if err := l.Close(); err != nil {

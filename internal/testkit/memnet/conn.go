@@ -1,4 +1,4 @@
-package raftnet
+package memnet
 
 import (
 	"io"
@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// window is how many bytes a stream holds that nobody has read; who writes more
-// waits.
+// window is the number of unread bytes at which writes block.
 const window = 1 << 20
 
 // conn is one end of a connection.
@@ -27,8 +26,7 @@ type conn struct {
 
 var _ net.Conn = (*conn)(nil)
 
-// pair returns both ends of a new connection, that of from first; none when
-// from was killed.
+// pair returns both ends of a new connection, or nil if from has been killed.
 func (n *Network) pair(from *host, to *listener) (near, far *conn) {
 	there, back := newStream(n, way{from.name, to.host}), newStream(n, way{to.host, from.name})
 	dialler := address(from.name + ":0")
@@ -49,8 +47,7 @@ func (n *Network) pair(from *host, to *listener) (near, far *conn) {
 func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
-// Close ends the connection for the other end once it has read all that was
-// sent.
+// Close closes this end. The peer reads the remaining data, then io.EOF.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		c.net.mu.Lock()
@@ -102,14 +99,14 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// reason is what to wait for before the next try.
+// reason holds the events that a blocked read or write waits for.
 type reason struct {
-	stream  <-chan struct{} // something was put, taken or ended
+	stream  <-chan struct{} // the stream changed
 	network <-chan struct{} // faults changed
-	at      time.Time       // when what is held up arrives; zero for never
+	at      time.Time       // when delayed data arrives; zero if there is none
 }
 
-// ready returns why this end cannot be used any more.
+// ready returns an error if this end is closed or past its deadline.
 func (c *conn) ready(op string, limit *deadline) error {
 	past, _ := limit.channels()
 	select {
@@ -212,8 +209,8 @@ func (s *stream) take(b []byte) (int, reason, error) {
 	return n, wait, nil
 }
 
-// put sends what there is room for, or says what to wait for. A reader that is
-// gone is heard of only where the network carries it.
+// put writes as much as fits, or says what to wait for. A cut hides that the reader has
+// closed.
 func (s *stream) put(b []byte) (int, reason, error) {
 	cut, delay, faults := s.net.faults(s.way)
 	s.mu.Lock()

@@ -1,38 +1,41 @@
-// Package raftnet is a peer.Network in memory, with faults: many agents in one
-// process, each behind a Host of its own.
+// Package memnet is an in-memory network with injectable faults, for running many agents
+// in one process. Host connects Raft to it, and Transport connects gossip.
 //
-// Faults go by the names of the hosts and one way: from, to. They last until
-// Heal, hold for connections that are open and for new ones, and behave as a
-// bad network does under TCP: nothing within a connection is lost or changes
-// its place; it comes late, or the connection ends.
-package raftnet
+// A fault applies to one direction between two named hosts, and lasts until Heal.
+// Connections behave like TCP: data may be late, but is never lost or reordered. Packets
+// behave like UDP.
+package memnet
 
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/raftstore/peer"
+	"github.com/hashicorp/memberlist"
 )
 
-// backlog is how many connections wait to be accepted; further ones wait to be
-// opened.
+// backlog is the number of unaccepted connections at which Dial blocks.
 const backlog = 64
 
 // Network connects its hosts. All methods are safe for concurrent use.
 type Network struct {
-	mu        sync.Mutex
-	port      int                   // guarded by mu, as are all below: the last given out
-	hosts     map[string]*host      // the last of each name
-	listeners map[string]*listener  // by address
-	conns     map[*conn]bool        // open ends
-	cut       map[way]bool          // "" stands for every host
-	delay     map[way]time.Duration // held up
-	changed   chan struct{}         // closed and replaced when faults change
+	mu              sync.Mutex
+	port            int                  // guarded by mu, as are all below: the last assigned port
+	ip              netip.Addr           // the last address assigned to a Transport
+	hosts           map[string]*host     // the latest host of each name
+	listeners       map[string]*listener // by address
+	conns           map[*conn]bool       // open ends
+	cut             map[way]bool         // "" stands for every host
+	delay           map[way]time.Duration
+	drop, duplicate map[way]float64 // probabilities for packets
+	changed         chan struct{}   // closed and replaced when faults change
 }
 
 // way is a direction between two hosts.
@@ -43,18 +46,17 @@ func New() *Network {
 	return &Network{
 		hosts: map[string]*host{}, listeners: map[string]*listener{}, conns: map[*conn]bool{},
 		cut: map[way]bool{}, delay: map[way]time.Duration{}, changed: make(chan struct{}),
+		drop: map[way]float64{}, duplicate: map[way]float64{}, ip: netip.AddrFrom4([4]byte{10}),
 	}
 }
 
-// Cut holds all that goes from one to the other, until Heal: bytes written
-// before and not read yet, too. No connection opens between the two when either
-// way is cut.
+// Cut drops packets in one direction, and holds back all unread data of connections until
+// Heal. Dial blocks while either direction is cut.
 func (n *Network) Cut(from, to string) {
 	n.spoil(func() { n.cut[way{from, to}] = true })
 }
 
-// Isolate cuts a host off from all others, both ways. Others do not hear that
-// it is gone, as of a machine whose cable was drawn.
+// Isolate cuts a host off from all others in both directions, like a pulled cable.
 func (n *Network) Isolate(name string) {
 	n.spoil(func() { n.cut[way{name, ""}], n.cut[way{"", name}] = true, true })
 }
@@ -77,30 +79,28 @@ func (n *Network) Partition(sides ...[]string) {
 	})
 }
 
-// Delay holds up each byte for d.
+// Delay delays packets and connection data by d.
 func (n *Network) Delay(from, to string, d time.Duration) {
 	n.spoil(func() { n.delay[way{from, to}] = d })
 }
 
-// Heal ends all faults; what was held goes on at once.
+// Heal ends all faults and delivers the data that cuts held back.
 func (n *Network) Heal() {
-	n.spoil(func() { clear(n.cut); clear(n.delay) })
+	n.spoil(func() { clear(n.cut); clear(n.delay); clear(n.drop); clear(n.duplicate) })
 }
 
-// HealHost ends the faults of all ways from and to one host.
+// HealHost ends the faults from and to one host.
 func (n *Network) HealHost(name string) {
 	n.spoil(func() {
-		for w := range n.cut {
-			if w.from == name || w.to == name {
-				delete(n.cut, w)
-			}
-		}
-		for w := range n.delay {
-			if w.from == name || w.to == name {
-				delete(n.delay, w)
-			}
-		}
+		deleteHost(n.cut, name)
+		deleteHost(n.delay, name)
+		deleteHost(n.drop, name)
+		deleteHost(n.duplicate, name)
 	})
+}
+
+func deleteHost[V any](faults map[way]V, name string) {
+	maps.DeleteFunc(faults, func(w way, _ V) bool { return w.from == name || w.to == name })
 }
 
 func (n *Network) spoil(change func()) {
@@ -111,9 +111,8 @@ func (n *Network) spoil(change func()) {
 	n.changed = make(chan struct{})
 }
 
-// Kill closes all that a host holds, as the kernel does for a process that is
-// killed: what it sent still arrives, then the end. It can open nothing more;
-// whoever takes its place asks for a new Host.
+// Kill closes a host's listeners and connections, as the kernel does for a killed process.
+// Data already sent still arrives. A restarted agent needs a new Host.
 func (n *Network) Kill(name string) {
 	n.mu.Lock()
 	if h := n.hosts[name]; h != nil && !h.dead {
@@ -141,7 +140,8 @@ func (n *Network) Kill(name string) {
 	}
 }
 
-// faults are those of one way now, and a channel that closes when they change.
+// faults returns the current faults of a direction, and a channel that closes when they
+// change.
 func (n *Network) faults(w way) (cut bool, delay time.Duration, changed <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -152,9 +152,10 @@ func (n *Network) isCutLocked(w way) bool {
 	return w.from != w.to && (n.cut[w] || n.cut[way{w.from, ""}] || n.cut[way{"", w.to}])
 }
 
-// Host returns the end of the network that belongs to one agent. A name may
-// come back, as an agent does that starts again.
-func (n *Network) Host(name string) peer.Network {
+// Host returns one agent's end of the network. A restarted agent may reuse its name.
+func (n *Network) Host(name string) peer.Network { return n.addHost(name) }
+
+func (n *Network) addHost(name string) *host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := &host{net: n, name: name, died: make(chan struct{})}
@@ -169,7 +170,7 @@ type host struct {
 	dead bool          // guarded by net.mu
 }
 
-// Listen takes a host:port. Port 0 picks one that nobody had before.
+// Listen listens on host:port. Port 0 picks a port that was never used.
 func (h *host) Listen(addr string) (net.Listener, error) {
 	name, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -188,13 +189,19 @@ func (h *host) Listen(addr string) (net.Listener, error) {
 	case n.listeners[addr] != nil:
 		return nil, opError("listen", addr, syscall.EADDRINUSE)
 	}
-	l := &listener{net: n, host: h.name, addr: address(addr), conns: make(chan *conn, backlog), closed: make(chan struct{})}
-	n.listeners[addr] = l
-	return l, nil
+	return h.listenLocked(addr), nil
 }
 
-// Dial opens a connection. Nobody at addr is an error at once; where either way
-// is cut there is none before ctx ends.
+func (h *host) listenLocked(addr string) *listener {
+	l := &listener{
+		net: h.net, host: h.name, addr: address(addr), closed: make(chan struct{}),
+		conns: make(chan net.Conn, backlog), packets: make(chan *memberlist.Packet, inbox),
+	}
+	h.net.listeners[addr] = l
+	return l
+}
+
+// Dial opens a connection. It fails immediately if nothing listens at addr.
 func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	for {
 		l, wait, changed := h.way(addr)
@@ -219,8 +226,8 @@ func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-// way is who listens at addr and how long it takes to get there and back, below
-// 0 for ever.
+// way returns the listener at addr and the round-trip time, which is negative during a
+// cut.
 func (h *host) way(addr string) (l *listener, wait time.Duration, changed <-chan struct{}) {
 	n := h.net
 	n.mu.Lock()
@@ -253,12 +260,13 @@ func (h *host) open(ctx context.Context, l *listener) (net.Conn, error) {
 }
 
 type listener struct {
-	net    *Network
-	host   string
-	addr   address
-	conns  chan *conn
-	once   sync.Once
-	closed chan struct{}
+	net     *Network
+	host    string
+	addr    address
+	conns   chan net.Conn
+	packets chan *memberlist.Packet
+	once    sync.Once
+	closed  chan struct{}
 }
 
 func (l *listener) Accept() (net.Conn, error) {
