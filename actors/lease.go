@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // lease is this node's right to act on its local view of the store. It lasts for a fixed
@@ -64,9 +65,7 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 			end(errLapsed)
 			return
 		}
-		select {
-		case <-time.After(max(left-l.fresh(), min(left, l.lasts/50))):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, max(left-l.fresh(), min(left, l.lasts/50))) {
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, l.left())

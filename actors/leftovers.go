@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -29,9 +30,7 @@ func (a *Actors) cleanUp(ctx context.Context) {
 		}
 		if err := errors.Join(problems...); err != nil && ctx.Err() == nil {
 			a.log.Warn("could not clean up, will retry", "err", err)
-			again, cancel := context.WithTimeout(ctx, cleanUpAgain)
-			<-again.Done()
-			cancel()
+			retry.Sleep(ctx, cleanUpAgain)
 			continue
 		}
 		_ = view.Changed(ctx)

@@ -7,11 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // tags knows which cluster serves each tag of this node, and lets only that
@@ -118,17 +117,15 @@ func (t *tags) lock(tag wire.NodeTag) chan struct{} {
 // clearTag removes the socket of a tag that has no cluster. It retries until it succeeds,
 // the tag gets a cluster or ctx ends.
 func (a *Actors) clearTag(ctx context.Context, tag wire.NodeTag) {
-	pause := backoff.NewExponentialBackOff()
-	pause.MaxInterval = 30 * time.Second
+	pause := retry.NewBackoff(500*time.Millisecond, 30*time.Second)
 	for a.tags.Serves(tag, "") {
 		err := a.tags.Point(ctx, tag, "", "")
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		a.log.Warn("the socket of a node tag could not be removed, will retry", "tag", tag, "err", err)
-		select {
-		case <-time.After(pause.NextBackOff()):
-		case <-ctx.Done():
+		if !pause.Sleep(ctx) {
+			return
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -85,7 +86,7 @@ func (j *joiner) run(ctx context.Context) {
 	warned := false
 	for round := 0; ; round++ {
 		j.round(ctx, round)
-		if !sleep(ctx, joinPause(round, j.members.alive() == 1)) {
+		if !retry.Sleep(ctx, joinPause(round, j.members.alive() == 1)) {
 			return
 		}
 		err := j.err()
@@ -210,7 +211,7 @@ func each(ctx context.Context, seeds []string, do func(string)) {
 	rand.Shuffle(len(seeds), func(i, k int) { seeds[i], seeds[k] = seeds[k], seeds[i] })
 	for _, seed := range seeds {
 		do(seed)
-		if !sleep(ctx, joinStep) {
+		if !retry.Sleep(ctx, joinStep) {
 			return
 		}
 	}
@@ -265,14 +266,4 @@ func lookup(ctx context.Context, resolver Resolver, seed string) ([]string, erro
 		addrs = append(addrs, net.JoinHostPort(ip.Unmap().String(), port))
 	}
 	return addrs, nil
-}
-
-// sleep returns false when ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/textfile"
 )
 
@@ -51,7 +52,7 @@ func openKeyring(file string, log *slog.Logger) (*keyring, error) {
 
 // follow reloads the file periodically until ctx ends.
 func (k *keyring) follow(ctx context.Context) {
-	for k.file != "" && sleep(ctx, keyCheck) {
+	for k.file != "" && retry.Sleep(ctx, keyCheck) {
 		k.reload()
 	}
 }

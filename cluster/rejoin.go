@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -69,7 +70,7 @@ func (c *Cluster) rejoin(ctx context.Context) {
 			pause = rejoinSlow
 			c.log.Warn("another live agent has this node's name: give each agent a name of its own", "node", c.takeUp.self)
 		}
-		if !sleep(ctx, pause) {
+		if !retry.Sleep(ctx, pause) {
 			return
 		}
 		last = time.Now()

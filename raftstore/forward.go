@@ -29,14 +29,10 @@ func (s *Store) forward(ctx context.Context, entry []byte) (state.Result, error)
 	if err := s.askLeader(ctx, "Apply", &ApplyArgs{Entry: entry}, &reply); err != nil {
 		return state.Result{}, err
 	}
-	if err := reply.Failure.err(); err != nil {
+	if err := replyError(reply.Failure); err != nil {
 		return state.Result{}, err
 	}
-	res := state.Result{Index: reply.Index, Value: reply.Value}
-	if e := reply.Refused; e != nil {
-		res.Err = e.wire()
-	}
-	return res, nil
+	return state.Result{Index: reply.Index, Value: reply.Value, Err: reply.Refused}, nil
 }
 
 // askLeader makes an RPC to the leader. Errors: ErrNoLeader (nothing was sent),
@@ -185,41 +181,16 @@ type ApplyArgs struct{ Entry []byte }
 type ApplyReply struct {
 	Index   uint64
 	Value   []byte
-	Refused *Failure
-	Failure *Failure
+	Refused *wire.Error
+	Failure *wire.Error
 }
 
-// Failure is a wire.Error as it is sent between agents.
-type Failure struct {
-	Code       wire.Code
-	Message    string
-	Field      string
-	RetryAfter time.Duration
-}
-
-func failureOf(err error) *Failure {
-	if err == nil {
-		return nil
-	}
-	return failureAs(wire.AsError(err))
-}
-
-func failureAs(e *wire.Error) *Failure {
+// replyError converts a reply's error field, so that a nil pointer becomes a nil error.
+func replyError(e *wire.Error) error {
 	if e == nil {
 		return nil
 	}
-	return &Failure{e.Code, e.Message, e.Field, e.RetryAfter}
-}
-
-func (f *Failure) err() error {
-	if f == nil {
-		return nil
-	}
-	return f.wire()
-}
-
-func (f *Failure) wire() *wire.Error {
-	return &wire.Error{Code: f.Code, Message: f.Message, Field: f.Field, RetryAfter: f.RetryAfter}
+	return e
 }
 
 // Apply applies a command if this node leads.
@@ -228,11 +199,11 @@ func (a *answers) Apply(args *ApplyArgs, reply *ApplyReply) error {
 	defer cancel()
 	res, err := a.s.applyHere(ctx, args.Entry)
 	if err != nil {
-		reply.Failure = failureOf(err)
+		reply.Failure = wire.AsError(err)
 		return nil
 	}
 	a.s.nudge.ask()
-	reply.Index, reply.Value, reply.Refused = res.Index, res.Value, failureAs(res.Err)
+	reply.Index, reply.Value, reply.Refused = res.Index, res.Value, res.Err
 	return nil
 }
 
@@ -280,7 +251,7 @@ func (n *nudge) run(stop <-chan struct{}) {
 // ReadIndexReply is the index that a read has to wait for.
 type ReadIndexReply struct {
 	Index   uint64
-	Failure *Failure
+	Failure *wire.Error
 }
 
 // ReadIndex returns the read index if this node is the leader.
@@ -288,6 +259,6 @@ func (a *answers) ReadIndex(_ struct{}, reply *ReadIndexReply) error {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	index, err := a.s.readIndexHere(ctx)
-	reply.Index, reply.Failure = index, failureOf(err)
+	reply.Index, reply.Failure = index, wire.AsError(err)
 	return nil
 }

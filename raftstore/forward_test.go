@@ -1,10 +1,13 @@
 package raftstore
 
 import (
+	"bytes"
 	"context"
+	"encoding/gob"
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/peer"
@@ -155,4 +158,21 @@ func TestAFollowerHearsAtOnce(t *testing.T) {
 		}
 		return nodes[0].raft.LastIndex() == others.Index+1
 	})
+}
+
+// Agents of different versions exchange errors by gob, which matches these field names.
+func TestTheErrorFormatStays(t *testing.T) {
+	type failure struct {
+		Code, Message, Field string
+		RetryAfter           time.Duration
+	}
+	var b bytes.Buffer
+	var got OperateReply
+	sent := struct{ Failure *failure }{&failure{"conflict", "message", "to", time.Second}}
+	if err := errors.Join(gob.NewEncoder(&b).Encode(sent), gob.NewDecoder(&b).Decode(&got)); err != nil {
+		t.Fatal(err)
+	}
+	if want := (wire.Error{Code: wire.CodeConflict, Message: "message", Field: "to", RetryAfter: time.Second}); *got.Failure != want {
+		t.Errorf("got %#v, want %#v", *got.Failure, want)
+	}
 }

@@ -18,11 +18,11 @@ import (
 const maxForerunners = 16
 
 // PromiseReply holds the reason if the agent refuses to take part.
-type PromiseReply struct{ Failure *Failure }
+type PromiseReply struct{ Failure *wire.Error }
 
 // Promise commits this agent to a founding.
 func (a *answers) Promise(f *Founding, reply *PromiseReply) error {
-	reply.Failure = failureOf(a.s.membership.promise(*f))
+	reply.Failure = wire.AsError(a.s.membership.promise(*f))
 	return nil
 }
 
@@ -136,7 +136,7 @@ func (m *membership) allPromise(f Founding) bool {
 		var reply PromiseReply
 		err := m.ask(m.life, p, "Promise", &f, &reply)
 		if err == nil {
-			err = reply.Failure.err()
+			err = replyError(reply.Failure)
 		}
 		if err != nil {
 			m.log.Debug("an agent did not agree to bootstrap", "agent", p.Name, "err", err)

@@ -24,7 +24,7 @@ type JoinArgs struct {
 // JoinReply names the cluster that admitted the node, or gives the reason for refusing it.
 type JoinReply struct {
 	Cluster string
-	Failure *Failure
+	Failure *wire.Error
 }
 
 // Join admits a node if this one is the leader.
@@ -32,7 +32,7 @@ func (a *answers) Join(args *JoinArgs, reply *JoinReply) error {
 	ctx, cancel := context.WithTimeout(a.s.membership.life, changeTimeout)
 	defer cancel()
 	cluster, err := a.s.membership.takeUp(ctx, args)
-	reply.Cluster, reply.Failure = cluster, failureOf(err)
+	reply.Cluster, reply.Failure = cluster, wire.AsError(err)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (m *membership) askToJoin(leader Peer) error {
 		if err := conn.Call(ctx, "Join", args, &reply); err != nil {
 			return err
 		}
-		if err := reply.Failure.err(); err != nil || reply.Cluster == args.Cluster {
+		if err := replyError(reply.Failure); err != nil || reply.Cluster == args.Cluster {
 			return err
 		}
 		if err := m.belong(reply.Cluster); err != nil {

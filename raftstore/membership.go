@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -82,7 +83,7 @@ func (m *membership) run() {
 		case <-time.After(m.pause()):
 		case <-changed:
 			// Gossip changes come in bursts; handle each burst in one round.
-			m.sleep(m.s.cfg.Membership.Interval / 10)
+			retry.Sleep(m.life, m.s.cfg.Membership.Interval/10)
 		}
 	}
 }
@@ -92,13 +93,6 @@ func (m *membership) run() {
 func (m *membership) pause() time.Duration {
 	d := m.s.cfg.Membership.Interval << min(m.failures, maxDoublings)
 	return d/2 + rand.N(d)
-}
-
-func (m *membership) sleep(d time.Duration) {
-	select {
-	case <-m.life.Done():
-	case <-time.After(d):
-	}
 }
 
 func (m *membership) round() {

@@ -179,7 +179,7 @@ func (s *Store) forgetHere(ctx context.Context, name wire.NodeName) error {
 type OperateArgs struct{ Name wire.NodeName }
 
 // OperateReply holds the error, if any.
-type OperateReply struct{ Failure *Failure }
+type OperateReply struct{ Failure *wire.Error }
 
 // Transfer transfers leadership if this node is the leader.
 func (a *answers) Transfer(args *OperateArgs, reply *OperateReply) error {
@@ -194,7 +194,7 @@ func (a *answers) Forget(args *OperateArgs, reply *OperateReply) error {
 func (a *answers) operate(args *OperateArgs, reply *OperateReply, here func(context.Context, wire.NodeName) error) error {
 	ctx, cancel := context.WithTimeout(a.s.membership.life, 2*changeTimeout)
 	defer cancel()
-	reply.Failure = failureOf(here(ctx, args.Name))
+	reply.Failure = wire.AsError(here(ctx, args.Name))
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (s *Store) operate(ctx context.Context, method string, args OperateArgs, he
 	err := s.port.Ask(ctx, leader, addr, method, &args, &reply)
 	switch code := wire.CodeOf(err); {
 	case err == nil:
-		return reply.Failure.err()
+		return replyError(reply.Failure)
 	case code == wire.CodeUnavailable || code == wire.CodeForbidden || code == wire.CodeInternal:
 		return noLeader(err.Error())
 	}

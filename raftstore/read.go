@@ -37,7 +37,7 @@ func (s *Store) readIndex(ctx context.Context) (uint64, error) {
 	if err := s.askLeader(ctx, "ReadIndex", struct{}{}, &reply); err != nil {
 		return 0, err
 	}
-	return reply.Index, reply.Failure.err()
+	return reply.Index, replyError(reply.Failure)
 }
 
 // readIndexHere calls reads.index and stops waiting when ctx ends.

@@ -12,11 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Frames is the part of a cluster's data path that the service uses. Each call goes to the
@@ -161,8 +161,7 @@ func (s *Service) loops() []loop {
 
 // repeat runs a loop until ctx ends. It pauses when idle and backs off after failures.
 func (s *Service) repeat(ctx context.Context, l loop) {
-	failures := backoff.NewExponentialBackOff()
-	failures.InitialInterval, failures.MaxInterval = min(l.pause, s.cfg.Timing.MaxBackoff), s.cfg.Timing.MaxBackoff
+	failures := retry.NewBackoff(l.pause, s.cfg.Timing.MaxBackoff)
 	failed := false
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -188,16 +187,7 @@ func (s *Service) repeat(ctx context.Context, l loop) {
 				continue
 			}
 		}
-		sleep(ctx, pause)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+		retry.Sleep(ctx, pause)
 	}
 }
 

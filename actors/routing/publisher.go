@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/cenkalti/backoff/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Pauses between attempts to send.
@@ -45,9 +45,9 @@ type Config struct {
 type Master struct{ wire.Endpoint }
 
 type (
-	work  struct{} // the outbox has something
-	retry struct{} // the pause is over
-	done  struct { // one run of the sender ended
+	work   struct{} // the outbox has something
+	resend struct{} // the pause is over
+	done   struct { // one run of the sender ended
 		by  *Publisher
 		err error
 		// crash is the panic value, if any.
@@ -57,7 +57,7 @@ type (
 
 // These messages may arrive after the actor has stopped.
 func (work) IgnoreDeadLetterLogging()   {}
-func (retry) IgnoreDeadLetterLogging()  {}
+func (resend) IgnoreDeadLetterLogging() {}
 func (done) IgnoreDeadLetterLogging()   {}
 func (Master) IgnoreDeadLetterLogging() {}
 
@@ -74,15 +74,13 @@ type Publisher struct {
 	again   bool
 	timer   *time.Timer // of the pause after a failure
 	repeat  *time.Timer // of the second refresh after a failover
-	pause   *backoff.ExponentialBackOff
+	pause   retry.Backoff
 }
 
 // NewPublisher makes the actor; Started starts it.
 func NewPublisher(cfg Config) *Publisher {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = firstPause, maxPause
 	return &Publisher{
-		cfg: cfg, pause: pause,
+		cfg: cfg, pause: retry.NewBackoff(firstPause, maxPause),
 		sender: sender{cluster: cfg.Cluster, namespace: cfg.Namespace, store: cfg.Store, box: cfg.Outbox, before: cfg.BeforeChanges},
 	}
 }
@@ -99,7 +97,7 @@ func (p *Publisher) Receive(c actor.Context) {
 	case work:
 		p.cfg.Outbox.heard()
 		p.send(c)
-	case retry:
+	case resend:
 		p.send(c)
 	case done:
 		p.finish(c, msg)
@@ -173,7 +171,7 @@ func (p *Publisher) finish(c actor.Context, end done) {
 	case end.err != nil && p.ctx.Err() == nil:
 		p.cfg.Logger.Warn("routing changes could not be sent, will retry", "cluster", p.cfg.Cluster, "err", end.err)
 		root, self := c.ActorSystem().Root, c.Self()
-		p.timer = time.AfterFunc(p.pause.NextBackOff(), func() { root.Send(self, retry{}) })
+		p.timer = time.AfterFunc(p.pause.NextBackOff(), func() { root.Send(self, resend{}) })
 	default:
 		p.pause.Reset()
 		if p.again {
