@@ -29,6 +29,9 @@ type StatusReply struct {
 	Leader     wire.NodeName
 	LeaderAddr string
 	Applied    uint64
+	// DiskFull means that the last write to the log ran out of space. Older agents
+	// leave it false.
+	DiskFull bool
 }
 
 // Status returns this agent's status without involving the leader.
@@ -43,7 +46,7 @@ func (m *membership) status() StatusReply {
 	said := StatusReply{
 		DataID: m.s.DataID(), Expect: m.s.cfg.Expect, HasState: m.s.hasState(),
 		Cluster: r.Cluster, Abandoned: r.Abandoned, Former: r.Former,
-		Leader: leader, LeaderAddr: addr, Applied: m.s.View().Index(),
+		Leader: leader, LeaderAddr: addr, Applied: m.s.View().Index(), DiskFull: m.s.DiskFull() != nil,
 	}
 	if r.Promise != nil {
 		said.Promise = r.Promise.ID

@@ -2,6 +2,8 @@ package raftstore
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"syscall"
 
@@ -13,13 +15,16 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
 }
 
-// whyNotWritten returns ErrDiskFull if a write in dir failed for lack of space, and err
-// otherwise. Raft passes some causes on as text only, so it tries a small write if err is
-// inconclusive.
+// whyNotWritten adds the remedy to the error of a write in dir. It returns ErrDiskFull
+// for lack of space. Raft passes some causes on as text only, so it tries a small
+// write if err is inconclusive.
 func whyNotWritten(dir string, err error) error {
 	var known *wire.Error
 	if err == nil || errors.As(err, &known) {
 		return err
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: the agent's user must own all files in %s; run chown -R %d %[2]s", err, dir, os.Geteuid())
 	}
 	if !isDiskFull(err) && !isDiskFull(probe(dir)) {
 		return err

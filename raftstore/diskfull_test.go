@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/signal"
 	"strings"
 	"sync/atomic"
@@ -18,13 +19,17 @@ import (
 // fullDisk makes the store's writes fail with ENOSPC while the returned flag is set.
 func fullDisk(s *Store) *atomic.Bool {
 	full := new(atomic.Bool)
-	s.logs.write = func(write func() error) error {
+	s.logs.write = failWhile(full)
+	return full
+}
+
+func failWhile(full *atomic.Bool) func(func() error) error {
+	return func(write func() error) error {
 		if full.Load() {
 			return &fs.PathError{Op: "write", Path: "a file", Err: syscall.ENOSPC}
 		}
 		return write()
 	}
-	return full
 }
 
 func TestAFullDiskIsSaidAndGotOver(t *testing.T) {
@@ -202,4 +207,14 @@ func childLimited(dir string) error {
 	}
 	fmt.Printf("acked=%d\n", acked)
 	return nil
+}
+
+func TestAForbiddenWriteNamesTheRemedy(t *testing.T) {
+	s := openLog(t, t.TempDir())
+	defer closeLog(t, s)
+	s.write = func(func() error) error { return syscall.EACCES }
+	want := fmt.Sprintf("chown -R %d %s", os.Geteuid(), s.dir)
+	if err := s.DeleteRange(1, 1); !errors.Is(err, fs.ErrPermission) || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want the remedy %q", err, want)
+	}
 }

@@ -6,12 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hooks let tests intercept a Store's network and clock. Zero values select the real ones.
+// hooks let tests intercept a Store's network, disk and clock. Zero values select the real ones.
 type hooks struct {
 	// transport wraps Raft's transport.
 	transport func(*raft.NetworkTransport) raft.Transport
 	// call wraps an RPC to the leader. It may drop or duplicate it.
 	call func(method string, reply any, call func(reply any) error) error
+	// write wraps each write to the log.
+	write func(func() error) error
 	// now is the clock that commands carry.
 	now func() time.Time
 	// proof overrides heartbeatProof.

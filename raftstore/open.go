@@ -82,6 +82,9 @@ func Open(cfg Config) (_ *Store, err error) {
 		return nil, err
 	}
 	undo = func() { _ = s.logs.close() }
+	if cfg.hooks.write != nil {
+		s.logs.write = cfg.hooks.write
+	}
 	s.log = &raftLogger{log: cfg.Logger.With("component", "raft")}
 	snaps, err := openSnapshots(s.logs, s.log)
 	if err != nil {

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -110,20 +111,38 @@ func (s *Store) transferHere(ctx context.Context, to wire.NodeName) error {
 		return wire.Errorf(wire.CodeConflict, "there is no other voter: start more agents first")
 	}
 	return s.membership.change(ctx, func() error {
-		if err := s.handOver(to); err != nil {
-			return wire.Errorf(wire.CodeConflict, "leadership could not be transferred (%v): the target may be down, behind or out of disk space; framedb status shows which", err)
+		target := cmp.Or(to, s.successor())
+		if err := s.handOver(target); err != nil {
+			return wire.Errorf(wire.CodeConflict, "leadership was not transferred: %s (%v)", s.diagnoseTransfer(ctx, target), err)
 		}
 		return nil
 	})
 }
 
+// diagnoseTransfer asks the target of a failed transfer for the cause, and returns it
+// with the remedy. Raft itself usually reports only a timeout.
+func (s *Store) diagnoseTransfer(ctx context.Context, name wire.NodeName) string {
+	if name == "" {
+		return "no other voter is alive; start one"
+	}
+	target := Peer{Name: name, Addr: s.addrOf(name)}
+	var status StatusReply
+	switch err := s.membership.ask(ctx, target, "Status", struct{}{}, &status); {
+	case err != nil:
+		return fmt.Sprintf("agent %s is unreachable at %s; start it, open its Raft port, or choose another voter", name, target.Addr)
+	case status.DiskFull:
+		return fmt.Sprintf("the disk of agent %s is full; free space for its data directory, or choose another voter", name)
+	}
+	return fmt.Sprintf("agent %s did not take over in time; retry, or run framedb doctor on its node", name)
+}
+
 // waitForLeader waits until this node knows a leader that accept approves.
-func (s *Store) waitForLeader(ctx context.Context, will func(wire.NodeName) bool) error {
+func (s *Store) waitForLeader(ctx context.Context, accept func(wire.NodeName) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	tick := time.NewTicker(readyPoll)
 	defer tick.Stop()
-	for !will(s.Status().Leader) {
+	for !accept(s.Status().Leader) {
 		select {
 		case <-tick.C:
 		case <-s.closing:

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -114,4 +116,34 @@ func TestStatusNamesAllServers(t *testing.T) {
 	if !slices.Equal(st.Servers[:2], want) || st.Node != "n2" || st.Leader == "" || st.Term == 0 || st.Index == 0 {
 		t.Errorf("status is %+v", st)
 	}
+}
+
+func TestAFailedTransferNamesTheCause(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3)
+	var full atomic.Bool
+	f.change = func(c *Config) {
+		c.Expect = 3
+		if c.Node == "n3" {
+			c.hooks.write = failWhile(&full)
+		}
+	}
+	f.startAll(names(3)...)
+	f.ready(names(3)...)
+	failsWith := func(cause string) {
+		t.Helper()
+		f.waitFor(cause, func() bool {
+			err := f.store("n2").TransferLeadership(f.ctx, "n3")
+			return errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), cause)
+		})
+	}
+	f.lead("n1")
+	full.Store(true)
+	f.waitFor("a write succeeds without n3", func() bool {
+		_, err := f.store("n1").Propose(f.ctx, "r1", create("a"))
+		return err == nil
+	})
+	failsWith("the disk of agent n3 is full")
+	f.kill("n3")
+	failsWith("agent n3 is unreachable")
 }

@@ -11,6 +11,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
+// Raft warns with noPeers on every node that has no configuration yet. That is normal
+// during a first start, and does not tell an operator what is missing.
+const (
+	noPeers   = "no known peers, aborting election"
+	notJoined = "waiting to join a deployment; if this persists, check the settings join and expect, or run framedb doctor"
+)
+
 // raftLogger adapts slog to hclog. Raft logs each election, snapshot and connection at
 // info level, which becomes debug here.
 type raftLogger struct {
@@ -29,6 +36,9 @@ func (l *raftLogger) expectWarning() { l.expected.Store(true) }
 // Log maps the level and the arguments.
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	to := slogLevel(level)
+	if msg == noPeers {
+		to, msg = slog.LevelInfo, notJoined
+	}
 	if to == slog.LevelWarn && l.expected.CompareAndSwap(true, false) {
 		to = slog.LevelDebug
 	}

@@ -5,7 +5,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -32,4 +35,21 @@ func TestRaftsLogKeepsItsMeaning(t *testing.T) {
 	if strings.Contains(got, "not wanted") || l.IsTrace() || !l.IsDebug() || l.GetLevel() != hclog.Debug {
 		t.Errorf("levels are wrong:\n%s", got)
 	}
+}
+
+func TestAWaitingAgentLogsWhatToCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		cfg := testConfig(t.TempDir())
+		cfg.Expect, cfg.Network, cfg.Logger = 3, memnet.New().Host("n1"), slog.New(slog.NewTextHandler(&out, nil))
+		s, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Minute)
+		closeStore(t, s)
+		if got := out.String(); !strings.Contains(got, "join and expect") || strings.Contains(got, "election") {
+			t.Errorf("the log is:\n%s", got)
+		}
+	})
 }
