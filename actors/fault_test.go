@@ -74,8 +74,8 @@ func TestAHangingDriverStopsOnlyItsCluster(t *testing.T) {
 	b.create("alpha", spec(1))
 	b.create("beta", spec(1))
 	eventually(t, func() error {
-		if n := d.observed("beta"); n < 3 {
-			return fmt.Errorf("beta was looked at %d times", n)
+		if n := d.observed("beta"); n < 3 || d.observed("alpha") == 0 {
+			return fmt.Errorf("alpha was observed %d times, beta %d times", d.observed("alpha"), n)
 		}
 		return nil
 	})

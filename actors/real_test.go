@@ -227,6 +227,7 @@ func TestRemoveLeavesNothing(t *testing.T) {
 	if left := m.processes(); len(left) > 0 {
 		t.Errorf("processes %v still run", left)
 	}
+	b.expectNoTag(m) // a separate job removes it
 	for _, dir := range []string{m.cfg.Dir, m.SocketDir()} {
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("%s has %v (%v)", dir, left, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +32,10 @@ func hear(t *testing.T, ps *redis.PubSub, want string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m, err := ps.ReceiveMessage(ctx)
+	for err == nil && m.Payload != want && strings.HasPrefix(m.Payload, `{"command":"update"`) {
+		t.Logf("skipping %s", m.Payload)
+		m, err = ps.ReceiveMessage(ctx)
+	}
 	if err != nil {
 		t.Fatalf("want %s, heard nothing: %v", want, err)
 	}

@@ -126,14 +126,14 @@ func TestADiskStaysOnItsNode(t *testing.T) {
 func TestADrainingNodeKeepsItsDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
-		b1.start()
-		b2.start()
 		b1.store.must(t,
 			state.CreateStorage{ID: "corpus", Spec: onDisk()},
 			state.AssignOwner{Item: state.Item{Storage: "corpus"}, Owner: node},
 			state.CreateStorage{ID: "theirs", Spec: onDisk(func(s *wire.StorageSpec) { s.External = &wire.ExternalStorage{Address: "db:4000"} })},
 			state.AssignOwner{Item: state.Item{Storage: "theirs"}, Owner: node},
 			state.DrainNode{Name: node, Draining: true})
+		b1.start() // only now, or the assigner would race with the commands above
+		b2.start()
 		<-time.After(time.Minute)
 		if s := b1.store.disk("corpus").Status; s.Owner != node || s.Phase != wire.PhaseReady {
 			t.Errorf("what is on the disk is %+v", s)
@@ -291,11 +291,11 @@ func TestOwnersSweep(t *testing.T) {
 		s1, s2 := &sweeps{of: map[wire.FrameDBID]int{}}, &sweeps{of: map[wire.FrameDBID]int{}}
 		b1.objects, b2.objects = s1, s2
 		b1.timing, b2.timing = instance.DefaultTiming(), instance.DefaultTiming()
-		b1.start()
-		b2.start()
 		b1.store.must(t,
 			state.CreateStorage{ID: "corpus", Spec: onDisk()}, state.AssignOwner{Item: state.Item{Storage: "corpus"}, Owner: node},
 			state.CreateClusters{Names: []wire.ClusterName{"alpha"}, Spec: spec(1)}, state.AssignOwner{Item: state.Item{Cluster: "alpha"}, Owner: node})
+		b1.start() // only now, or the assigner would race with the commands above
+		b2.start()
 		<-time.After(101 * time.Minute)
 		b1.stop()
 		b2.stop()

@@ -282,7 +282,7 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 	s, r := newStore(), newRing()
 	m1, m2 := newMachine(t), newMachineOf(t, second)
 	b1, b2 := r.join(t, s, node, m1), r.join(t, s, second, m2)
-	short := actors.Ownership{Lease: 300 * time.Millisecond, Step: 300 * time.Millisecond, Grace: time.Second}
+	short := actors.Ownership{Lease: 2 * time.Second, Step: 300 * time.Millisecond, Grace: 2300 * time.Millisecond}
 	b1.owning, b2.owning = short, short
 	b1.start()
 	b2.start()
@@ -315,6 +315,9 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 	eventually(t, func() error {
 		if left := m1.processes(); len(left) > 0 {
 			return fmt.Errorf("processes %v still run on the former owner", left)
+		}
+		if len(s.View().LeftoversOn(node)) > 0 {
+			return errors.New("the former owner is still cleaning up")
 		}
 		return nil
 	})

@@ -186,9 +186,7 @@ func TestManyAgentsConverge(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, a := range f.agents {
-		if err := a.store.CatchUp(ctx); err != nil {
-			t.Fatal(err)
-		}
+		eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}
@@ -246,9 +244,16 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	trouble()
 	eventually(t, func() error { return f.converged(ctx) })
 	for _, a := range f.agents {
-		if err := a.store.CatchUp(ctx); err != nil {
-			t.Fatal(err)
-		}
+		// Raft recovers without gossip, so gossip needs its own check.
+		eventually(t, func() error {
+			for _, m := range a.gossip.Members() {
+				if !m.Alive {
+					return fmt.Errorf("%s still considers %s dead", a.name, m.Name)
+				}
+			}
+			return nil
+		})
+		eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}

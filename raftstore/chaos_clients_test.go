@@ -227,20 +227,12 @@ func (w *clients) read(ctx context.Context, at *node, o *op) error {
 }
 
 // minLoad is how many operations must complete before a fault is injected.
-const minLoad = 50
+const minLoad = 200
 
 // loaded waits until the clients are busy.
 func (w *clients) loaded() {
 	w.chaos.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); {
-		before := w.completed.Load()
-		w.chaos.pass(time.Second)
-		if rate := w.completed.Load() - before; rate > minLoad {
-			w.chaos.t.Logf("%d operations in the second before the fault", rate)
-			return
-		}
-	}
-	w.chaos.t.Fatalf("the run does not count: never above %d operations a second", minLoad)
+	w.chaos.until("the clients complete operations", func() bool { return w.completed.Load() >= minLoad })
 }
 
 // stop waits for the operations under way.

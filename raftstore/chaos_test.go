@@ -82,10 +82,10 @@ func TestALostAnswerIsUnknownAndDoneOnce(t *testing.T) {
 	propose(t, c.ctx, follower, "", create("a"))
 	c.messages.set(messageFaults{only: "Apply", dropAnswer: 1})
 	told := request{id: "r1"}
-	_, err := follower.Propose(c.ctx, told.id, mapping("s1"))
-	if !isUncertain(err) {
-		t.Errorf("the answer was lost: %v", err)
-	}
+	c.until("a lost answer is reported as unknown", func() bool {
+		_, err := c.followers()[0].store().Propose(c.ctx, told.id, mapping("s1"))
+		return isUncertain(err)
+	})
 	c.messages.set(messageFaults{only: "Apply", duplicate: 1})
 	told.answered, told.result = true, propose(t, c.ctx, c.followers()[1].store(), told.id, mapping("s1"))
 	c.check([]request{told})
@@ -98,13 +98,13 @@ func TestARefusalIsForGood(t *testing.T) {
 	follower := c.followers()[0].store()
 	propose(t, c.ctx, follower, "", create("a"))
 	told := request{id: "r1", answered: true}
-	res, err := follower.Propose(c.ctx, told.id, removal("s1"))
+	res, err := proposeRetrying(c.ctx, follower, told.id, removal("s1"))
 	if wire.CodeOf(err) != wire.CodeNotFound {
 		t.Fatalf("removed what is not there: %v", err)
 	}
 	told.result = res
 	propose(t, c.ctx, follower, "", mapping("s1"))
-	if _, err := follower.Propose(c.ctx, told.id, removal("s1")); wire.CodeOf(err) != wire.CodeNotFound {
+	if _, err := proposeRetrying(c.ctx, follower, told.id, removal("s1")); wire.CodeOf(err) != wire.CodeNotFound {
 		t.Errorf("the second time: %v", err)
 	}
 	c.check([]request{told})

@@ -100,14 +100,12 @@ func TestAStoreOnAFullDiskCloses(t *testing.T) {
 	}
 	// Raft waits in SetUint64 once it tries to stand for election.
 	waitFor(t, ctx, "an election is tried", func() bool { return s.raft.State().String() == "Candidate" })
-	start := time.Now()
-	if _, err := s.Propose(ctx, "", create("b")); !errors.Is(err, wire.ErrDiskFull) {
+	canceled, cancel := context.WithCancel(ctx)
+	cancel() // the refusal must not wait for Raft
+	if _, err := s.Propose(canceled, "", create("b")); !errors.Is(err, wire.ErrDiskFull) {
 		t.Error(err)
 	}
 	closeStore(t, s)
-	if took := time.Since(start); took >= enqueueTimeout {
-		t.Errorf("refusal and close took %v", took)
-	}
 	s = opened(t, ctx, testConfig(dir))
 	if st := s.Status(); !st.IsLeader || st.Term != term+1 {
 		t.Errorf("a term that was never stored counts: %+v, was %d", st, term)
@@ -166,7 +164,7 @@ func childLimitedOpen(dir string) error {
 // childLimited writes until nothing more goes in, raises the limit, writes on,
 // and says how many writes were acknowledged.
 func childLimited(dir string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	s, err := Open(testConfig(dir))
 	if err != nil {

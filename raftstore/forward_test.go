@@ -34,7 +34,7 @@ func TestAnyNodeTakesAChange(t *testing.T) {
 	ctx := within(t)
 	nodes := voters(t, ctx, 3)
 	propose(t, ctx, nodes[2], "r1", create("a"))
-	if _, err := nodes[1].Propose(ctx, "", create("a")); !errors.Is(err, wire.ErrAlreadyExists) {
+	if _, err := proposeRetrying(ctx, nodes[1], "", create("a")); !errors.Is(err, wire.ErrAlreadyExists) {
 		t.Errorf("what the leader refuses: %v", err)
 	}
 	var first uint64

@@ -103,7 +103,8 @@ func TestTheWipedDoNotFound(t *testing.T) {
 	}
 	f.wipe("n1")
 	f.wipe("n2")
-	f.startAll("n0", "n1", "n2", "n3") // the first three could do without n3
+	f.start("n3") // first, because the others may found a cluster while they cannot see it
+	f.startAll("n0", "n1", "n2")
 	f.never("a new cluster beside an old one", 20*quick().Interval, func() bool {
 		return f.store("n0").hasState() || f.store("n1").hasState() || f.store("n2").hasState()
 	})

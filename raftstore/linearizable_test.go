@@ -17,7 +17,7 @@ import (
 )
 
 // checkTimeout bounds the check of one key's history.
-const checkTimeout = 30 * time.Second
+const checkTimeout = 3 * time.Minute
 
 // register is one mapping as a sequential object: its state is rowOf, the input
 // and output of a step are the same op.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/hashicorp/raft"
 )
 
 func TestTheLeadIsGivenAway(t *testing.T) {
@@ -26,9 +26,10 @@ func TestTheLeadIsGivenAway(t *testing.T) {
 		former := f.leader()
 		return f.store("n3").TransferLeadership(f.ctx, "") == nil && f.leader() != former
 	})
-	if err := f.store("n3").TransferLeadership(f.ctx, "nobody"); !errors.Is(err, wire.ErrInvalidArgument) || field(err) != "to" {
-		t.Errorf("to nobody: %v", err)
-	}
+	f.waitFor("an unknown target is refused", func() bool {
+		err := f.store("n3").TransferLeadership(f.ctx, "nobody")
+		return errors.Is(err, wire.ErrInvalidArgument) && field(err) == "to"
+	})
 	alone := founded(t, 1)
 	if err := alone.store("n1").TransferLeadership(f.ctx, ""); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("of the only voter: %v", err)
@@ -79,23 +80,40 @@ func TestForgettingKeepsAMajority(t *testing.T) {
 // timeout.
 func TestAStopIsNoElection(t *testing.T) {
 	t.Parallel()
-	f := founded(t, 3)
+	f := newFleet(t, 3)
+	var transferred atomic.Bool
+	f.change = func(c *Config) {
+		c.Expect = 3
+		c.hooks.transport = func(t *raft.NetworkTransport) raft.Transport { return transferSpy{t, &transferred} }
+	}
+	f.startAll(names(3)...)
+	f.ready(names(3)...)
 	// On a busy machine, leadership may move before the stop, so this is retried.
-	f.waitFor("another one leads within heartbeatTimeout", func() bool {
+	f.waitFor("a follower is asked to take over", func() bool {
 		leader := f.leader()
 		others := without(names(3), leader)
 		f.stop(leader)
-		start := time.Now()
 		f.waitFor("another one leads", func() bool { return f.store(others[0]).isLeader() || f.store(others[1]).isLeader() })
-		took := time.Since(start)
 		if v := f.voters(); len(v) != 3 {
 			t.Errorf("a stop took a vote away: %v", v)
 		}
 		f.start(leader)
 		f.ready(leader)
 		f.waitForVoters(names(3)...)
-		return took < heartbeatTimeout
+		return transferred.Load()
 	})
+}
+
+// transferSpy records that a follower accepted a leadership transfer.
+type transferSpy struct {
+	*raft.NetworkTransport
+	accepted *atomic.Bool
+}
+
+func (s transferSpy) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	err := s.NetworkTransport.TimeoutNow(id, to, args, resp)
+	s.accepted.Store(err == nil)
+	return err
 }
 
 func TestStatusNamesAllServers(t *testing.T) {
@@ -104,11 +122,11 @@ func TestStatusNamesAllServers(t *testing.T) {
 	f.kill("n3")
 	f.check("a")
 	s := f.store("n2")
-	f.waitFor("n3 is seen dead", func() bool {
-		st := s.RaftStatus()
-		return len(st.Servers) == 3 && !st.Servers[2].Alive
+	var st wire.RaftStatus
+	f.waitFor("there is a leader, and n3 is seen dead", func() bool {
+		st = s.RaftStatus()
+		return st.Leader != "" && len(st.Servers) == 3 && !st.Servers[2].Alive
 	})
-	st := s.RaftStatus()
 	want := []wire.RaftServer{
 		{Name: "n1", Address: f.store("n1").Addr(), Voter: true, Leader: st.Leader == "n1", Alive: true},
 		{Name: "n2", Address: s.Addr(), Voter: true, Leader: st.Leader == "n2", Alive: true},

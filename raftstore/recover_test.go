@@ -106,10 +106,9 @@ func TestRecoverTellsAllNewAddresses(t *testing.T) {
 // gossip has not seen them yet. That would trigger takeovers after a restart.
 func (f *fleet) seesWithoutGossip() {
 	f.t.Helper()
-	leader := f.leader()
-	others := without(f.running(), leader)
+	others := without(f.running(), f.leader())
 	dead := func() (dead []wire.NodeName) {
-		for _, s := range f.store(leader).RaftStatus().Servers {
+		for _, s := range f.store(f.leader()).RaftStatus().Servers {
 			if !s.Alive {
 				dead = append(dead, s.Name)
 			}
@@ -117,9 +116,9 @@ func (f *fleet) seesWithoutGossip() {
 		return dead
 	}
 	f.waitFor("the leader takes nobody for dead", func() bool { return len(dead()) == 0 })
-	if st := f.store(others[0]).RaftStatus(); !slices.ContainsFunc(st.Servers, func(s wire.RaftServer) bool { return s.Leader && s.Alive }) {
-		f.t.Errorf("a follower takes its leader for dead: %+v", st)
-	}
+	f.waitFor("a follower considers its leader alive", func() bool {
+		return slices.ContainsFunc(f.store(others[0]).RaftStatus().Servers, func(s wire.RaftServer) bool { return s.Leader && s.Alive })
+	})
 	f.kill(others[0])
 	f.waitFor("the leader sees who is dead", func() bool { return slices.Equal(dead(), others[:1]) })
 }

@@ -22,7 +22,7 @@ func TestHeartbeatsCountForMoreThanGossip(t *testing.T) {
 	f.lead("n1")
 	s := f.store("n1")
 	alive := func(name wire.NodeName) bool {
-		for _, server := range s.RaftStatus().Servers {
+		for _, server := range f.store(f.leader()).RaftStatus().Servers {
 			if server.Name == name {
 				return server.Alive
 			}
@@ -31,7 +31,7 @@ func TestHeartbeatsCountForMoreThanGossip(t *testing.T) {
 	}
 
 	f.gossip.died("n3")
-	f.waitFor("n1 calls n3 alive", func() bool { return alive("n3") })
+	f.waitFor("the leader calls n3 alive", func() bool { return alive("n3") })
 	f.never("n3 lost its vote", 10*quick().DeadAfter, func() bool { return !slices.Contains(s.Status().Voters, "n3") })
 	for _, through := range names(2) {
 		if err := f.store(through).Forget(f.ctx, "n3"); !errors.Is(err, wire.ErrConflict) {
@@ -43,7 +43,7 @@ func TestHeartbeatsCountForMoreThanGossip(t *testing.T) {
 	}
 
 	f.kill("n3")
-	f.waitFor("n1 calls n3 dead", func() bool { return !alive("n3") })
+	f.waitFor("the leader calls n3 dead", func() bool { return !alive("n3") })
 	f.waitForVoters("n1", "n2", "n4")
 	if s.Answers(f.ctx, "n3") {
 		t.Error("n3 answers though it is dead")

@@ -12,12 +12,15 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -86,18 +89,24 @@ func mapping(source wire.SourceID) state.CreateMapping {
 // propose applies a command that must succeed.
 func propose(t tester, ctx context.Context, s *Store, id wire.RequestID, cmd state.Command) state.Result {
 	t.Helper()
+	res, err := proposeRetrying(ctx, s, id, cmd)
+	if err != nil {
+		t.Fatalf("propose: %v", err)
+	}
+	return res
+}
+
+// proposeRetrying retries through elections, which a busy machine can cause at any time.
+func proposeRetrying(ctx context.Context, s *Store, id wire.RequestID, cmd state.Command) (state.Result, error) {
 	if id == "" {
 		id = wire.RequestID(fmt.Sprint("any-", rand.Uint64()))
 	}
 	for {
 		res, err := s.Propose(ctx, id, cmd)
-		if err == nil {
-			return res
+		transient := errors.Is(err, wire.ErrNoLeader) || errors.Is(err, wire.ErrOutcomeUnknown)
+		if !transient || !retry.Sleep(ctx, 10*time.Millisecond) {
+			return res, err
 		}
-		if passing := errors.Is(err, wire.ErrNoLeader) || errors.Is(err, wire.ErrOutcomeUnknown); !passing || ctx.Err() != nil {
-			t.Fatalf("propose: %v", err)
-		}
-		<-time.After(10 * time.Millisecond)
 	}
 }
 
@@ -223,25 +232,20 @@ func TestARefusedOpenTouchesNothing(t *testing.T) {
 	propose(t, ctx, s, "", create("a"))
 }
 
+// Without hurry, a start takes at least heartbeatTimeout on the fake clock.
 func TestStartToReadyIsQuick(t *testing.T) {
-	t.Parallel()
-	ctx := within(t)
-	// Without hurry, a start takes at least heartbeatTimeout on the fake clock.
-	quickly := func(dir func() string) {
-		t.Helper()
-		waitFor(t, ctx, "a start within heartbeatTimeout", func() bool {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig(t.TempDir())
+		cfg.Network = memnet.New().Host("n1")
+		for _, kind := range []string{"bootstrap", "restart"} {
 			start := time.Now()
-			s := open(t, ctx, testConfig(dir()))
-			took := time.Since(start)
+			s := open(t, within(t), cfg)
+			if took := time.Since(start); took >= heartbeatTimeout {
+				t.Errorf("the %s took %v", kind, took)
+			}
 			closeStore(t, s)
-			t.Logf("ready after %v", took)
-			return took < heartbeatTimeout
-		})
-	}
-	quickly(t.TempDir) // bootstrap
-	dir := t.TempDir()
-	closeStore(t, open(t, ctx, testConfig(dir)))
-	quickly(func() string { return dir }) // restart
+		}
+	})
 }
 
 func TestARequestIsAppliedOnceAcrossReopening(t *testing.T) {

@@ -260,9 +260,16 @@ func TestTheServiceFollowsAFailover(t *testing.T) {
 	push()
 	b.wants("one use is gone", map[int]string{1: "8"})
 	was := b.Master()
-	if n, err := was.Client().Wait(t.Context(), 2, 10*time.Second).Result(); err != nil || n != 2 {
-		t.Fatalf("%d replicas, %v", n, err)
-	}
+	rdb := was.Client()
+	redistest.Eventually(t, "both replicas have the decrement", func() error {
+		pipe := rdb.Pipeline()
+		pipe.Incr(t.Context(), "marker") // WAIT covers only the writes of its own connection
+		replicas := pipe.Do(t.Context(), "WAIT", 2, 1000)
+		if _, err := pipe.Exec(t.Context()); err != nil || replicas.Val() != int64(2) {
+			return fmt.Errorf("%v replicas, %v", replicas.Val(), err)
+		}
+		return nil
+	})
 	was.Kill()
 	redistest.Eventually(t, "another master", func() error {
 		if b.Master() == was {
