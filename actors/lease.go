@@ -25,7 +25,7 @@ type lease struct {
 
 var _ instance.Lease = (*lease)(nil)
 
-var errLapsed = wire.Errorf(wire.CodeUnavailable, "this node's ownership lease has expired because the leader is unreachable")
+var errLeaseExpired = wire.Errorf(wire.CodeUnavailable, "this node's ownership lease has expired because the leader is unreachable")
 
 func newLease(catchUp func(context.Context) error, lasts time.Duration) *lease {
 	return &lease{catchUp: catchUp, lasts: lasts, renewing: make(chan struct{}, 1)}
@@ -62,7 +62,7 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 	for {
 		left := l.left()
 		if left <= 0 {
-			end(errLapsed)
+			end(errLeaseExpired)
 			return
 		}
 		if !retry.Sleep(ctx, max(left-l.fresh(), min(left, l.lasts/50))) {

@@ -55,10 +55,10 @@ type Config struct {
 	// default is Bind. If Bind is a wildcard, the default is the machine's first private
 	// address, or else its first non-loopback address.
 	Advertise string
-	// Join says where other agents may be; may be empty. Each is
-	//   - host:port, where a host that is a name stands for all its addresses,
-	//   - file:path of a file with one host:port on each line, of which those
-	//     that are empty or begin with # do not count; it may be missing.
+	// Join lists where to find other agents. It may be empty. Each entry is
+	//   - host:port, where a host name stands for all its addresses, or
+	//   - file:path, a file with one host:port per line. Blank lines and lines
+	//     starting with # are ignored. The file may be missing.
 	// Names are resolved and files are read on every attempt.
 	Join []string
 	Meta Meta
@@ -90,11 +90,11 @@ func (c *Config) validate() error {
 
 // Cluster is this agent's membership. All methods are safe for concurrent use.
 type Cluster struct {
-	log     *slog.Logger
-	list    *memberlist.Memberlist
-	addr    string
-	members *members
-	takeUp  *takeUp
+	log       *slog.Logger
+	list      *memberlist.Memberlist
+	addr      string
+	members   *members
+	addrCheck *addrCheck
 	// namesakes records name conflicts.
 	namesakes *namesakes
 	joiner    *joiner
@@ -130,7 +130,7 @@ func Open(cfg Config) (*Cluster, error) {
 	if c.meta, err = cfg.Meta.encode(); err != nil {
 		return nil, err
 	}
-	c.takeUp = &takeUp{cfg.Node, c.members, make(chan struct{}, 1)}
+	c.addrCheck = &addrCheck{cfg.Node, c.members, make(chan struct{}, 1)}
 	keys, err := openKeyring(cfg.KeyFile, c.log)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (c *Cluster) create(cfg Config, ring *memberlist.Keyring) error {
 	conf.DeadNodeReclaimTime = deadNodeReclaim
 	conf.Delegate = c.meta
 	conf.Events = c.members
-	conf.Merge = c.takeUp
+	conf.Merge = c.addrCheck
 	conf.Conflict = c.namesakes
 	conf.TCPTimeout = tcpTimeout
 	conf.Logger = lineLogger(c.log)

@@ -23,20 +23,20 @@ const (
 	rejoinAsked = 3
 )
 
-// takeUp detects peers that know this agent under another address. After a crash and a
+// addrCheck detects peers that know this agent under another address. After a crash and a
 // restart elsewhere, peers keep the old address until they declare it dead. Without
 // rejoin, they would then take half a minute or more to learn the new one.
-type takeUp struct {
+type addrCheck struct {
 	self    wire.NodeName
 	members *members
 	missed  chan struct{} // capacity 1; signals that a peer has another address for this agent
 }
 
-var _ memberlist.MergeDelegate = (*takeUp)(nil)
+var _ memberlist.MergeDelegate = (*addrCheck)(nil)
 
 // NotifyMerge receives a peer's member list from before the exchange. It is called
 // concurrently, never blocks, and allows every merge.
-func (t *takeUp) NotifyMerge(peers []*memberlist.Node) error {
+func (t *addrCheck) NotifyMerge(peers []*memberlist.Node) error {
 	own, ok := t.members.get(t.self)
 	if !ok {
 		return nil // this agent itself is only starting
@@ -58,7 +58,7 @@ func (c *Cluster) rejoin(ctx context.Context) {
 	tries, last := 0, time.Time{}
 	for {
 		select {
-		case <-c.takeUp.missed:
+		case <-c.addrCheck.missed:
 		case <-ctx.Done():
 			return
 		}
@@ -68,14 +68,14 @@ func (c *Cluster) rejoin(ctx context.Context) {
 		pause := rejoinPause
 		if tries++; tries > rejoinQuick {
 			pause = rejoinSlow
-			c.log.Warn("another live agent has this node's name: give each agent a name of its own", "node", c.takeUp.self)
+			c.log.Warn("another live agent has this node's name: give each agent a name of its own", "node", c.addrCheck.self)
 		}
 		if !retry.Sleep(ctx, pause) {
 			return
 		}
 		last = time.Now()
 		var asks sync.WaitGroup
-		for _, addr := range c.members.some(rejoinAsked, c.takeUp.self, true) {
+		for _, addr := range c.members.some(rejoinAsked, c.addrCheck.self, true) {
 			asks.Go(func() {
 				if err := c.exchange(addr); err != nil {
 					c.log.Debug("cannot announce this agent's new address", "error", err)

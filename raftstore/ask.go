@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 )
 
-// maxStrangers is how many randomly chosen agents are queried in one round.
-const maxStrangers = 3
+// maxSampled is how many randomly chosen agents are queried in one round.
+const maxSampled = 3
 
 // StatusReply describes an agent to its peers.
 type StatusReply struct {
@@ -35,13 +35,13 @@ type StatusReply struct {
 }
 
 // Status returns this agent's status without involving the leader.
-func (a *answers) Status(_ struct{}, reply *StatusReply) error {
+func (a *rpcService) Status(_ struct{}, reply *StatusReply) error {
 	*reply = a.s.membership.status()
 	return nil
 }
 
 func (m *membership) status() StatusReply {
-	r := m.belonging()
+	r := m.currentRecord()
 	leader, addr := m.s.leaderNow()
 	said := StatusReply{
 		DataID: m.s.DataID(), Expect: m.s.cfg.Expect, HasState: m.s.hasState(),
@@ -121,7 +121,7 @@ func (m *membership) findLeader() (Peer, bool) {
 	if len(some) > 1 {
 		rest := some[1:]
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-		some = some[:1+min(len(rest), maxStrangers)]
+		some = some[:1+min(len(rest), maxSampled)]
 	}
 	for _, said := range m.askAll(m.life, some) {
 		if said.Leader != "" && said.Leader != m.s.cfg.Node {

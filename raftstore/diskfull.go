@@ -15,10 +15,10 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
 }
 
-// whyNotWritten adds the remedy to the error of a write in dir. It returns ErrDiskFull
+// explainWriteError adds the remedy to the error of a write in dir. It returns ErrDiskFull
 // for lack of space. Raft passes some causes on as text only, so it tries a small
 // write if err is inconclusive.
-func whyNotWritten(dir string, err error) error {
+func explainWriteError(dir string, err error) error {
 	var known *wire.Error
 	if err == nil || errors.As(err, &known) {
 		return err

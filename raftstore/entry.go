@@ -24,7 +24,7 @@ const (
 	entryHeader  = 22
 )
 
-var errEntryWrong = errors.New("malformed log entry")
+var errMalformedEntry = errors.New("malformed log entry")
 
 // encodeEntry appends an entry to b.
 func encodeEntry(b []byte, l *raft.Log) []byte {
@@ -43,14 +43,14 @@ func encodeEntry(b []byte, l *raft.Log) []byte {
 // decodeEntry decodes b into l, which takes ownership of b.
 func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if len(b) < entryHeader {
-		return errEntryWrong
+		return errMalformedEntry
 	}
 	if b[0] != entryVersion {
 		return errors.New("log entry has a format unknown to this agent: upgrade it")
 	}
 	extEnd := uint64(entryHeader) + uint64(binary.BigEndian.Uint32(b[18:]))
 	if extEnd > uint64(len(b)) {
-		return errEntryWrong
+		return errMalformedEntry
 	}
 	*l = raft.Log{
 		Index: index, Type: raft.LogType(b[1]), Term: binary.BigEndian.Uint64(b[2:]),

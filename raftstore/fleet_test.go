@@ -193,7 +193,7 @@ func (f *fleet) describe() string {
 	all := ""
 	for _, name := range f.running() {
 		s := f.store(name)
-		all += fmt.Sprintf("\n%s: %+v %+v, record %+v", name, s.Status(), s.configuration().Servers, s.membership.belonging())
+		all += fmt.Sprintf("\n%s: %+v %+v, record %+v", name, s.Status(), s.configuration().Servers, s.membership.currentRecord())
 	}
 	return all
 }
@@ -300,7 +300,7 @@ func (f *fleet) check(acknowledged ...wire.ClusterName) {
 				f.t.Errorf("%s has lost %s, which was acknowledged", name, c)
 			}
 		}
-		ids[s.membership.belonging().belongs()] = true
+		ids[s.membership.currentRecord().belongs()] = true
 	}
 	if len(ids) != 1 || ids[""] {
 		f.t.Errorf("there are these clusters: %v", ids)

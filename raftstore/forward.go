@@ -171,8 +171,8 @@ func (l *leaderLink) close() {
 	l.dropLocked()
 }
 
-// answers holds the RPC methods that other agents call.
-type answers struct{ s *Store }
+// rpcService holds the RPC methods that other agents call.
+type rpcService struct{ s *Store }
 
 // ApplyArgs is an encoded command to apply.
 type ApplyArgs struct{ Entry []byte }
@@ -194,7 +194,7 @@ func replyError(e *wire.Error) error {
 }
 
 // Apply applies a command if this node leads.
-func (a *answers) Apply(args *ApplyArgs, reply *ApplyReply) error {
+func (a *rpcService) Apply(args *ApplyArgs, reply *ApplyReply) error {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	res, err := a.s.applyHere(ctx, args.Entry)
@@ -255,7 +255,7 @@ type ReadIndexReply struct {
 }
 
 // ReadIndex returns the read index if this node is the leader.
-func (a *answers) ReadIndex(_ struct{}, reply *ReadIndexReply) error {
+func (a *rpcService) ReadIndex(_ struct{}, reply *ReadIndexReply) error {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	index, err := a.s.readIndexHere(ctx)

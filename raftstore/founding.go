@@ -21,7 +21,7 @@ const maxForerunners = 16
 type PromiseReply struct{ Failure *wire.Error }
 
 // Promise commits this agent to a founding.
-func (a *answers) Promise(f *Founding, reply *PromiseReply) error {
+func (a *rpcService) Promise(f *Founding, reply *PromiseReply) error {
 	reply.Failure = wire.AsError(a.s.membership.promise(*f))
 	return nil
 }
@@ -39,7 +39,7 @@ func (m *membership) promise(f Founding) error {
 	if err != nil {
 		return err
 	}
-	return m.becomeLocked(r)
+	return m.setRecordLocked(r)
 }
 
 // found bootstraps a cluster if three conditions hold: this node is the first eligible
@@ -82,10 +82,10 @@ func (m *membership) found() {
 // after the start it may still lack agents that have data.
 func (m *membership) quiet(others []Peer) bool {
 	same := func(a, b Peer) bool { return a.Name == b.Name && a.Addr == b.Addr }
-	if !slices.EqualFunc(m.crowd, others, same) {
-		m.crowd, m.crowded = others, time.Now()
+	if !slices.EqualFunc(m.lastPeers, others, same) {
+		m.lastPeers, m.peersChanged = others, time.Now()
 	}
-	if time.Since(m.crowded) >= m.s.cfg.Membership.Interval/2 {
+	if time.Since(m.peersChanged) >= m.s.cfg.Membership.Interval/2 {
 		return true
 	}
 	m.failures = 0 // check again soon
@@ -161,7 +161,7 @@ func (m *membership) bootstrap(f Founding) error {
 	if err := m.s.raft.BootstrapCluster(f.configuration()).Error(); err != nil {
 		return err
 	}
-	return m.s.hurry()
+	return m.s.electNow()
 }
 
 func (f *Founding) configuration() raft.Configuration {
@@ -184,7 +184,7 @@ func (m *membership) withdraw() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.s.logs.isEmpty() {
-		if err := m.becomeLocked(m.record.release()); err != nil {
+		if err := m.setRecordLocked(m.record.release()); err != nil {
 			m.log.Warn("cannot withdraw the bootstrap attempt", "err", err)
 		}
 	}
@@ -230,7 +230,7 @@ func (m *membership) abandon(f Founding) {
 	if err == nil {
 		m.log.Warn("the agent that began the bootstrap does not answer; a new attempt starts once a majority of the intended voters agrees. If they are permanently lost, restart this agent with an empty data directory",
 			"founder", f.founder().Name, "voters", f.Voters)
-		err = m.becomeLocked(m.record.abandon())
+		err = m.setRecordLocked(m.record.abandon())
 	}
 	if err != nil {
 		m.log.Debug("cannot abandon the bootstrap attempt", "err", err)
@@ -259,7 +259,7 @@ func (m *membership) release(f Founding) {
 	if m.record.Promise == nil || m.record.Promise.ID != f.ID || m.record.Cluster != "" || m.s.hasState() {
 		return
 	}
-	if err := m.becomeLocked(m.record.release()); err != nil {
+	if err := m.setRecordLocked(m.record.release()); err != nil {
 		m.log.Warn("cannot clear the failed bootstrap attempt", "err", err)
 		return
 	}

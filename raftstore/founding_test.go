@@ -179,9 +179,9 @@ func TestOneAloneDoesNotGiveTheFounderUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.startAll("n4", "n5")
-	f.waitFor("n3 gives it up", func() bool { return slices.Contains(f.store("n3").membership.belonging().Abandoned, "x") })
+	f.waitFor("n3 gives it up", func() bool { return slices.Contains(f.store("n3").membership.currentRecord().Abandoned, "x") })
 	f.never("n3 takes part in another founding", 20*quick().Interval, func() bool {
-		p := f.store("n3").membership.belonging().Promise
+		p := f.store("n3").membership.currentRecord().Promise
 		return p == nil || p.ID != "x" || f.store("n4").hasState()
 	})
 }

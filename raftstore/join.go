@@ -28,10 +28,10 @@ type JoinReply struct {
 }
 
 // Join admits a node if this one is the leader.
-func (a *answers) Join(args *JoinArgs, reply *JoinReply) error {
+func (a *rpcService) Join(args *JoinArgs, reply *JoinReply) error {
 	ctx, cancel := context.WithTimeout(a.s.membership.life, changeTimeout)
 	defer cancel()
-	cluster, err := a.s.membership.takeUp(ctx, args)
+	cluster, err := a.s.membership.admit(ctx, args)
 	reply.Cluster, reply.Failure = cluster, wire.AsError(err)
 	return nil
 }
@@ -46,14 +46,14 @@ func (a *JoinArgs) validate() error {
 	return nil
 }
 
-// takeUp adds a node to the configuration and returns the cluster's name. A node without
+// admit adds a node to the configuration and returns the cluster's name. A node without
 // data is removed instead, because it has lost what it acknowledged and must not vote. It
 // asks again once it accepts this cluster's Raft connections.
-func (m *membership) takeUp(ctx context.Context, args *JoinArgs) (string, error) {
+func (m *membership) admit(ctx context.Context, args *JoinArgs) (string, error) {
 	if err := args.validate(); err != nil {
 		return "", err
 	}
-	ours := m.belonging().belongs()
+	ours := m.currentRecord().belongs()
 	blank := args.Cluster == "" || args.Promised && args.Cluster != ours
 	switch {
 	case !m.s.isLeader():
@@ -77,7 +77,7 @@ func (m *membership) takeUp(ctx context.Context, args *JoinArgs) (string, error)
 		m.log.Info("admitting an agent", "agent", args.Name, "addr", args.Addr)
 		err := m.s.configured(m.s.raft.AddNonvoter(raft.ServerID(args.Name), peer.Address(args.Name, args.Addr), 0, changeTimeout))
 		if err == nil {
-			m.deaf.forget(args.Name) // a heartbeat to its predecessor may have failed after the removal
+			m.heartbeats.forget(args.Name) // a heartbeat to its predecessor may have failed after the removal
 		}
 		return err
 	})
@@ -114,7 +114,7 @@ func (m *membership) askToJoin(leader Peer) error {
 	}
 	defer conn.Close()
 	for {
-		r := m.belonging()
+		r := m.currentRecord()
 		args := &JoinArgs{Name: m.s.cfg.Node, Addr: m.s.Addr(), Cluster: r.belongs(), Promised: r.Cluster == ""}
 		var reply JoinReply
 		if err := conn.Call(ctx, "Join", args, &reply); err != nil {
@@ -137,5 +137,5 @@ func (m *membership) belong(cluster string) error {
 	if err := m.leaveLocked(); err != nil {
 		return err
 	}
-	return m.becomeLocked(m.record.join(cluster))
+	return m.setRecordLocked(m.record.join(cluster))
 }

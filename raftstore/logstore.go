@@ -59,7 +59,7 @@ func (s *logStore) do(write func() error) error {
 	default:
 	}
 	start := time.Now()
-	err := whyNotWritten(s.dir, s.write(write))
+	err := explainWriteError(s.dir, s.write(write))
 	s.written(time.Since(start))
 	var known *wire.Error
 	switch {
@@ -181,7 +181,7 @@ func openLogStore(dir string, node wire.NodeName, written func(time.Duration)) (
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(whyNotWritten(dir, err), unlockDir(lock))
+			err = errors.Join(explainWriteError(dir, err), unlockDir(lock))
 		}
 	}()
 	path := filepath.Join(dir, logDir)

@@ -40,7 +40,7 @@ type membership struct {
 	meeting sync.Mutex    // held while mayLead queries the other voters
 	met     atomic.Uint64 // the last term in which mayLead did so
 
-	deaf *deaf
+	heartbeats *heartbeats
 
 	// changing is a semaphore held during a configuration change. It also guards term and
 	// seen.
@@ -49,18 +49,18 @@ type membership struct {
 	seen     map[wire.NodeName]sighting
 
 	// Used only by run:
-	failures int       // consecutive rounds without a leader or outside the configuration
-	lost     time.Time // when the founder stopped answering
-	crowd    []Peer    // the live peers at the last attempt to found
-	crowded  time.Time // when that list last changed
-	looked   time.Time // when lookForRivals last ran
+	failures     int       // consecutive rounds without a leader or outside the configuration
+	lost         time.Time // when the founder stopped answering
+	lastPeers    []Peer    // the live peers at the last attempt to found
+	peersChanged time.Time // when that list last changed
+	looked       time.Time // when lookForRivals last ran
 }
 
 func newMembership(s *Store, r record) *membership {
 	m := &membership{
 		s: s, record: r, log: s.cfg.Logger.With("component", "membership"),
 		rivals:   map[wire.NodeName]rival{},
-		changing: make(chan struct{}, 1), deaf: newDeaf(s.raft, s.cfg.hooks.proof),
+		changing: make(chan struct{}, 1), heartbeats: newHeartbeats(s.raft, s.cfg.hooks.proof),
 	}
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
@@ -71,7 +71,7 @@ func (m *membership) start() { m.working.Go(m.run) }
 // wait waits for the goroutines. Call it after end, once Raft has stopped.
 func (m *membership) wait() {
 	m.working.Wait()
-	m.deaf.close()
+	m.heartbeats.close()
 }
 
 func (m *membership) run() {
@@ -102,7 +102,7 @@ func (m *membership) round() {
 	switch {
 	case m.s.isLeader():
 		m.failures = 0
-		m.care()
+		m.adjustVoters()
 	case m.settled():
 		m.failures = 0
 		m.setRefused(nil)
@@ -147,7 +147,7 @@ func (m *membership) look() {
 		m.join(leader)
 		return
 	}
-	switch r := m.belonging(); {
+	switch r := m.currentRecord(); {
 	case r.Cluster != "": // wait for the cluster's leader to return
 	case r.Promise != nil:
 		m.reconsider(*r.Promise)
@@ -157,7 +157,7 @@ func (m *membership) look() {
 	}
 }
 
-func (m *membership) belonging() record {
+func (m *membership) currentRecord() record {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.record
@@ -170,14 +170,14 @@ func (m *membership) arrived() {
 	if m.record.Cluster != "" || m.record.belongs() == "" {
 		return
 	}
-	if err := m.becomeLocked(m.record.join(m.record.belongs())); err != nil {
+	if err := m.setRecordLocked(m.record.join(m.record.belongs())); err != nil {
 		m.log.Warn("cannot store the deployment ID", "err", err)
 	}
 }
 
-// becomeLocked stores r and accepts Raft connections only from r's cluster. It returns
+// setRecordLocked stores r and accepts Raft connections only from r's cluster. It returns
 // once all messages from other clusters have been handled.
-func (m *membership) becomeLocked(r record) error {
+func (m *membership) setRecordLocked(r record) error {
 	if err := m.s.logs.putRecord(r); err != nil {
 		return err
 	}

@@ -118,7 +118,7 @@ func TestAPromiseToOthersDoesNotKeepAnAgentOut(t *testing.T) {
 	founding := Founding{ID: "x", Voters: 3, Members: []Member{{Name: "m1", DataID: "1"}, {Name: "m2", DataID: "2"}, {Name: "n4", DataID: s.DataID()}}}
 	promised := s.membership.promise(founding)
 	f.ready("n4")
-	if r := s.membership.belonging(); promised == nil && !slices.Contains(r.Abandoned, "x") || r.Promise != nil {
+	if r := s.membership.currentRecord(); promised == nil && !slices.Contains(r.Abandoned, "x") || r.Promise != nil {
 		t.Errorf("it has promised (%v) and remembers %+v", promised, r)
 	}
 	f.check("a")
@@ -159,7 +159,7 @@ func TestAVoterThatRaftCannotReachIsReplaced(t *testing.T) {
 	f.waitFor("three vote", func() bool { return len(f.voters()) == 3 })
 	leader := f.leader()
 	gone := without(f.voters(), leader)[0]
-	f.waitFor("it has noted the cluster", func() bool { return f.store(gone).membership.belonging().Cluster != "" })
+	f.waitFor("it has noted the cluster", func() bool { return f.store(gone).membership.currentRecord().Cluster != "" })
 	if err := f.store(gone).port.SetCluster(f.ctx, "elsewhere"); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ const (
 	// disk or a machine that Redis keeps busy. An election takes one to three timeouts,
 	// because a follower grants no vote while it still has a leader. The leader sends ten
 	// heartbeats per timeout, independently of its disk. A sole voter skips the timeout: see
-	// hurry.
+	// electNow.
 	heartbeatTimeout = 700 * time.Millisecond
 	// electionTimeout bounds one round of votes; not below heartbeatTimeout.
 	electionTimeout = 700 * time.Millisecond
@@ -111,7 +111,7 @@ func Open(cfg Config) (_ *Store, err error) {
 	}
 	s.nudge = newNudge(s.raft)
 	s.leader, s.membership = newLeaderLink(s), newMembership(s, belongs)
-	if s.calls, err = s.port.Serve(&answers{s}); err != nil {
+	if s.calls, err = s.port.Serve(&rpcService{s}); err != nil {
 		return nil, errors.Join(err, s.raft.Shutdown().Error(), s.logs.close())
 	}
 	s.membership.start()
@@ -121,7 +121,7 @@ func Open(cfg Config) (_ *Store, err error) {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	if v := s.Status().Voters; len(v) == 1 && v[0] == cfg.Node {
-		err = s.hurry()
+		err = s.electNow()
 	}
 	return s, err
 }
@@ -136,7 +136,7 @@ func dirError(dir string, err error) error {
 func raftConfig(node wire.NodeName, log *raftLogger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(node)
-	// One millisecond extra lets hurry lower the timeouts.
+	// One millisecond extra lets electNow lower the timeouts.
 	c.HeartbeatTimeout = heartbeatTimeout + time.Millisecond
 	c.ElectionTimeout = electionTimeout + time.Millisecond
 	c.LeaderLeaseTimeout = leaderLease
@@ -233,12 +233,12 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	return r, nil
 }
 
-// hurry starts an election now rather than after one to two heartbeat timeouts. It is for
+// electNow starts an election now rather than after one to two heartbeat timeouts. It is for
 // a sole voter or a founder, which cannot disrupt a leader. Lowering the timeout makes
 // Raft check it immediately, and it has expired because no leader was ever seen. The
 // cluster is thus ready in milliseconds and keeps its normal timeouts. Only the first call
 // has an effect.
-func (s *Store) hurry() error {
+func (s *Store) electNow() error {
 	s.log.expectWarning()
 	return s.reload(func(c *raft.ReloadableConfig) {
 		c.HeartbeatTimeout, c.ElectionTimeout = heartbeatTimeout, electionTimeout

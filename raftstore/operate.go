@@ -50,7 +50,7 @@ func (s *Store) servers(leader wire.NodeName) []wire.RaftServer {
 // That covers servers that gossip does not know yet, as after a restart, and those that
 // gossip wrongly considers dead.
 func (s *Store) reaches(name wire.NodeName, known bool) bool {
-	return s.isLeader() && (s.membership.deaf.hears(name) || !known && !s.membership.deaf.has(name))
+	return s.isLeader() && (s.membership.heartbeats.reach(name) || !known && !s.membership.heartbeats.failing(name))
 }
 
 // Answers reports whether an agent of this deployment responds on its Raft port. A
@@ -201,16 +201,16 @@ type OperateArgs struct{ Name wire.NodeName }
 type OperateReply struct{ Failure *wire.Error }
 
 // Transfer transfers leadership if this node is the leader.
-func (a *answers) Transfer(args *OperateArgs, reply *OperateReply) error {
+func (a *rpcService) Transfer(args *OperateArgs, reply *OperateReply) error {
 	return a.operate(args, reply, a.s.transferHere)
 }
 
 // Forget removes a server if this node leads.
-func (a *answers) Forget(args *OperateArgs, reply *OperateReply) error {
+func (a *rpcService) Forget(args *OperateArgs, reply *OperateReply) error {
 	return a.operate(args, reply, a.s.forgetHere)
 }
 
-func (a *answers) operate(args *OperateArgs, reply *OperateReply, here func(context.Context, wire.NodeName) error) error {
+func (a *rpcService) operate(args *OperateArgs, reply *OperateReply, here func(context.Context, wire.NodeName) error) error {
 	ctx, cancel := context.WithTimeout(a.s.membership.life, 2*changeTimeout)
 	defer cancel()
 	reply.Failure = wire.AsError(here(ctx, args.Name))

@@ -43,7 +43,7 @@ const (
 //	ErrTimeout          ctx ended before Raft was asked; nothing was changed
 //	ErrOutcomeUnknown   leadership was lost, the leader gave no answer, the log
 //	                    failed, the store was closed, or ctx ended while Raft
-//	                    was at it: the command may still be applied; repeat it
+//	                    was working: the command may still be applied; repeat it
 //	                    with the same ID, here or at another node
 //
 // If ctx ended, the last two also match ctx's error.

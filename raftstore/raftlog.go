@@ -24,7 +24,7 @@ type raftLogger struct {
 	log     *slog.Logger
 	name    string
 	implied []any
-	// expected is set while the next warning is one that hurry causes.
+	// expected is set while the next warning is one that electNow causes.
 	expected atomic.Bool
 }
 

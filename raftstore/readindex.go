@@ -212,7 +212,7 @@ func (r *reads) close() {
 type TermReply struct{ Term uint64 }
 
 // Term returns this agent's current term.
-func (a *answers) Term(_ struct{}, reply *TermReply) error {
+func (a *rpcService) Term(_ struct{}, reply *TermReply) error {
 	reply.Term = a.s.raft.CurrentTerm()
 	return nil
 }

@@ -122,7 +122,7 @@ func (r *recovery) run() (Recovery, error) {
 	}
 	after := r.belongsAfter(belongs)
 	if err := raft.RecoverCluster(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans, r.configuration()); err != nil {
-		return Recovery{}, fmt.Errorf("recover %s: %w", r.cfg.Dir, whyNotWritten(r.logs.dir, err))
+		return Recovery{}, fmt.Errorf("recover %s: %w", r.cfg.Dir, explainWriteError(r.logs.dir, err))
 	}
 	// Store the record last, so that a retry after a failure has the same result.
 	if err := r.logs.putRecord(after); err != nil {

@@ -86,13 +86,13 @@ func (m *membership) lookForRivals() {
 	m.looked = time.Now()
 	var odd, others []Peer
 	for _, p := range m.others() {
-		if _, in := m.s.server(p.Name); !in || m.s.isLeader() && m.deaf.has(p.Name) {
+		if _, in := m.s.server(p.Name); !in || m.s.isLeader() && m.heartbeats.failing(p.Name) {
 			odd = append(odd, p)
 		} else {
 			others = append(others, p)
 		}
 	}
-	m.meet(askTimeout, append(some(odd, maxStrangers), some(others, 1)...))
+	m.meet(askTimeout, append(some(odd, maxSampled), some(others, 1)...))
 	for _, p := range m.s.cfg.Namesakes() {
 		m.compare(p)
 	}

@@ -34,10 +34,10 @@ func openSnapshots(logs *logStore, log hclog.Logger) (*snapshots, error) {
 	dir := logs.dir
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, log)
 	if err != nil {
-		return nil, fmt.Errorf("snapshots in %s: %w", dir, whyNotWritten(dir, err))
+		return nil, fmt.Errorf("snapshots in %s: %w", dir, explainWriteError(dir, err))
 	}
 	if err := syncDir(dir); err != nil {
-		return nil, fmt.Errorf("snapshots in %s: %w", dir, whyNotWritten(dir, err))
+		return nil, fmt.Errorf("snapshots in %s: %w", dir, explainWriteError(dir, err))
 	}
 	s := &snapshots{FileSnapshotStore: store, dir: filepath.Join(dir, snapshotDir), growth: logs.growth}
 	return s, s.removeUnfinished("*")
@@ -61,7 +61,7 @@ func (s *snapshots) removeUnfinished(pattern string) error {
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
-		return nil, errors.Join(whyNotWritten(filepath.Dir(s.dir), err), s.removeUnfinished(fmt.Sprintf("%d-%d-*", term, index)))
+		return nil, errors.Join(explainWriteError(filepath.Dir(s.dir), err), s.removeUnfinished(fmt.Sprintf("%d-%d-*", term, index)))
 	}
 	return &snapshotSink{
 		SnapshotSink: sink, unfinished: filepath.Join(s.dir, sink.ID()+tmpSuffix),

@@ -232,7 +232,7 @@ func TestARefusedOpenTouchesNothing(t *testing.T) {
 	propose(t, ctx, s, "", create("a"))
 }
 
-// Without hurry, a start takes at least heartbeatTimeout on the fake clock.
+// Without electNow, a start takes at least heartbeatTimeout on the fake clock.
 func TestStartToReadyIsQuick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(t.TempDir())

@@ -18,19 +18,19 @@ type server struct {
 	Draining bool
 }
 
-// deed is a kind of configuration change.
-type deed string
+// changeKind is a kind of configuration change.
+type changeKind string
 
 const (
-	promote  deed = "promote"      // make it a voter
-	demote   deed = "demote"       // make it a non-voter
-	remove   deed = "remove"       // take it out of the configuration
-	handOver deed = "hand over to" // make it the leader
+	promote  changeKind = "promote"      // make it a voter
+	demote   changeKind = "demote"       // make it a non-voter
+	remove   changeKind = "remove"       // take it out of the configuration
+	handOver changeKind = "hand over to" // make it the leader
 )
 
 // change is what the leader does next.
 type change struct {
-	Do   deed
+	Do   changeKind
 	Name wire.NodeName
 }
 
@@ -48,7 +48,7 @@ type electorate struct {
 // voter only if the remaining live voters form a majority, and promotes a replacement
 // first.
 func planChange(e electorate) (change, bool) {
-	for _, rule := range []func(electorate) (wire.NodeName, deed){
+	for _, rule := range []func(electorate) (wire.NodeName, changeKind){
 		electorate.relieved, electorate.superfluous, electorate.wanted, electorate.forgotten,
 	} {
 		if name, do := rule(e); name != "" {
@@ -59,7 +59,7 @@ func planChange(e electorate) (change, bool) {
 }
 
 // relieved picks a voter to take over from a draining leader.
-func (e electorate) relieved() (wire.NodeName, deed) {
+func (e electorate) relieved() (wire.NodeName, changeKind) {
 	drains := slices.ContainsFunc(e.Servers, func(s server) bool { return s.Name == e.Leader && s.Draining })
 	best, found := e.best(func(s server) bool { return s.Voter && s.Alive && !s.Draining && s.Name != e.Leader })
 	if drains && found {
@@ -70,7 +70,7 @@ func (e electorate) relieved() (wire.NodeName, deed) {
 
 // superfluous picks a voter to demote: it has been replaced, there are too many voters, or
 // the cluster tolerates more failures without it.
-func (e electorate) superfluous() (wire.NodeName, deed) {
+func (e electorate) superfluous() (wire.NodeName, changeKind) {
 	target := e.target()
 	voters := e.count(func(s server) bool { return s.Voter })
 	alive := e.count(func(s server) bool { return s.Voter && s.Alive })
@@ -90,7 +90,7 @@ func (e electorate) superfluous() (wire.NodeName, deed) {
 }
 
 // wanted picks an agent to promote if there are too few voters.
-func (e electorate) wanted() (wire.NodeName, deed) {
+func (e electorate) wanted() (wire.NodeName, changeKind) {
 	target := e.target()
 	voters := e.count(func(s server) bool { return s.Voter && e.present(s) })
 	good := e.count(func(s server) bool { return s.Voter && e.present(s) && !s.Draining })
@@ -109,7 +109,7 @@ func (e electorate) wanted() (wire.NodeName, deed) {
 }
 
 // forgotten picks a non-voter that has been dead for ForgetAfter.
-func (e electorate) forgotten() (wire.NodeName, deed) {
+func (e electorate) forgotten() (wire.NodeName, changeKind) {
 	worst, found := e.worst(func(s server) bool { return !s.Voter && !s.Alive && s.For >= e.Times.ForgetAfter })
 	if found {
 		return worst.Name, remove

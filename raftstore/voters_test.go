@@ -55,7 +55,7 @@ func TestTheNextChangeOfVoters(t *testing.T) {
 		{"aL+", ""},
 		{"aL+ b+", ""}, // two voters would survive no more than one
 		{"aL+ b+ c+", "promote b"},
-		{"aL+ b~ c~", "promote b"}, // few voters: hurry
+		{"aL+ b~ c~", "promote b"}, // few voters: StableFew applies
 		{"aL+ bV+ c~", "promote c"},
 		{"aL+ bV+ cV+ d+", ""},
 		{"aL+ bV+ cV+ d+ e+", "promote d"},

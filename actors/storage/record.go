@@ -49,8 +49,8 @@ func (r *Record) backedUp() (running bool, ended *backupEnd) {
 	return r.backup.running, r.backup.ended
 }
 
-// backupTold marks a result as reported.
-func (r *Record) backupTold(end *backupEnd) {
+// backupReported marks a result as reported.
+func (r *Record) backupReported(end *backupEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.backup.ended == end {

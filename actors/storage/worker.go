@@ -66,7 +66,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	}
 	res.Ready = plan.Report.Phase == wire.PhaseReady
 	if res.Untold = w.store(ctx, &in, plan.Report); res.Untold == nil {
-		w.cfg.Record.backupTold(in.Backup.Ended)
+		w.cfg.Record.backupReported(in.Backup.Ended)
 	}
 	res.Err = errors.Join(in.Seen.Err, res.Untold)
 	return res

@@ -94,8 +94,8 @@ func (t *tx) remember(env Envelope, res Result) {
 	t.count(countRequestBytes, len(res.Value))
 	for {
 		oldest := t.requests.oldest()
-		n := t.quiet(countRequests)
-		few := n <= requestCount && t.quiet(countRequestBytes) <= requestBytes
+		n := t.peekCounter(countRequests)
+		few := n <= requestCount && t.peekCounter(countRequestBytes) <= requestBytes
 		young := n <= requestFew || env.At.Sub(oldest.At) <= requestAge
 		if few && young || oldest.ID == env.RequestID {
 			return

@@ -53,7 +53,7 @@ func (s snapshot) WriteTo(w io.Writer) (int64, error) {
 	enc := json.NewEncoder(buf)
 	header := snapshotHeader{Version: snapshotVersion, Index: s.view.Index(), Tables: map[wire.Table]uint64{}}
 	for _, t := range wire.Tables {
-		header.Tables[t] = s.view.quiet(countTable(t))
+		header.Tables[t] = s.view.peekCounter(countTable(t))
 	}
 	if err := enc.Encode(header); err != nil {
 		return counted.n, err

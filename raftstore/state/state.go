@@ -68,14 +68,14 @@ func (s *State) Apply(index uint64, envelope []byte) Result {
 // ApplyAll applies entries in index order. Views see all of them or none, and a batch
 // costs little more than a single entry.
 func (s *State) ApplyAll(entries []Entry) []Result {
-	if results, ok := s.together(entries); ok {
+	if results, ok := s.applyBatch(entries); ok {
 		return results
 	}
 	// A command was refused after it had written, so the transaction was aborted. Apply the
 	// entries one by one.
 	results := make([]Result, 0, len(entries))
 	for i := range entries {
-		one, ok := s.together(entries[i : i+1])
+		one, ok := s.applyBatch(entries[i : i+1])
 		if !ok {
 			s.refuse(entries[i], one[0])
 		}
@@ -84,9 +84,9 @@ func (s *State) ApplyAll(entries []Entry) []Result {
 	return results
 }
 
-// together applies entries in one transaction. If a command is refused after it has
+// applyBatch applies entries in one transaction. If a command is refused after it has
 // written, it aborts and returns false; the last result is then that command's.
-func (s *State) together(entries []Entry) (results []Result, ok bool) {
+func (s *State) applyBatch(entries []Entry) (results []Result, ok bool) {
 	t := newTx(s.tables.Load().db)
 	defer t.txn.Abort()
 	var commits []commit

@@ -19,7 +19,7 @@ type tx struct {
 	*View
 	touched  map[wire.Table]uint64    // the last index that changed the table
 	counts   map[string]uint64        // pending counter values
-	loads    map[wire.ClusterName]int // pending changes to tableLoads; see settleLoads
+	loads    map[wire.ClusterName]int // pending changes to tableLoads; see flushLoads
 	requests requests
 
 	// State of the current command:
@@ -79,7 +79,7 @@ func (t *tx) remove(table string, row any) {
 
 // commit publishes the transaction at the index of the current command.
 func (t *tx) commit() {
-	t.settleLoads()
+	t.flushLoads()
 	t.set(countApplied, t.index)
 	for table, index := range t.touched {
 		t.set(countTable(table), index)
@@ -104,15 +104,15 @@ func (t *tx) set(name string, n uint64) {
 }
 
 func (t *tx) count(name string, by int) {
-	t.set(name, uint64(int(t.quiet(name))+by))
+	t.set(name, uint64(int(t.peekCounter(name))+by))
 }
 
-// quiet is like View.quiet, but includes pending values.
-func (t *tx) quiet(name string) uint64 {
+// peekCounter is like View.peekCounter, but includes pending values.
+func (t *tx) peekCounter(name string) uint64 {
 	if n, ok := t.counts[name]; ok {
 		return n
 	}
-	return t.View.quiet(name)
+	return t.View.peekCounter(name)
 }
 
 // putMapping stores a mapping, new or changed, and keeps the counts. old is what
@@ -156,9 +156,9 @@ func (t *tx) deleteMapping(m *wire.Mapping) {
 
 func (t *tx) addLoad(c wire.ClusterName, by int) { t.loads[c] += by }
 
-// settleLoads writes the pending load changes. It runs before loads are read and at
+// flushLoads writes the pending load changes. It runs before loads are read and at
 // commit, so a batch of mappings that name their cluster writes each load once.
-func (t *tx) settleLoads() {
+func (t *tx) flushLoads() {
 	for _, name := range slices.Sorted(maps.Keys(t.loads)) {
 		row, err := t.txn.First(tableLoads, byID, string(name))
 		must(err)
@@ -171,7 +171,7 @@ func (t *tx) settleLoads() {
 
 // LeastLoadedBut is like View.LeastLoadedBut, but includes pending loads.
 func (t *tx) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (*wire.Cluster, bool) {
-	t.settleLoads()
+	t.flushLoads()
 	return t.View.LeastLoadedBut(tag, but)
 }
 
@@ -179,7 +179,7 @@ func (t *tx) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (*wire.Clust
 func (t *tx) putCluster(c *wire.Cluster) {
 	c.ModifyIndex = t.index
 	t.put(wire.TableClusters, c)
-	t.settleLoads()
+	t.flushLoads()
 	l := load{Cluster: c.Name, NodeTag: c.NodeTag}
 	if row, err := t.txn.First(tableLoads, byID, string(c.Name)); err == nil && row != nil {
 		l = *row.(*load)
@@ -190,6 +190,6 @@ func (t *tx) putCluster(c *wire.Cluster) {
 
 func (t *tx) deleteCluster(c *wire.Cluster) {
 	t.delete(wire.TableClusters, c)
-	t.settleLoads()
+	t.flushLoads()
 	t.remove(tableLoads, &load{Cluster: c.Name})
 }

@@ -70,7 +70,7 @@ func (v *View) Changed(ctx context.Context) error {
 }
 
 // Index is the last log index that the view contains.
-func (v *View) Index() uint64 { return v.quiet(countApplied) }
+func (v *View) Index() uint64 { return v.peekCounter(countApplied) }
 
 // WatchIndex makes Changed return after the next command of any kind, also one
 // that was refused or changed nothing.
@@ -89,8 +89,8 @@ func (v *View) TableIndex(t wire.Table) uint64 {
 	return c.N
 }
 
-// quiet reads a counter without watching it.
-func (v *View) quiet(name string) uint64 {
+// peekCounter reads a counter without watching it.
+func (v *View) peekCounter(name string) uint64 {
 	row, err := v.txn.First(tableCounters, byID, name)
 	if must(err); row == nil {
 		return 0

@@ -31,15 +31,15 @@ import (
 //	24     n    body
 //
 //	kind  body                   means
-//	ENTR  entries, see below     The entries from index on. They follow on the
-//	                             last one before.
+//	ENTR  entries, see below     The entries from index on. They follow the
+//	                             previous entry.
 //	CUT.  none                   There are no entries from index on: another leader's
 //	                             take their place.
 //	DROP  none                   There are no entries before index: a snapshot took
 //	                             their place.
-//	KEPT  one entry, whose       What is kept beside the entries, in place of what was
-//	      index is 0             before. A segment begins with it.
-//	SEAL  none                   The log goes on in the next segment, with index.
+//	KEPT  one entry, whose       The caller's metadata, replacing the previous
+//	      index is 0             value. A segment begins with it.
+//	SEAL  none                   The log continues in the next segment, with index.
 //	DONE  none                   The log was closed; the next entry is index.
 //
 // An entry:

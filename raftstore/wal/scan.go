@@ -30,7 +30,7 @@ func open(d disk, segmentSize int64) (_ *Log, err error) {
 			return nil, fmt.Errorf("%w: segment %d of the log is missing", ErrDamaged, all[i-1]+1)
 		}
 		if i > 0 && !last.sealed {
-			if err := l.takeBack(last, seq, all[i+1:]); err != nil {
+			if err := l.undoRotate(last, seq, all[i+1:]); err != nil {
 				return nil, err
 			}
 			return l, l.removeUnused()
@@ -48,9 +48,9 @@ func open(d disk, segmentSize int64) (_ *Log, err error) {
 	return l, l.removeUnused()
 }
 
-// takeBack undoes an interrupted rollover: the process created the successor but died
+// undoRotate undoes an interrupted rollover: the process created the successor but died
 // before it sealed last. The successor must be empty and must be the final segment.
-func (l *Log) takeBack(last scanner, successor uint64, further []uint64) error {
+func (l *Log) undoRotate(last scanner, successor uint64, further []uint64) error {
 	f, err := l.disk.open(successor)
 	if err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 // segment, which takes about 5 ms.
 const DefaultSegmentSize = 1 << 20
 
-// maxKept is the largest write buffer that is reused.
-const maxKept = 1 << 20
+// maxBuffer is the largest write buffer that is reused.
+const maxBuffer = 1 << 20
 
 var (
 	// ErrNotFound is returned when there is no such entry.
@@ -158,7 +158,7 @@ func (l *Log) eachBack(f func(index uint64, size int) bool) {
 func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (size int, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	if err := l.turnTo(first); err != nil {
+	if err := l.seek(first); err != nil {
 		return 0, err
 	}
 	b := append(l.frame[:0], make([]byte, frameHeader)...)
@@ -169,7 +169,7 @@ func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (
 		entries[i] = place{uint32(start), uint32(len(b) - start - entryPrefix)}
 		size += int(entries[i].length)
 	}
-	if l.frame = b; len(b) > maxKept {
+	if l.frame = b; len(b) > maxBuffer {
 		l.frame = nil
 	}
 	s, err := l.room(len(b))
@@ -193,8 +193,8 @@ func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (
 	return size, nil
 }
 
-// turnTo checks that index is the next index. An empty log is moved to it.
-func (l *Log) turnTo(index uint64) error {
+// seek checks that index is the next index. An empty log is moved to it.
+func (l *Log) seek(index uint64) error {
 	l.mu.RLock()
 	empty, next := l.emptyLocked(), l.next
 	l.mu.RUnlock()
@@ -327,7 +327,7 @@ func (l *Log) room(bytes int) (*segment, error) {
 
 // write encodes f's header into b, appends b to s and syncs it.
 func (l *Log) write(s *segment, f frame, b []byte) error {
-	if err := l.mend(s); err != nil {
+	if err := l.eraseFailedWrite(s); err != nil {
 		return err
 	}
 	b = pad(b)
@@ -341,14 +341,14 @@ func (l *Log) write(s *segment, f frame, b []byte) error {
 		l.broken = len(b)
 		// Erase the frame now, so that a write reported as failed cannot reappear after a crash.
 		// If that fails too, the next write retries it.
-		return errors.Join(err, l.mend(s))
+		return errors.Join(err, l.eraseFailedWrite(s))
 	}
 	s.written += int64(len(b))
 	return nil
 }
 
-// mend erases what a failed write may have left.
-func (l *Log) mend(s *segment) error {
+// eraseFailedWrite erases what a failed write may have left.
+func (l *Log) eraseFailedWrite(s *segment) error {
 	if l.broken == 0 {
 		return nil
 	}
@@ -365,7 +365,7 @@ func (l *Log) mend(s *segment) error {
 // rotate starts a segment that fits a frame of room bytes. It seals the old segment once
 // the new one is durable, so that Open detects the loss of either.
 func (l *Log) rotate(old *segment, room int64) (*segment, error) {
-	if err := l.mend(old); err != nil {
+	if err := l.eraseFailedWrite(old); err != nil {
 		return nil, err
 	}
 	s, err := newSegment(l.disk, old.seq+1, l.peekNext(), l.Kept(), l.segmentSize, room)

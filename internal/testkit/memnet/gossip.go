@@ -19,12 +19,12 @@ const (
 
 // Drop drops packets with probability p.
 func (n *Network) Drop(from, to string, p float64) {
-	n.spoil(func() { n.drop[way{from, to}] = p })
+	n.setFaults(func() { n.drop[way{from, to}] = p })
 }
 
 // Duplicate delivers packets twice with probability p.
 func (n *Network) Duplicate(from, to string, p float64) {
-	n.spoil(func() { n.duplicate[way{from, to}] = p })
+	n.setFaults(func() { n.duplicate[way{from, to}] = p })
 }
 
 // Transport is a host that implements memberlist.Transport.

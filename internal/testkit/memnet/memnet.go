@@ -53,17 +53,17 @@ func New() *Network {
 // Cut drops packets in one direction, and holds back all unread data of connections until
 // Heal. Dial blocks while either direction is cut.
 func (n *Network) Cut(from, to string) {
-	n.spoil(func() { n.cut[way{from, to}] = true })
+	n.setFaults(func() { n.cut[way{from, to}] = true })
 }
 
 // Isolate cuts a host off from all others in both directions, like a pulled cable.
 func (n *Network) Isolate(name string) {
-	n.spoil(func() { n.cut[way{name, ""}], n.cut[way{"", name}] = true, true })
+	n.setFaults(func() { n.cut[way{name, ""}], n.cut[way{"", name}] = true, true })
 }
 
 // Partition cuts each side off from the other ones, both ways.
 func (n *Network) Partition(sides ...[]string) {
-	n.spoil(func() {
+	n.setFaults(func() {
 		for i, side := range sides {
 			for j, other := range sides {
 				if i == j {
@@ -81,17 +81,17 @@ func (n *Network) Partition(sides ...[]string) {
 
 // Delay delays packets and connection data by d.
 func (n *Network) Delay(from, to string, d time.Duration) {
-	n.spoil(func() { n.delay[way{from, to}] = d })
+	n.setFaults(func() { n.delay[way{from, to}] = d })
 }
 
 // Heal ends all faults and delivers the data that cuts held back.
 func (n *Network) Heal() {
-	n.spoil(func() { clear(n.cut); clear(n.delay); clear(n.drop); clear(n.duplicate) })
+	n.setFaults(func() { clear(n.cut); clear(n.delay); clear(n.drop); clear(n.duplicate) })
 }
 
 // HealHost ends the faults from and to one host.
 func (n *Network) HealHost(name string) {
-	n.spoil(func() {
+	n.setFaults(func() {
 		deleteHost(n.cut, name)
 		deleteHost(n.delay, name)
 		deleteHost(n.drop, name)
@@ -103,7 +103,7 @@ func deleteHost[V any](faults map[way]V, name string) {
 	maps.DeleteFunc(faults, func(w way, _ V) bool { return w.from == name || w.to == name })
 }
 
-func (n *Network) spoil(change func()) {
+func (n *Network) setFaults(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()

@@ -24,12 +24,12 @@ type sighting struct {
 	since time.Time
 }
 
-// care adjusts the set of voters, one change at a time. It runs on the leader.
-func (m *membership) care() {
+// adjustVoters adjusts the set of voters, one change at a time. It runs on the leader.
+func (m *membership) adjustVoters() {
 	unready := map[wire.NodeName]bool{}
 	for range maxChanges {
 		ctx, cancel := context.WithTimeout(m.life, 2*changeTimeout)
-		did, err := m.careOnce(ctx, unready)
+		did, err := m.adjustOnce(ctx, unready)
 		cancel()
 		if err != nil {
 			m.log.Debug("the voters could not be changed", "err", err)
@@ -40,9 +40,9 @@ func (m *membership) care() {
 	}
 }
 
-// careOnce makes the next planned change. It reports whether it made progress: a change,
+// adjustOnce makes the next planned change. It reports whether it made progress: a change,
 // or a candidate newly marked as unready.
-func (m *membership) careOnce(ctx context.Context, unready map[wire.NodeName]bool) (did bool, err error) {
+func (m *membership) adjustOnce(ctx context.Context, unready map[wire.NodeName]bool) (did bool, err error) {
 	err = m.change(ctx, func() error {
 		next, found := planChange(m.electorate(unready))
 		if !found {
@@ -67,7 +67,7 @@ func (m *membership) electorate(unready map[wire.NodeName]bool) electorate {
 	e := electorate{Leader: m.s.cfg.Node, Max: m.s.cfg.MaxVoters, Times: m.s.cfg.Membership, Unready: unready}
 	if term := m.s.raft.CurrentTerm(); m.term != term {
 		m.term, m.seen = term, nil
-		m.deaf.begin()
+		m.heartbeats.begin()
 	}
 	peers, view, now := m.s.directory.get(), m.s.View(), time.Now()
 	seen := map[wire.NodeName]sighting{}
@@ -91,7 +91,7 @@ func (m *membership) electorate(unready map[wire.NodeName]bool) electorate {
 // lives reports whether the leader considers an agent alive. Raft's heartbeats override
 // gossip, which misses agents that have other keys or a blocked gossip port.
 func (m *membership) lives(name wire.NodeName, peers map[wire.NodeName]Peer) bool {
-	return peers[name].Alive && !m.deaf.has(name) || m.deaf.hears(name)
+	return peers[name].Alive && !m.heartbeats.failing(name) || m.heartbeats.reach(name)
 }
 
 // keepsUp asks an agent whether it follows this leader closely.
@@ -126,7 +126,7 @@ func (m *membership) remove(name wire.NodeName) error {
 	}
 	err := m.s.configured(m.s.raft.RemoveServer(raft.ServerID(name), 0, changeTimeout))
 	if err == nil {
-		m.deaf.forget(name) // a later agent may reuse the name
+		m.heartbeats.forget(name) // a later agent may reuse the name
 	}
 	return err
 }
