@@ -36,24 +36,20 @@ func storageOf(d deploy.Driver) actors.Storage {
 
 type answers struct{}
 
-func (answers) Ask(context.Context, storage.Login) (wire.Engine, string, error) {
+func (answers) Ask(context.Context, sqlstore.Server) (wire.Engine, string, error) {
 	return wire.EngineMariaDB, "10", nil
 }
-func (answers) Prepare(context.Context, storage.Login) error { return nil }
+func (answers) Prepare(context.Context, sqlstore.Server) error { return nil }
 
 // database is the real implementation.
 type database struct{}
 
-func server(at storage.Login) sqlstore.Server {
-	return sqlstore.Server{Address: at.Address, Socket: at.Socket, User: at.User, Password: at.Password, Database: at.Database, TLS: at.TLS}
-}
-
-func (database) Ask(ctx context.Context, at storage.Login) (wire.Engine, string, error) {
-	about, err := server(at).Ask(ctx)
+func (database) Ask(ctx context.Context, at sqlstore.Server) (wire.Engine, string, error) {
+	about, err := at.Ask(ctx)
 	return about.Engine, about.Version, err
 }
 
-func (database) Prepare(ctx context.Context, at storage.Login) error { return server(at).Prepare(ctx) }
+func (database) Prepare(ctx context.Context, at sqlstore.Server) error { return at.Prepare(ctx) }
 
 func onDisk(change ...func(*wire.StorageSpec)) wire.StorageSpec {
 	s := wire.StorageSpec{NodeTag: tag}

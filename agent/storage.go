@@ -16,14 +16,12 @@ type database struct{}
 
 var _ storage.Database = database{}
 
-func (database) Ask(ctx context.Context, at storage.Login) (wire.Engine, string, error) {
-	about, err := sqlstore.Server(at).Ask(ctx)
+func (database) Ask(ctx context.Context, at sqlstore.Server) (wire.Engine, string, error) {
+	about, err := at.Ask(ctx)
 	return about.Engine, about.Version, err
 }
 
-func (database) Prepare(ctx context.Context, at storage.Login) error {
-	return sqlstore.Server(at).Prepare(ctx)
-}
+func (database) Prepare(ctx context.Context, at sqlstore.Server) error { return at.Prepare(ctx) }
 
 // sweeper implements sweep.Objects with the pool's stores.
 type sweeper struct{ pool *pool.Pool }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/actors/sweep"
+	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/raftstore/state"
@@ -22,25 +23,15 @@ type Store interface {
 	View() *state.View
 }
 
-// Login holds the address and the credentials of a database.
-type Login struct {
-	Address string // host:port
-	// Socket is its unix socket on this machine; empty for TCP.
-	Socket         string
-	User, Password string
-	Database       string
-	TLS            bool
-}
-
 // Database probes and initializes databases.
 type Database interface {
 	// Ask opens a new connection and returns the server's engine and version.
 	//
 	// Errors: ErrForbidden (wrong password), ErrUnavailable, ctx's error, or a descriptive
 	// error from the server.
-	Ask(ctx context.Context, at Login) (engine wire.Engine, version string, err error)
+	Ask(ctx context.Context, at sqlstore.Server) (engine wire.Engine, version string, err error)
 	// Prepare creates the database and its tables if they are missing.
-	Prepare(ctx context.Context, at Login) error
+	Prepare(ctx context.Context, at sqlstore.Server) error
 }
 
 // Backups backs up persistent instances. It must be safe for concurrent use.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/round"
+	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/raftstore/state"
@@ -116,8 +117,8 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 }
 
 // login returns the login with the desired password.
-func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) Login {
-	at := Login{
+func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) sqlstore.Server {
+	at := sqlstore.Server{
 		Address: net.JoinHostPort(seen.Host, strconv.Itoa(seen.Port)),
 		User:    wire.DefaultStorageUser, Database: wire.DefaultDatabase, Password: secret.Password,
 	}

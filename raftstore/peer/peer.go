@@ -294,9 +294,6 @@ func (p *Port) inCluster(cluster string) bool { return cluster != "" && cluster 
 // Raft is the stream layer of Raft's network transport.
 func (p *Port) Raft() raft.StreamLayer { return stream{p.raft} }
 
-// Calls is the listener of KindCall.
-func (p *Port) Calls() net.Listener { return p.call }
-
 // stream lets Raft listen and dial.
 type stream struct{ *incoming }
 
