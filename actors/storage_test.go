@@ -12,7 +12,6 @@ import (
 
 	"github.com/framedb/framedb/actors"
 	"github.com/framedb/framedb/actors/instance"
-	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"

@@ -143,7 +143,7 @@ func TestTheServiceDoesAllThatWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	rdb.LPush(t.Context(), refcount.ListKey, `{"`+key(1).Count()+`":[1,["8x8"]]}`, "nonsense")
-	rdb.XAdd(t.Context(), &redis.XAddArgs{Stream: refcount.StreamKey, Values: []any{"batch", `{"` + key(2).Count() + `":[1]}`}})
+	rdb.XAdd(t.Context(), &redis.XAddArgs{Stream: refcount.StreamKey, Values: []any{"batch", `{"` + key(2).Count() + `":[1,["8x8"]]}`}})
 	old.LPush(t.Context(), frames.DeleteQueue, key(3).Count(), key(3).Data("8x8"), "nonsense")
 	reg := prometheus.NewRegistry()
 	stop := b.run(reg, sources)
