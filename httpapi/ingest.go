@@ -13,36 +13,35 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Ingest is what the handlers need of the service that takes frames in.
+// Ingest is the ingestion service as the handlers use it.
 type Ingest interface {
-	// Known returns ErrNotFound in Field "source" when nobody knows the source.
+	// Known returns ErrNotFound in Field "source" for an unknown source.
 	Known(source wire.SourceID) error
-	// Hold takes memory for n bytes of frames, before they are read.
+	// Hold reserves memory for n bytes of frames before they are read.
 	//
 	// Errors: ErrOverloaded with RetryAfter, ErrUnavailable.
 	Hold(n int64) (Hold, error)
-	// Take takes frames in, one result for each; it releases the hold, which
-	// is one of Hold. See ingest.Service.Ingest.
+	// Take ingests frames, returns one result for each, and releases hold. See
+	// ingest.Service.Ingest.
 	Take(ctx context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, hold Hold) ([]ingest.Result, error)
-	// FromStream and FromImages take in what r gives, and call each for the
-	// result of every frame. See ingest.Service.
+	// FromStream and FromImages ingest r and call each with every frame's result. See
+	// ingest.Service.
 	FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	IngestStatus() wire.IngestStatus
-	// KeepSubfolders reports whether all registered agents keep
-	// wire.IngestDirectory.Subfolders: one that does not know it drops it.
+	// KeepSubfolders reports whether all registered agents know
+	// wire.IngestDirectory.Subfolders. An older agent would drop the field.
 	KeepSubfolders() bool
 }
 
-// Hold is memory that was taken for frames.
+// Hold is memory reserved for frames.
 type Hold interface {
-	// Buffer returns n of the bytes, with whatever is in them, until they are
-	// released.
+	// Buffer returns the n reserved bytes, uninitialized. They are valid until Release.
 	Buffer(n int) []byte
-	// Grow returns a buffer with what b holds and room for at least n bytes in all.
-	// It takes b, which is nil or one of its own, back. Errors: those of Ingest.Hold.
+	// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
+	// an earlier result, and is invalid after a successful call. Errors: those of Ingest.Hold.
 	Grow(b []byte, n int) ([]byte, error)
-	// Release gives all of it back; again, it does nothing.
+	// Release frees all of the memory. Further calls do nothing.
 	Release()
 }
 
@@ -93,7 +92,7 @@ func (s *Server) ingestBody(c *gin.Context) (reply, error) {
 	return s.ingestOne(c, in)
 }
 
-// ingestOne takes in a frame in one size, which is the body.
+// ingestOne ingests the body as one frame in one size.
 func (s *Server) ingestOne(c *gin.Context, in takeIn) (reply, error) {
 	size := c.Request.ContentLength
 	switch {
@@ -133,10 +132,10 @@ func (in *takeIn) frame(held Hold, size int64) (ingest.Frame, error) {
 	return ingest.Frame{Key: in.key, ID: in.id, Count: in.count, TTL: in.ttl, Sizes: []ingest.Size{one}}, nil
 }
 
-// fill reads a frame into memory that is held: so many bytes, or until the end
-// when that is negative. Then it begins with a small piece.
+// fill reads size bytes into held memory. If size is negative, it reads to the end into a
+// growing buffer.
 //
-// Errors: ErrTooLarge as soon as it has more than wire.MaxFrame; the reader's.
+// Errors: ErrTooLarge as soon as the data exceed wire.MaxFrame; the reader's.
 func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 	if size >= 0 {
 		b := held.Buffer(int(size))
@@ -164,8 +163,8 @@ func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 	}
 }
 
-// answerOf tells what became of a batch. When no frame was taken the answer is
-// the failure of one: of one that may be repeated, if there is such.
+// answerOf builds the response to a batch. If all frames failed, it returns one of their
+// errors, preferably a retryable one.
 func answerOf(c *gin.Context, results []ingest.Result, err error) (reply, error) {
 	http.NewResponseController(unwrap(c.Writer)).SetWriteDeadline(time.Now().Add(writeTimeout))
 	if err != nil {

@@ -22,17 +22,16 @@ import (
 const (
 	// maxBatchFrames bounds the frames of one multipart body.
 	maxBatchFrames = 1000
-	// batchPiece is how many bytes of a multipart body are in memory before the
-	// frames that are whole are taken in.
+	// batchPiece is how many bytes of a multipart body are buffered before its complete frames
+	// are ingested.
 	batchPiece = 16 << 20
-	// partPiece is the memory of a part at first.
+	// partPiece is the initial buffer size of a part.
 	partPiece = 8 << 10
-	// autoSize, or no name at all, has the size be read from the image.
+	// autoSize as a part name, like an empty name, takes the size from the picture.
 	autoSize = "auto"
 )
 
-// sizeOf is a frame in the size that was given, or else in the one that the
-// picture has.
+// sizeOf labels data with the given size, or else with the picture's dimensions.
 func sizeOf(data []byte, given string) (ingest.Size, error) {
 	if given != "" {
 		return ingest.Size{Name: given, Data: data}, nil
@@ -44,27 +43,27 @@ func sizeOf(data []byte, given string) (ingest.Size, error) {
 	return ingest.Size{Name: img.Size(), Data: img.Data}, nil
 }
 
-// batch is the frames of a multipart body, in the order in which their first
-// parts came. They are taken in as a whole, or, of a large body, a piece at a time.
+// batch holds the frames of a multipart body, ordered by their first parts. A small body
+// is ingested as a whole, a large one in pieces.
 type batch struct {
 	in      *takeIn
 	server  *Server
 	frames  []batchFrame
-	known   map[string]int // by what stands before the size in the name of a part
-	memory  Hold           // of the frames that are not taken in; nil if there are none
-	held    int64          // bytes of frames that are not taken in
-	taken   int            // frames that are
+	known   map[string]int // index in frames, by the <frame> of a part name
+	memory  Hold           // of the pending frames; nil if there are none
+	held    int64          // bytes of the pending frames
+	taken   int            // number of frames already ingested
 	results []ingest.Result
 }
 
 // batchFrame is one frame of a batch.
 type batchFrame struct {
 	ingest.Frame
-	bad error // why it cannot be taken
+	bad error // why it is refused
 }
 
-// ingestBatch takes in the frames of a multipart body: each part is a frame in
-// one size. Its name is [<frame>/]<size>; parts of one <frame> are one frame.
+// ingestBatch ingests a multipart body. Each part is one size of a frame and is named
+// [<frame>/]<size>. Parts with the same <frame> form one frame.
 func (s *Server) ingestBatch(c *gin.Context, in takeIn) (reply, error) {
 	if c.Request.ContentLength > ingest.MaxBytes {
 		return reply{}, tooLarge(ingest.MaxBytes)
@@ -76,14 +75,14 @@ func (s *Server) ingestBatch(c *gin.Context, in takeIn) (reply, error) {
 	if err == nil {
 		err = b.take(ctx, len(b.frames))
 	}
-	if err != nil && b.taken > 0 { // those that were taken are told of
+	if err != nil && b.taken > 0 { // still report the frames already ingested
 		b.results = append(b.results, ingest.Result{Error: wire.AsError(err)})
 		err = nil
 	}
 	return answerOf(c, b.results, err)
 }
 
-// read reads the parts. Errors: of the body as a whole.
+// read reads all parts. It returns only errors that affect the whole body.
 func (b *batch) read(ctx context.Context) error {
 	boundary := b.in.options["boundary"]
 	if boundary == "" {
@@ -103,7 +102,7 @@ func (b *batch) read(ctx context.Context) error {
 			return wire.Errorf(wire.CodeMalformed, "the body has no parts: send a frame in each")
 		case err == io.EOF:
 			return nil
-		case err != nil && wire.CodeOf(err) == wire.CodeInternal: // it has no code: it is multipart's
+		case err != nil && wire.CodeOf(err) == wire.CodeInternal: // errors of package multipart have no code
 			return wire.Errorf(wire.CodeMalformed, "part %d of the body cannot be read: %v", n, err)
 		case err != nil:
 			return err
@@ -111,9 +110,9 @@ func (b *batch) read(ctx context.Context) error {
 	}
 }
 
-// part adds a part to its frame. Of one that cannot be taken no data are kept.
+// part adds a part to its frame. It discards the parts of a refused frame.
 //
-// Errors: of the body as a whole.
+// It returns only errors that affect the whole body.
 func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 	_, options, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition"))
 	i, size, err := b.frameOf(ctx, options["name"])
@@ -143,7 +142,7 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 	return err
 }
 
-// frameOf finds the frame that a part is of by its name, or begins one.
+// frameOf finds or creates the frame for a part name.
 func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, err error) {
 	label, size := "", name
 	if at := strings.LastIndexByte(name, '/'); at >= 0 && path.Ext(name) == "" { // not a file's path
@@ -177,7 +176,7 @@ func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, e
 	return i, size, b.begin(label)
 }
 
-// begin begins a frame.
+// begin appends a new frame.
 func (b *batch) begin(label string) error {
 	f := ingest.Frame{Count: b.in.count, TTL: b.in.ttl}
 	if key, isFrame := wire.ParseFrame(label); isFrame {
@@ -192,12 +191,12 @@ func (b *batch) begin(label string) error {
 	return nil
 }
 
-// add adds data in a size, which is read from them when it is empty.
+// add adds one size to the frame. An empty size is read from the picture.
 func (f *batchFrame) add(data []byte, size string) {
 	switch {
 	case size != "" && !wire.IsSize(size):
 		f.bad = badSize("sizes", size)
-	case len(f.Sizes) == wire.MaxIngestSizes: // what is kept of a small part is a multiple of it
+	case len(f.Sizes) == wire.MaxIngestSizes: // bounds the overhead of many small parts
 		f.bad = wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "there are too many: give at most %d", wire.MaxIngestSizes))
 	default:
 		one, err := sizeOf(data, size)
@@ -212,7 +211,7 @@ func (f *batchFrame) add(data []byte, size string) {
 	}
 }
 
-// take takes the frames in that were not, up to the n-th.
+// take ingests the pending frames before index n.
 func (b *batch) take(ctx context.Context, n int) error {
 	var good []ingest.Frame
 	for _, f := range b.frames[b.taken:n] {
@@ -249,7 +248,7 @@ func (b *batch) release() {
 	b.memory, b.held = nil, 0
 }
 
-// isParts reports whether a body that begins so has parts, and with which boundary.
+// isParts reports whether start begins a multipart body, and returns its boundary.
 func isParts(start []byte) (boundary string, found bool) {
 	line, _, _ := bytes.Cut(start, []byte("\n"))
 	boundary, found = strings.CutPrefix(strings.TrimSpace(string(line)), "--")

@@ -13,13 +13,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// takeIn is one call that brings frames.
+// takeIn is a parsed ingestion request.
 type takeIn struct {
 	source  wire.SourceID
 	level   ingest.Level
-	media   string            // of the body; empty is to be found out
+	media   string            // the body's media type; empty until it is detected
 	options map[string]string // of the media type
-	start   []byte            // of the body, read to find out
+	start   []byte            // the bytes that detection read from the body
 	body    io.Reader
 	id      wire.RequestID
 	count   *int64
@@ -28,7 +28,7 @@ type takeIn struct {
 	size    string
 }
 
-// takeInOf reads all but the body.
+// takeInOf parses the path, query and headers.
 func takeInOf(c *gin.Context) (in takeIn, err error) {
 	if in.source, err = pathName[wire.SourceID](c, "source"); err != nil {
 		return in, err
@@ -75,7 +75,7 @@ func badSize(field, size string) error {
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%q is no size: give <width>x<height>", clip(size)))
 }
 
-// bodyKind is what a body is.
+// bodyKind classifies a request body.
 type bodyKind int
 
 const (
@@ -108,8 +108,8 @@ func (in *takeIn) kind() bodyKind {
 	return notTaken
 }
 
-// readMedia reads the content type. Without one, and with the one that curl gives
-// when it is told nothing, the body says what it is.
+// readMedia parses the Content-Type. If it is missing or curl's default, the type is
+// detected from the body later.
 func (in *takeIn) readMedia(text string) (err error) {
 	const field = "Content-Type"
 	if text == "" {
@@ -130,7 +130,7 @@ func (in *takeIn) readMedia(text string) (err error) {
 	return in.checkParameters()
 }
 
-// checkParameters refuses those that do not go with the body.
+// checkParameters refuses parameters that do not apply to this kind of body.
 func (in *takeIn) checkParameters() error {
 	kind := in.kind()
 	single, stream := kind == oneFrame, kind == streamOfFrames || kind == streamOfPictures

@@ -21,39 +21,35 @@ import (
 
 const (
 	contentLines = "application/x-ndjson"
-	// streamIdle is how long a stream may stand still: that of a camera on which
-	// nothing moves, say.
+	// streamIdle is how long a stream may be silent, as a camera is when nothing moves.
 	streamIdle = 2 * time.Minute
 	// lineTimeout is how long the end of an answer may wait to be read.
 	lineTimeout = 30 * time.Second
-	// maxIngestStreams bounds the streams; each may hold a frame that comes
-	// slowly.
+	// maxIngestStreams bounds concurrent streams; each may hold a partly received frame.
 	maxIngestStreams = 1024
-	// maxUnread bounds the lines of an answer that nobody reads, in bytes;
-	// maxEndless does for a stream that may have no end, and a sender that did not
-	// ask for lines.
+	// maxUnread bounds the bytes of unread response lines. maxEndless replaces it for a stream
+	// of unknown length whose sender did not ask for lines.
 	maxUnread  = 256 << 10
 	maxEndless = 16 << 10
 )
 
-// fromStream is one of Ingest's.
+// fromStream is Ingest.FromStream or Ingest.FromImages.
 type fromStream func(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 
-// ingestStream takes in a stream, and answers with a line for each frame. Cameras
-// and video tools do not read an answer while they send; what waits for them in
-// their socket then has their system throw away what they sent last. So the lines
-// go out while frames come only to who asks for them: programs, which send frames
-// with heads, and whoever accepts NDJSON. Others get them at the end.
+// ingestStream ingests a stream and responds with one line per frame. Cameras and video
+// tools do not read while they send, and closing a socket with unread data discards the
+// last bytes they sent. So only senders of framed streams, and those that accept NDJSON,
+// get lines during the upload. Others get them at the end.
 //
-// What is wrong with the stream as a whole is the answer's status as long as there
-// is no line, and stands in the last line otherwise.
+// An error of the whole stream sets the HTTP status if no frame has a result yet.
+// Otherwise it appears in the last line.
 func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply, error) {
 	slot, err := s.ingestStreams.take(1)
 	if err != nil {
 		return reply{}, err
 	}
 	defer slot.release()
-	// Over HTTP/1 a body is read while its answer is written only by request.
+	// HTTP/1 needs this to read the body while the response is written.
 	control := http.NewResponseController(unwrap(c.Writer))
 	if err := control.EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return reply{}, err
@@ -66,7 +62,7 @@ func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply
 	if !out.live && c.Request.ContentLength < 0 {
 		out.most = maxEndless
 	}
-	// A caller that has gone is no reason to forget the frames that it sent.
+	// Frames already received are stored even if the sender disconnects.
 	err = from(context.WithoutCancel(c.Request.Context()), in.source, body, in.level, func(r ingest.Result) error {
 		if r.Error != nil {
 			s.logRefusal(c, r.Error)
@@ -88,7 +84,7 @@ func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply
 	return reply{written: true}, nil
 }
 
-// streamBody is a body that may come for ever. It is read by one goroutine.
+// streamBody is a request body of unlimited duration. One goroutine reads it.
 type streamBody struct {
 	body    io.Reader
 	control *http.ResponseController
@@ -98,7 +94,7 @@ type streamBody struct {
 	whole bool // guarded by mu: all of it was read
 }
 
-// Read gives what came. Errors: CodeMalformed (it stood still, or was cut),
+// Read implements io.Reader. Errors: CodeMalformed (idle for too long, or truncated),
 // CodeUnavailable (the agent is stopping).
 func (b *streamBody) Read(p []byte) (int, error) {
 	if !b.allow() {
@@ -146,15 +142,15 @@ func (b *streamBody) stopped() bool {
 	return b.ended
 }
 
-// lines is the answer to a stream. Nobody waits for its reader while frames come:
-// lines that are not read are kept up to a bound, and what comes then is only
-// counted, so that the lines that are there are those of the first frames.
+// lines writes the response to a stream without ever blocking ingestion. It buffers unread
+// lines up to a limit and only counts later ones, so the lines sent always belong to the
+// first frames.
 type lines struct {
 	c       *gin.Context
 	control *http.ResponseController
 	body    *streamBody
-	live    bool       // lines go out while frames come
-	most    int        // bytes of lines that are not read
+	live    bool       // lines are sent during the upload
+	most    int        // limit of unread, in bytes
 	end     ingest.End // for the handler's goroutine
 	sender  sync.WaitGroup
 
@@ -188,8 +184,8 @@ func (l *lines) result(r ingest.Result) error {
 	return nil
 }
 
-// send sends lines until there are none. It ends with its caller, or when finish
-// loses its patience.
+// send writes lines until none are left. A blocked write ends when the client disconnects,
+// or at the deadline that finish sets.
 func (l *lines) send() {
 	for {
 		l.mu.Lock()

@@ -12,7 +12,7 @@ import (
 // entry is one frame on its way to one target.
 type entry struct {
 	call  *call
-	frame int // of the call
+	frame int // index in call.frames
 	level ingest.Level
 	at    time.Time
 	seq   frames.LaneSeq
@@ -24,12 +24,12 @@ type entry struct {
 	pairs []frames.Pair
 	bytes int64
 
-	held  int  // guarded by lane.mu: holds of the call's item
+	held  int  // guarded by lane.mu: references to the call's data
 	tried bool // guarded by lane.mu: a write may have succeeded
 	over  bool // guarded by lane.mu: it is written, spooled or failed
 }
 
-// complete makes the pairs.
+// complete builds the Redis key-value pairs of the entry.
 func (e *entry) complete(storage bool) {
 	if !storage {
 		e.pairs = append(e.pairs, frames.Pair{Key: e.key.Count(), Value: strconv.AppendInt(nil, e.count, 10)})
@@ -44,6 +44,5 @@ func (e *entry) laneFrame() frames.LaneFrame {
 	return frames.LaneFrame{Seq: e.seq, Frame: e.key.String(), Token: e.token, Pairs: e.pairs, TTL: e.ttl}
 }
 
-// acked reports whether the producer was told that it is taken: then it must
-// not fail.
+// acked reports whether the frame was acknowledged on receipt. Such a frame must not fail.
 func (e *entry) acked() bool { return e.level.Promise == ingest.Received }

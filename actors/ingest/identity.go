@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// identity tells lanes of one spool directory from those of any other, and
-// those of one start from those of the next: no place of a lane is used twice.
+// identity distinguishes spool directories and agent starts, so that no sequence number of
+// a lane is used twice.
 type identity struct {
 	// Spool is random, chosen when the directory is made.
 	Spool uint32 `json:"spool"`
@@ -26,7 +26,7 @@ type identity struct {
 
 const identityFile = "identity"
 
-// openIdentity begins a new epoch. Without a directory all of it is new.
+// openIdentity starts a new epoch. Without a directory, it creates a new identity.
 func openIdentity(dir string) (identity, error) {
 	var random [4]byte
 	rand.Read(random[:]) // it never fails
@@ -77,13 +77,13 @@ func storeIdentity(path string, id identity) error {
 	return dir.Sync()
 }
 
-// spoolOf is the directory of a lane: <target>/<source>. Names of both have
-// nothing that a path may not have; see wire.NodeTag and wire.SourceID.
+// spoolOf returns the directory of a lane: <target>/<source>. Both names are safe in a
+// path; see wire.NodeTag and wire.SourceID.
 func spoolOf(dir string, key laneKey) string {
 	return filepath.Join(dir, string(key.target), string(key.source))
 }
 
-// leftLanes are the lanes that have a spool.
+// leftLanes returns the lanes that have a spool directory.
 func leftLanes(dir string) ([]laneKey, error) {
 	if dir == "" {
 		return nil, nil

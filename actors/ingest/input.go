@@ -17,12 +17,12 @@ import (
 
 // Queues is the cluster that a queue is on, such as a *frames.Cluster.
 type Queues interface {
-	// Redis returns the plain client of the master of this moment.
+	// Redis returns a client of the current master.
 	Redis(ctx context.Context) (*redis.Client, error)
 }
 
-// Fetcher fetches the frames of one source from one input. It is one at a time
-// for each input, on one agent.
+// Fetcher fetches the frames of one source from one input. Each input has one Fetcher at a
+// time in the whole deployment.
 type Fetcher struct {
 	Service *Service
 	Source  wire.SourceID
@@ -37,10 +37,10 @@ type Fetcher struct {
 
 // FetchStatus reports the failures of a Fetcher.
 type FetchStatus struct {
-	Refused int64           // elements or files that were put aside
-	Refusal error           // why the last of them was
+	Refused int64           // elements or files that were dead-lettered
+	Refusal error           // the reason for the latest refusal
 	Trouble error           // why the input cannot be read now
-	Skipped []watch.Skipped // files that are left alone
+	Skipped []watch.Skipped // files that are ignored or not complete yet
 }
 
 // Status returns the current status.
@@ -63,9 +63,9 @@ func (f *Fetcher) troubled(why error) {
 	f.status.Trouble = why
 }
 
-// Run fetches until ctx ends. What it cannot take now stays where it is: in its
-// queue or directory. What can never be taken is put aside and told of: queues
-// have a list for it, <key>:bad, directories the directory "bad".
+// Run fetches until ctx ends. Frames that cannot be ingested now stay in their queue or
+// directory. Unusable input is reported and moved to the dead-letter list <key>:bad, or to
+// the subdirectory "bad".
 func (f *Fetcher) Run(ctx context.Context) {
 	log := f.Service.log.With("source", f.Source, "input", f.Input.Kind)
 	one := f.open(log)
@@ -87,11 +87,11 @@ func (f *Fetcher) Run(ctx context.Context) {
 	}
 }
 
-// fetcher fetches once.
+// fetcher reads one kind of input.
 type fetcher interface {
-	// fetch takes in what is there, within a bound, and returns how much it was.
+	// fetch ingests one bounded batch and returns the number of elements or files.
 	fetch(ctx context.Context) (int, error)
-	// wait returns when there may be something again.
+	// wait returns when new input may be available.
 	wait(ctx context.Context)
 	close()
 }
@@ -107,11 +107,11 @@ func (f *Fetcher) open(log *slog.Logger) fetcher {
 	}
 }
 
-// queuePause is how long an empty queue is left alone.
+// queuePause is the polling interval of an empty queue.
 const queuePause = 20 * time.Millisecond
 
-// level is what a fetched frame must reach before it is taken from where it
-// was: it is not there any more afterwards.
+// level returns the level that a frame must reach before it is removed from its input. It
+// is at least Master, because no other copy remains.
 func (f *Fetcher) level() ingest.Level {
 	route, err := f.Service.cfg.Router.Route(f.Source)
 	if err != nil {
@@ -123,12 +123,12 @@ func (f *Fetcher) level() ingest.Level {
 	return ingest.Level{Promise: ingest.Master}
 }
 
-// takeAll ingests frames, and again those that cannot be taken now, until all
-// are taken or refused for good. The errors of those, by index, are returned.
+// takeAll ingests frames and retries until each is accepted or permanently refused. It
+// returns the refusals by index.
 //
-// The grant is that of their data, which are kept in it until nobody needs them.
+// The grant holds the frames' data; takeAll releases it.
 //
-// Errors: those of Ingest that concern no frame; ctx's.
+// Errors: those of Ingest that apply to the whole call; ctx's.
 func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) (bad map[int]error, err error) {
 	defer grant.Release()
 	bad = map[int]error{}
@@ -165,8 +165,8 @@ func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) 
 	return bad, nil
 }
 
-// parseElement reads what is one frame in a queue: a picture, or a frame with its
-// head, as in a stream of frames. One without key and ID gets id.
+// parseElement parses a queue element: a picture, or a frame in the stream format. A frame
+// with neither key nor ID gets id.
 func parseElement(b []byte, id wire.RequestID) (f ingest.Frame, err error) {
 	if ingest.IsStream(b) {
 		f, err = ingest.Unmarshal(b)
@@ -181,5 +181,5 @@ func parseElement(b []byte, id wire.RequestID) (f ingest.Frame, err error) {
 	return f, err
 }
 
-// maxBad bounds the list of what could not be taken.
+// maxBad is the maximum length of a dead-letter list.
 const maxBad = 1000

@@ -14,45 +14,44 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Directories in a watched one.
+// Subdirectories of a watched directory.
 const (
-	doneDir = "done" // files whose frames were taken, with AfterMove
-	badDir  = "bad"  // files that are no frames
+	doneDir = "done" // ingested files, with AfterMove
+	badDir  = "bad"  // files with unusable content
 )
 
 const (
-	maxFiles = 64 // at one look
-	// leftPause is how long a file is left alone that could not be read, or not
-	// be taken away.
+	maxFiles = 64 // per fetch
+	// leftPause is the retry interval for a file that cannot be read, moved or deleted.
 	leftPause = 5 * time.Second
-	// cutPause is for how long a file did not change that is put aside because its
-	// last picture is cut: an upload may go on after a break.
+	// cutPause is how long a file with a truncated picture must stay unchanged before it is
+	// refused. An interrupted upload may resume.
 	cutPause = 10 * time.Second
-	// skippedPause is how often the files that are left alone are counted.
+	// skippedPause is the interval at which skipped files are counted.
 	skippedPause = time.Second
 )
 
-// dirFetcher takes frames from files: each has pictures or is a stream of frames,
-// and is deleted or moved when its frames are taken. A picture whose name without
-// its end is a frame key, P__n, has that key. Others have an ID of name, time and
-// length, so that a file that comes again after a crash is not stored twice.
+// dirFetcher ingests files that contain pictures or a stream of frames, and then deletes
+// or moves them. If a file's name without its extension is a frame key (P__n), the picture
+// gets that key. Other frames get an ID derived from the file's name, time and length, so
+// a file that is read again after a crash is not stored twice.
 type dirFetcher struct {
 	*Fetcher
 	log *slog.Logger
 	dir *watch.Dir
 	now func() time.Time
-	// left are files that stay though their frames, or some, were taken.
+	// left holds the files that remain although some or all of their frames are stored.
 	left    map[string]leftFile
-	gone    int       // files that were taken away by this fetch
+	gone    int       // files that the current fetch moved or deleted
 	counted time.Time // when the skipped files were last counted
 }
 
-// leftFile is a file that stays.
+// leftFile is the progress of a file that remains in the directory.
 type leftFile struct {
 	watch.File
 	taken bool  // all its frames are stored
-	bad   error // why it is to be put aside
-	// part is what was taken of a file that grew meanwhile.
+	bad   error // why it must move to badDir
+	// part is the stored prefix of a file that has grown since.
 	part part
 }
 
@@ -99,8 +98,8 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	return d.gone, nil
 }
 
-// takeSome takes the first files, and returns how many it is done with: as many as
-// are written at once, or one that is too large to be read whole.
+// takeSome ingests a prefix of files and returns its length: one batch, or one file that
+// is too large to read whole.
 //
 // It returns only errors that are not specific to one file.
 func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, error) {
@@ -126,10 +125,10 @@ func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, err
 	return len(files), d.take(ctx, &batch)
 }
 
-// wholeFile is how large a file may be that is read whole.
+// wholeFile returns the size of the largest file that is read in one piece.
 func (d *dirFetcher) wholeFile() int64 { return min(wire.MaxFrame, d.Service.memory.max/2) }
 
-// take ingests the frames of files that were read, and takes the files away.
+// take ingests a batch, and then moves or deletes its files.
 func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
 	defer b.grant.Release()
 	refused := map[int]error{}

@@ -20,7 +20,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// fileBatch is the frames of several files that are taken at once.
+// fileBatch holds the frames of several files that are ingested together.
 type fileBatch struct {
 	files  []readFile
 	frames []ingest.Frame
@@ -31,7 +31,7 @@ type fileBatch struct {
 // readFile is a file whose frames are in a batch.
 type readFile struct {
 	watch.File
-	first, frames int // of the batch
+	first, frames int // its range in fileBatch.frames
 	bad           error
 	part          part
 }
@@ -49,8 +49,8 @@ func (p part) begins(data []byte) bool {
 	return int64(len(data)) >= p.n && xxh3.Hash(data[:p.n]) == p.hash
 }
 
-// read reads a file whole, and adds its frames to the batch. One whose last picture
-// is cut is left alone for a while: its upload may go on.
+// read reads a whole file and adds its frames to the batch. A file with a truncated
+// picture is postponed, because its upload may resume.
 //
 // It returns only errors that are not specific to one file.
 func (d *dirFetcher) read(ctx context.Context, f watch.File, b *fileBatch) error {
@@ -100,8 +100,8 @@ func (d *dirFetcher) admit(ctx context.Context, n int64, b *fileBatch) (*Grant, 
 	return d.Service.await(ctx, n)
 }
 
-// load reads a file into memory that was granted for it. It returns nil when the
-// file is gone, or cannot be read and is left.
+// load reads a file into granted memory. It returns nil if the file is gone or unreadable;
+// an unreadable file is retried later.
 func (d *dirFetcher) load(f watch.File, grant *Grant) []byte {
 	file, err := os.Open(d.dir.Path(f.Name))
 	if err == nil {
@@ -113,7 +113,7 @@ func (d *dirFetcher) load(f watch.File, grant *Grant) []byte {
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		d.forget(f.Name) // somebody took it away
+		d.forget(f.Name) // another program removed it
 	} else {
 		d.leave(f, leftFile{}, err)
 	}
@@ -135,7 +135,7 @@ func (d *dirFetcher) name(f watch.File) func(n int, frame *ingest.Frame) {
 	}
 }
 
-// parseFile reads the frames of a file; with an error those that are whole.
+// parseFile returns the complete frames of a file, and an error if others are broken.
 func parseFile(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Frame, bad error) {
 	if ingest.IsStream(data) {
 		return parseStream(data, name)
@@ -166,8 +166,8 @@ func parseStream(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Fr
 	return frames, bad
 }
 
-// takeLarge takes a file that is too large to be read whole, a few frames at a
-// time. Since its end is not known before, it has to be unchanged for a while.
+// takeLarge streams a file that is too large to read whole. Its end cannot be checked in
+// advance, so it must first stay unchanged for cutPause.
 //
 // It returns only errors that are not specific to one file.
 func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
@@ -197,7 +197,7 @@ func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
 	return nil
 }
 
-// takeFrom takes all frames that a reader gives, and returns why some are bad.
+// takeFrom ingests all frames of r. The result bad is the first refusal.
 //
 // Errors: those of takeAll.
 func (d *dirFetcher) takeFrom(ctx context.Context, r *bufio.Reader, name func(int, *ingest.Frame)) (bad, err error) {
@@ -213,7 +213,7 @@ func (d *dirFetcher) takeFrom(ctx context.Context, r *bufio.Reader, name func(in
 				name(n, &p.frame)
 				n++
 			} else {
-				bad = cmp.Or(bad, p.bad) // the first says enough
+				bad = cmp.Or(bad, p.bad)
 			}
 		}
 		fs, grant := framesIn(batch)

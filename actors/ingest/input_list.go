@@ -15,28 +15,27 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// listFetcher takes frames from a Redis list, to which producers LPUSH them, one
-// in each element (see parseElement). They are moved to a list of this agent's,
-// <key>:taken:<agent>, and removed from there when they are taken; what is in
-// there when it starts comes first. So each comes at least once, and its key or
-// ID keeps it from being stored twice. One with neither gets its place as ID.
+// listFetcher ingests a Redis list to which producers LPUSH one frame per element (see
+// parseElement). It moves elements to this agent's processing list, <key>:taken:<agent>,
+// and removes them once they are ingested. After a start it first finishes that list.
+// Delivery is thus at least once, and a frame's key or ID prevents duplicates. A frame
+// with neither uses its position as ID.
 //
-// The hash <key>:takers has the agents with such a list, and the place of the
-// oldest element in it. What one left there that does not fetch any more is
-// taken over, by renaming its list as a whole: if it does work on after all, it
-// finds none, and loses nothing.
+// The hash <key>:takers maps each agent to the position of the oldest element in its
+// processing list. An abandoned list is reclaimed by renaming it as a whole. If its agent
+// resumes after all, that agent finds no list and removes nothing.
 type listFetcher struct {
 	*Fetcher
 	log     *slog.Logger
-	master  *redis.Client // that was asked last
-	resumed bool          // what was taken before is done
-	place   place         // of the oldest element in the list of this agent's
-	looked  time.Time     // when it began, or looked at the lists of others
+	master  *redis.Client // used by the previous fetch
+	resumed bool          // the processing list has no elements from earlier fetches
+	place   place         // of the oldest element in the processing list
+	looked  time.Time     // the first fetch, or the latest search for abandoned lists
 }
 
-// place is the n-th element that came into a list.
+// position identifies the n-th element that entered a processing list.
 type place struct {
-	list string // random: no other list has it
+	list string // random and unique
 	n    int64
 }
 
@@ -44,7 +43,7 @@ func newPlace() place { return place{list: rand.Text()} }
 
 func (p place) String() string { return p.list + ":" + strconv.FormatInt(p.n, 10) }
 
-// parsePlace reads what String gives; anything else is a new place.
+// parsePlace parses the result of String. Any other text yields a new position.
 func parsePlace(text string) place {
 	list, number, _ := strings.Cut(text, ":")
 	n, err := strconv.ParseInt(number, 10, 64)
@@ -69,7 +68,7 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if rdb != l.master { // a failover may have taken something back
+	if rdb != l.master { // a failover may have undone recent changes
 		l.master, l.resumed = rdb, false
 	}
 	moved, err := l.move(ctx, rdb)
@@ -103,7 +102,7 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 	}
 	refused, err := l.takeAll(ctx, fs, grant)
 	if err != nil {
-		l.resumed = false // they are still in the list of those that were moved
+		l.resumed = false // the elements are still in the processing list
 		return 0, err
 	}
 	for i, why := range refused {
@@ -114,8 +113,7 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 	return len(elements), l.done(ctx, rdb, len(elements), bad)
 }
 
-// move moves elements to the list of this agent's, where they are the oldest ones,
-// and returns how long they are.
+// move fills the processing list and returns the lengths of its oldest elements.
 func (l *listFetcher) move(ctx context.Context, rdb *redis.Client) ([]element, error) {
 	if !l.resumed {
 		if left, err := l.resume(ctx, rdb); err != nil || len(left) > 0 {
@@ -132,12 +130,12 @@ func (l *listFetcher) move(ctx context.Context, rdb *redis.Client) ([]element, e
 	return moved, err
 }
 
-// takersLife is how long the takers are known without one that fetches.
+// takersLife is the time to live of the hash <key>:takers.
 const takersLife = 30 * 24 * time.Hour
 
-// resume returns how long those are that were moved before and are not done. When
-// that is nothing, places begin anew, and others know of the list of this
-// agent's before there is one.
+// resume returns the lengths of unfinished elements in the processing list. If there are
+// none, it starts a new series of positions and registers this agent, so that other agents
+// know of the list before it exists.
 func (l *listFetcher) resume(ctx context.Context, rdb *redis.Client) (left []element, err error) {
 	agent := string(l.Service.cfg.Agent)
 	answers, err := step(ctx, rdb,
@@ -163,9 +161,8 @@ func (l *listFetcher) resume(ctx context.Context, rdb *redis.Client) (left []ele
 	return nil, err
 }
 
-// takeOver makes the list of another agent this one's, which is empty; then it
-// is to be resumed. It begins when this agent has fetched for so long that the
-// one which was to fetch before does not any more.
+// takeOver renames another agent's processing list to this agent's, which must be empty.
+// It first waits for claimIdle, by which time the previous owner has stopped fetching.
 func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
 	if time.Since(l.looked) < claimIdle {
 		return nil
@@ -174,7 +171,7 @@ func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
 	if err != nil {
 		return err
 	}
-	l.resumed = false // also to have the others know of it again
+	l.resumed = false // resume also renews the registration
 	for agent, at := range agents {
 		list := l.takenBy(agent)
 		if list == l.taken() {
@@ -202,8 +199,7 @@ func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
 	return nil
 }
 
-// done removes the oldest n elements of the list of this agent's, which are at
-// its right end.
+// done removes the oldest n elements from the right end of the processing list.
 func (l *listFetcher) done(ctx context.Context, rdb *redis.Client, n int, bad []any) error {
 	l.place.n += int64(n)
 	_, err := step(ctx, rdb, append(putAside(l.Input.Key, bad),

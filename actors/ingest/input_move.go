@@ -80,8 +80,7 @@ func stamped(path string, at time.Time) string {
 	return strings.TrimSuffix(path, ext) + "~" + at.UTC().Format("20060102T150405.000000000") + ext
 }
 
-// freeName returns path, or with the time of the file before its end when another
-// file has that name.
+// freeName returns path, or path with a timestamp if that name is in use.
 func freeName(path string, at time.Time) (string, error) {
 	for wanted := path; ; {
 		_, err := os.Lstat(path)
@@ -96,7 +95,7 @@ func freeName(path string, at time.Time) (string, error) {
 	}
 }
 
-// copyFile makes a copy that is there whole or not at all.
+// copyFile copies a file atomically.
 func copyFile(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {

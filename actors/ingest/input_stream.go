@@ -18,24 +18,22 @@ const frameField = "frame"
 
 // Timing of streams.
 const (
-	// claimIdle is after how long an entry that another consumer took, and did
-	// not acknowledge, is taken from it: its agent is gone, or its FrameDB down
-	// without room in the spool.
+	// claimIdle is how long an entry stays unacknowledged before it is reclaimed from another
+	// consumer. By then that agent is gone, or its instance is down and its spool is full.
 	claimIdle  = time.Minute
 	claimEvery = 15 * time.Second
 )
 
-// streamFetcher takes frames from a Redis stream as one consumer of a group:
-// entries with a frame in the field "frame" (see parseElement); one without it is
-// put aside as JSON of all its fields. An entry is acknowledged and deleted
-// when its frame is taken. A frame without key and ID gets the entry's as its ID,
-// so that an entry which comes again is not stored twice.
+// streamFetcher ingests a Redis stream as one consumer of a group. Each entry has a frame
+// in the field "frame" (see parseElement); an entry without that field is dead-lettered as
+// JSON. An ingested entry is acknowledged and deleted. A frame with neither key nor ID
+// uses the entry's ID, so a redelivery is not stored twice.
 type streamFetcher struct {
 	*Fetcher
 	log     *slog.Logger
 	joined  bool
-	resumed bool      // those that were delivered before are done
-	claimed time.Time // when those of others were looked at
+	resumed bool      // this consumer has no pending entries from earlier fetches
+	claimed time.Time // the latest attempt to reclaim other consumers' entries
 }
 
 func (s *streamFetcher) wait(ctx context.Context) { sleep(ctx, queuePause) }
@@ -65,7 +63,7 @@ func (s *streamFetcher) fetch(ctx context.Context) (int, error) {
 		err = s.take(ctx, rdb, next, grant)
 	}
 	if err != nil {
-		s.resumed = false // they are delivered
+		s.resumed = false // the entries are still pending
 	}
 	return len(next), err
 }
@@ -107,7 +105,7 @@ func (s *streamFetcher) read(ctx context.Context, rdb *redis.Client) ([]element,
 	return s.lengths(ctx, rdb)
 }
 
-// lengths returns those of entries that are named, or of new ones.
+// lengths returns the lengths of the given entries, or of new entries if there are no ids.
 func (s *streamFetcher) lengths(ctx context.Context, rdb *redis.Client, ids ...any) ([]element, error) {
 	args := append([]any{DefaultBatchFrames, queueBytes, s.group(), s.consumer()}, ids...)
 	found, err := entries(entryScript.Run(ctx, rdb, []string{s.Input.Key}, args...))
@@ -148,7 +146,8 @@ func (s *streamFetcher) join(ctx context.Context, rdb *redis.Client) error {
 	return nil
 }
 
-// rejoin has the group made again after an error: it may be gone with a master.
+// rejoin makes the next fetch recreate the group after an error. A failover may have lost
+// it.
 func (s *streamFetcher) rejoin(err error) error {
 	if err != nil {
 		s.joined = false

@@ -16,39 +16,38 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 )
 
-// lane is the frames of one source on their way to one target, in order. They
-// are written straight from memory while that goes well; otherwise, and for
-// those that are to be durable, all of them go through the spool until that is
-// empty again.
+// A lane carries the frames of one source to one target, in order. It normally writes from
+// memory. After a failed or slow write, and for durable frames, all frames go through the
+// spool until the spool is empty again.
 type lane struct {
 	service *Service
 	key     laneKey
 	id      string // in Redis
 	log     *slog.Logger
 
-	frames, bytes atomic.Int64 // written since it was made
+	frames, bytes atomic.Int64 // written since the lane was created
 
 	opening sync.Mutex // held while the spool is opened or closed
 
 	mu       sync.Mutex
-	target   Target        // guarded by mu: as it was last seen
+	target   Target        // guarded by mu: from the latest route
 	queue    []*entry      // guarded by mu: to be written
-	flying   []*entry      // guarded by mu: are being written; before those in queue and spill
-	spill    []*entry      // guarded by mu: to go to the spool
-	spooling bool          // guarded by mu: queue is empty, and what comes goes to spill
+	flying   []*entry      // guarded by mu: being written; older than queue and spill
+	spill    []*entry      // guarded by mu: to be spooled
+	spooling bool          // guarded by mu: queue is empty, and new entries go to spill
 	slow     bool          // guarded by mu: spooling because writing took too long
 	spool    *spool.Log    // guarded by mu; nil until it is needed
 	left     bool          // guarded by mu: an earlier service left a spool, which is not open yet
 	writing  bool          // guarded by mu: the writer runs
 	spilling bool          // guarded by mu: the spiller runs
-	onDisk   bool          // guarded by mu: the spiller is appending what it took from spill
-	retired  bool          // guarded by mu: another lane takes its place
-	full     error         // guarded by mu: why the spool took nothing, until
-	fullTill time.Time     // guarded by mu
-	trouble  error         // guarded by mu: why the last write failed; nil when it did not
-	idle     time.Time     // guarded by mu: since when there is nothing to do
-	straight time.Time     // guarded by mu: since when it does not go through the spool
-	wake     chan struct{} // holds one token: the writer is to look again
+	onDisk   bool          // guarded by mu: the spiller is appending a batch
+	retired  bool          // guarded by mu: closed; a new lane may replace it
+	full     error         // guarded by mu: why the last append failed
+	fullTill time.Time     // guarded by mu: frames are refused until then
+	trouble  error         // guarded by mu: the error of the last write
+	idle     time.Time     // guarded by mu: when the writer last ended
+	straight time.Time     // guarded by mu: when spooling last ended
+	wake     chan struct{} // capacity 1; wakes the writer
 }
 
 func newLane(s *Service, key laneKey) *lane {
@@ -61,13 +60,13 @@ func newLane(s *Service, key laneKey) *lane {
 	}
 }
 
-// lane names a lane of this spool directory.
+// lane returns a lane ID that is unique to this spool directory.
 func (id identity) lane(sum []byte) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{byte(id.Spool >> 24), byte(id.Spool >> 16), byte(id.Spool >> 8), byte(id.Spool)}, sum...))
 }
 
-// add takes entries, or settles them with why not; false asks to look for the
-// lane again.
+// add queues entries, or fails them if the lane refuses frames. It returns false if the
+// lane is retired and the caller must look it up again.
 func (l *lane) add(t *Target, entries []*entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,11 +103,11 @@ func (l *lane) add(t *Target, entries []*entry) bool {
 	return true
 }
 
-// refusalLocked is why nothing is taken now, or nil.
+// refusalLocked returns why the lane refuses frames now, or nil.
 func (l *lane) refusalLocked(paused bool) error {
 	switch {
 	case l.retired || l.service.writing.Err() != nil:
-		return l.service.live() // nil when another lane takes its place
+		return l.service.live() // nil if a new lane will replace this one
 	case paused && !l.service.hasSpool():
 		return overloaded(time.Second, "the source is asked to wait (back-pressure), and this agent has no spool")
 	case l.spooling && l.full != nil && time.Now().Before(l.fullTill):
@@ -117,9 +116,8 @@ func (l *lane) refusalLocked(paused bool) error {
 	return nil
 }
 
-// startSpoolingLocked sends everything that is in memory to disk, in order.
-// What is being written goes, too: if it turns out to be written, the spool's
-// copy changes nothing.
+// startSpoolingLocked sends all entries in memory to the spool, in order. That includes
+// the batch in flight: if its write succeeds, the spooled copy is deduplicated.
 func (l *lane) startSpoolingLocked() {
 	if l.spooling || !l.service.hasSpool() {
 		return
@@ -145,7 +143,7 @@ func (l *lane) resume() {
 	l.kickLocked()
 }
 
-// tooSlow is for a write that takes too long.
+// tooSlow starts spooling because a write has exceeded Config.SpillAfter.
 func (l *lane) tooSlow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,7 +152,7 @@ func (l *lane) tooSlow() {
 	l.kickLocked()
 }
 
-// kickLocked starts who has something to do and does not run.
+// kickLocked starts the writer and the spiller if they have work and are idle.
 func (l *lane) kickLocked() {
 	if len(l.spill) > 0 && !l.spilling {
 		l.spilling = true
@@ -167,7 +165,7 @@ func (l *lane) kickLocked() {
 	l.poke()
 }
 
-// poke has the writer look again.
+// poke wakes the writer.
 func (l *lane) poke() {
 	select {
 	case l.wake <- struct{}{}:
@@ -175,8 +173,7 @@ func (l *lane) poke() {
 	}
 }
 
-// endLocked settles an entry, unless it is, and forgets its data. With err it
-// failed; else it was written, or spooled.
+// endLocked reports an entry's result, at most once, and releases its data.
 func (l *lane) endLocked(e *entry, err error, spooled bool, s frames.Stored) {
 	if e.over {
 		return
@@ -188,7 +185,7 @@ func (l *lane) endLocked(e *entry, err error, spooled bool, s frames.Stored) {
 	l.dropLocked(e)
 }
 
-// holdLocked keeps an entry's data through one more use, dropLocked ends one.
+// holdLocked adds a reference to an entry's data; dropLocked removes one.
 func (l *lane) holdLocked(e *entry) {
 	e.call.item.hold()
 	e.held++
@@ -234,7 +231,7 @@ func (l *lane) damaged(d spool.Damage) {
 	l.service.metrics.damaged.Add(float64(d.Lost))
 }
 
-// pause returns a little later: after about d, when poked, or when ctx ends.
+// pause waits for d, a poke or the end of ctx.
 func (l *lane) pause(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -260,7 +257,7 @@ func backoff(failures int) time.Duration {
 	return d/2 + rand.N(d/2)
 }
 
-// depth is what is in the lane.
+// depth returns the backlog in memory and on disk.
 func (l *lane) depth() (memory int, d spool.Depth) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -110,7 +110,7 @@ func (d *drainer) read() drained {
 	return r
 }
 
-// write writes entries, each by itself if they are refused together.
+// write stores entries. If the batch is permanently refused, it stores them one by one.
 func (d *drainer) write(ctx context.Context, entries []*entry) error {
 	if len(entries) == 0 {
 		return nil
@@ -139,7 +139,7 @@ func (d *drainer) write(ctx context.Context, entries []*entry) error {
 	return nil
 }
 
-// reject gives a spooled frame up that can never be written.
+// reject drops a spooled frame that can never be written.
 func (l *lane) reject(record uint64, key string, err error) {
 	l.log.Error("dropping an unusable frame from the spool", "record", record, "frame", key, "err", err)
 	l.service.metrics.dropped.Inc()

@@ -11,12 +11,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxSpill bounds what goes to the spool, and with one sync, at once.
+// maxSpill bounds the bytes that are appended with one sync.
 const maxSpill = 32 << 20
 
-// runSpiller appends to the spool what is in spill until that is empty. At most
-// one runs for a lane. It goes on after the writers were stopped: that is when
-// what is in memory goes to disk.
+// runSpiller appends spill to the spool until spill is empty. At most one runs per lane.
+// It outlives the writers, because shutdown spools the frames in memory.
 func (l *lane) runSpiller() {
 	for {
 		batch, sync := l.nextSpill()
@@ -44,7 +43,7 @@ func (l *lane) runSpiller() {
 	}
 }
 
-// nextSpill takes the next entries to append; none ends the spiller.
+// nextSpill returns the next entries to append. An empty batch ends the spiller.
 func (l *lane) nextSpill() (batch []*entry, sync bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,8 +87,8 @@ func (l *lane) append(batch []*entry, sync bool) error {
 	return err
 }
 
-// unspillLocked is for entries that the spool did not take: those that were not
-// acknowledged fail, with all that is behind them; the others wait.
+// unspillLocked handles a failed append. Unacknowledged entries in the batch and in spill
+// fail; acknowledged entries wait for a retry.
 func (l *lane) unspillLocked(batch []*entry, err error) {
 	why := fullSpool(err)
 	if l.full == nil {
@@ -114,8 +113,8 @@ func (l *lane) unspillLocked(batch []*entry, err error) {
 	l.poke()
 }
 
-// fullSpool is what producers hear when the spool took nothing because of err:
-// ErrDiskFull or ErrOverloaded, both with RetryAfter.
+// fullSpool converts an append error into the producer's error: ErrDiskFull or
+// ErrOverloaded, both with RetryAfter.
 func fullSpool(err error) *wire.Error {
 	code := wire.CodeOverloaded
 	if errors.Is(err, wire.ErrDiskFull) {
@@ -126,8 +125,8 @@ func fullSpool(err error) *wire.Error {
 	return why
 }
 
-// waitForRoom waits until the spool may be asked again. It is true when there
-// is nothing to be spooled, or the service ends: then the spiller ends, too.
+// waitForRoom waits until the append may be retried. It returns true if the spiller must
+// end, because spill is empty or the service is stopping.
 func (l *lane) waitForRoom() bool {
 	l.mu.Lock()
 	wait := time.Until(l.fullTill)
@@ -148,7 +147,7 @@ func (l *lane) waitForRoom() bool {
 const (
 	// minDrain is the smallest buffer to drain with.
 	minDrain = 64 << 10
-	// maxDrains is how many batches a lane drains before it lets others.
+	// maxDrains is how many batches a lane drains before it yields its memory.
 	maxDrains = 16
 )
 
@@ -159,18 +158,17 @@ type drained struct {
 	err     error
 }
 
-// idleFor is how long a spool stays open that nothing goes through, and a lane
-// that has nothing to do.
+// idleFor is how long an unused spool or lane stays open.
 const idleFor = 10 * time.Second
 
-// maintain syncs what is due, and closes a spool that is not needed: it takes
-// room on disk. It reports whether the lane had nothing to do for a while.
+// maintain syncs the spool, and closes it if it is unused, to free disk space. It reports
+// whether the lane has been idle for idleFor.
 func (l *lane) maintain() bool {
 	l.mu.Lock()
 	log := l.spool
 	spare := log != nil && !l.spooling && time.Since(l.straight) > idleFor
 	idle := !l.writing && !l.spilling && !l.idle.IsZero() && time.Since(l.idle) > idleFor
-	l.kickLocked() // whoever should run and does not
+	l.kickLocked()
 	l.mu.Unlock()
 	if log != nil && l.service.cfg.SyncEvery > 0 {
 		if err := log.Sync(); err != nil {
@@ -183,7 +181,7 @@ func (l *lane) maintain() bool {
 	return idle
 }
 
-// closeSpool closes the spool unless something goes through it.
+// closeSpool closes the spool unless it is in use.
 func (l *lane) closeSpool() {
 	l.opening.Lock()
 	defer l.opening.Unlock()
@@ -203,8 +201,8 @@ func (l *lane) closeSpool() {
 	}
 }
 
-// retire closes the lane unless it has something to do. Another lane may take
-// its place when that has returned, not before: they would share a spool.
+// retire closes the lane if it is idle. A replacement may be created only after retire
+// returns, because both would use the same spool.
 func (l *lane) retire() bool {
 	l.mu.Lock()
 	if l.writing || l.spilling || l.spooling || len(l.queue) > 0 || len(l.spill) > 0 {
@@ -241,9 +239,8 @@ func (l *lane) spillAll() {
 	}
 }
 
-// close ends the lane, of which nothing runs any more. Frames that neither the
-// destination nor the disk took fail; those that were acknowledged as received
-// are lost, as that level says.
+// close closes a lane whose goroutines have ended. Frames that were neither stored nor
+// spooled fail. Those acknowledged as received are lost, as that level allows.
 func (l *lane) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

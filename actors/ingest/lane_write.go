@@ -53,11 +53,11 @@ func (l *lane) endWriter() bool {
 	return true
 }
 
-// pausedFor is how often a writer that is asked to wait looks again.
+// pausedFor is the polling interval of a paused writer.
 const pausedFor = 500 * time.Millisecond
 
-// nextBatch decides what the writer does next: write a batch, which is in
-// flying then, drain the spool, wait, or end (neither).
+// nextBatch decides whether the writer writes a batch (which it moves to flying), drains
+// the spool or waits. If all results are zero, the writer ends.
 func (l *lane) nextBatch() (batch []*entry, drain bool, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +91,7 @@ func (l *lane) nextBatch() (batch []*entry, drain bool, wait time.Duration) {
 	return l.flying, false, 0
 }
 
-// settings are the source's of now; those of nobody when it is not known.
+// settings returns the source's current settings, or the defaults if it is unknown.
 func (l *lane) settings() Settings {
 	route, err := l.service.cfg.Router.Route(l.key.source)
 	if err != nil {
@@ -105,8 +105,8 @@ func (l *lane) behindLocked(settings *Settings) bool {
 	return l.service.hasSpool() && time.Since(l.queue[0].at) > settings.linger()+l.service.cfg.SpillAfter
 }
 
-// drainsLocked reports whether there is something to drain. When the spool is
-// empty and nothing is on its way to it, frames are written straight again.
+// drainsLocked reports whether the spool has records to drain. If it is empty and no
+// append is pending, the lane returns to writing from memory.
 func (l *lane) drainsLocked(paused bool) bool {
 	if paused {
 		return false
@@ -115,7 +115,7 @@ func (l *lane) drainsLocked(paused bool) bool {
 		return true
 	}
 	if !l.onDisk && (len(l.spill) == 0 && !l.spilling || l.full != nil) {
-		// What the full disk did not take is written from memory.
+		// Entries that the full spool refused are written from memory.
 		l.queue, l.spill = l.spill, nil
 		l.spooling, l.slow, l.full = false, false, nil
 		l.straight = time.Now()
@@ -124,7 +124,7 @@ func (l *lane) drainsLocked(paused bool) bool {
 	return false
 }
 
-// writeBatch writes what is in flying.
+// writeBatch writes the batch in flight.
 func (l *lane) writeBatch(ctx context.Context, batch []*entry) error {
 	slow := time.AfterFunc(l.service.cfg.SpillAfter, l.tooSlow)
 	stored, err := l.store(ctx, batch)
@@ -167,8 +167,7 @@ func (l *lane) writeBatch(ctx context.Context, batch []*entry) error {
 	return nil
 }
 
-// writeSingly writes each frame of a batch that was refused, to find the bad
-// ones: none of the others suffers for them.
+// writeSingly writes a refused batch frame by frame, so that only the bad frames fail.
 func (l *lane) writeSingly(ctx context.Context, batch []*entry) {
 	for i := range batch {
 		stored, err := l.store(ctx, batch[i:i+1])
@@ -186,8 +185,8 @@ func (l *lane) writeSingly(ctx context.Context, batch []*entry) {
 	}
 }
 
-// failedLocked is for a batch that could not be written now: it goes to disk,
-// with all that is behind it, or is tried again for a while.
+// failedLocked handles a temporary write failure. It spools the batch and all later
+// entries. Without a spool, it retries for Config.RetryFor.
 func (l *lane) failedLocked(batch []*entry, err error) {
 	l.service.metrics.retries.Inc()
 	l.log.Debug("frames cannot be written now", "frames", len(batch), "err", err)
@@ -212,8 +211,8 @@ func (l *lane) failedLocked(batch []*entry, err error) {
 	l.queue = append(left, l.queue...)
 }
 
-// maybe is the error of a frame that was given up: when it was tried, nobody
-// knows whether it is stored.
+// finalError returns the error of an abandoned frame. If a write was attempted, the
+// outcome is unknown.
 func maybe(err error, tried bool) error {
 	if !tried || wire.CodeOf(err) == wire.CodeOutcomeUnknown {
 		return err
@@ -223,7 +222,7 @@ func maybe(err error, tried bool) error {
 	return unknown
 }
 
-// store writes entries where the target is now.
+// store writes entries to the target's current destination.
 func (l *lane) store(ctx context.Context, batch []*entry) ([]frames.Stored, error) {
 	target, err := l.current()
 	if err != nil {
@@ -254,7 +253,7 @@ func (l *lane) store(ctx context.Context, batch []*entry) ([]frames.Stored, erro
 	return stored, err
 }
 
-// current is the target as the router has it now.
+// current returns the target from the latest route.
 func (l *lane) current() (Target, error) {
 	route, err := l.service.cfg.Router.Route(l.key.source)
 	if err != nil {

@@ -13,19 +13,18 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Bounds of what goes to a cluster at once.
+// Limits of the writes to one cluster.
 const (
-	maxWrites     = 2 // so that one is prepared while another one is on its way
+	maxWrites     = 2 // one is prepared while another is in flight
 	maxWriteBytes = 16 << 20
 	maxWritePairs = 5000
 )
 
-// silence is after how long without a message it is asked whether the
-// connection still lives.
+// silence is how long a subscription may be idle before it is pinged.
 const silence = 15 * time.Second
 
-// Memory stores frames in an in-memory cluster. What several lanes have for it
-// at the same time goes in one pipeline.
+// Memory stores frames in an in-memory cluster. It combines concurrent writes of several
+// lanes into one pipeline.
 type Memory struct {
 	cluster *frames.Cluster
 
@@ -42,7 +41,7 @@ var (
 // NewMemory makes the destination. There should be one for each cluster.
 func NewMemory(c *frames.Cluster) *Memory { return &Memory{cluster: c} }
 
-// write is what one lane has to be written.
+// write is the pending batch of one lane.
 type write struct {
 	lane  frames.Lane
 	opts  frames.PutOptions
@@ -116,7 +115,7 @@ func (m *Memory) taken(own *write, wait bool) bool {
 	}
 }
 
-// take takes from what waits as much as may go at once.
+// take dequeues as many writes as fit into one pipeline.
 func (m *Memory) take() []*write {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,8 +132,8 @@ func (m *Memory) take() []*write {
 	return group
 }
 
-// writeAll writes the group in one step. When that is refused for good, each is
-// written by itself, so that one lane does not suffer for another.
+// writeAll stores the group in one transaction. If that is permanently refused, it stores
+// each write separately, so that one lane cannot fail the others.
 func (m *Memory) writeAll(ctx context.Context, group []*write) {
 	if len(group) == 0 {
 		return
@@ -161,8 +160,7 @@ func (m *Memory) writeAll(ctx context.Context, group []*write) {
 	}
 }
 
-// forGood reports whether what failed will fail again, because of the frame.
-// Whatever else it is may be over at the next try.
+// forGood reports whether the frame itself causes err, so that a retry cannot succeed.
 func forGood(err error) bool {
 	switch wire.CodeOf(err) {
 	case wire.CodeInvalidArgument, wire.CodeTooLarge, wire.CodeMalformed, wire.CodeMissingField, wire.CodePrecondition:

@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 )
 
-// metrics are what the service tells of itself. No label has a source's name:
-// there may be a million of them.
+// metrics holds the service's metrics. No label names a source, because there may be a
+// million sources.
 type metrics struct {
 	unregister func()
 
@@ -140,7 +140,7 @@ func (m *metrics) drainedFrames(frames int, bytes int64) {
 	m.drainedBytes.Add(float64(bytes))
 }
 
-// depths tells what is in memory and on disk when it is asked.
+// depths collects the gauges of the backlog in memory and on disk.
 type depths struct{ service *Service }
 
 var depthDescs = struct{ memory, records, bytes, age, lanes *prometheus.Desc }{

@@ -9,17 +9,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A frame that comes without a key gets one from here:
+// numbers generates keys for the frames of one source that arrive without a key:
 //
 //	P = <source>?<spool>?<epoch>, n from 0
 //
-// The place of the update counter has the number of the agent's spool
-// directory, that of the restart counter the start of the agent in Unix
-// milliseconds. So keys of two agents, or of two lives of one, never meet.
+// The ID of the spool directory replaces the update counter, and the agent's start time in
+// Unix milliseconds replaces the restart counter. Keys of different agents or runs
+// therefore never collide.
 type numbers struct {
 	mu   sync.Mutex
 	next uint64 // guarded by mu
-	// recent are the keys of frames that came with an ID: a retry gets the same.
+	// recent holds the keys of frames with an ID, so that a retry gets the same key.
 	recent map[frames.FrameToken]numbered // guarded by mu
 	order  []frames.FrameToken            // guarded by mu: oldest first
 }
@@ -29,13 +29,13 @@ type numbered struct {
 	at  time.Time
 }
 
-// Bounds of what is remembered.
+// Limits of numbers.recent.
 const (
 	recentFor = 10 * time.Minute
 	maxRecent = 256
 )
 
-// name gives the frame a key if it has none, and its token.
+// name assigns a key to a frame that has none, and returns the frame's token.
 func (s *Service) name(source wire.SourceID, f *ingest.Frame) frames.FrameToken {
 	if f.Key != (wire.FrameKey{}) {
 		return f.Token(source)

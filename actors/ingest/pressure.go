@@ -20,42 +20,41 @@ const (
 	bpSourceOff = wire.CommandGoOn
 )
 
-// bpPayload names what is to wait. cluster_name, which others may send, needs
-// not be looked at: a source has one cluster on a tag. Writers of the first
-// system read it the wrong way round, so it is not sent either.
+// bpPayload names the node tag that a message applies to. The field cluster_name is
+// ignored, because a source has one cluster per tag. It is not sent either, because
+// writers of the first FrameDB invert its comparison.
 type bpPayload struct {
 	NodeTag wire.NodeTag `json:"nodeTag,omitempty"`
-	// Agent is who sends it, when that is an agent. Agents do not obey each
-	// other: each sees for itself how the FrameDB is, and two that waited for
-	// each other would wait for ever.
+	// Agent is the sender, if that is an agent. Agents ignore each other's messages: each
+	// observes the instance itself, and two could otherwise pause each other forever.
 	Agent wire.NodeName `json:"agent,omitempty"`
 }
 
 const (
 	routingPattern = "*__routing_updates"
 	routingSuffix  = "__routing_updates"
-	// repeatAfter is how often a message that still holds is sent again: pub/sub
-	// keeps nothing for writers that were not there.
+	// repeatAfter is the interval at which bp_on is repeated for writers that subscribed
+	// later.
 	repeatAfter = 30 * time.Second
 	// publishFor bounds one publication.
 	publishFor = time.Second
-	// high is the part of a spool's bound from which on writers are asked to
-	// wait, also when the destination is well.
+	// high is the fraction of the spool limit above which writers are paused, even if the
+	// destination is healthy.
 	high = 0.5
 )
 
-// pressure tells writers to wait, and waits when others tell so.
+// pressure sends back-pressure messages and obeys those of other programs.
 type pressure struct {
 	service *Service
 
 	mu      sync.Mutex
-	waiting map[pressed]bool   // guarded by mu: by messages that were heard
-	hearing map[Messenger]bool // guarded by mu: where messages are heard
+	waiting map[pressed]bool   // guarded by mu: paused by received messages
+	hearing map[Messenger]bool // guarded by mu: active subscriptions
 
-	sent map[pressed]time.Time // of run alone: what holds, and when it was sent last
+	sent map[pressed]time.Time // used only by run: when each active bp_on was last sent
 }
 
-// pressed is a source on a tag; no tag is all of them.
+// pressed identifies a source on a tag. The empty tag means all tags.
 type pressed struct {
 	source wire.SourceID
 	tag    wire.NodeTag
@@ -65,15 +64,14 @@ func newPressure(s *Service) *pressure {
 	return &pressure{service: s, waiting: map[pressed]bool{}, hearing: map[Messenger]bool{}, sent: map[pressed]time.Time{}}
 }
 
-// paused reports whether somebody asked a source's writers to wait, on a tag or
-// everywhere.
+// paused reports whether a message has paused the source on this tag or on all tags.
 func (p *pressure) paused(source wire.SourceID, tag wire.NodeTag) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.waiting) > 0 && (p.waiting[pressed{source, tag}] || p.waiting[pressed{source, ""}])
 }
 
-// run sends and hears until ctx ends.
+// run sends and receives messages until ctx ends.
 func (p *pressure) run(ctx context.Context) {
 	var ears sync.WaitGroup
 	defer ears.Wait()
@@ -94,7 +92,7 @@ func (p *pressure) run(ctx context.Context) {
 	}
 }
 
-// listen reports whether nobody hears m yet; then the caller is to.
+// listen reports whether m has no subscription yet. If so, the caller must start it.
 func (p *pressure) listen(m Messenger) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,7 +101,7 @@ func (p *pressure) listen(m Messenger) bool {
 	return first
 }
 
-// messengers are those of all lanes.
+// messengers returns the destinations of all lanes that carry messages.
 func (p *pressure) messengers() map[Messenger]bool {
 	all := map[Messenger]bool{}
 	for _, l := range p.service.allLanes() {
@@ -116,7 +114,7 @@ func (p *pressure) messengers() map[Messenger]bool {
 	return all
 }
 
-// hear obeys the messages on one FrameDB, for as long as lanes write to it.
+// subscribe obeys the messages of one cluster while any lane writes to it.
 func (p *pressure) hear(ctx context.Context, m Messenger) {
 	defer func() {
 		p.mu.Lock()
@@ -134,7 +132,7 @@ func (p *pressure) hear(ctx context.Context, m Messenger) {
 	}
 }
 
-// obey does what a message says.
+// obey applies one message.
 func (p *pressure) obey(channel string, message []byte) {
 	var m struct {
 		Command wire.RoutingCommand `json:"command"`
@@ -175,7 +173,7 @@ func (p *pressure) obey(channel string, message []byte) {
 	}
 }
 
-// send tells writers what has changed, and repeats what holds.
+// send publishes state changes and repeats active pauses.
 func (p *pressure) send(ctx context.Context) {
 	now := map[pressed]bool{}
 	for _, l := range p.service.allLanes() {
@@ -183,7 +181,7 @@ func (p *pressure) send(ctx context.Context) {
 			now[pressed{l.key.source, tag}] = true
 		}
 	}
-	dead := map[Messenger]bool{} // they are not asked again in this round
+	dead := map[Messenger]bool{} // unreachable; skipped for the rest of this round
 	for what := range now {
 		if last, ok := p.sent[what]; (!ok || time.Since(last) > repeatAfter) && p.publish(ctx, what, bpOn, dead) {
 			p.sent[what] = time.Now()
@@ -196,8 +194,8 @@ func (p *pressure) send(ctx context.Context) {
 	}
 }
 
-// pressing reports whether writers are to be told to wait for the lane: its destination is
-// down or slow, or its spool is above the mark, and they understand that.
+// pressing reports whether the source's writers should pause: they support back-pressure,
+// and the destination is down or slow or the spool is filling up.
 func (l *lane) pressing() (wire.NodeTag, bool) {
 	_, d := l.depth()
 	l.mu.Lock()
@@ -208,8 +206,8 @@ func (l *lane) pressing() (wire.NodeTag, bool) {
 	return l.target.NodeTag, l.target.BackPressure && (above || slow)
 }
 
-// publish sends a message on each of the source's clusters that can be reached,
-// and reports whether there was one.
+// publish sends a message on each reachable cluster of the source. It reports whether any
+// succeeded.
 func (p *pressure) publish(ctx context.Context, what pressed, command wire.RoutingCommand, dead map[Messenger]bool) bool {
 	route, err := p.service.cfg.Router.Route(what.source)
 	if err != nil {

@@ -11,15 +11,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// FromStream takes in a stream of frames (see client/ingest) until it ends, and
-// calls each for the result of every frame, in order. What comes while frames
-// are written goes with the next batch; the stream is not read on while memory
-// is full.
+// FromStream ingests a stream of frames (see client/ingest) and calls each with every
+// frame's result, in order. Frames that arrive during a write form the next batch. Reading
+// pauses while memory is full.
 //
-// Errors: ErrMalformed when the stream is none or is cut: frames that came whole
-// before were taken; those of Ingest for a whole call; each's own; ctx's; the
-// reader's. The read under way ends with the reader only: close it when ctx
-// ends.
+// Errors: ErrMalformed for an invalid or truncated stream, whose earlier frames are
+// ingested; those of Ingest for a whole call, of each, of ctx and of r. A blocked read
+// does not observe ctx: close r when ctx ends.
 func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	buffered := readers.Get().(*bufio.Reader)
 	buffered.Reset(r)
@@ -55,9 +53,9 @@ func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, 
 // readers pools the read buffers of streams.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
 
-// FromImages takes in a raw stream of pictures (see client/ingest/images), as
-// FromStream does a stream of frames. The frames get their keys here. A picture
-// that is broken or not taken has a result with the error, and the stream goes on.
+// FromImages is FromStream for concatenated pictures (see client/ingest/images). It
+// generates the frames' keys. A broken or unsupported picture yields a result with an
+// error, and the stream continues.
 func (s *Service) FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	next, end := s.picturesOf(ctx, r)
 	defer end()
@@ -81,7 +79,7 @@ func (s *Service) picturesOf(ctx context.Context, r io.Reader) (next func() (pie
 	}, scanner.Close
 }
 
-// piece is one frame of a stream, or what is wrong with it.
+// piece is one frame of a stream, or its error.
 type piece struct {
 	frame ingest.Frame
 	bad   error
@@ -91,8 +89,8 @@ type piece struct {
 // maxAhead bounds the frames that are read while others are written.
 const maxAhead = 64
 
-// pump reads pieces on one goroutine, and gives what has come to take, which owns
-// their memory from then on, on another.
+// pump calls next on a new goroutine and passes the pieces to take in batches. take must
+// release their memory.
 func (s *Service) pump(ctx context.Context, next func() (piece, error), take func([]piece) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	pieces := make(chan piece, maxAhead)
@@ -132,7 +130,7 @@ func (s *Service) pump(ctx context.Context, next func() (piece, error), take fun
 	return err
 }
 
-// framesIn are the good frames of a batch, and the memory of all.
+// framesIn returns the valid frames of a batch, and one grant for all its pieces.
 func framesIn(batch []piece) (fs []ingest.Frame, grant *Grant) {
 	for _, p := range batch {
 		if grant = grant.Add(p.grant); p.bad == nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 )
 
-// What a queue holds is read in two steps: a script tells how large the next
-// elements are, and they are read when there is memory for them. It stops at
-// queueBytes, or behind one element that is larger, so that Redis is not held up.
+// queueBytes bounds one batch from a queue, so that Redis is not blocked for long; the
+// last element may exceed it. A script returns the elements' lengths first, and they are
+// read once memory is granted.
 const queueBytes = DefaultBatchBytes
 
 // element is the length of an element, with its ID in a stream.
@@ -46,8 +46,8 @@ end
 return sizes
 `)
 
-// entryScript returns the IDs and lengths of entries of a stream: of those that
-// are named, or of new ones, which it delivers to a consumer of a group.
+// entryScript returns the IDs and lengths of the given stream entries. Without IDs, it
+// delivers new entries to a consumer and returns theirs.
 var entryScript = redis.NewScript(`#!lua flags=allow-oom
 local found, sum, n, named = {}, 0, 0, #ARGV > 4
 while n < tonumber(ARGV[1]) and sum < tonumber(ARGV[2]) do
@@ -71,7 +71,7 @@ end
 return found
 `)
 
-// lengths reads the answer of a script about a list.
+// lengths parses the reply of moveScript or lengthScript.
 func lengths(cmd *redis.Cmd) (all []element, err error) {
 	sizes, err := cmd.Int64Slice()
 	for _, n := range sizes {

@@ -25,7 +25,7 @@ const (
 	recordHead    = 36
 )
 
-// payload is the entry as a record.
+// payload encodes the entry as a record.
 func (e *entry) payload() spool.Payload {
 	b := make([]byte, 0, 512)
 	b = append(b, recordVersion, 0)
@@ -41,7 +41,7 @@ func (e *entry) payload() spool.Payload {
 	return p
 }
 
-// parseRecord reads a record as an entry without a call. Its data lie in b.
+// parseRecord decodes a record into an entry without a call. The entry's data alias b.
 //
 // Errors: ErrMalformed, ErrInvalidArgument.
 func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
@@ -68,8 +68,8 @@ func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
 	return e, nil
 }
 
-// expired reports whether a frame that was spooled at that time has lived long
-// enough, and takes the time that it waited from its life.
+// expired subtracts the time spent in the spool from the frame's TTL, and reports whether
+// none is left.
 func (e *entry) expired(since time.Duration) bool {
 	if e.ttl == 0 {
 		return false

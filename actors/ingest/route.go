@@ -13,59 +13,57 @@ import (
 // Router resolves where the frames of a source go. It is called concurrently for
 // every batch, so it must be cheap. Callers must not modify the route.
 type Router interface {
-	// Route tells of one source.
+	// Route returns the route of a source.
 	//
-	// Errors: ErrNotFound when nobody knows the source.
+	// Errors: ErrNotFound for an unknown source.
 	Route(source wire.SourceID) (Route, error)
 }
 
-// Route is how the frames of a source are taken in.
+// Route holds the settings and targets of a source.
 type Route struct {
 	Settings Settings
-	// Targets is where they go: each frame to all of them.
+	// Targets each receive every frame.
 	Targets []Target
 }
 
-// TargetName names a target of a source for as long as frames may wait for it,
-// over restarts and over moves to another cluster: OfTag or OfFrameDB.
+// TargetName identifies a target of a source. It is stable across restarts and moves to
+// another cluster. See OfTag and OfFrameDB.
 type TargetName string
 
-// OfTag is the target that a mapping on a node tag is, whatever its cluster.
+// OfTag names the target of a mapping on a node tag, regardless of its cluster.
 func OfTag(t wire.NodeTag) TargetName { return TargetName("tag:" + string(t)) }
 
-// OfFrameDB is the target that a FrameDB is which the settings name.
+// OfFrameDB names the target for a persistent instance.
 func OfFrameDB(id wire.FrameDBID) TargetName { return TargetName("framedb:" + string(id)) }
 
 // Target is one place that a source's frames go to.
 type Target struct {
 	Name TargetName
-	// NodeTag is that of a mapping; back-pressure messages speak of it.
+	// NodeTag is the mapping's tag, which back-pressure messages refer to.
 	NodeTag wire.NodeTag
-	// Sizes and RefCount are what the metadata of the mapping ask for; nil when
-	// they do not.
+	// Sizes and RefCount come from the mapping's metadata; nil means unset.
 	Sizes    []string
 	RefCount *int64
-	// BackPressure is true where the metadata say that the source's writers want to be
-	// told to wait. Others would end: those of the first FrameDB do, in their default mode.
+	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in because
+	// writers of the first FrameDB exit on them by default.
 	BackPressure bool
-	// Storage is true for a FrameDB on disk: what it stores is durable, and has
-	// no counts.
+	// Storage is true for a persistent instance, which is durable and has no reference counts.
 	Storage bool
-	// Replicas is how many replicas it is to have, if it is no Storage. More are
-	// refused to who asks for them, and not waited for by frames that come from
-	// the spool: their producers were told "durable".
+	// Replicas is the configured number of replicas of a cluster. A call that asks for more is
+	// refused. Spooled frames wait for at most this many, because they are already
+	// acknowledged as durable.
 	Replicas    int
 	Destination Destination
 }
 
 // Destination stores frames. Safe for concurrent use.
 type Destination interface {
-	// Store stores the frames of one lane in order, each once (see
-	// frames.Cluster.StoreOnce). It does not keep the values.
+	// Store stores the frames of one lane in order, each once (see frames.Cluster.StoreOnce).
+	// It must not use the values after it returns, because their memory may be unmapped.
 	//
-	// Errors: ErrUnavailable, ErrOutcomeUnknown, ErrOverloaded and ctx's are
-	// worth another try; ErrUnavailable in Field "replicas" comes with results,
-	// for the master has the frames. Others are for good.
+	// Errors: ErrUnavailable, ErrOutcomeUnknown, ErrOverloaded and ctx's are temporary.
+	// ErrUnavailable in Field "replicas" comes with results, because the master has the
+	// frames. All others are permanent.
 	Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error)
 }
 
@@ -77,7 +75,7 @@ type Messenger interface {
 	Subscribe(ctx context.Context, pattern string, f func(channel string, message []byte)) error
 }
 
-// sizesOf returns what of the frame is kept for a target.
+// sizesOf returns the sizes of the frame that a target stores.
 func (s *Settings) sizesOf(f *ingest.Frame, t *Target) ([]ingest.Size, error) {
 	wanted, by := s.Sizes, "the source's ingestion"
 	if len(wanted) == 0 {
@@ -97,7 +95,7 @@ func (s *Settings) sizesOf(f *ingest.Frame, t *Target) ([]ingest.Size, error) {
 	return kept, nil
 }
 
-// countOf is how many uses the frame has at a target.
+// countOf returns the frame's reference count at a target.
 func (s *Settings) countOf(f *ingest.Frame, t *Target) int64 {
 	switch {
 	case f.Count != nil:

@@ -1,7 +1,7 @@
-// Package ingest takes frames in on one agent: it admits them within a bound of
-// memory, writes them in batches to where their source goes, keeps them on disk
-// while that is down or slow, and acknowledges each at the level that its
-// producer asked for. See DESIGN.md.
+// Package ingest accepts frames on one agent. It admits them within a memory limit, writes
+// them to their source's targets in batches, and spools them to disk while a target is
+// down or slow. Each frame is acknowledged at the level that its producer asked for. See
+// DESIGN.md.
 package ingest
 
 import (
@@ -26,26 +26,25 @@ const (
 	DefaultFlushFor    = 5 * time.Second
 )
 
-// Config says how an agent takes frames in.
+// Config configures a Service.
 type Config struct {
 	Router Router
-	// Agent is the name by which back-pressure messages of this agent are known;
-	// default "agent".
+	// Agent identifies this agent in back-pressure messages. Default "agent".
 	Agent wire.NodeName
-	// MemoryBytes bounds the frames in memory. More rides out longer pauses
-	// without the disk. Default 96 MiB. A single frame may be larger.
+	// MemoryBytes bounds the memory for frames; see budget. A higher value bridges longer
+	// pauses without the disk. Default 96 MiB.
 	MemoryBytes int64
-	// SpoolDir is the directory of the spools, of which this service is the only
-	// user; empty is without: then what cannot be written is refused when
-	// RetryFor has passed, and durable in memory is refused at once.
+	// SpoolDir holds the spools and must not be shared. If it is empty, nothing is spooled:
+	// unwritable frames fail after RetryFor, and durable frames for in-memory targets fail at
+	// once.
 	SpoolDir string
-	// Keeps reports whether the agent has files of its own in a directory, which
-	// are no frames: none are fetched there. nil is for an agent that has none.
+	// Keeps reports whether a directory holds the agent's own files and so must not be
+	// watched. It may be nil.
 	Keeps func(dir string) bool
 	// SpoolBytes bounds all spools together, and each of them. Default 8 GiB.
 	SpoolBytes int64
-	// SpoolAge is how old the oldest frame of a source may be before no more of
-	// it are taken; default 24 h, at most 29 days: a lane is remembered for 30.
+	// SpoolAge is the age of a source's oldest spooled frame at which new frames are refused.
+	// Default 24 h; at most 29 days, because Redis keeps a lane's position for 30.
 	SpoolAge time.Duration
 	// SpoolMinFree is how much of the spools' disk stays free; see spool.Config.
 	SpoolMinFree int64
@@ -55,16 +54,16 @@ type Config struct {
 	// SpillAfter is how long a frame waits for a slow destination before it goes
 	// to disk. Default 1 s.
 	SpillAfter time.Duration
-	// RetryFor is how long a frame is tried without a spool. Default 10 s.
+	// RetryFor is how long a write is retried if there is no spool. Default 10 s.
 	RetryFor time.Duration
-	// FlushFor bounds how long frames in memory are written at the end, before
-	// they go to disk. Default 5 s.
+	// FlushFor is how long shutdown keeps writing before it spools the remaining frames.
+	// Default 5 s.
 	FlushFor time.Duration
 	// ReplicaTimeout bounds one wait for replicas. Default 1 s.
 	ReplicaTimeout time.Duration
 
-	Logger     *slog.Logger          // nil is silent
-	Registerer prometheus.Registerer // nil is without metrics
+	Logger     *slog.Logger          // nil disables logging
+	Registerer prometheus.Registerer // nil disables metrics
 
 	open func(path string) (spool.File, error) // see spool.Config
 }
@@ -95,18 +94,18 @@ func (c *Config) applyDefaults() {
 	}
 }
 
-// Service takes frames in. Safe for concurrent use.
+// Service ingests frames. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	log     *slog.Logger
-	memory  *budget // of frames on their way in
+	memory  *budget
 	drains  *budget // of frames that come back from disk
 	quota   *spool.Quota
 	metrics *metrics
 	id      identity
 	seq     atomic.Uint64
 
-	// writing ends when lanes are to stop writing; work is what runs for them.
+	// writing is canceled to stop the writers; work waits for writers and spillers.
 	writing context.Context
 	stop    context.CancelFunc
 	work    sync.WaitGroup
@@ -119,7 +118,7 @@ type Service struct {
 	pressure *pressure
 }
 
-// state is where the service is in its life.
+// state is the lifecycle phase of the service.
 type state int
 
 // The states, in their order.
@@ -158,9 +157,9 @@ func New(cfg Config) (*Service, error) {
 // tick is how often spools are synced and closed, and messages repeated.
 const tick = time.Second
 
-// Run serves until ctx ends; then it takes no more, writes or spools what it
-// has, and returns when nothing of it runs any more. It is called once. Frames
-// that an earlier service left in the spools are written first.
+// Run serves until ctx ends. It then refuses new frames, writes or spools the rest, and
+// waits for its goroutines. Call it once. Frames that an earlier run left in the spools
+// are written first.
 //
 // Errors: those of the spool directory.
 func (s *Service) Run(ctx context.Context) error {
@@ -187,7 +186,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// start reads who this service is and opens the spools that have frames.
+// start loads the identity and opens the existing spools.
 func (s *Service) start() error {
 	var err error
 	if s.id, err = openIdentity(s.cfg.SpoolDir); err != nil {
@@ -197,7 +196,7 @@ func (s *Service) start() error {
 	if err != nil {
 		return err
 	}
-	// Nothing new may be written before them.
+	// Spooled frames must be written before new ones.
 	for _, key := range left {
 		l := s.lane(key)
 		if _, err := l.openSpool(); err != nil {
@@ -211,8 +210,8 @@ func (s *Service) start() error {
 	return nil
 }
 
-// lane returns the lane of a source at a target, made if need be. One that is
-// asked for while the service ends is retired: nobody would close it.
+// lane returns the lane for a key, and creates it if needed. A lane created during
+// shutdown is already retired, because nothing would close it.
 func (s *Service) lane(key laneKey) *lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -238,7 +237,7 @@ func (s *Service) allLanes() []*lane {
 	return all
 }
 
-// maintain syncs what is due, and forgets lanes that had nothing to do.
+// maintain syncs the spools, removes idle lanes and frees unused buffers.
 func (s *Service) maintain() {
 	for _, l := range s.allLanes() {
 		if l.maintain() && l.retire() {
@@ -249,8 +248,8 @@ func (s *Service) maintain() {
 	}
 }
 
-// shutDown is the start backwards: no more is taken; what is in memory is
-// written for a while, then goes to disk; then everything ends.
+// shutDown refuses new frames, keeps writing for FlushFor, spools the rest and closes the
+// lanes.
 func (s *Service) shutDown() {
 	s.mu.Lock()
 	s.state = stopping
@@ -270,7 +269,7 @@ func (s *Service) shutDown() {
 	}
 }
 
-// live returns an error unless frames are taken.
+// live returns an error unless the service is running.
 func (s *Service) live() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

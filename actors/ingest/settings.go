@@ -60,10 +60,10 @@ const (
 	InputDirectory InputKind = "directory" // files that appear in a directory of the agent's node
 )
 
-// AfterFile says what becomes of a file whose frame was taken.
+// AfterFile selects what happens to an ingested file.
 type AfterFile string
 
-// What becomes of files.
+// The values of AfterFile.
 const (
 	AfterDelete AfterFile = "delete"
 	AfterMove   AfterFile = "move" // to Input.Done
@@ -78,12 +78,12 @@ type Input struct {
 	Key string `json:"key,omitempty"`
 	// Group is the consumer group of a stream; default "framedb".
 	Group string `json:"group,omitempty"`
-	// Path is an absolute directory, and Glob which files of it are frames; default "*".
+	// Path is an absolute directory. Glob selects its files; default "*".
 	Path string `json:"path,omitempty"`
 	Glob string `json:"glob,omitempty"`
 	// Subfolders includes the directories below Path.
 	Subfolders bool `json:"subfolders,omitempty"`
-	// After is what becomes of a file; default delete.
+	// After selects what happens to an ingested file; default delete.
 	After AfterFile `json:"after,omitempty"`
 	// Done is the absolute directory that files are moved to; default: "done" in
 	// the watched one.

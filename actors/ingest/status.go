@@ -18,11 +18,11 @@ type Status struct {
 	Oldest      time.Time // of the frames on disk; zero when there is none
 	// Direct and Spooling count lanes: a source at a target.
 	Direct, Spooling int
-	// Trouble are those that cannot be written now, or whose spool is full.
+	// Trouble lists the lanes that cannot write or whose spool is full.
 	Trouble []Trouble
 }
 
-// Trouble is what is wrong with one lane.
+// Trouble describes why a lane is blocked.
 type Trouble struct {
 	Source wire.SourceID
 	Target TargetName
@@ -56,7 +56,7 @@ func (s *Service) Status() Status {
 	return st
 }
 
-// Backlog is what waits of one source: in memory, in frames, and on disk.
+// Backlog counts the frames that wait in memory and on disk.
 type Backlog struct {
 	MemoryFrames int
 	SpoolFrames  uint64
@@ -64,7 +64,7 @@ type Backlog struct {
 	Oldest       time.Time
 }
 
-// Backlog tells what waits of one source, over all its targets.
+// Backlog returns the backlog of a source, summed over its targets.
 func (s *Service) Backlog(source wire.SourceID) Backlog {
 	var b Backlog
 	for _, l := range s.allLanes() {
@@ -86,15 +86,15 @@ func (s *Service) Backlog(source wire.SourceID) Backlog {
 type LaneStatus struct {
 	Source wire.SourceID
 	Target TargetName
-	// Frames and Bytes were written since the lane was made. One that has
-	// nothing to do is forgotten after a while, and begins at zero again.
+	// Frames and Bytes count what the lane has written. They restart at zero after an idle
+	// lane is removed.
 	Frames, Bytes int64
 	Backlog
-	// Trouble is why it does not get on; empty when it does.
+	// Trouble is why the lane is blocked, or empty.
 	Trouble string
 }
 
-// Lanes tells of each lane, by source and target.
+// Lanes returns the status of each lane, sorted by source and target.
 func (s *Service) Lanes() []LaneStatus {
 	var all []LaneStatus
 	for _, l := range s.allLanes() {
@@ -119,7 +119,7 @@ func (s *Service) Lanes() []LaneStatus {
 	return all
 }
 
-// problemLocked is why the lane does not get on, or nil.
+// problemLocked returns why the lane is blocked, or nil.
 func (l *lane) problemLocked() error {
 	switch {
 	case l.full != nil:

@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Storage stores frames as objects of a FrameDB on disk, one for each size,
-// under the key that it would have in memory: P__n__<WxH>. There are no counts.
+// Storage stores frames in a persistent instance, one object per size, under the same key
+// as in Redis: P__n__<WxH>. There are no reference counts.
 type Storage struct{ store *objects.Store }
 
 var _ Destination = (*Storage)(nil)
@@ -18,10 +18,9 @@ var _ Destination = (*Storage)(nil)
 // NewStorage makes the destination.
 func NewStorage(s *objects.Store) *Storage { return &Storage{s} }
 
-// Store implements Destination. Each object is whole in one commit; the sizes
-// of a frame become visible one after the other, in their order. A frame that
-// is there with the same bytes is a duplicate; there is no memory of those that
-// were deleted meanwhile.
+// Store implements Destination. Each object is committed atomically, so the sizes of a
+// frame become visible one by one, in order. A frame that exists with the same bytes is a
+// duplicate; a deleted frame is stored again.
 func (s *Storage) Store(ctx context.Context, lane frames.Lane, _ frames.PutOptions) ([]frames.Stored, error) {
 	stored := make([]frames.Stored, len(lane.Frames))
 	for i, f := range lane.Frames {
@@ -57,7 +56,7 @@ func (s *Storage) put(ctx context.Context, key objects.Key, data []byte, opts ob
 	return err == nil, err
 }
 
-// checkObjects reports whether the pairs have keys that objects may have.
+// checkObjects returns an error unless all keys are valid object keys.
 func checkObjects(pairs []frames.Pair) error {
 	for _, p := range pairs {
 		if err := objects.Key(p.Key).Validate(); err != nil {

@@ -11,23 +11,21 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Options say how frames are taken.
+// Options are the options of one Ingest call.
 type Options struct {
-	// Level is what is acknowledged; the zero level is what the source is
-	// configured to.
+	// Level selects when frames are acknowledged. Zero means the source's setting.
 	Level ingest.Level
-	// Grant is memory that was admitted for the data of these frames. Ingest
-	// releases it, whatever comes; nil has Ingest admit them.
+	// Grant is the memory of the frames' data. Ingest always releases it. If it is nil, Ingest
+	// calls Admit.
 	Grant *Grant
 }
 
-// Ingest takes frames of a source, in order, and returns when each reached the
-// level that was asked for, or failed; results are in the order of the frames.
-// One bad frame does not keep the others. The data must not be changed any
-// more; see Grant.Buffer.
+// Ingest ingests frames of a source in order, and returns one result per frame once each
+// has reached the requested level or failed. A bad frame does not affect the others. The
+// caller must not modify the data afterwards; see Grant.Buffer.
 //
-// An error means that no frame was taken, except ctx's: then frames without a
-// result are ErrOutcomeUnknown, and repeating the call stores none twice.
+// An error means that no frame was accepted, unless it is ctx's. In that case unfinished
+// frames report ErrOutcomeUnknown, and a retry stores none twice.
 //
 // Errors: ErrNotFound (the source), ErrInvalidArgument (source or level, also
 // one with more replicas than a target has),
@@ -44,7 +42,7 @@ func (s *Service) Ingest(ctx context.Context, source wire.SourceID, fs []ingest.
 		return nil, err
 	}
 	c.enqueue()
-	c.item.drop() // the call's own hold
+	c.item.drop() // the call's own reference
 	select {
 	case <-c.settled:
 		return c.results, nil
@@ -53,7 +51,7 @@ func (s *Service) Ingest(ctx context.Context, source wire.SourceID, fs []ingest.
 	return c.soFar(), ctx.Err()
 }
 
-// call is one Ingest.
+// call is the state of one Ingest call.
 type call struct {
 	service *Service
 	source  wire.SourceID
@@ -62,7 +60,7 @@ type call struct {
 	level   ingest.Level
 	route   Route
 	start   time.Time
-	item    item // what all of the call holds
+	item    item
 
 	mu      sync.Mutex
 	results []ingest.Result // guarded by mu until settled is closed
@@ -85,7 +83,7 @@ func (i *item) drop() {
 	}
 }
 
-// begin checks what concerns the whole call, and takes memory.
+// begin validates the call and reserves its memory.
 func (c *call) begin() error {
 	s := c.service
 	if err := s.live(); err != nil {
@@ -121,7 +119,7 @@ func (c *call) begin() error {
 	}
 	c.item.hold()
 	c.item.free = func() {
-		c.frames = nil // who still holds the call need not hold the data
+		c.frames = nil // the call may outlive its data
 		c.opts.Grant.Release()
 	}
 	c.results = make([]ingest.Result, len(c.frames))
@@ -150,7 +148,7 @@ func (c *call) enqueue() {
 				perLane[t] = append(perLane[t], e)
 			}
 		}
-		if c.waits[i] == 0 { // it has no reader anywhere
+		if c.waits[i] == 0 { // its reference count is zero at every target
 			c.settleLocked(i)
 		}
 	}
@@ -165,7 +163,8 @@ func (c *call) enqueue() {
 	}
 }
 
-// entries makes what of frame i goes to each target; nil where it has no reader.
+// entries returns frame i's entry for each target, or nil where its reference count is
+// zero.
 func (c *call) entries(i int) ([]*entry, error) {
 	f := &c.frames[i]
 	if f.Key != (wire.FrameKey{}) {
@@ -222,11 +221,11 @@ func (c *call) deliver(t *Target, entries []*entry) {
 		if l.add(t, entries) {
 			return
 		}
-		sleep(context.Background(), time.Millisecond) // it is being closed
+		sleep(context.Background(), time.Millisecond) // the lane is closing
 	}
 }
 
-// settle notes what became of frame i at one target.
+// report records the result of frame i at one target.
 func (c *call) settle(i int, err error, spooled bool, s frames.Stored) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// stepScript runs commands one after the other. ARGV has, for each of them, how
-// many words it has, and the words.
+// stepScript runs commands in order. ARGV holds each command's word count followed by its
+// words.
 var stepScript = redis.NewScript(`#!lua flags=allow-oom
 local answers, at = {}, 1
 while at <= #ARGV do
@@ -18,10 +18,9 @@ end
 return answers
 `)
 
-// step runs commands in one atomic step, and returns their answers. It does so
-// when Redis is full, too, which refuses LMOVE, HSET and all of a transaction
-// then: what empties a queue must always work, since the queue may be what fills
-// Redis. A missing value is nil.
+// step runs commands atomically and returns their replies; a missing value is nil. Unlike
+// LMOVE, HSET or a transaction, it also works when Redis is full. That matters because the
+// queue itself may be what fills Redis.
 func step(ctx context.Context, rdb *redis.Client, commands ...[]any) ([]any, error) {
 	var args []any
 	for _, c := range commands {
@@ -30,7 +29,7 @@ func step(ctx context.Context, rdb *redis.Client, commands ...[]any) ([]any, err
 	return stepScript.Run(ctx, rdb, nil, args...).Slice()
 }
 
-// putAside are the commands that add to the list of what could not be taken.
+// putAside returns the commands that add elements to a queue's dead-letter list.
 func putAside(key string, bad []any) [][]any {
 	if len(bad) == 0 {
 		return nil

@@ -1,6 +1,5 @@
-// Package ingest holds what producers of frames and the agent share: the frame
-// on its way in, the acknowledgement that a producer asks for, and the stream of
-// frames that goes over HTTP, the unix socket, pipes and Redis queues alike.
+// Package ingest defines what producers and the agent share: frames, acknowledgement
+// levels, and the stream format used over HTTP, the unix socket, pipes and Redis queues.
 package ingest
 
 import (
@@ -17,25 +16,24 @@ import (
 // wire.MaxFrame.
 const MaxBytes = 512 << 20
 
-// MaxCount bounds the uses of one frame.
+// MaxCount is the largest reference count.
 const MaxCount = 1 << 53
 
 // MaxTTL bounds how long a frame may live.
 const MaxTTL = 366 * 24 * time.Hour
 
-// Frame is one frame on its way in.
+// Frame is a frame to ingest.
 type Frame struct {
-	// Key names the frame; its source must be the one that it is sent to. The
-	// zero key asks the agent for one, which the Result has.
+	// Key names the frame and must belong to the source that it is sent to. If it is zero, the
+	// agent generates a key and returns it in the Result.
 	Key wire.FrameKey
-	// ID makes a retry store nothing twice. Empty is the key; without a key, too,
-	// a retry is another frame. The same ID with other bytes is another frame.
+	// ID is the idempotency key; it defaults to Key. If both are empty, a retry stores a new
+	// frame. So does the same ID with different data.
 	ID wire.RequestID
-	// Count is how many uses the frame has, nil as the source is configured. At 0
-	// it has no reader and nothing is stored.
+	// Count is the reference count; nil uses the source's setting. A frame with count 0 is not
+	// stored.
 	Count *int64
-	// TTL is how long the frame lives, in whole milliseconds; 0 is as the source
-	// is configured.
+	// TTL is the time to live in whole milliseconds; 0 uses the source's setting.
 	TTL time.Duration
 	// Sizes are the data, in the order that they are stored in.
 	Sizes []Size
@@ -47,7 +45,7 @@ type Size struct {
 	Data []byte
 }
 
-// Bytes is how much data the frame has.
+// Bytes returns the total length of the frame's data.
 func (f *Frame) Bytes() int {
 	n := 0
 	for _, s := range f.Sizes {
@@ -86,7 +84,7 @@ func (f *Frame) checkSizes() error {
 	for i, s := range f.Sizes {
 		names[i] = s.Name
 	}
-	if err := frames.CheckSizes(names...); err != nil { // how many there are first: each is compared with those before it
+	if err := frames.CheckSizes(names...); err != nil { // bounds the quadratic loop below
 		return wire.InField("sizes", err)
 	}
 	for i, s := range f.Sizes {
@@ -109,8 +107,8 @@ func refuse(field, format string, args ...any) error {
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, format, args...))
 }
 
-// Level is what an acknowledgement says. The zero value asks for what the
-// source is configured to.
+// Level selects what an acknowledgement guarantees. The zero value uses the source's
+// setting.
 type Level struct {
 	// Promise is the kind.
 	Promise Promise
@@ -123,14 +121,14 @@ type Promise string
 
 // The promises. See docs/promises.md for what each of them survives.
 const (
-	// Received: the frame is in the agent's memory, and lost when that dies.
+	// Received: the frame is in the agent's memory, and is lost if the agent dies.
 	Received Promise = "received"
-	// Master: the master of the FrameDB has it, and readers find it.
+	// Master: the cluster's master has the frame, and consumers can read it.
 	Master Promise = "master"
 	// Replicated: n replicas have it, too (WAIT n).
 	Replicated Promise = "replicated"
-	// Durable: it is on the agent's disk, synced, and is on its way; or a FrameDB
-	// on disk has committed it.
+	// Durable: the frame is synced to the agent's spool, or a persistent instance has
+	// committed it.
 	Durable Promise = "durable"
 )
 
@@ -154,7 +152,7 @@ func ParseLevel(s string) (Level, error) {
 	return l, l.Validate()
 }
 
-// Validate reports whether the level is one.
+// Validate checks the level.
 //
 // Errors: ErrInvalidArgument.
 func (l Level) Validate() error {
@@ -178,26 +176,25 @@ func (l Level) String() string {
 	return string(l.Promise) + ":" + strconv.Itoa(l.Replicas)
 }
 
-// MarshalText gives what String gives.
+// MarshalText returns the same text as String.
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
-// UnmarshalText reads what ParseLevel reads.
+// UnmarshalText parses text with ParseLevel.
 func (l *Level) UnmarshalText(text []byte) (err error) {
 	*l, err = ParseLevel(string(text))
 	return err
 }
 
-// Result is what became of one frame.
+// Result is the outcome for one frame.
 type Result struct {
-	// Frame is the frame's key, P__n. Of a duplicate it is the key under which
-	// the first one was stored.
+	// Frame is the frame's key, P__n. For a duplicate, it is the key of the original.
 	Frame string `json:"frame,omitempty"`
-	// Level is what was reached: the one that was asked for, or "durable" when
-	// the frame waits on the agent's disk because its FrameDB is down or slow.
+	// Level is the level reached: the requested one, or "durable" if the frame was spooled
+	// because its target is down or slow.
 	Level Level `json:"level,omitzero"`
 	// Duplicate is true when the frame was stored by an earlier try.
 	Duplicate bool `json:"duplicate,omitempty"`
-	// Error is why the frame was not taken; nil when it was.
+	// Error is why the frame was refused, or nil.
 	Error *wire.Error `json:"error,omitempty"`
 	// RetryAfterMS is Error.RetryAfter in milliseconds, for the wire.
 	RetryAfterMS int64 `json:"retry_after_ms,omitempty"`

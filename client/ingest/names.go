@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// CompareNames orders names of files as people number them: shot-2 is before
-// shot-10. It is negative when a comes first, and 0 for equal names.
+// CompareNames compares file names in natural order: shot-2 precedes shot-10. The result
+// is negative if a comes first, and 0 for equal names.
 func CompareNames(a, b string) int {
 	x, y := a, b
 	for x != "" && y != "" {
@@ -29,17 +29,16 @@ func CompareNames(a, b string) int {
 	return cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(a, b))
 }
 
-// partial are the ends of names that programs give a file while they write it;
-// they rename it when it is complete.
+// partial lists the extensions that programs use for incomplete files.
 var partial = []string{".part", ".partial", ".filepart", ".crdownload", ".download", ".tmp", ".temp", ".opdownload", ".!ut", ".aria2"}
 
-// IsPartial reports whether a file has the name of one that is being written.
+// IsPartial reports whether name marks an incomplete file.
 func IsPartial(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasPrefix(name, "~$") || slices.Contains(partial, path.Ext(name))
 }
 
-// digits is how many digits s begins with.
+// digits returns the number of leading digits in s.
 func digits(s string) int {
 	return len(s) - len(strings.TrimLeft(s, "0123456789"))
 }

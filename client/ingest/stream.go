@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A stream of frames is one frame behind the other; integers are big endian:
+// A stream is a sequence of frames; integers are big endian:
 //
 //	0    4  h, the length of the head
 //	4    4  d, the length of the data
@@ -21,17 +21,17 @@ import (
 //	        "sizes": [{"size": "1920x1080", "bytes": 102400}, …]}
 //	8+h  d  the data of the sizes, in their order, nothing between them
 //
-// Of the head only "sizes" must be there. The stream ends behind a frame. A
-// frame with a bad head is refused by itself, because its length is known. An
-// element of a Redis queue is one frame in this form.
+// Only "sizes" is required in the head. A stream ends at a frame boundary. An invalid head
+// fails only its own frame, because the length is known. A Redis queue element holds one
+// frame in this format.
 const (
 	prefixSize = 8
 	// MaxHead bounds a head in bytes.
 	MaxHead = 64 << 10
 )
 
-// IsStream reports whether data that begin so are a stream of frames: nothing
-// else has a length and the begin of a JSON object there.
+// IsStream reports whether start is the beginning of a stream of frames: two lengths
+// followed by a JSON object.
 func IsStream(start []byte) bool {
 	return len(start) > prefixSize && binary.BigEndian.Uint32(start) <= MaxHead && start[prefixSize] == '{'
 }
@@ -50,8 +50,8 @@ type headSize struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// Append appends the frame in the form of a stream, without its data, which
-// have to follow: those of Sizes, in order.
+// Append appends the frame's lengths and head to b. The caller must write the data of
+// Sizes next, in order.
 func (f *Frame) Append(b []byte) []byte {
 	h := head{ID: string(f.ID), Count: f.Count, TTL: f.TTL.Milliseconds(), Sizes: make([]headSize, len(f.Sizes))}
 	if f.Key != (wire.FrameKey{}) {
@@ -82,8 +82,8 @@ func (f *Frame) Write(w io.Writer) error {
 	return nil
 }
 
-// Decoder reads a stream of frames. A frame is read in two steps, so that room
-// can be made for it between them:
+// Decoder reads a stream of frames. It reads each frame in two steps, so that the caller
+// can reserve memory in between:
 //
 //	n, err := d.Next()     n bytes are to come
 //	f, err := d.Frame(buf)
@@ -93,19 +93,18 @@ type Decoder struct {
 	frame   Frame // without its data
 	lengths []int // of its sizes
 	left    int   // bytes of the frame that were not read
-	bad     error // of the frame: its data are of no use
+	bad     error // why the current frame is invalid
 	n       int   // frames begun
 }
 
 // NewDecoder makes a decoder. It reads in small pieces: give it a bufio.Reader.
 func NewDecoder(r io.Reader) *Decoder { return &Decoder{r: r} }
 
-// Next reads the head of the next frame, past the rest of the one before, and
-// returns how much data it has: at most MaxBytes.
+// Next skips the rest of the previous frame and reads the next head. It returns the length
+// of the frame's data, at most MaxBytes.
 //
-// Errors: io.EOF at the end of the stream; ErrMalformed when it is no stream of
-// frames or ends in the middle of one (nothing can be read any more);
-// ErrTooLarge for a frame above MaxBytes (likewise); the reader's own.
+// Errors, all of which end the stream: io.EOF; ErrMalformed for an invalid or truncated
+// stream; ErrTooLarge for a frame above MaxBytes; the reader's.
 func (d *Decoder) Next() (int, error) {
 	if err := d.skip(); err != nil {
 		return 0, err
@@ -134,11 +133,11 @@ func (d *Decoder) Next() (int, error) {
 	return d.left, nil
 }
 
-// Frame reads the data of the frame into buf, which becomes a part of it and
-// must have room for all of them.
+// Frame reads the frame's data into buf, which must be large enough. The result aliases
+// buf.
 //
-// Errors: ErrInvalidArgument or ErrMalformed when only this frame is of no use:
-// Next goes on behind it. As Next when the stream is; Broken tells.
+// Errors: ErrInvalidArgument or ErrMalformed for an invalid frame, after which Next
+// continues. If Broken reports true, the stream has failed as in Next.
 func (d *Decoder) Frame(buf []byte) (Frame, error) {
 	if d.bad != nil {
 		return d.frame, d.bad
@@ -152,7 +151,7 @@ func (d *Decoder) Frame(buf []byte) (Frame, error) {
 	return d.give(buf), nil
 }
 
-// give is the frame with its data.
+// give returns the current frame with data split among its sizes.
 func (d *Decoder) give(data []byte) Frame {
 	for i, n := range d.lengths {
 		d.frame.Sizes[i].Data, data = data[:n:n], data[n:]
@@ -160,14 +159,13 @@ func (d *Decoder) give(data []byte) Frame {
 	return d.frame
 }
 
-// Broken reports whether err, of Frame, is of the stream rather than of one
-// frame.
+// Broken reports whether an error of Frame ends the whole stream.
 func Broken(err error) bool {
 	var b broken
 	return errors.As(err, &b)
 }
 
-// broken is the error of a stream that ends in the middle.
+// broken is the error of a truncated or unreadable stream.
 type broken struct{ error }
 
 func (b broken) Unwrap() error { return b.error }
@@ -188,8 +186,8 @@ func (d *Decoder) skip() error {
 	return nil
 }
 
-// parseHead reads the head of a frame with so many bytes of data. With an error
-// it returns of the frame what could be read.
+// parseHead parses the head of a frame with the given data length. On error, it returns
+// the fields parsed so far.
 func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 	var h head
 	dec := json.NewDecoder(bytes.NewReader(text))
@@ -226,7 +224,7 @@ func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 	return f, lengths, nil
 }
 
-// due is what a field of the head has to be.
+// due describes the expected JSON types in error messages.
 var due = map[reflect.Kind]string{reflect.Int64: "a whole number", reflect.String: "a string", reflect.Slice: "a list", reflect.Struct: "an object"}
 
 func headError(err error) error {
@@ -237,8 +235,7 @@ func headError(err error) error {
 	return wire.Errorf(wire.CodeMalformed, "the head is not as it should be: %v", err)
 }
 
-// Cut returns the first frame of a stream that is in memory, of which its data
-// become a part, and the rest of the stream.
+// Cut returns the first frame of the stream in b, and the rest. The frame's data alias b.
 //
 // Errors: as those of Decoder.Frame.
 func Cut(b []byte) (f Frame, rest []byte, err error) {
@@ -258,8 +255,7 @@ func Cut(b []byte) (f Frame, rest []byte, err error) {
 	return d.give(b[:n]), b[n:], nil
 }
 
-// Unmarshal reads one frame from b, of which its data become a part. Nothing
-// may be behind it.
+// Unmarshal parses b, which must hold exactly one frame. The frame's data alias b.
 //
 // Errors: as those of Decoder.
 func Unmarshal(b []byte) (Frame, error) {

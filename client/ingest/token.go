@@ -7,9 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Token names a frame of a source and its bytes, so that it is stored once
-// whoever stores it: by its ID, else by its key, and by its data. XXH3 guards
-// against accidents, not against an attacker.
+// Token returns the frame's deduplication token: a hash of its source, its ID (or else its
+// key) and its data. XXH3 guards against accidents, not against an attacker.
 func (f *Frame) Token(source wire.SourceID) frames.FrameToken {
 	h := xxh3.New128()
 	write := func(s string) {

@@ -22,10 +22,9 @@ type input struct {
 	ingest.Input
 }
 
-// Fetch keeps a Fetcher at work for each input that is this node's, until ctx
-// ends and all have stopped: queues are emptied by the node that owns their
-// cluster, directories by the node that they name. One that crashes is started
-// again after a pause.
+// Fetch runs a Fetcher for each input of this node until ctx ends, and waits for them. A
+// queue belongs to the owner of its cluster, and a directory to the node that it names. A
+// Fetcher that panics is restarted after a pause.
 func (i *Intake) Fetch(ctx context.Context, service *ingest.Service) {
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -56,8 +55,8 @@ func (i *Intake) Fetch(ctx context.Context, service *ingest.Service) {
 	}
 }
 
-// inputs are those of this node. A cluster that is handed over is emptied by
-// two nodes for a moment, which does no harm: what comes twice is stored once.
+// inputs returns the inputs of this node. During a change of owner, two nodes briefly read
+// the same queue; duplicates are stored once.
 func (i *Intake) inputs(v *state.View) map[input]bool {
 	all := map[input]bool{}
 	for _, row := range v.Ingestions() {
@@ -77,7 +76,7 @@ func (i *Intake) inputs(v *state.View) map[input]bool {
 	return all
 }
 
-// crashPause is between a crash of a Fetcher and its next start.
+// crashPause is the delay before a crashed Fetcher restarts.
 const crashPause = 5 * time.Second
 
 func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in input) {
@@ -104,7 +103,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	}
 }
 
-// fetch fetches until ctx ends. Errors: of a panic.
+// fetch runs f until ctx ends, and returns a panic as an error.
 func fetch(ctx context.Context, f *ingest.Fetcher) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -115,7 +114,7 @@ func fetch(ctx context.Context, f *ingest.Fetcher) (err error) {
 	return nil
 }
 
-// Inputs tells how each input of this node gets on, by source.
+// Inputs returns the status of this node's inputs, sorted by source.
 func (i *Intake) Inputs() []wire.IngestInput {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -134,8 +133,8 @@ func (i *Intake) Inputs() []wire.IngestInput {
 	return all
 }
 
-// told is what is told of one. A source that writes nowhere is in trouble before
-// its first frame comes.
+// inputStatus reports the state of one input. A source without a target is reported even
+// before its first frame arrives.
 func (i *Intake) told(f *ingest.Fetcher) wire.IngestInput {
 	st := f.Status()
 	out := wire.IngestInput{Source: f.Source, Refused: st.Refused}
@@ -163,8 +162,7 @@ func (i *Intake) told(f *ingest.Fetcher) wire.IngestInput {
 	return out
 }
 
-// queues finds the way to a cluster anew each time: it may be closed and opened
-// in between.
+// queues looks up the cluster's connection on each use, because it may have been replaced.
 type queues struct {
 	*Intake
 	name wire.ClusterName

@@ -1,5 +1,5 @@
-// Package intake joins package ingest to the store: it tells where the frames
-// of each source go now, and has the inputs be fetched that are this node's.
+// Package intake connects package ingest to the replicated state. It resolves the route of
+// each source and runs the inputs of this node.
 package intake
 
 import (
@@ -13,14 +13,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Config says what an Intake works with; all of it is required.
+// Config holds the dependencies of an Intake. All fields are required.
 type Config struct {
 	Node     wire.NodeName
 	Password string // of Redis
-	// View gives the newest state.
+	// View returns the latest state.
 	View      func() *state.View
 	Sentinels *sentinel.Client
-	// Objects gives the objects of a persistent FrameDB.
+	// Objects returns the object store of a persistent instance.
 	Objects func(wire.FrameDBID) *objects.Store
 	Logger  *slog.Logger
 }
@@ -31,15 +31,15 @@ type Intake struct {
 	paths *paths
 
 	mu       sync.Mutex
-	fetchers map[*ingest.Fetcher]bool // guarded by mu: those at work
+	fetchers map[*ingest.Fetcher]bool // guarded by mu: the running fetchers
 }
 
 var _ ingest.Router = (*Intake)(nil)
 
-// New makes it; it dials nothing.
+// New returns an Intake. It opens no connections.
 func New(cfg Config) *Intake {
 	return &Intake{cfg: cfg, paths: newPaths(cfg), fetchers: map[*ingest.Fetcher]bool{}}
 }
 
-// Close closes all connections. The service that uses it has ended before.
+// Close closes all connections. Stop the ingest.Service first.
 func (i *Intake) Close() { i.paths.close() }

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// paths keeps one way to each cluster that frames go to or are fetched from.
+// paths keeps one client for each cluster that is a target or holds a queue.
 type paths struct {
 	cfg Config
 
@@ -25,16 +25,15 @@ type paths struct {
 	targets map[wire.SourceID][]ingest.Target // guarded by mu
 }
 
-// path is the way to one cluster. It is an ingest.Destination that has the
-// cluster learn which sizes its sources' frames have, for those who count down
-// without naming any.
+// path is the client of one cluster. As an ingest.Destination, it also records the sizes
+// of each source's frames, for decrements that name no sizes.
 type path struct {
 	*ingest.Memory
 	cluster *frames.Cluster
-	members []wire.Instance // guarded by paths.mu: as it was last told
+	members []wire.Instance // guarded by paths.mu: last passed to cluster
 
 	mu      sync.Mutex
-	learned map[wire.SourceID]map[string]time.Time // guarded by mu: when it was told of a size
+	learned map[wire.SourceID]map[string]time.Time // guarded by mu: when each size was recorded
 }
 
 var (
@@ -44,9 +43,9 @@ var (
 
 func newPaths(cfg Config) *paths { return &paths{cfg: cfg, known: map[wire.ClusterName]*path{}} }
 
-// to returns the way to a cluster, with its members as the view has them.
+// to returns the client of a cluster, updated with the members in v.
 //
-// Errors: ErrUnavailable when it was closed.
+// Errors: ErrUnavailable after close.
 func (ps *paths) to(v *state.View, name wire.ClusterName) (*path, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -79,8 +78,8 @@ func (ps *paths) toLocked(v *state.View, name wire.ClusterName) (*path, error) {
 	return p, nil
 }
 
-// forgetLocked closes the ways to clusters that are gone. Who still writes to
-// one hears that it cannot be reached, and asks for the route again.
+// forgetLocked closes the clients of deleted clusters. A writer that still uses one gets
+// an error and resolves its route again.
 func (ps *paths) forgetLocked(v *state.View) {
 	for name, p := range ps.known {
 		if _, exists := v.Cluster(name); !exists {
@@ -138,8 +137,7 @@ func (p *path) hasManySizes(lane frames.Lane) bool {
 	return len(p.learned[frame.Source()]) > frames.FewSizes
 }
 
-// unknown are the sizes in a lane's frames that the cluster was not told of
-// lately.
+// unknown returns the sizes in a batch that were not recorded recently.
 func (p *path) unknown(lane frames.Lane, now time.Time) map[wire.SourceID][]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +164,7 @@ func (p *path) note(source wire.SourceID, sizes []string, at time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.learned) >= maxLearned {
-		clear(p.learned) // they are told again
+		clear(p.learned) // the sizes will be recorded again
 	}
 	of := p.learned[source]
 	if of == nil {
@@ -179,8 +177,8 @@ func (p *path) note(source wire.SourceID, sizes []string, at time.Time) {
 	}
 }
 
-// Cluster is the way to a cluster's master, for others who need one. It is closed
-// with the Intake, or when the cluster is gone.
+// Cluster returns the shared client of a cluster. It is closed with the Intake, or when
+// the cluster is deleted.
 //
 // Errors: ErrUnavailable when the Intake was closed.
 func (i *Intake) Cluster(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {

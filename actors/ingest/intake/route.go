@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Route implements ingest.Router. A source that has mappings is known, and one
-// whose ingestion names a persistent FrameDB.
+// Route implements ingest.Router. A source is known if it has a mapping or its ingestion
+// names a persistent instance.
 //
 // Errors: ErrNotFound with Field "source".
 func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
@@ -72,8 +72,8 @@ func (ps *paths) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, er
 	return t, err
 }
 
-// metadataOf is what a mapping's metadata ask for. Metadata are the user's own:
-// what cannot be used asks for nothing.
+// metadataOf returns the sizes and reference count in a mapping's metadata. Metadata are
+// free-form, so invalid values are ignored.
 func metadataOf(text json.RawMessage) (sizes []string, refCount *int64) {
 	var s struct {
 		Sizes []string `json:"sizes"`
@@ -90,8 +90,7 @@ func metadataOf(text json.RawMessage) (sizes []string, refCount *int64) {
 	return sizes, refCount
 }
 
-// wantsPressure reports whether the source's writers understand messages that tell them
-// to wait: "back_pressure": true.
+// wantsPressure reports whether the metadata contain "back_pressure": true.
 func wantsPressure(text json.RawMessage) bool {
 	var m struct {
 		BackPressure bool `json:"back_pressure"`
@@ -99,6 +98,6 @@ func wantsPressure(text json.RawMessage) bool {
 	return json.Unmarshal(text, &m) == nil && m.BackPressure
 }
 
-// learnAgain is how often a cluster is told of a source's sizes, which it
-// forgets when all of its members die.
+// learnAgain is the interval at which sizes are recorded again. A cluster loses them when
+// all its members die.
 const learnAgain = 5 * time.Minute

@@ -6,15 +6,14 @@ import (
 	"io"
 )
 
-// The file "done" holds the index of the first record that is not done, in two
-// slots of 20 bytes, 512 bytes apart, which are written in turn:
+// The file "done" holds the index of the first unacknowledged record. It has two slots of
+// 20 bytes, 512 bytes apart, which are written alternately:
 //
 //	 0  8  turn: the greater one counts
 //	 8  8  index
 //	16  4  CRC-32C of bytes 0..15
 //
-// It is not synced: after a power cut it may be old, and then records come
-// again that were done.
+// The file is not synced, so acknowledged records may be replayed after a power cut.
 const (
 	ackName = "done"
 	slot    = 512
@@ -26,7 +25,7 @@ type ackFile struct {
 	turn uint64
 }
 
-// openAcks opens the file and returns the index that it holds; 0 is new.
+// openAcks opens the file and returns its index, which is 0 for a new file.
 func openAcks(path string, open opener) (*ackFile, uint64, error) {
 	f, err := open(path)
 	if err != nil {
@@ -64,8 +63,7 @@ func (a *ackFile) store(index uint64) error {
 	return nil
 }
 
-// fill writes both slots of a new file: what comes later needs no more space
-// and succeeds on a full disk, too.
+// fill writes both slots of a new file, so that later updates succeed on a full disk.
 func (a *ackFile) fill(index uint64) error {
 	for a.turn < 2 {
 		if err := a.store(index); err != nil {

@@ -16,9 +16,9 @@ var errClosed = errors.New("the spool is closed")
 // first. With sync they are on disk when it returns, unless Config.SyncEvery
 // allows for later. The payloads are not kept.
 //
-// Errors: ErrOverloaded (the log or the quota is full, or the oldest record too
-// old), ErrDiskFull, both with RetryAfter, and both until there is room again;
-// ErrTooLarge (a payload, or all of them); those of the disk.
+// Errors: ErrOverloaded (the log or the quota is full, or the oldest record is too old)
+// and ErrDiskFull, both temporary and with RetryAfter; ErrTooLarge (one payload or their
+// sum); I/O errors.
 func (l *Log) Append(payloads []Payload, sync bool) (first uint64, err error) {
 	l.appending.Lock()
 	defer l.appending.Unlock()
@@ -40,7 +40,7 @@ func (l *Log) Append(payloads []Payload, sync bool) (first uint64, err error) {
 	return first, nil
 }
 
-// admit takes total bytes of the quota, or says why there is no room.
+// admit checks the limits and reserves total bytes of the quota.
 func (l *Log) admit(total int64) error {
 	d := l.Depth()
 	switch {
@@ -93,11 +93,10 @@ func (l *Log) append(payloads []Payload, sync bool) (first uint64, err error) {
 	return next, nil
 }
 
-// takeBack cuts off what could not be written or synced. A segment of which
-// not even that is sure is not written again: after a failed sync the kernel
-// may hold pages for clean that never came to the disk.
+// takeBack truncates a failed append and stops using the segment. After a failed sync, the
+// kernel may treat unwritten pages as clean.
 func (l *Log) takeBack(s *segment, offset int64) {
-	s.file.Truncate(offset) // what stays is cut off, or skipped, as after a crash
+	s.file.Truncate(offset) // on failure, recovery truncates or skips the rest
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if offset > 0 {
@@ -105,14 +104,14 @@ func (l *Log) takeBack(s *segment, offset int64) {
 		return
 	}
 	for _, pos := range []*position{&l.acked, &l.read} {
-		if pos.segment == s { // it is the only one
+		if pos.segment == s { // it is the only segment
 			pos.segment, pos.offset = nil, 0
 		}
 	}
 	l.removeLocked(s)
 }
 
-// grow returns the segment to append to, and where, a new one if need be.
+// grow returns the segment and offset for the next append. It creates a segment if needed.
 func (l *Log) grow() (s *segment, offset int64, next uint64, err error) {
 	l.mu.Lock()
 	next = l.next
@@ -151,7 +150,7 @@ func (l *Log) grow() (s *segment, offset int64, next uint64, err error) {
 	return s, 0, next, nil
 }
 
-// Sync has everything that was appended on disk when it returns nil.
+// Sync flushes all appended records to disk.
 func (l *Log) Sync() error {
 	l.appending.Lock()
 	defer l.appending.Unlock()

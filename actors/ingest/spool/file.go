@@ -9,18 +9,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// File is what a log needs of a file.
+// File is the subset of file operations that a Log uses.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 	Truncate(size int64) error
-	// Datasync returns when all that was written is on the disk, with the
-	// file's length.
+	// Datasync flushes the file's data and length to disk.
 	Datasync() error
 }
 
-// opener opens a file to read and write, and makes it if it is not there.
+// opener opens or creates a file for reading and writing.
 type opener func(path string) (File, error)
 
 type osFile struct{ *os.File }
@@ -45,7 +44,7 @@ func syncDir(dir string) error {
 	return d.Sync()
 }
 
-// diskError gives the errors of a full disk their code.
+// diskError converts out-of-space errors to ErrDiskFull.
 func diskError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
 		e := wire.Errorf(wire.CodeDiskFull, "no space is left for the spool: %v", err)

@@ -14,8 +14,7 @@ func datasync(f *os.File) error {
 	}
 }
 
-// freeBytes is how much an ordinary user may still write on the disk of a
-// directory.
+// freeBytes returns the space available to unprivileged users in dir's file system.
 func freeBytes(dir string) (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {

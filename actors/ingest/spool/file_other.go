@@ -9,5 +9,5 @@ import (
 
 func datasync(f *os.File) error { return f.Sync() }
 
-// freeBytes is not known here.
+// freeBytes reports unlimited space on this platform.
 func freeBytes(string) (int64, error) { return math.MaxInt64, nil }

@@ -1,12 +1,9 @@
-// Package spool keeps records on disk, in order, until whoever drains them says
-// that they are done: for frames whose FrameDB is down or slow, and for those
-// that have to be on disk before they are acknowledged.
+// Package spool is an on-disk queue of records. It holds frames whose target is down or
+// slow, and frames that must be durable before they are acknowledged.
 //
-// A Log is a directory of segment files and one file with the position up to
-// which records are done. What was appended with success is there after
-// kill -9, and after a power cut, too, once it was synced. What a crash left
-// half-written is cut off; what is damaged is reported, skipped record by
-// record, and never handed out.
+// A Log is a directory of segment files and one file with the acknowledged position. An
+// appended record survives kill -9 and, once synced, a power cut. Open truncates a partly
+// written record. Damaged records are reported and skipped individually. See DESIGN.md.
 package spool
 
 import (
@@ -21,38 +18,35 @@ import (
 const (
 	DefaultSegmentBytes = 64 << 20
 	DefaultMaxBytes     = 4 << 30
-	// DefaultMinFree is left to others on the disk: to Raft's log most of all.
+	// DefaultMinFree leaves disk space for other data, above all the Raft log.
 	DefaultMinFree = 256 << 20
 )
 
-// Config says how a log is kept.
+// Config configures a Log.
 type Config struct {
-	// SegmentBytes is from when on a new file is begun. Space comes back by
-	// whole files; smaller ones cost more of them. Default 64 MiB, and at most
-	// an eighth of MaxBytes.
+	// SegmentBytes is the size at which a new segment starts. Smaller segments free space
+	// sooner but need more files. Default 64 MiB, at most MaxBytes/8.
 	SegmentBytes int64
 	// MaxBytes bounds the log on disk. Default 4 GiB.
 	MaxBytes int64
-	// MaxAge is how old the oldest record may be that is not done; then no more
-	// is taken until it is. Zero is without bound. Nothing is ever dropped for
-	// its age.
+	// MaxAge is the age of the oldest unacknowledged record at which appends are refused. Zero
+	// means no limit. Records are never dropped because of their age.
 	MaxAge time.Duration
 	// MinFree is how many bytes of the disk stay free. Default 256 MiB;
 	// negative is none.
 	MinFree int64
-	// SyncEvery is how long a record may be unsynced that was to be synced. Zero
-	// syncs before Append returns. Longer is faster, and a power cut (not the
-	// death of the process) loses what was acknowledged since the last Sync.
+	// SyncEvery is how long a requested sync may be delayed. Zero syncs before Append returns.
+	// A longer time is faster, but a power cut (not a process crash) loses the records
+	// appended since the last sync.
 	SyncEvery time.Duration
-	// Quota bounds this log and others together; nil is without bound.
+	// Quota bounds this log together with others; nil means no limit.
 	Quota *Quota
-	// OnDamage hears of each piece of damage once, on the goroutine that found
-	// it, and must not call the Log. Nil tells nobody.
+	// OnDamage, if not nil, is called for each damaged range on the goroutine that found it.
+	// It must not call the Log.
 	OnDamage func(Damage)
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
-	// Open opens a file to read and write, and makes it if it is not there. Nil is
-	// the operating system; tests have disks that fail.
+	// Open opens or creates a file. It lets tests inject faults; nil uses package os.
 	Open func(path string) (File, error)
 
 	free func(dir string) (int64, error)
@@ -83,38 +77,38 @@ func (c *Config) applyDefaults() {
 	}
 }
 
-// Log is one ordered queue on disk. Append, Sync and the questions may be called
-// by any goroutine; Read, Rewind and Ack by one at a time.
+// Log is an ordered queue on disk. Append, Sync, Depth and Empty are safe for concurrent
+// use. Read, Rewind and Ack are for a single consumer.
 type Log struct {
 	cfg Config
 	dir string
 
 	appending sync.Mutex // held by Append and Sync, also while they write
 	lastSync  time.Time  // guarded by appending
-	dirty     bool       // guarded by appending: the newest segment has what is not synced
+	dirty     bool       // guarded by appending: the newest segment has unsynced data
 
 	mu       sync.Mutex // never held while something is written
 	segments []*segment // guarded by mu; oldest first; the last one grows
 	next     uint64     // guarded by mu: index of the next record
 	bytes    int64      // guarded by mu: of all segments
 	read     position   // guarded by mu: of the next record to read
-	acked    position   // guarded by mu: of the first record that is not done
+	acked    position   // guarded by mu: of the first unacknowledged record
 	oldest   time.Time  // guarded by mu: when that one was appended
 	acks     *ackFile
 	closed   bool // guarded by mu
 
-	removing sync.WaitGroup // files of segments that are done; added to under mu
+	removing sync.WaitGroup // background removals of segments; added to under mu
 }
 
-// position is where a record is. Its segment is nil when there was none yet.
+// position locates a record. Its segment is nil if none existed yet.
 type position struct {
 	index   uint64
 	segment *segment
 	offset  int64
 }
 
-// Open opens the log in a directory, which is made if it is not there. What a
-// crash left half-written is cut off. Nobody else may have it open.
+// Open opens or creates the log in dir, and truncates a partly written record. The log
+// must not be open elsewhere.
 func Open(dir string, cfg Config) (*Log, error) {
 	cfg.applyDefaults()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -131,7 +125,7 @@ func Open(dir string, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Close syncs and closes the log. When all is done, its directory is removed.
+// Close syncs and closes the log. It removes the directory of an empty log.
 func (l *Log) Close() error {
 	err := l.Sync()
 	l.mu.Lock()
@@ -152,7 +146,7 @@ func (l *Log) Close() error {
 	return err
 }
 
-// closeFiles is for one goroutine that has the log for itself, or holds mu.
+// closeFiles requires mu or exclusive access to the log.
 func (l *Log) closeFiles() {
 	l.removing.Wait()
 	for _, s := range l.segments {
@@ -163,16 +157,17 @@ func (l *Log) closeFiles() {
 	}
 }
 
-// Depth is how much is not done.
+// Depth describes the unacknowledged records.
 type Depth struct {
 	Records uint64
-	// Bytes on disk, done records among them whose file is still needed.
+	// Bytes is the size on disk, including acknowledged records in segments that are still
+	// needed.
 	Bytes int64
 	// Oldest is when the oldest of them was appended; zero when there is none.
 	Oldest time.Time
 }
 
-// Depth tells how much is not done.
+// Depth returns the current backlog.
 func (l *Log) Depth() Depth {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,5 +178,5 @@ func (l *Log) Depth() Depth {
 	return d
 }
 
-// Empty reports whether all is done.
+// Empty reports whether all records are acknowledged.
 func (l *Log) Empty() bool { return l.Depth().Records == 0 }

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// How long a caller is asked to wait when no more is taken.
+// The RetryAfter values of refused appends.
 const (
 	retryFull     = time.Second
 	retryDiskFull = 5 * time.Second
@@ -21,10 +21,10 @@ type Quota struct {
 	used int64 // guarded by mu
 }
 
-// NewQuota makes a quota of so many bytes.
+// NewQuota returns a quota of max bytes.
 func NewQuota(max int64) *Quota { return &Quota{max: max} }
 
-// Used is how many bytes are taken, and of how many.
+// Used returns the reserved bytes and the limit.
 func (q *Quota) Used() (used, max int64) {
 	if q == nil {
 		return 0, 0
@@ -40,7 +40,7 @@ func (q *Quota) tight() bool {
 	return used > max/2
 }
 
-// take takes n bytes, if there are so many left or with force.
+// take reserves n bytes if they are available or force is set.
 func (q *Quota) take(n int64, force bool) bool {
 	if q == nil {
 		return true

@@ -10,23 +10,21 @@ import (
 type Record struct {
 	Index uint64
 	At    time.Time // when it was appended
-	// Payload lies in the buffer that was given to Read.
+	// Payload aliases the buffer passed to Read.
 	Payload []byte
 }
 
-// Batch is what one Read gave.
+// Batch is the result of one Read.
 type Batch struct {
 	Records []Record
 	end     position
 }
 
-// Read reads the next records into buf, as many as fit but at most limit, and
-// goes on behind them. One that is larger than buf comes alone, in a buffer of
-// its own, which is returned to be used from then on. No records means that all
-// were read. Damaged ones are left out, and reported to Config.OnDamage.
+// Read reads up to limit records into buf and advances the read position. An empty batch
+// means that all records were read, unless Batch.Need is set. Damaged records are skipped
+// and reported to Config.OnDamage.
 //
-// Errors: those of the disk; nothing is skipped then, and the next call tries
-// again.
+// Errors: I/O errors. The position is unchanged, so the next call retries.
 func (l *Log) Read(buf []byte, limit int) (Batch, []byte, error) {
 	for {
 		l.mu.Lock()
@@ -53,8 +51,8 @@ func (l *Log) Read(buf []byte, limit int) (Batch, []byte, error) {
 	}
 }
 
-// readerLocked makes a reader of the segment that the record at pos is in; ok
-// is false when there is none yet.
+// readerLocked returns a reader for the record at pos; ok is false if that record does not
+// exist yet.
 func (l *Log) readerLocked(pos position, limit int) (r reader, ok bool) {
 	if pos.segment == nil && len(l.segments) > 0 {
 		pos.segment, pos.offset = l.segments[0], 0
@@ -83,11 +81,11 @@ type reader struct {
 	walker
 	pos   position
 	limit int
-	next  uint64 // index of the first record behind the end
+	next  uint64 // index of the first record after this segment
 }
 
-// read reads records from pos on and moves pos behind them. It returns none
-// when there were only damaged ones.
+// read reads records and advances pos. It returns none if all were damaged, or if the
+// first does not fit into buf, in which case it sets r.need.
 func (r *reader) read(buf []byte) (records []Record, _ []byte, err error) {
 	if len(buf) < headerSize {
 		buf = make([]byte, 64<<10)
@@ -98,7 +96,7 @@ func (r *reader) read(buf []byte) (records []Record, _ []byte, err error) {
 		ok = ok && h.index >= r.pos.index
 		left := r.end - r.pos.offset
 		switch {
-		case ok && h.size() > left: // it promises more than there is
+		case ok && h.size() > left: // the record is truncated
 			r.damage(left, r.next)
 		case ok && h.size() <= int64(len(chunk)):
 			if rec, good := r.take(h, chunk[headerSize:h.size():h.size()]); good {
@@ -109,7 +107,7 @@ func (r *reader) read(buf []byte) (records []Record, _ []byte, err error) {
 			return records, buf, r.resync()
 		case len(records) > 0:
 			return records, buf, nil
-		default: // the rest of it is behind the chunk
+		default: // the record continues after the chunk
 			if int64(len(buf)) < h.size() {
 				buf = make([]byte, h.size())
 			}
@@ -128,7 +126,7 @@ func (r *reader) chunk(buf []byte) ([]byte, error) {
 	return buf[:n], err
 }
 
-// take moves pos behind a record, and gives it if it is as it was appended.
+// take advances pos past a record, and returns it if its checksum matches.
 func (r *reader) take(h header, payload []byte) (rec Record, good bool) {
 	if crc32.Checksum(payload, castagnoli) != h.sum {
 		r.damage(h.size(), h.index+1)
@@ -142,7 +140,7 @@ func (r *reader) take(h header, payload []byte) (rec Record, good bool) {
 	return Record{Index: h.index, At: h.at, Payload: payload}, true
 }
 
-// resync skips to the next header that can be believed.
+// resync skips to the next valid header.
 func (r *reader) resync() error {
 	h, at, err := r.find(r.pos.offset+1, r.pos.index)
 	switch {
@@ -156,25 +154,24 @@ func (r *reader) resync() error {
 	return nil
 }
 
-// damage reports n bytes and moves behind them, to the record with this index.
+// damage reports and skips n damaged bytes; next is the index of the following record.
 func (r *reader) damage(n int64, next uint64) {
 	r.log.cfg.OnDamage(Damage{File: r.path, Offset: r.pos.offset, Bytes: n, Lost: next - min(next, r.pos.index)})
 	r.pos.offset += n
 	r.pos.index = max(r.pos.index, next)
 }
 
-// Rewind has the next Read begin at the first record that is not done.
+// Rewind moves the read position to the first unacknowledged record.
 func (l *Log) Rewind() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.read = l.acked
 }
 
-// Ack says that the records of a batch, and all before them, are done. That is
-// remembered through the death of the process; after a power cut they may come
-// again.
+// Ack acknowledges a batch and all earlier records. The position survives a process crash,
+// but records may be replayed after a power cut.
 //
-// Errors: those of the disk; then they come again at the next start.
+// Errors: I/O errors, after which the next Open replays the records.
 func (l *Log) Ack(b Batch) error {
 	l.mu.Lock()
 	if l.closed {
@@ -196,8 +193,8 @@ func (l *Log) Ack(b Batch) error {
 	return err
 }
 
-// appendedAt is when the record at a position was appended, as well as that
-// can be seen.
+// appendedAt returns when the record at pos was appended, or the current time if that is
+// unknown.
 func (l *Log) appendedAt(pos position) time.Time {
 	l.mu.Lock()
 	r, ok := l.readerLocked(pos, 1)
@@ -210,7 +207,7 @@ func (l *Log) appendedAt(pos position) time.Time {
 	return l.cfg.Now()
 }
 
-// trimLocked removes the segments that are done, but for the newest one.
+// trimLocked removes fully acknowledged segments, except the newest.
 func (l *Log) trimLocked() {
 	for len(l.segments) > 1 && l.segments[1].first <= l.acked.index {
 		old := l.segments[0]
@@ -223,12 +220,12 @@ func (l *Log) trimLocked() {
 	}
 }
 
-// restart removes the newest segment when it is done and has some size. While
-// it is small, and others do not need the room, it is kept: who appends and
-// drains one record at a time would make a file for each.
+// restart removes the newest segment if it is fully acknowledged. A small segment is kept
+// unless the quota is tight; otherwise, appending and draining single records would create
+// a file for each.
 func (l *Log) restart() {
 	if !l.appending.TryLock() {
-		return // it is not empty for long
+		return // an append is in progress
 	}
 	defer l.appending.Unlock()
 	l.mu.Lock()
@@ -241,8 +238,8 @@ func (l *Log) restart() {
 	}
 }
 
-// freeLocked gives the room of a segment back. Its file goes in the background:
-// to remove 64 MiB takes as long as to drain 25.
+// freeLocked releases a segment's quota. It removes the file in the background, because
+// removing 64 MiB takes as long as draining 25 MiB.
 func (l *Log) freeLocked(s *segment) {
 	l.bytes -= s.size
 	l.cfg.Quota.release(s.size)

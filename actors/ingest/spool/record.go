@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// A segment file is records and nothing else, one behind the other; integers
-// are big endian:
+// A segment file is a sequence of records; integers are big endian:
 //
 //	 0  4  magic "FRec"
 //	 4  4  n, the length of the payload
@@ -18,10 +17,9 @@ import (
 //	28  4  CRC-32C of the segment's nonce (8 bytes) and bytes 0..27
 //	32  n  payload
 //
-// What a reader needs to find records again behind damage, the first index and
-// the nonce, is in the file's name: <first index>-<nonce>.seg, both of 16
-// hexadecimal digits. The nonce is random, so that a payload that happens to
-// hold records, of another spool for instance, is never taken for ours.
+// The file is named <first index>-<nonce>.seg, with 16 hexadecimal digits each. A reader
+// needs only these two values to resynchronize after damage. The random nonce prevents
+// records inside a payload, such as another spool's, from passing as valid.
 const (
 	headerSize = 32
 	magic      = 0x46526563
@@ -60,8 +58,8 @@ func (n nonce) sum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(seed, castagnoli), castagnoli, b)
 }
 
-// parseHeader reads the header at the beginning of b; ok is false when there
-// is none of this segment.
+// parseHeader parses the header at the start of b; ok is false unless it is valid for this
+// segment.
 func parseHeader(b []byte, n nonce) (h header, ok bool) {
 	if len(b) < headerSize || binary.BigEndian.Uint32(b) != magic {
 		return header{}, false
@@ -75,8 +73,8 @@ func parseHeader(b []byte, n nonce) (h header, ok bool) {
 	return h, n.sum(b[:28]) == binary.BigEndian.Uint32(b[28:]) && h.length <= MaxPayload
 }
 
-// findHeader returns where in b the next header of the segment begins that has
-// at least this index, or -1.
+// findHeader returns the offset in b of the first valid header whose index is at least
+// from, or -1.
 func findHeader(b []byte, n nonce, from uint64) int {
 	for i := 0; i+headerSize <= len(b); i++ {
 		if b[i] != magic>>24 {
@@ -89,7 +87,7 @@ func findHeader(b []byte, n nonce, from uint64) int {
 	return -1
 }
 
-// Payload is one record's bytes, in as many pieces as the caller has them.
+// Payload is the content of one record, in any number of pieces.
 type Payload [][]byte
 
 func (p Payload) size() int {
@@ -108,17 +106,15 @@ func (p Payload) sum() uint32 {
 	return sum
 }
 
-// Damage is bytes of a segment that are not what was appended. They are never
-// handed out.
+// Damage describes a corrupt range of a segment. Read never returns its bytes.
 type Damage struct {
 	File   string
 	Offset int64
 	Bytes  int64
-	// Lost is how many records are gone with them.
+	// Lost is the number of records in the range.
 	Lost uint64
-	// Torn is true for what a crash left of a record that was not acknowledged:
-	// it was cut off. The end of the newest segment cannot be told from that
-	// when it was damaged afterwards.
+	// Torn marks an unacknowledged, partly written record that Open truncated. Later damage to
+	// the end of the newest segment looks the same.
 	Torn bool
 }
 

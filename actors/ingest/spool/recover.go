@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 )
 
-// recover finds what there is. Only the newest segment is looked at in full,
-// for what a crash left of its last records; the others were synced before the
-// next one was begun, and are checked as they are read.
+// recover loads the log's state. It verifies only the newest segment, which a crash may
+// have torn. Older segments were synced before their successor was created, and are
+// verified as they are read.
 func (l *Log) recover() (err error) {
 	if l.segments, err = listSegments(l.dir, l.cfg.Open); err != nil {
 		return err
@@ -40,8 +40,8 @@ func (l *Log) recover() (err error) {
 	return l.acks.fill(l.acked.index)
 }
 
-// mend cuts the newest segment behind its last whole record and returns the
-// index of the next one.
+// mend truncates the newest segment after its last complete record and returns the next
+// index.
 func (l *Log) mend(s *segment) (next uint64, err error) {
 	next = s.first
 	var end, at int64
@@ -72,7 +72,7 @@ func (l *Log) mend(s *segment) (next uint64, err error) {
 	return next, nil
 }
 
-// removeDone removes the segments of which all records are done.
+// removeDone removes fully acknowledged segments.
 func (l *Log) removeDone() {
 	for len(l.segments) > 1 && l.segments[1].first <= l.acked.index {
 		l.removeLocked(l.segments[0])
@@ -88,7 +88,7 @@ func (l *Log) removeLocked(s *segment) {
 	s.remove()
 }
 
-// forgetLocked removes a segment whose file stays.
+// forgetLocked drops a segment from the list without removing its file.
 func (l *Log) forgetLocked(s *segment) {
 	for i, other := range l.segments {
 		if other == s {
@@ -97,7 +97,7 @@ func (l *Log) forgetLocked(s *segment) {
 	}
 }
 
-// seek finds the first record that is not done.
+// seek finds the first unacknowledged record.
 func (l *Log) seek() error {
 	if len(l.segments) == 0 {
 		l.acked = position{index: l.next}
@@ -130,12 +130,12 @@ func (l *Log) seek() error {
 // walker looks for records in a segment.
 type walker struct {
 	*segment
-	end int64 // what lies behind is not looked at
+	end int64 // reads stop at this offset
 	buf []byte
 }
 
-// find returns the first header at or behind at with at least this index, and
-// where it is; io.EOF when there is none.
+// find returns the first header at or after offset at whose index is at least from, and
+// its offset. It returns io.EOF if there is none.
 func (w *walker) find(at int64, from uint64) (header, int64, error) {
 	const step = 64 << 10
 	var first [headerSize]byte
@@ -161,7 +161,7 @@ func (w *walker) find(at int64, from uint64) (header, int64, error) {
 	return header{}, 0, io.EOF
 }
 
-// readAt reads as much as there is before the end.
+// readAt reads into b, up to w.end.
 func (w *walker) readAt(b []byte, at int64) (int, error) {
 	b = b[:max(0, min(int64(len(b)), w.end-at))]
 	n, err := w.file.ReadAt(b, at)
@@ -171,7 +171,7 @@ func (w *walker) readAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// whole reports whether the payload is all there and as it was appended.
+// whole reports whether the payload is complete and matches its checksum.
 func (w *walker) whole(h header, offset int64) (bool, error) {
 	if offset+h.size() > w.end {
 		return false, nil

@@ -18,7 +18,7 @@ type segment struct {
 	first uint64 // index of the first record
 	nonce nonce
 	file  File
-	size  int64 // guarded by Log.mu: what is in the file and may be read
+	size  int64 // guarded by Log.mu: the readable length
 	// sealed is guarded by Log.mu: nothing is appended any more.
 	sealed bool
 }
@@ -26,7 +26,7 @@ type segment struct {
 // remove removes the file.
 func (s *segment) remove() {
 	s.file.Close()
-	os.Remove(s.path) // what stays of it is removed at the next start
+	os.Remove(s.path) // on failure, the next Open removes it
 }
 
 const segmentSuffix = ".seg"
@@ -73,11 +73,11 @@ func listSegments(dir string, open opener) (segments []*segment, err error) {
 	return segments, nil
 }
 
-// writers are the buffers of Append, which joins small pieces.
+// writers pools the buffers in which Append combines small pieces.
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 256<<10) }}
 
-// write writes records behind offset, the first one with this index, and
-// returns where they end. It changes nothing of the segment.
+// write writes records at offset, numbered from h.index, and returns their end. It does
+// not modify the fields of s.
 func (s *segment) write(offset int64, h header, payloads []Payload) (end int64, err error) {
 	w := writers.Get().(*bufio.Writer)
 	defer func() {

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 )
 
-// skips says why a file is left alone; empty when it is not.
+// skips returns why a file is ignored, or "".
 func (c *Config) skips(e fs.DirEntry) string {
 	name := strings.ToLower(e.Name())
 	switch {
@@ -27,17 +27,17 @@ func (c *Config) skips(e fs.DirEntry) string {
 	return ""
 }
 
-// Skipped are files that are left alone for one reason.
+// Skipped counts the files that are skipped for one reason.
 type Skipped struct {
 	Reason string
 	Files  int
-	First  string // of their names
+	First  string // the first of their names in sort order
 }
 
-// beingWritten is the reason of files that are taken later.
+// beingWritten is the default reason for a postponed file.
 const beingWritten = "somebody is writing it, or it changed too recently"
 
-// Skipped returns the files that are left alone, by reason.
+// Skipped returns the ignored and postponed files, grouped by reason.
 func (d *Dir) Skipped() []Skipped {
 	reasons := map[string]*Skipped{}
 	add := func(name, why string) {

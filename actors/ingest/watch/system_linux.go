@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writerOf asks for a read lease, which nobody gets while somebody has the file
-// open for writing, and gives it back at once. It is refused for other reasons,
-// too: the file is another user's, or the file system has none.
+// writerOf takes and releases a read lease, which the kernel refuses while the file is
+// open for writing. The result is unknown if the file system has no leases, or if another
+// user owns the file and the process lacks CAP_LEASE.
 func writerOf(path string) writer {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
 	if err != nil {
@@ -30,7 +30,7 @@ func writerOf(path string) writer {
 	return unknown
 }
 
-// remoteSystems are file systems on which other machines write unseen.
+// remoteSystems are the file systems that other machines can write without local events.
 var remoteSystems = map[int64]bool{
 	unix.NFS_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.CIFS_SUPER_MAGIC: true,
 	unix.CEPH_SUPER_MAGIC: true, unix.FUSE_SUPER_MAGIC: true, unix.V9FS_MAGIC: true, unix.AFS_SUPER_MAGIC: true,
@@ -45,11 +45,11 @@ func isRemote(path string) bool {
 	return unix.Statfs(path, &s) != nil || remoteSystems[int64(uint32(s.Type))]
 }
 
-// inotify are the events of Linux.
+// inotify implements events on Linux.
 type inotify struct {
 	file *os.File
 	wake chan struct{}
-	done chan struct{} // closed when nothing is read any more
+	done chan struct{} // closed when read returns
 
 	mu    sync.Mutex
 	dirs  map[int32]string // guarded by mu: names by watch
@@ -60,7 +60,7 @@ type inotify struct {
 const watched = unix.IN_CREATE | unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE |
 	unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR
 
-// openEvents returns nil when there are too many on this machine.
+// openEvents returns nil at the system's limit of inotify instances.
 func openEvents() events {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
@@ -119,12 +119,11 @@ func (n *inotify) read() {
 	}
 }
 
-// maxNames bounds the names that nobody has taken yet; beyond it the directory is
-// listed.
+// maxNames bounds the pending events. Beyond it, the directory is listed instead.
 const maxNames = 100_000
 
-// note keeps events: four integers in the machine's order (watch, mask, cookie,
-// length of the name) and the name. It reports whether any event is more than a write.
+// note records events. Each has four integers in native byte order (watch, mask, cookie,
+// name length) and a name. It reports whether any event is more than a write.
 func (n *inotify) note(b []byte) (wake bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

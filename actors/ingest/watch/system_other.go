@@ -4,7 +4,7 @@ package watch
 
 import "os"
 
-// Nothing is known here of who writes a file.
+// writerOf cannot detect writers on this platform.
 
 func writerOf(string) writer { return unknown }
 

@@ -1,9 +1,9 @@
-// Package watch tells which files of a directory are complete. A file is complete
-// when nobody has it open for writing, which Linux tells of local file systems by
-// events and leases. Elsewhere it has to be left unchanged for a while.
+// Package watch reports which files of a directory are complete. A file is complete when
+// no process has it open for writing. On local Linux file systems, inotify and leases show
+// that; elsewhere the file must stay unchanged for a while.
 //
-// What a Dir does grows with the files that change, not with those that are there:
-// it lists the directory when it begins, and then follows the events.
+// A Dir lists the directory at the start and then follows events, so its cost grows with
+// the number of changes, not with the number of files.
 package watch
 
 import (
@@ -21,11 +21,9 @@ import (
 
 // Timing.
 const (
-	// Pause is how long Wait waits at most, and how often a file is looked at that
-	// somebody writes.
+	// Pause is the timeout of Wait, and the polling interval for an open file.
 	Pause = 500 * time.Millisecond
-	// Quiet is for how long a file did not change that may still be written, where
-	// the system does not tell.
+	// Quiet is how long a file must stay unchanged if its writers cannot be detected.
 	Quiet = 10 * time.Second
 	// quietOpen replaces Quiet for a file that was written and not closed, according
 	// to the events. It is finite because the close event can be lost.
@@ -37,14 +35,13 @@ const (
 // Config says what to watch.
 type Config struct {
 	Path string // absolute
-	// Pattern chooses files by name, as a shell does but for upper and lower case;
-	// empty is all.
+	// Pattern is a case-insensitive shell pattern for file names. Empty matches all.
 	Pattern string
 	// Subfolders includes the directories below Path.
 	Subfolders bool
 	// Except are directories below Path that are left out.
 	Except []string
-	// Now tells the time; nil is time.Now.
+	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 
 	remote, noLeases bool // set by tests
@@ -55,22 +52,22 @@ type File struct {
 	Name string // below Config.Path
 	Size int64
 	At   time.Time // of the last change
-	// Since is when it was first seen like that.
+	// Since is when this size and time were first observed.
 	Since time.Time
 }
 
 // Same reports whether the file did not change.
 func (f *File) Same(o *File) bool { return f.Size == o.Size && f.At.Equal(o.At) }
 
-// Dir watches one directory. It is for one goroutine.
+// Dir watches one directory. It is not safe for concurrent use.
 type Dir struct {
 	cfg     Config
-	events  events // nil where the system does not tell of changes
-	remote  bool   // nobody can tell who writes a file
+	events  events // nil if change events are unavailable
+	remote  bool   // writers cannot be detected
 	listed  time.Time
-	took    time.Duration // the last time that it was listed
+	took    time.Duration // duration of the last listing
 	files   map[string]*file
-	waiting map[string]*file // of files: those that are not in ready
+	waiting map[string]*file // the files that are not ready yet
 	ready   queue
 	skipped map[string]string // why, by name
 }
@@ -79,11 +76,11 @@ type file struct {
 	File
 	due  time.Time // when to look again
 	last event     // the last write or close
-	why  string    // it is not ready; empty is beingWritten
+	why  string    // why it is not ready; empty means beingWritten
 	seen time.Time // when it was last listed
 }
 
-// Open begins to watch. Close ends it.
+// Open returns a Dir, which the caller must close.
 func Open(cfg Config) *Dir {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -91,7 +88,7 @@ func Open(cfg Config) *Dir {
 	return &Dir{cfg: cfg, files: map[string]*file{}, waiting: map[string]*file{}, skipped: map[string]string{}}
 }
 
-// Close ends it.
+// Close stops watching.
 func (d *Dir) Close() {
 	if d.events != nil {
 		d.events.close()
@@ -99,7 +96,7 @@ func (d *Dir) Close() {
 	}
 }
 
-// Wait returns when something may have changed, after Pause or with ctx.
+// Wait waits for a change, for Pause or for the end of ctx.
 func (d *Dir) Wait(ctx context.Context) {
 	timer := time.NewTimer(Pause)
 	defer timer.Stop()
@@ -129,7 +126,7 @@ func (d *Dir) Next(n int) ([]File, error) {
 		}
 	}
 	if len(d.waiting) == 0 {
-		d.waiting = map[string]*file{} // an empty map that was large takes long to go through
+		d.waiting = map[string]*file{} // iterating over a formerly large map is slow
 	}
 	var next []File
 	for len(next) < n && len(d.ready) > 0 {
@@ -149,14 +146,14 @@ func (d *Dir) Later(name string, after time.Duration, why string) {
 	}
 }
 
-// Gone forgets a file that was taken away.
+// Gone forgets a file that was moved or deleted.
 func (d *Dir) Gone(name string) {
 	delete(d.files, name)
 	delete(d.waiting, name)
 	delete(d.skipped, name)
 }
 
-// Path is where a file is.
+// Path returns the absolute path of a file.
 func (d *Dir) Path(name string) string { return filepath.Join(d.cfg.Path, name) }
 
 // Changed reports whether the file, which is now at path, differs from f or is open
@@ -176,7 +173,7 @@ func SameDir(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
-// update learns what changed.
+// update applies the pending events, and lists the directory if that is due.
 func (d *Dir) update() error {
 	if d.events != nil {
 		names, lost := d.events.take()
@@ -197,7 +194,7 @@ func (d *Dir) update() error {
 	return d.list()
 }
 
-// list looks at all files, and opens the events first, so that none is missed.
+// list scans all files. It subscribes to events first, so that no change is missed.
 func (d *Dir) list() error {
 	start, seen := time.Now(), d.cfg.Now()
 	if _, err := os.Stat(d.cfg.Path); err != nil {
@@ -222,10 +219,10 @@ func (d *Dir) list() error {
 	return nil
 }
 
-// walk looks at the files of one directory, which is given below Config.Path.
+// walk scans one directory, given relative to Config.Path.
 func (d *Dir) walk(dir string, now time.Time) error {
 	if d.events != nil && !d.events.add(d.Path(dir), dir) {
-		d.Close() // there are too many directories: it is listed again and again
+		d.Close() // out of watches: fall back to polling
 	}
 	entries, err := os.ReadDir(d.Path(dir))
 	if err != nil {
@@ -237,7 +234,7 @@ func (d *Dir) walk(dir string, now time.Time) error {
 	return nil
 }
 
-// see looks at one name of which there was an event.
+// see applies the event of one name.
 func (d *Dir) see(name string, last event) {
 	info, err := os.Lstat(d.Path(name))
 	if err != nil {
@@ -318,7 +315,7 @@ func (d *Dir) look(name string, f *file, now time.Time) {
 		return
 	}
 	delete(d.waiting, name)
-	// The queue keeps its own copy: a file that changes comes anew.
+	// The queue keeps its own copy, so that a later change invalidates the entry.
 	ready := *f
 	ready.why = ""
 	d.files[name] = &ready
@@ -350,7 +347,7 @@ const (
 	closed        // a writer closed it or moved it here
 )
 
-// events tell which files changed.
+// events reports which files changed.
 type events interface {
 	// add watches a directory under the given name. It returns false at the
 	// system's limit of watches.

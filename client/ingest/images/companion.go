@@ -7,11 +7,11 @@ import (
 	"strconv"
 )
 
-// companion is where the pictures are that belong to a JPEG, such as the gain map
-// of an HDR photo, as its Multi-Picture Format index (CIPA DC-007) says. The index
-// is a TIFF directory in an APP2 segment; offsets in it count from its begin.
+// companion locates the secondary pictures of a JPEG, such as an HDR gain map, from its
+// Multi-Picture Format index (CIPA DC-007). The index is a TIFF directory in an APP2
+// segment, and its offsets are relative to the TIFF header.
 type companion struct {
-	first, end int // of all of them, from the begin of the main picture
+	first, end int // their range, relative to the start of the main picture
 }
 
 const (
@@ -19,7 +19,7 @@ const (
 	mpEntry   = 16     // bytes of each: attributes, size, offset, two dependants
 )
 
-// read reads an APP2 segment, which stands at a place in the picture.
+// read parses the APP2 segment at offset at of the picture.
 func (c *companion) read(segment []byte, at int) {
 	tiff, found := bytes.CutPrefix(segment, []byte("MPF\x00"))
 	if !found || len(tiff) < 8 {
@@ -42,7 +42,7 @@ func (c *companion) read(segment []byte, at int) {
 	}
 }
 
-// mpList returns the entries of the list; none where the index makes no sense.
+// mpList returns the entries of the index, or none if it is invalid.
 func mpList(tiff []byte, order binary.ByteOrder) (entries [][]byte) {
 	dir := int64(order.Uint32(tiff[4:]))
 	if dir+2 > int64(len(tiff)) {

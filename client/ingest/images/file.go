@@ -9,12 +9,11 @@ import (
 // maxListed is how many broken pictures Pictures reports individually.
 const maxListed = 20
 
-// Pictures returns the pictures of a file, a body or an element of a queue that
-// is in memory; their data lie in it. A photo that is alone in it has all of it,
-// with what its phone wrote behind the end.
+// Pictures returns the complete pictures in data; their Data alias it. If data holds a
+// single photo, that photo includes any trailer.
 //
-// Errors, joined with the pictures that are whole: those of Scanner.Next, one for
-// each picture that is broken, cut, too large or of a format that is not taken.
+// The errors are those of Scanner.Next, one for each broken, truncated, oversized or
+// unsupported picture.
 func Pictures(data []byte) (all []Image, bad []error) {
 	s := &Scanner{data: data, max: wire.MaxFrame, credit: 1<<20 + 8*int64(len(data))}
 	begin, unlisted := 0, 0
@@ -50,7 +49,7 @@ func Pictures(data []byte) (all []Image, bad []error) {
 	return all, bad
 }
 
-// Only returns the one picture that data are.
+// Only returns the picture in data, which must hold exactly one.
 //
 // Errors: ErrMalformed, ErrTooLarge.
 func Only(data []byte) (Image, error) {

@@ -6,14 +6,13 @@ import (
 
 const accepted = "give JPEG, PNG, WebP, GIF, PNM or BMP"
 
-// foreign is a format that is not taken.
+// foreign is a known but unsupported format.
 type foreign struct {
 	name  string
 	video bool
 }
 
-// foreignStarts are what files of such formats begin with; a dot stands for any
-// byte.
+// foreignStarts are the signatures of unsupported formats; a dot matches any byte.
 var foreignStarts = []struct {
 	start string
 	foreign
@@ -50,7 +49,7 @@ var foreignStarts = []struct {
 	{"<svg", foreign{"SVG", false}},
 }
 
-// foreignOf tells a format that is not taken by its first bytes.
+// foreignOf detects an unsupported format from its first bytes.
 func foreignOf(b []byte) (foreign, bool) {
 	for _, f := range foreignStarts {
 		if matches(b, f.start) {
@@ -79,9 +78,9 @@ func (f foreign) refusal() error {
 	return wire.Errorf(wire.CodeMalformed, "%s is not taken in: convert it to JPEG, PNG or WebP, or give its size to store it as it is", f.name)
 }
 
-// refused reports what stands where a picture is due and is of a format that is
-// not taken: it is the whole stream when it begins so, and else one picture.
-// Phones write a short video behind a photo, which belongs to it.
+// refused returns an error if an unsupported format starts where a picture is expected. At
+// the start of the stream, the error ends it; later it skips one picture. A video after a
+// photo is no error, because phones append them.
 func (s *Scanner) refused(b []byte) error {
 	if s.passed > 0 {
 		return nil

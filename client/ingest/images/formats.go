@@ -86,8 +86,7 @@ func (s *Scanner) pnm(img *Image) error {
 // maxHeader bounds the header of a PNM in bytes.
 const maxHeader = 8 << 10
 
-// number reads white space, comments, a number of 1 to 1<<20, and the one white
-// space behind it.
+// number reads white space, comments, a number from 1 to 1<<20 and one more white space.
 func (s *Scanner) number() (int, error) {
 	var digits strings.Builder
 	for digits.Len() < 8 && s.pos-s.begin < maxHeader {
@@ -119,8 +118,7 @@ func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
 
-// bmpHeaders are the lengths of the headers that a BMP may have behind that of
-// the file.
+// bmpHeaders are the valid lengths of a BMP's DIB header.
 var bmpHeaders = map[byte]bool{40: true, 52: true, 56: true, 64: true, 108: true, 124: true}
 
 // bmp reads as many bytes as the file header says.
@@ -136,7 +134,7 @@ func (s *Scanner) bmp(img *Image) error {
 	header := string(b)
 	img.Width = int(int32(binary.LittleEndian.Uint32(b[18:])))
 	if img.Height = int(int32(binary.LittleEndian.Uint32(b[22:]))); img.Height < 0 {
-		img.Height = -img.Height // from the top to the bottom
+		img.Height = -img.Height // top-down bitmap
 	}
 	s.sure = img.Width > 0 && img.Width < 1<<20 && img.Height > 0 && img.Height < 1<<20
 	if err := s.skip(size - 26); err != nil {
@@ -145,9 +143,9 @@ func (s *Scanner) bmp(img *Image) error {
 	return s.notMerged(26, header)
 }
 
-// notMerged finds the begin of another picture in the data of one whose length
-// only its header tells: it was cut, and what follows was taken for the rest of
-// it. The other one may have the same header, as those of one camera do.
+// notMerged returns an error if another picture starts inside this one's data. That
+// happens when a picture with a declared length is truncated. It also searches for header,
+// because the pictures of one camera share it.
 func (s *Scanner) notMerged(from int, header string) error {
 	if s.over {
 		return nil
@@ -199,7 +197,7 @@ func (s *Scanner) gif(img *Image) error {
 	}
 }
 
-// colors is the length of a GIF's color table by its flags.
+// colors returns the length of a GIF color table from its flags.
 func colors(flags byte) int64 {
 	if flags&0x80 == 0 {
 		return 0
@@ -207,7 +205,7 @@ func colors(flags byte) int64 {
 	return 3 << (flags&7 + 1)
 }
 
-// subBlocks reads those of a GIF block, up to an empty one.
+// subBlocks reads GIF sub-blocks up to the empty terminator.
 func (s *Scanner) subBlocks() error {
 	for {
 		b, err := s.next(1)
@@ -220,7 +218,7 @@ func (s *Scanner) subBlocks() error {
 	}
 }
 
-// webp reads a RIFF file, which knows its length. Its first chunk has the size.
+// webp reads a RIFF container of declared length. Its first chunk holds the dimensions.
 func (s *Scanner) webp(img *Image) error {
 	b, err := s.next(30)
 	if err != nil {

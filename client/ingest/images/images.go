@@ -1,10 +1,8 @@
-// Package images splits what cameras, phones, recorders and video tools give into
-// single pictures: JPEG, PNG, WebP, GIF, PNM and BMP, one behind the other, also
-// mixed. It decodes no pixel: a picture ends where its format says so, and is as
-// large as it says.
+// Package images splits the output of cameras, phones, recorders and video tools into
+// pictures: JPEG, PNG, WebP, GIF, PNM and BMP, in any mix. It finds each picture's end and
+// dimensions from its structure, without decoding pixels.
 //
-// A Scanner reads a stream. Pictures reads a file, a body or an element of a
-// queue that is in memory, and Only one that has to be a single picture.
+// A Scanner reads a stream. Pictures and Only parse data in memory.
 package images
 
 import (
@@ -16,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Format names a format, as the end of a file name does.
+// Format names a picture format by its file extension.
 type Format string
 
 // The formats.
@@ -33,26 +31,26 @@ const (
 type Image struct {
 	Format        Format
 	Width, Height int
-	// Data is the picture with those that belong to it: a phone's HDR photo has a
-	// gain map behind the main picture. It is the caller's to keep.
+	// Data holds the picture and its secondary pictures, such as an HDR gain map. The caller
+	// owns it.
 	Data []byte
 }
 
-// Size is the image's size as frames have it, "<W>x<H>".
+// Size returns the dimensions as a frame size, "<W>x<H>".
 func (i *Image) Size() string { return fmt.Sprintf("%dx%d", i.Width, i.Height) }
 
 // Memory gives a Scanner the memory that pictures are read into.
 type Memory interface {
-	// Grow returns a buffer with what b holds and room for at least n bytes in
-	// all. It takes b, which is nil or one that it gave, back.
+	// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
+	// an earlier result, and is invalid after a successful call.
 	//
-	// Errors: its own; the Scanner ends with them.
+	// An error ends the scan.
 	Grow(b []byte, n int) ([]byte, error)
-	// Release takes a buffer back.
+	// Release frees a buffer.
 	Release(b []byte)
 }
 
-// heap is the Memory of a Scanner that was given none.
+// heap is the default Memory.
 type heap struct{}
 
 func (heap) Grow(b []byte, n int) ([]byte, error) {
@@ -61,42 +59,40 @@ func (heap) Grow(b []byte, n int) ([]byte, error) {
 
 func (heap) Release([]byte) {}
 
-// Scanner reads pictures one behind the other. It passes over what else is in
-// the stream: the headers of multipart/x-mixed-replace, which cameras send over
-// HTTP, padding, and what phones write behind a photo.
+// Scanner reads consecutive pictures. It skips other content: multipart/x-mixed-replace
+// headers, padding, and the trailers of phone photos.
 type Scanner struct {
-	r      *bufio.Reader // nil: all is in data
-	err    error         // of r: nothing more comes
+	r      *bufio.Reader // nil if data holds the whole input
+	err    error         // the final error of r
 	memory Memory
 	max    int
 	n      int   // pictures begun
 	ended  error // what every further call returns
 
-	data  []byte // what was read and not given out
-	begin int    // of the picture, in data
-	pos   int    // behind what was parsed, in data
-	lost  int64  // bytes of the picture that are not kept any more: it is too large
-	over  bool   // it has more than max bytes
+	data  []byte // the window: bytes read and not yet returned
+	begin int    // start of the picture in data
+	pos   int    // end of the parsed bytes in data
+	lost  int64  // discarded bytes of an oversized picture
+	over  bool   // the picture exceeds max
 
-	due    bool  // a picture has to begin where it does
-	sure   bool  // what was parsed is a picture for certain, whole or not
-	resume int   // where to search when the picture is broken, from its begin
-	doubt  int   // where another one may have begun in its header, from its begin; 0 is nowhere
+	due    bool  // a picture was expected at begin
+	sure   bool  // the parsed bytes are certainly a picture, possibly a broken one
+	resume int   // offset from begin at which to search if the picture is broken
+	doubt  int   // offset from begin of a possible other picture in the header, or 0
 	credit int64 // how many bytes may be parsed again
 
 	gap    gap
 	passed int64  // bytes between this picture and the one before
 	before []byte // the last of them
-	part   int    // length of the picture by the header in front of it; 0 is unknown
+	part   int    // the Content-Length of the picture's part, or 0
 }
 
 // NewScanner makes a scanner of pictures of at most max bytes each; 0 is
 // wire.MaxFrame.
 func NewScanner(r io.Reader, max int) *Scanner { return NewScannerIn(r, max, heap{}) }
 
-// NewScannerIn is NewScanner for one that reads pictures into the given memory.
-// The buffer of a picture is the caller's from when Next returns it; Close gives
-// the rest back.
+// NewScannerIn is like NewScanner but allocates from memory. The caller owns the buffer of
+// each picture that Next returns; Close releases the rest.
 func NewScannerIn(r io.Reader, max int, memory Memory) *Scanner {
 	if max <= 0 {
 		max = wire.MaxFrame
@@ -104,7 +100,7 @@ func NewScannerIn(r io.Reader, max int, memory Memory) *Scanner {
 	return &Scanner{r: bufio.NewReaderSize(r, 64<<10), memory: memory, max: max, credit: 1 << 20}
 }
 
-// Close gives back the memory of what was read and not returned.
+// Close releases the scanner's buffer.
 func (s *Scanner) Close() {
 	if s.r != nil && s.data != nil {
 		s.memory.Release(s.data)
@@ -112,8 +108,8 @@ func (s *Scanner) Close() {
 	s.data, s.begin, s.pos, s.ended = nil, 0, 0, io.EOF
 }
 
-// Skipped reports whether an error of Next is of one picture, behind which the
-// next call goes on.
+// Skipped reports whether an error of Next affects only one picture, so that scanning can
+// continue.
 func Skipped(err error) bool {
 	var one skipped
 	return errors.As(err, &one)
@@ -126,11 +122,9 @@ func (s skipped) Unwrap() error { return s.error }
 
 // Next returns the next picture.
 //
-// Errors: ErrMalformed for a picture that is broken, cut or of a format that is
-// not taken, and ErrTooLarge for one of more than max bytes: the next call goes
-// on behind it, as Skipped tells. All others end the stream, and further calls
-// return them, too: io.EOF; ErrMalformed when there is no picture in it; the
-// reader's own errors and those of Memory.
+// Errors: ErrMalformed for a broken, truncated or unsupported picture, and ErrTooLarge for
+// one above max bytes. For these, Skipped reports true. All others are final: io.EOF;
+// ErrMalformed for a stream without pictures; those of the reader and of Memory.
 func (s *Scanner) Next() (Image, error) {
 	for s.ended == nil {
 		img, err := s.one()
@@ -147,7 +141,7 @@ func (s *Scanner) Next() (Image, error) {
 	return Image{}, s.ended
 }
 
-// errNoise is for bytes that began like a picture and are none.
+// errNoise marks bytes that only resembled the start of a picture.
 var errNoise = errors.New("no picture")
 
 func (s *Scanner) one() (Image, error) {
@@ -208,8 +202,8 @@ func (s *Scanner) broken(format string, args ...any) error {
 	return skipped{wire.Errorf(wire.CodeMalformed, "picture %d is broken: %s", s.n, fmt.Sprintf(format, args...))}
 }
 
-// give returns the picture that was parsed. Its buffer goes along unless there is
-// something else in it.
+// give returns the parsed picture. If the window holds further bytes, it copies either
+// those or the picture, whichever is shorter.
 func (s *Scanner) give(img Image) (Image, error) {
 	s.passed, s.before = 0, s.before[:0]
 	switch {
@@ -234,9 +228,9 @@ func (s *Scanner) give(img Image) (Image, error) {
 	return img, nil
 }
 
-// recover has the search go on in what a broken picture took, since it may have
-// taken whole ones, too. Nobody can have that be done for more than a few times
-// the bytes that came: what is beyond that is passed over.
+// recover resumes the search inside a broken picture, whose bytes may include complete
+// ones. To keep the cost linear, credit limits rescanning to a multiple of the input;
+// beyond that, the bytes are skipped.
 func (s *Scanner) recover() {
 	if s.doubt > 0 {
 		s.resume = min(s.resume, s.doubt)

@@ -91,9 +91,9 @@ func (p *jpegParser) marker() (byte, error) {
 	return b[0], nil
 }
 
-// segment reads one, and the data behind it when it is SOS. Until the first scan
-// any segment may be cut and have taken the begin of the next picture; behind
-// that the data of the scan may.
+// segment reads one segment and, after SOS, the scan data. It notes where a truncation
+// could hide the next picture: in any segment before the first scan, and later in the scan
+// data.
 func (p *jpegParser) segment(marker byte) error {
 	start := p.pos - p.begin
 	if p.scans == 0 {
@@ -139,7 +139,7 @@ func (p *jpegParser) segment(marker byte) error {
 	return nil
 }
 
-// coming returns the next byte, and leaves it.
+// coming returns the next byte without consuming it.
 func (p *jpegParser) coming() (byte, error) {
 	if err := p.load(1); err != nil {
 		return 0, err
@@ -147,8 +147,7 @@ func (p *jpegParser) coming() (byte, error) {
 	return p.data[p.pos], nil
 }
 
-// scan reads the data behind SOS up to the next marker, which it leaves with the
-// fill bytes before it.
+// scan reads the data after SOS. It stops before the next marker and its fill bytes.
 func (p *jpegParser) scan() error {
 	for {
 		if err := p.until(0xff); err != nil {
@@ -171,11 +170,10 @@ func (p *jpegParser) scan() error {
 	}
 }
 
-// another finds a picture that begins in a segment, which comes with its length.
-// It is a thumbnail if it ends there, too. If not, this segment was cut and took
-// the begin of what follows. That is certain where the markers of the other one
-// lead to the very end of the segment, from where both would go on as one. It
-// returns where the other one begins, or -1.
+// another returns the offset of a picture that starts in a segment and does not end there,
+// or -1. The segment includes its length field. Unlike a thumbnail, such a picture
+// suggests that the segment was truncated. That is certain if the picture's markers lead
+// exactly to the segment's end, where both would parse as one.
 func another(segment []byte) (begin int, certain bool) {
 	begin = -1
 	for tries, from := 0, 0; tries < 16; tries++ {

@@ -12,19 +12,18 @@ import (
 )
 
 const (
-	// look is how many bytes tell a format.
+	// look is the number of bytes needed to detect a format.
 	look = 32
-	// maxBefore is how much is kept of what stands in front of a picture: the
-	// header of a part.
+	// maxBefore is how many bytes before a picture are kept, for its part header.
 	maxBefore = 1 << 10
-	// maxLead is how much may stand in front of the first picture of a stream.
+	// maxLead bounds the bytes before the first picture of a stream.
 	maxLead = 1 << 20
 )
 
-// seek finds the next picture, and has begin and pos be there.
+// seek moves begin and pos to the next picture.
 //
-// Errors: skipped, for a picture of a format that is not taken; io.EOF;
-// ErrMalformed for a stream without pictures; the reader's.
+// Errors: skipped, for an unsupported format; io.EOF; ErrMalformed for a stream without
+// pictures; the reader's.
 func (s *Scanner) seek() (Format, error) {
 	s.over = false
 	for {
@@ -59,7 +58,8 @@ func (s *Scanner) seek() (Format, error) {
 	}
 }
 
-// ahead returns what comes next: at least look bytes, unless it is the last.
+// ahead returns the next bytes without consuming them: at least look bytes, except at the
+// end.
 func (s *Scanner) ahead() (b []byte, last bool) {
 	if s.r == nil {
 		return s.data[s.pos:], true
@@ -76,7 +76,7 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 	return s.peek(s.r.Buffered()), s.err != nil
 }
 
-// pass leaves bytes behind that ahead returned.
+// pass consumes bytes that ahead returned.
 func (s *Scanner) pass(b []byte) {
 	s.passed += int64(len(b))
 	s.gap.add(b)
@@ -89,8 +89,8 @@ func (s *Scanner) pass(b []byte) {
 	s.r.Discard(len(b))
 }
 
-// find returns where the next picture begins in b, and its format; else how much
-// of b has none.
+// find returns the offset and format of the first picture in b. If there is none, it
+// returns how many bytes can be skipped.
 func find(b []byte, last bool) (int, Format) {
 	end := len(b)
 	if !last {
@@ -104,7 +104,7 @@ func find(b []byte, last bool) (int, Format) {
 	return end, ""
 }
 
-// formatOf tells the format of a picture by its first bytes; empty is none.
+// formatOf detects a format from the first bytes, or returns "".
 func formatOf(b []byte) Format {
 	switch b[0] {
 	case 0xff:
@@ -149,8 +149,8 @@ func isCutStart(b []byte) bool {
 	return len(b) < 26 && b[0] == 'B' && (len(b) == 1 || b[1] == 'M')
 }
 
-// isDue reports whether a picture has to begin here: behind another one, or
-// behind the header of a part.
+// isDue reports whether a picture is expected here: after another picture or a part
+// header.
 func (s *Scanner) isDue() bool {
 	return bytes.HasSuffix(s.before, []byte("\n\r\n")) || bytes.HasSuffix(s.before, []byte("\n\n")) ||
 		s.passed == int64(len(s.before)) && len(bytes.TrimSpace(s.before)) == 0
@@ -158,8 +158,7 @@ func (s *Scanner) isDue() bool {
 
 var contentLength = regexp.MustCompile(`(?i)content-length[ \t]*:[ \t]*([0-9]{1,9})`)
 
-// partOf reads the length of a picture from the header in front of it; 0 is
-// unknown.
+// partOf returns the Content-Length in the header before a picture, or 0.
 func partOf(before []byte) int {
 	found := contentLength.FindAllSubmatch(before, -1)
 	if len(found) == 0 {
@@ -169,7 +168,7 @@ func partOf(before []byte) int {
 	return n
 }
 
-// nothing is why there is no further picture.
+// nothing returns the error for the end of the input.
 func (s *Scanner) nothing() error {
 	if s.r != nil && s.err != io.EOF {
 		return s.err

@@ -6,11 +6,10 @@ import (
 	"io"
 )
 
-// piece is how much of a picture is read at once, and has memory at first.
+// piece is the read size and the smallest window.
 const piece = 32 << 10
 
-// peek returns up to n bytes that the reader gives next; fewer when nothing more
-// comes, for which err says why.
+// peek returns the reader's next n bytes. If it returns fewer, s.err says why.
 func (s *Scanner) peek(n int) []byte {
 	if s.err != nil {
 		n = min(n, s.r.Buffered())
@@ -22,8 +21,8 @@ func (s *Scanner) peek(n int) []byte {
 	return b
 }
 
-// load has the window hold n bytes behind pos. Of a picture that is too large it
-// keeps no others.
+// load ensures that the window holds n bytes after pos. It discards the earlier bytes of
+// an oversized picture.
 //
 // Errors: io.EOF; the reader's; those of Memory.
 func (s *Scanner) load(n int) error {
@@ -54,9 +53,9 @@ func (s *Scanner) load(n int) error {
 	return nil
 }
 
-// room has data have room for n bytes more.
+// room makes room in the window for n more bytes.
 func (s *Scanner) room(n int) error {
-	if s.begin > len(s.data)/2 || s.begin == len(s.data) { // what stands in front of the picture makes room
+	if s.begin > len(s.data)/2 || s.begin == len(s.data) { // drop the bytes before the picture
 		s.data = s.data[:copy(s.data, s.data[s.begin:])]
 		s.pos, s.begin = s.pos-s.begin, 0
 	}
@@ -80,7 +79,7 @@ func (s *Scanner) next(n int) ([]byte, error) {
 	return s.data[s.pos-n : s.pos], nil
 }
 
-// skip reads n bytes, however many.
+// skip advances by n bytes, piece by piece.
 func (s *Scanner) skip(n int64) error {
 	for n > 0 {
 		some := int(min(n, piece))
@@ -92,7 +91,7 @@ func (s *Scanner) skip(n int64) error {
 	return nil
 }
 
-// until reads up to a byte, which it leaves.
+// until advances to the next c without consuming it.
 func (s *Scanner) until(c byte) error {
 	for {
 		if i := bytes.IndexByte(s.data[s.pos:], c); i >= 0 {
@@ -117,11 +116,11 @@ func (s *Scanner) until(c byte) error {
 	}
 }
 
-// parsed is what was read of the picture.
+// parsed returns the picture's bytes so far.
 func (s *Scanner) parsed() []byte { return s.data[s.begin:s.pos] }
 
-// leavesPart reports whether more was parsed than the part has that the picture
-// is, where it does have that length: cameras tell wrong ones.
+// leavesPart reports whether parsing ran past the end of the picture's part. It verifies
+// that end, because some cameras send a wrong Content-Length.
 func (s *Scanner) leavesPart() bool {
 	if s.part == 0 || s.over || s.pos-s.begin <= s.part {
 		return false
