@@ -41,6 +41,8 @@ type Hold interface {
 	// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
 	// an earlier result, and is invalid after a successful call. Errors: those of Ingest.Hold.
 	Grow(b []byte, n int) ([]byte, error)
+	// Free releases one result of Grow.
+	Free(b []byte)
 	// Release frees all of the memory. Further calls do nothing.
 	Release()
 }
@@ -146,7 +148,7 @@ func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 	for {
 		if len(b) == cap(b) {
 			var err error
-			if b, err = held.Grow(b, min(max(partPiece, 2*cap(b)), wire.MaxFrame+1)); err != nil {
+			if b, err = held.Grow(b, cap(b)+partPiece); err != nil {
 				return nil, err
 			}
 		}
@@ -154,6 +156,7 @@ func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 		b = b[:len(b)+n]
 		switch {
 		case len(b) > wire.MaxFrame:
+			held.Free(b)
 			return nil, tooLarge(wire.MaxFrame)
 		case err == io.EOF:
 			return b, nil

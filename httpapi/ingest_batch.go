@@ -121,7 +121,11 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 	}
 	f := &b.frames[i]
 	if b.memory == nil {
-		if b.memory, err = b.server.cfg.Ingest.Hold(partPiece); err != nil {
+		n := int64(partPiece)
+		if b.taken > 0 {
+			n = 0 // a partly stored batch does not queue for admission again
+		}
+		if b.memory, err = b.server.cfg.Ingest.Hold(n); err != nil {
 			return err
 		}
 	}
@@ -130,7 +134,6 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 		data, err = fill(part, b.memory, -1)
 		if errors.Is(err, wire.ErrTooLarge) {
 			f.bad, err = wire.InField("sizes", err), nil
-			b.held += wire.MaxFrame
 		} else if err == nil {
 			b.held += int64(len(data))
 			f.add(data, size)

@@ -14,9 +14,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestASenderThatNeverReads loses no frame: cameras and video tools close the
-// connection behind what they send, and their system throws away what came last
-// if there is an answer that they did not read.
+// Cameras and video tools close the connection without reading. An unread response would
+// make their kernel discard the last frames.
 func TestASenderThatNeverReads(t *testing.T) {
 	for name, media := range map[string]string{"camera": "video/x-motion-jpeg", "program": wire.ContentFrames} {
 		t.Run(name, func(t *testing.T) {
@@ -53,8 +52,7 @@ func TestASenderThatNeverReads(t *testing.T) {
 	}
 }
 
-// TestLinesOfAnAnswer come while a stream does to those who ask for them, and to
-// others at its end.
+// Lines are sent during the upload if the sender asks for them, and otherwise at the end.
 func TestLinesOfAnAnswer(t *testing.T) {
 	a, _ := ingestAPI(t)
 	server := httptest.NewServer(a.server.Handler())
@@ -85,7 +83,7 @@ func TestLinesOfAnAnswer(t *testing.T) {
 	}
 }
 
-// TestWhatABodyIs is found out when nobody says it, or says what curl does.
+// The body's type is detected if Content-Type is missing or curl's default.
 func TestWhatABodyIs(t *testing.T) {
 	frame := framesOf(t, ingest.Frame{ID: "1", Sizes: []ingest.Size{{Name: "6x4", Data: []byte("x")}}})
 	mixed := "--x\r\nContent-Type: image/png\r\n\r\n" + picture(6, 4) + "\r\n--x\r\n"
@@ -122,7 +120,7 @@ func TestBodiesOfUnknownLength(t *testing.T) {
 	}
 }
 
-// TestFormsNameTheirFilesAsTheyLike, also several of them alike.
+// Form parts may have any names, including duplicates.
 func TestFormsNameTheirFilesAsTheyLike(t *testing.T) {
 	a, d := ingestAPI(t)
 	a.do("POST", "/v1/ingest/cam-1", form("file", picture(6, 4), "images[]", picture(3, 2), "images[]", picture(5, 5)), "Content-Type", formType).want(t, 200)
@@ -131,8 +129,7 @@ func TestFormsNameTheirFilesAsTheyLike(t *testing.T) {
 	}
 }
 
-// TestALargeBatch is taken a piece at a time, and a part that is too large is
-// passed over without being kept.
+// A large batch is ingested in pieces, and an oversized part is freed at once.
 func TestALargeBatch(t *testing.T) {
 	a, d := ingestAPI(t)
 	large := strings.Repeat("x", 5<<20)
@@ -149,7 +146,7 @@ func TestALargeBatch(t *testing.T) {
 	if took := d.taken(t); len(took) < 8 {
 		t.Errorf("%d frames were taken", len(took))
 	}
-	if d.most > 140<<20 {
+	if d.most > wire.MaxFrame+1<<20 {
 		t.Errorf("%d bytes were held at once", d.most)
 	}
 }

@@ -55,7 +55,13 @@ type held struct {
 func (h *held) Buffer(n int) []byte { return make([]byte, n) }
 func (h *held) Release()            { h.d.add(-h.n); h.n = 0 }
 
+func (h *held) Free(b []byte) {
+	h.n -= int64(cap(b))
+	h.d.add(-int64(cap(b)))
+}
+
 func (h *held) Grow(b []byte, n int) ([]byte, error) {
+	n = max(n, min(2*cap(b), wire.MaxFrame+1))
 	h.n += int64(n - cap(b))
 	h.d.add(int64(n - cap(b)))
 	return append(make([]byte, 0, n), b...), nil
@@ -234,8 +240,7 @@ func TestIngestBatchKeepsTheGoodFrames(t *testing.T) {
 	d.taken(t)
 }
 
-// A part of one byte costs hundreds in memory, so no frame keeps any number of
-// them.
+// A one-byte part costs hundreds of bytes, so the parts of a frame are limited.
 func TestIngestBatchRefusesTooManySizes(t *testing.T) {
 	a, d := ingestAPI(t)
 	parts := []string{"b/8x8", "good"}
@@ -309,7 +314,7 @@ func TestIngestStream(t *testing.T) {
 	}
 }
 
-// TestIngestAnswersAtOnceToAWholeBody: each piece of an answer wakes its reader.
+// A complete body gets its response in one write, because each write wakes the client.
 func TestIngestAnswersAtOnceToAWholeBody(t *testing.T) {
 	a, _ := ingestAPI(t)
 	server := httptest.NewServer(a.server.Handler())

@@ -126,8 +126,8 @@ func (b *bed) eventually(what string, f func() error) {
 	redistest.Eventually(b.t, what, f)
 }
 
-// memoryIsGivenBack waits for the lanes: a call returns when it is settled, and
-// one of them may still hold its frames then.
+// memoryIsGivenBack waits until all memory is released. A lane may still hold frames after
+// Ingest returns.
 func (b *bed) memoryIsGivenBack() {
 	b.t.Helper()
 	b.eventually("all memory is given back", func() error {

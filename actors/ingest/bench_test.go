@@ -14,8 +14,8 @@ import (
 
 const benchFrame = 100 << 10
 
-// benchFrames makes a batch of frames; their keys come round again after 1,000,
-// so that Redis does not fill up, their IDs do not.
+// benchFrames returns a batch with unique IDs. Keys repeat after 1,000 frames, so that
+// Redis does not fill up.
 func benchFrames(n, at int) []ingest.Frame {
 	fs := make([]ingest.Frame, n)
 	for i := range fs {
@@ -112,7 +112,7 @@ func BenchmarkDurable(b *testing.B) {
 	}
 }
 
-// BenchmarkStoreOnce is what StoreOnce itself does with such batches.
+// BenchmarkStoreOnce stores the same batches without the service.
 func BenchmarkStoreOnce(b *testing.B) {
 	cluster := redistest.StartCluster(b, 1)
 	c := frames.New(frames.Config{Password: redistest.Password}, "c1", cluster.Members("c1"))

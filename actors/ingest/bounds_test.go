@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,12 +18,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// bitmap is a PNM of so many bytes, about.
+// bitmap returns a PNM of about n bytes.
 func bitmap(n int) []byte {
 	return append(fmt.Appendf(nil, "P5 1000 %d 255 ", n/1000), make([]byte, n/1000*1000)...)
 }
 
-// watermark notes how much memory is in use when frames are written.
+// watermark records the most memory that was granted or mapped during a write.
 type watermark struct {
 	Destination
 	service *Service
@@ -30,18 +31,33 @@ type watermark struct {
 }
 
 func (w *watermark) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	if used := w.service.memory.inUse(); used > w.most.Load() {
+	used, pool := w.service.memory.inUse(), &w.service.memory.pool
+	pool.mu.Lock()
+	used = max(used, pool.bytes)
+	pool.mu.Unlock()
+	if used > w.most.Load() {
 		w.most.Store(used)
 	}
 	return w.Destination.Store(ctx, lane, opts)
 }
 
-// TestAllEntrancesShareOneBound brings more by each of them than may be in memory,
-// at once.
+// heapAllocated returns the cumulative bytes of large heap objects. Small ones are left
+// out because polling allocates them for as long as a test takes.
+func heapAllocated() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	for _, class := range m.BySize {
+		m.TotalAlloc -= uint64(class.Size) * class.Mallocs
+	}
+	return m.TotalAlloc
+}
+
+// All entrances and the spool carry more than the limit at once (issue 16.12). The test
+// is not parallel because it measures the heap.
 func TestAllEntrancesShareOneBound(t *testing.T) {
-	t.Parallel()
-	const bound, one, each = 8 << 20, 1 << 20, 12
+	const bound, one, each = 24 << 20, 5_000_000, 5
 	b := newBed(t, func(c *Config) { c.MemoryBytes = bound })
+	b.service.memory.patience = time.Hour
 	mark := &watermark{Destination: b.memory, service: b.service}
 	target := b.target("rack-1")
 	target.Destination = mark
@@ -53,20 +69,24 @@ func TestAllEntrancesShareOneBound(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.rdb().LPush(t.Context(), "q", bitmap(one+1000*(i+20)))
+		b.rdb().Do(t.Context(), "XADD", "x", "*", frameField, bitmap(one))
 	}
 	if err := os.WriteFile(filepath.Join(large, "all"), bytes.Repeat(bitmap(one), each), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	at := time.Now()
 	var work sync.WaitGroup
-	for range 4 {
+	data := bitmap(one)
+	before := heapAllocated()
+	for _, level := range []ingest.Level{master, master, received, durable} {
 		work.Go(func() {
-			r := io.LimitReader(&again{data: bitmap(one)}, each*int64(len(bitmap(one))))
-			if err := b.service.FromImages(t.Context(), source, r, master, func(r ingest.Result) error { return asError(r.Error) }); err != nil {
+			r := io.LimitReader(&again{data: data}, each*int64(len(data)))
+			if err := b.service.FromImages(t.Context(), source, r, level, func(r ingest.Result) error { return asError(r.Error) }); err != nil {
 				t.Error(err)
 			}
 		})
 	}
+	stops = append(stops, b.fetching(Input{Kind: InputStream, Cluster: "c1", Key: "x"}))
 	stops = append(stops, b.fetching(Input{Kind: InputList, Cluster: "c1", Key: "q"}), b.fetching(Input{Kind: InputDirectory, Path: dir}))
 	d := (&Fetcher{Service: b.service, Source: source, Input: Input{Kind: InputDirectory, Path: large}, now: func() time.Time { at = at.Add(cutPause); return at }}).open(b.service.log)
 	defer d.close()
@@ -78,16 +98,20 @@ func TestAllEntrancesShareOneBound(t *testing.T) {
 	})
 	work.Wait()
 	b.eventually("all are taken", func() error {
-		if n := b.metric("frames_total"); n != 7*each {
-			return fmt.Errorf("%v of %d frames", n, 7*each)
+		if n := b.metric("frames_total"); n != 8*each {
+			return fmt.Errorf("%v of %d frames", n, 8*each)
 		}
 		return nil
 	})
 	for _, stop := range stops {
 		stop()
 	}
+	b.idle()
 	b.memoryIsGivenBack()
-	if most := mark.most.Load(); most > bound+4*one {
+	if n := heapAllocated() - before; n >= each*one {
+		t.Errorf("%d bytes were allocated on the heap", n)
+	}
+	if most := mark.most.Load(); most > bound {
 		t.Errorf("%d bytes were in memory, with a bound of %d and pictures of %d", most, bound, one)
 	}
 }
@@ -99,8 +123,7 @@ func asError(e *wire.Error) error {
 	return e
 }
 
-// TestPicturesThatGrowDoNotWaitForEachOther for ever, though together they hold all
-// memory.
+// Partly read pictures must not deadlock when together they hold all memory.
 func TestPicturesThatGrowDoNotWaitForEachOther(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.MemoryBytes = 1 << 20 })
@@ -114,4 +137,30 @@ func TestPicturesThatGrowDoNotWaitForEachOther(t *testing.T) {
 	}
 	work.Wait()
 	b.memoryIsGivenBack()
+}
+
+func TestAnOversizedFrameOfAStreamNeedsNoMemory(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	huge := ingest.Frame{Sizes: []ingest.Size{{Name: "1x1", Data: make([]byte, wire.MaxFrame+1)}}}
+	r := io.MultiReader(bytes.NewReader(huge.Append(nil)), bytes.NewReader(huge.Sizes[0].Data))
+	all := b.service.memory.try(b.service.memory.share)
+	defer all.Release()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := b.service.FromStream(ctx, source, r, master, func(r ingest.Result) error { return asError(r.Error) }); !isCode(err, wire.CodeTooLarge) {
+		t.Error(err)
+	}
+}
+
+func FuzzBulkStrings(f *testing.F) {
+	for _, seed := range []string{"*0\r\n", "*1\r\n$3\r\n1-0\r\n", "-WRONGTYPE\r\n", "$-1\r\n", "$9\r\nab"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		bulkStrings(b)
+		if got, err := bulkStrings(fmt.Appendf(nil, "*1\r\n$%d\r\n%s\r\n", len(b), b)); err != nil || len(got) != 1 || !bytes.Equal(got[0], b) {
+			t.Errorf("%q, %v", got, err)
+		}
+	})
 }

@@ -1,142 +1,244 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/framedb/framedb/client/wire"
 )
 
-// retryMemory is how long a caller is asked to wait for memory: about what it
-// takes to write a few batches.
-const retryMemory = 200 * time.Millisecond
-
-// budget bounds the bytes of frames in memory. Beyond it goes one picture at a
-// time, see more.
+// budget bounds the bytes of frames in memory. Incoming frames share three quarters of
+// the limit. The last quarter is a reserve for the two users that must make progress
+// when that share is full: spool reads, and the borrower, which is the one partly read
+// picture that may grow beyond the share. See "Memory" in DESIGN.md.
 type budget struct {
-	max  int64
-	free buffers
+	limit int64
+	share int64 // for incoming frames
+	// patience is how long a request that only the limit blocks waits before it exceeds
+	// the limit. The memory may belong to a stalled sender, or depend on this request.
+	patience time.Duration
+	pool     bufferPool
 
 	mu       sync.Mutex
-	used     int64     // guarded by mu
-	borrowed bool      // guarded by mu: one has more than there is
-	waiters  []*waiter // guarded by mu: served in order
-	growing  []*waiter // guarded by mu: those that have a part already; served first
+	incoming int64                // guarded by mu
+	draining int64                // guarded by mu
+	borrowed bool                 // guarded by mu: a borrower exists
+	queues   [purposes][]*request // guarded by mu
 }
 
-type waiter struct {
-	n        int64
-	borrowed bool          // it got more than there is
-	done     chan struct{} // closed when it has them
+// purpose is what memory is requested for, in order of priority.
+type purpose int
+
+const (
+	forBorrower purpose = iota
+	forDrain
+	forGrowth // of a partly read picture
+	forFrame  // the caller holds no memory yet
+	purposes
+)
+
+// request asks for n more bytes for a grant.
+type request struct {
+	purpose purpose
+	grant   *Grant
+	n       int64
+	overdue bool          // it may exceed the limit
+	done    chan struct{} // closed when it is granted
 }
 
-func newBudget(max int64) *budget { return &budget{max: max} }
+func newBudget(limit int64) *budget {
+	// Idle buffers leave an eighth of the limit to the frames' metadata on the heap.
+	return &budget{limit: limit, share: limit * 3 / 4, patience: time.Second, pool: bufferPool{limit: limit * 7 / 8}}
+}
 
-// share is what n bytes take: one that is larger than all there are is taken for
-// all of them, so that it passes when nothing else is there.
-func (b *budget) share(n int64) int64 { return min(n, b.max) }
+func (b *budget) reserve() int64 { return b.limit - b.share }
 
-// try takes the share of n bytes.
-func (b *budget) try(n int64) bool {
+// try returns a grant for a buffer of n bytes, or nil if it would have to wait.
+func (b *budget) try(n int64) *Grant {
+	r := request{purpose: forFrame, grant: &Grant{from: b}, n: int64(capacity(int(n)))}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.waiters) == 0 && b.takeLocked(n)
+	if n > 0 && (len(b.queues[forFrame]) > 0 || !b.allowsLocked(&r)) {
+		return nil
+	}
+	b.chargeLocked(&r)
+	return r.grant
 }
 
-func (b *budget) takeLocked(n int64) bool {
-	if n = b.share(n); b.used+n > b.max {
+// wait returns a grant for a buffer of n bytes. The caller must not hold any memory.
+func (b *budget) wait(ctx context.Context, p purpose, n int64) (*Grant, error) {
+	g := &Grant{from: b, drain: p == forDrain}
+	if err := b.await(ctx, &request{purpose: p, grant: g, n: int64(capacity(int(n)))}); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// extend adds n bytes to a grant, which may become the borrower.
+func (b *budget) extend(ctx context.Context, g *Grant, n int64) error {
+	r := &request{purpose: forGrowth, grant: g, n: n, overdue: g.overdrawn}
+	if g.borrower {
+		r.purpose = forBorrower
+	}
+	return b.await(ctx, r)
+}
+
+func (b *budget) await(ctx context.Context, r *request) error {
+	r.done = make(chan struct{})
+	b.update(func() { b.queues[r.purpose] = append(b.queues[r.purpose], r) })
+	select {
+	case <-r.done:
+		return nil
+	default:
+	}
+	ticker := time.NewTicker(b.patience)
+	defer ticker.Stop()
+	for blocked := b.onlyLimitBlocks(r); ; {
+		select {
+		case <-r.done:
+			return nil
+		case <-ctx.Done():
+			return b.withdraw(r, ctx.Err())
+		case <-ticker.C:
+			before := blocked
+			if blocked = b.onlyLimitBlocks(r); before && blocked {
+				b.update(func() { r.overdue = true })
+			}
+		}
+	}
+}
+
+// onlyLimitBlocks reports whether r is next in its queue and within its quota.
+func (b *budget) onlyLimitBlocks(r *request) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	queue := b.queues[r.purpose]
+	return len(queue) > 0 && queue[0] == r && b.inQuotaLocked(r)
+}
+
+// withdraw ends a wait. A request that timed out within its quota is granted out of
+// turn, because the alternative is to refuse a frame.
+func (b *budget) withdraw(r *request, why error) (err error) {
+	b.update(func() {
+		i := slices.Index(b.queues[r.purpose], r)
+		if i < 0 {
+			return // it was granted at the same moment
+		}
+		b.queues[r.purpose] = slices.Delete(b.queues[r.purpose], i, i+1)
+		if why == context.DeadlineExceeded && b.inQuotaLocked(r) {
+			b.chargeLocked(r)
+		} else {
+			err = why
+		}
+	})
+	return err
+}
+
+// update runs change under the lock, and then grants the requests that are allowed.
+func (b *budget) update(change func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	change()
+	b.serveLocked(forBorrower)
+	b.serveLocked(forDrain)
+	b.serveLocked(forGrowth)
+	if growing := b.queues[forGrowth]; len(growing) > 0 && !b.borrowed {
+		r := slices.MaxFunc(growing, func(x, y *request) int { return cmp.Compare(x.grant.n, y.grant.n) })
+		b.queues[forGrowth] = slices.DeleteFunc(growing, func(o *request) bool { return o == r })
+		b.borrowed, r.grant.borrower, r.purpose = true, true, forBorrower
+		b.queues[forBorrower] = []*request{r}
+		b.serveLocked(forBorrower)
+	}
+	if len(b.queues[forGrowth]) == 0 {
+		b.serveLocked(forFrame)
+	}
+}
+
+func (b *budget) serveLocked(p purpose) {
+	for len(b.queues[p]) > 0 && b.allowsLocked(b.queues[p][0]) {
+		b.chargeLocked(b.queues[p][0])
+		close(b.queues[p][0].done)
+		b.queues[p] = slices.Delete(b.queues[p], 0, 1)
+	}
+}
+
+func (b *budget) allowsLocked(r *request) bool {
+	switch {
+	case !b.inQuotaLocked(r):
+		return false
+	case r.overdue:
+		return true
+	case r.purpose == forFrame && b.reserveWantedLocked():
 		return false
 	}
-	b.used += n
-	return true
+	used := b.incoming + b.draining
+	return used+r.n <= b.limit || used == b.pinnedLocked(r)
 }
 
-// wait takes the share of n bytes as soon as they are there, in order of arrival.
-// The caller must not hold any memory.
-func (b *budget) wait(ctx context.Context, n int64) error {
-	return b.await(ctx, &b.waiters, &waiter{n: n, done: make(chan struct{})})
-}
-
-// force takes n bytes even if that exceeds the budget.
-func (b *budget) force(n int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used += n
-}
-
-// more takes n bytes for the rest of a partly read picture. To avoid a deadlock
-// among such readers, one of them may borrow beyond the budget until it releases
-// its memory. The result reports whether the caller is that borrower.
-func (b *budget) more(ctx context.Context, n int64, borrowed bool) (bool, error) {
-	if borrowed {
-		b.force(n)
-		return true, nil
+// inQuotaLocked reports whether r fits into the part of the limit for its purpose. A
+// frame that is larger than that part fits when the part is unused.
+func (b *budget) inQuotaLocked(r *request) bool {
+	switch r.purpose {
+	case forBorrower:
+		return true
+	case forDrain:
+		return b.draining+r.n <= b.reserve() || b.draining == 0
 	}
-	w := &waiter{n: n, done: make(chan struct{})}
-	err := b.await(ctx, &b.growing, w)
-	return w.borrowed, err
+	return b.incoming+r.n <= b.share || b.incoming == 0
 }
 
-func (b *budget) await(ctx context.Context, queue *[]*waiter, w *waiter) error {
-	b.mu.Lock()
-	*queue = append(*queue, w)
-	b.serveLocked()
-	b.mu.Unlock()
-	select {
-	case <-w.done:
-		return nil
-	case <-ctx.Done():
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if i := slices.Index(*queue, w); i >= 0 {
-		*queue = slices.Delete(*queue, i, i+1)
-		b.serveLocked()
-		return ctx.Err()
-	}
-	return nil // it was served at the same moment
-}
-
-func (b *budget) serveLocked() {
-	for len(b.growing) > 0 {
-		w := b.growing[0]
-		if b.used+w.n > b.max {
-			if b.borrowed {
-				return
-			}
-			b.borrowed, w.borrowed = true, true
+// pinnedLocked returns the bytes that cannot be released until r is granted.
+func (b *budget) pinnedLocked(r *request) int64 {
+	n := r.grant.n
+	if r.purpose == forBorrower {
+		for _, other := range b.queues[forGrowth] {
+			n += other.grant.n
 		}
-		b.used += w.n
-		close(w.done)
-		b.growing = b.growing[1:]
 	}
-	for len(b.waiters) > 0 && b.takeLocked(b.waiters[0].n) {
-		close(b.waiters[0].done)
-		b.waiters = b.waiters[1:]
+	return n
+}
+
+// reserveWantedLocked reports whether the limit blocks a user of the reserve.
+func (b *budget) reserveWantedLocked() bool {
+	drains := b.queues[forDrain]
+	return len(b.queues[forBorrower]) > 0 || len(drains) > 0 && b.inQuotaLocked(drains[0])
+}
+
+// drainsShouldYield reports whether incoming frames wait for memory that drains hold.
+func (b *budget) drainsShouldYield() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.queues[forBorrower]) > 0 || len(b.queues[forFrame]) > 0 && b.inQuotaLocked(b.queues[forFrame][0])
+}
+
+func (b *budget) chargeLocked(r *request) {
+	b.addLocked(r.grant, r.n)
+	r.grant.overdrawn = r.grant.borrower && b.incoming+b.draining > b.limit
+}
+
+func (b *budget) addLocked(g *Grant, n int64) {
+	g.n += n
+	if g.drain {
+		b.draining += n
+	} else {
+		b.incoming += n
 	}
 }
 
-// release gives back what was taken: shares, and what more gave.
-func (b *budget) release(n int64, borrowed bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used -= n
-	if borrowed {
-		b.borrowed = false
-	}
-	b.serveLocked()
+// release returns n bytes of a grant. A borrower loses its role when it holds nothing,
+// or when all incoming frames fit into their share again.
+func (b *budget) release(g *Grant, n int64) {
+	b.update(func() {
+		b.addLocked(g, -n)
+		if g.borrower && (g.n == 0 || b.incoming <= b.share) {
+			b.borrowed, g.borrower, g.overdrawn = false, false, false
+		}
+	})
 }
 
 func (b *budget) inUse() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used
-}
-
-func overloaded(after time.Duration, format string, args ...any) error {
-	e := wire.Errorf(wire.CodeOverloaded, format, args...)
-	e.RetryAfter = after
-	return e
+	return b.incoming + b.draining
 }

@@ -2,51 +2,135 @@ package ingest
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
+	"time"
 )
 
-// Bounds of the buffers that are used again, as powers of two of bytes. Smaller
-// ones are cheap to make, larger ones are seldom.
 const (
-	minBuffer = 15
-	maxBuffer = 24
+	// pageSize is the largest buffer on the Go heap, and the unit of all others.
+	pageSize = 4 << 10
+	// growthStep is the most by which a buffer exceeds the size requested.
+	growthStep = 1 << 20
+	// maxMappings stays well below Linux's default vm.max_map_count of 65530.
+	maxMappings = 16 << 10
 )
 
-// buffers are memory that frames are read into. A new buffer has to be cleared
-// first, and to be looked for when it is dead, which took a quarter of the
-// processor time of an agent that takes in large frames. Go's collector frees
-// those that nobody needs for long.
-//
-// There are four sizes to each power of two, so that at most a quarter of a frame
-// is wasted.
-type buffers [4 * (maxBuffer - minBuffer)]sync.Pool
-
-// get returns n bytes with whatever is in them.
-func (b *buffers) get(n int) []byte {
-	class, size := bufferClass(n)
-	if class < 0 {
-		return make([]byte, n)
+// capacity returns the size of the buffer for n bytes. Four sizes per power of two let
+// similar frames reuse each other's buffers.
+func capacity(n int) int {
+	if n <= pageSize {
+		return n
 	}
-	if buf, ok := b[class].Get().(*[]byte); ok {
-		return (*buf)[:n]
-	}
-	return make([]byte, n, size)
+	step := min(max(1<<(bits.Len(uint(n-1))-3), pageSize), growthStep)
+	return (n + step - 1) / step * step
 }
 
-// put takes one of get's back. Nobody may use it any more.
-func (b *buffers) put(buf []byte) {
-	if class, size := bufferClass(cap(buf)); class >= 0 && size == cap(buf) {
-		b[class].Put(&buf)
+// buffer is memory for frame data.
+type buffer struct {
+	data   []byte
+	mapped bool      // outside the Go heap
+	idle   time.Time // when it was returned to the pool
+}
+
+// bufferPool allocates buffers outside the Go heap, because the garbage collector lets
+// the heap grow to twice its live size. It keeps returned buffers for reuse, since fresh
+// pages are expensive. If a mapping fails, it falls back to the heap.
+type bufferPool struct {
+	mu       sync.Mutex
+	limit    int64    // guarded by mu: idle buffers are unmapped while bytes exceeds it
+	bytes    int64    // guarded by mu: mapped, in use or idle
+	mappings int      // guarded by mu
+	idle     []buffer // guarded by mu: oldest first
+}
+
+// get returns an uninitialized buffer of capacity(n) bytes.
+func (p *bufferPool) get(n int) buffer {
+	if n = capacity(n); n <= pageSize {
+		return buffer{data: make([]byte, n)}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, b := range slices.Backward(p.idle) {
+		if len(b.data) == n {
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return b
+		}
+	}
+	if p.makeRoomLocked(n); p.mappings < maxMappings {
+		if data, err := mapMemory(n); err == nil {
+			p.bytes += int64(n)
+			p.mappings++
+			return buffer{data: data, mapped: true}
+		}
+	}
+	return buffer{data: make([]byte, n)}
+}
+
+// grow replaces b by a buffer of capacity(n) bytes with the same contents. A large
+// buffer is remapped, so that its contents never exist twice.
+func (p *bufferPool) grow(b buffer, n int) buffer {
+	if b.mapped && n > growthStep && p.remap(&b, capacity(n)) {
+		return b
+	}
+	next := p.get(n)
+	copy(next.data, b.data)
+	p.put(b)
+	return next
+}
+
+func (p *bufferPool) remap(b *buffer, n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.makeRoomLocked(n - len(b.data))
+	data, err := remapMemory(b.data, n)
+	if err != nil {
+		return false
+	}
+	p.bytes += int64(n - len(b.data))
+	b.data = data
+	return true
+}
+
+// put returns a buffer to the pool. Any later access to its data may crash the process.
+func (p *bufferPool) put(b buffer) {
+	if !b.mapped {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b.idle = time.Now()
+	p.idle = append(p.idle, b)
+	p.makeRoomLocked(0)
+}
+
+// trim unmaps the buffers that became idle before the given time.
+func (p *bufferPool) trim(before time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.idle) > 0 && p.idle[0].idle.Before(before) {
+		p.unmapOldestLocked()
 	}
 }
 
-// bufferClass is the smallest size of at least n bytes that is used again, and
-// its place among them; -1 where there is none.
-func bufferClass(n int) (class, size int) {
-	if n <= 1<<minBuffer || n > 1<<maxBuffer {
-		return -1, n
+// close unmaps the idle buffers now, and all others when they are returned.
+func (p *bufferPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.limit = 0
+	p.makeRoomLocked(0)
+}
+
+func (p *bufferPool) makeRoomLocked(n int) {
+	for len(p.idle) > 0 && p.bytes+int64(n) > p.limit {
+		p.unmapOldestLocked()
 	}
-	shift := bits.Len(uint(n-1)) - 3
-	quarter := (n - 1) >> shift // 4 to 7
-	return 4*(shift-minBuffer+2) + quarter - 4, (quarter + 1) << shift
+}
+
+func (p *bufferPool) unmapOldestLocked() {
+	data := p.idle[0].data
+	p.idle[0], p.idle = buffer{}, p.idle[1:]
+	p.bytes -= int64(len(data))
+	p.mappings--
+	unmapMemory(data)
 }

@@ -10,28 +10,35 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestBufferClasses(t *testing.T) {
-	next := 0
-	for size, step := 1<<minBuffer, 1<<(minBuffer-2); size < 1<<maxBuffer; {
-		size += step
-		for _, n := range []int{size - step + 1, size} {
-			if class, got := bufferClass(n); class != next || got != size {
-				t.Errorf("%d bytes are of class %d with %d, want %d with %d", n, class, got, next, size)
-			}
-		}
-		if next++; next%4 == 0 {
-			step *= 2
+func TestCapacity(t *testing.T) {
+	for n := 0; n < ingest.MaxBytes; n += 1 + n/100 {
+		if c := capacity(n); c < n || c-n > min(max(n/4, pageSize), growthStep) || capacity(c) != c {
+			t.Errorf("capacity(%d) = %d", n, c)
 		}
 	}
-	if next != len(buffers{}) {
-		t.Errorf("%d classes are used of %d", next, len(buffers{}))
-	}
-	for _, n := range []int{0, 1, 1 << minBuffer, 1<<maxBuffer + 1} {
-		if class, size := bufferClass(n); class != -1 || size != n {
-			t.Errorf("%d bytes are of class %d with %d", n, class, size)
+}
+
+func TestThePoolReusesAndUnmapsBuffers(t *testing.T) {
+	p := bufferPool{limit: 8 << 20}
+	b := p.get(5)
+	copy(b.data, "frame")
+	for n := 1000; n < 8<<20; n += n / 2 {
+		if b = p.grow(b, n); string(b.data[:5]) != "frame" || len(b.data) != capacity(n) || p.bytes > p.limit {
+			t.Fatalf("grown to %d: %q, %d bytes, %d mapped", n, b.data[:5], len(b.data), p.bytes)
 		}
-		var b buffers
-		b.put(b.get(n))
+	}
+	p.put(b)
+	if b = p.get(len(b.data)); string(b.data[:5]) != "frame" {
+		t.Error("the idle buffer was not reused")
+	}
+	p.put(b)
+	b = p.get(1 << 20)
+	if p.trim(time.Now().Add(time.Hour)); p.bytes != 1<<20 {
+		t.Errorf("%d bytes are mapped after trim", p.bytes)
+	}
+	p.close()
+	if p.put(b); p.bytes != 0 || p.mappings != 0 {
+		t.Errorf("%d bytes remain in %d mappings", p.bytes, p.mappings)
 	}
 }
 

@@ -32,8 +32,7 @@ type plainFile struct{ *os.File }
 
 func (f plainFile) Datasync() error { return f.Sync() }
 
-// TestAFullDiskIsTypedAndEndsByItself: producers hear what it is, and those
-// whose frames need no disk hear nothing.
+// Producers get ErrDiskFull, unless their frames do not need the disk.
 func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
@@ -54,7 +53,7 @@ func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
 	b.take(durable, frame(source, 0))
 	b.idle()
 	full.Store(true)
-	for n := range 2 { // the second one hears what the spool remembers
+	for n := range 2 { // the second call gets the cached error
 		if r := one(n, durable); !errors.Is(r.Error, wire.ErrDiskFull) || r.Error.RetryAfter <= time.Second {
 			t.Errorf("durable on a full disk: %+v", r.Error)
 		}
@@ -90,7 +89,7 @@ func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
 	b.nothingDropped()
 }
 
-// TestASpoolThatCannotBeOpened keeps nobody waiting whose FrameDB is well.
+// A spool that cannot be opened does not block writes to a healthy instance.
 func TestASpoolThatCannotBeOpened(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
@@ -115,7 +114,7 @@ func TestASpoolThatCannotBeOpened(t *testing.T) {
 		}
 		return nil
 	})
-	// What a FrameDB that was down left in memory is written from there.
+	// Frames that stayed in memory during the outage are written from there.
 	b.redis.Servers[0].Kill()
 	b.take(received, frame(source, 3))
 	b.eventually("it cannot be written", func() error {

@@ -9,15 +9,136 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Grant is memory for frames that are still to be read. It is given to Ingest,
-// or released. It is for one goroutine.
+const (
+	// admitFor is how long Admit waits, and the RetryAfter of its error: about the time
+	// to write a few batches.
+	admitFor = 200 * time.Millisecond
+	// growFor is how long Grow waits.
+	growFor = 2 * time.Second
+)
+
+// Grant is memory reserved for frames. Its owner must pass it to Ingest or release it.
+// It is not safe for concurrent use.
 type Grant struct {
-	from     *budget
-	n        int64 // that were taken
-	borrowed bool  // beyond what there is
-	bufs     [][]byte
-	lent     atomic.Int64 // how many others need it, too
-	lender   *Grant       // that is needed for as long as this one
+	from      *budget
+	n         int64 // bytes reserved
+	drain     bool  // for a spool read
+	borrower  bool  // see budget
+	overdrawn bool  // the borrower has exceeded the limit and does not wait again
+	buffers   []buffer
+	lent      atomic.Int64 // unreleased results of lend
+	lender    *Grant
+}
+
+// Admit reserves memory for n bytes of frames before they are read. It waits only briefly.
+//
+// Errors: ErrOverloaded with RetryAfter; ErrUnavailable if the service is not running.
+func (s *Service) Admit(n int64) (*Grant, error) {
+	soon, cancel := context.WithTimeout(context.Background(), admitFor)
+	defer cancel()
+	g, err := s.await(soon, n)
+	return g, s.memoryFull(err)
+}
+
+// await is like Admit but waits until ctx ends.
+func (s *Service) await(ctx context.Context, n int64) (*Grant, error) {
+	if err := s.live(); err != nil {
+		return nil, err
+	}
+	if g := s.memory.try(n); g != nil {
+		return g, nil
+	}
+	return s.memory.wait(ctx, forFrame, n)
+}
+
+// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
+// a smaller buffer of g, and is invalid after a successful call.
+//
+// Errors: those of Admit.
+func (s *Service) Grow(g *Grant, b []byte, n int) ([]byte, error) {
+	soon, cancel := context.WithTimeout(context.Background(), growFor)
+	defer cancel()
+	next, err := s.extend(soon, g, b, n)
+	return next, s.memoryFull(err)
+}
+
+// extend is like Grow but waits until ctx ends.
+func (s *Service) extend(ctx context.Context, g *Grant, b []byte, n int) ([]byte, error) {
+	if err := s.live(); err != nil {
+		return nil, err
+	}
+	n = capacity(max(n, cap(b)+min(cap(b), growthStep)))
+	if err := s.memory.extend(ctx, g, int64(n-cap(b))); err != nil {
+		return nil, err
+	}
+	next := s.memory.pool.grow(g.remove(b), n)
+	g.buffers = append(g.buffers, next)
+	return next.data[:len(b):n], nil
+}
+
+// memoryFull converts a timeout into ErrOverloaded.
+func (s *Service) memoryFull(err error) error {
+	if err != context.DeadlineExceeded {
+		return err
+	}
+	s.metrics.refused.WithLabelValues("memory").Inc()
+	return overloaded(admitFor, "ingestion memory (ingest_memory_bytes) is full; retry later")
+}
+
+func overloaded(after time.Duration, format string, args ...any) error {
+	e := wire.Errorf(wire.CodeOverloaded, format, args...)
+	e.RetryAfter = after
+	return e
+}
+
+// Buffer returns the n admitted bytes, uninitialized. They are reused or unmapped when
+// the grant is released, so the caller must not touch them once it has called Ingest.
+func (g *Grant) Buffer(n int) []byte {
+	b := g.from.pool.get(n)
+	g.buffers = append(g.buffers, b)
+	return b.data[:n:len(b.data)]
+}
+
+// Free releases one buffer of the grant.
+func (g *Grant) Free(b []byte) {
+	freed := g.remove(b)
+	g.from.pool.put(freed)
+	g.from.release(g, int64(len(freed.data)))
+}
+
+// remove detaches the buffer that starts at b. For nil it returns the zero buffer.
+func (g *Grant) remove(b []byte) buffer {
+	for i, one := range slices.Backward(g.buffers) {
+		if cap(b) > 0 && len(one.data) > 0 && &one.data[0] == &b[:1][0] {
+			g.buffers = slices.Delete(g.buffers, i, i+1)
+			return one
+		}
+	}
+	return buffer{}
+}
+
+// split moves the buffer that starts at b into a new grant. The larger of the two
+// grants keeps the borrower's role.
+func (g *Grant) split(b []byte) *Grant {
+	moved := g.remove(b)
+	part := &Grant{from: g.from, n: int64(len(moved.data)), buffers: []buffer{moved}}
+	if g.n -= part.n; part.n >= g.n {
+		part.borrower, g.borrower, g.overdrawn = g.borrower, false, false
+	}
+	return part
+}
+
+// Add moves the memory of o into g and returns the result. Either may be nil.
+func (g *Grant) Add(o *Grant) *Grant {
+	if g == nil {
+		return o
+	}
+	if o != nil {
+		g.n, o.n = g.n+o.n, 0
+		g.borrower, o.borrower = g.borrower || o.borrower, false
+		g.buffers, o.buffers = append(g.buffers, o.buffers...), nil
+	}
+	return g
 }
 
 // lend returns an empty grant that keeps this one allocated until both are released.
@@ -29,127 +150,15 @@ func (g *Grant) lend() *Grant {
 	return &Grant{from: g.from, lender: g}
 }
 
-// Admit takes memory for n bytes of frames, before they are read. It waits for a
-// moment, in turn with the streams, which wait for as long as it takes.
-//
-// Errors: ErrOverloaded with RetryAfter, ErrUnavailable when the service does
-// not run.
-func (s *Service) Admit(n int64) (*Grant, error) {
-	if err := s.live(); err != nil {
-		return nil, err
-	}
-	soon, cancel := context.WithTimeout(context.Background(), retryMemory)
-	defer cancel()
-	if !s.memory.try(n) && s.memory.wait(soon, n) != nil {
-		s.metrics.refused.WithLabelValues("memory").Inc()
-		return nil, overloaded(retryMemory, "ingestion memory (ingest_memory_bytes) is full; retry later")
-	}
-	return &Grant{from: s.memory, n: s.memory.share(n)}, nil
-}
-
-// await is Admit that waits while memory is full.
-func (s *Service) await(ctx context.Context, n int64) (*Grant, error) {
-	if err := s.live(); err != nil {
-		return nil, err
-	}
-	if err := s.memory.wait(ctx, n); err != nil {
-		return nil, err
-	}
-	return &Grant{from: s.memory, n: s.memory.share(n)}, nil
-}
-
-// growFor is how long a body that has a part of its memory waits for more.
-const growFor = 2 * time.Second
-
-// Grow is Extend that does not wait for long.
-//
-// Errors: ErrOverloaded with RetryAfter; ErrUnavailable when the service does not
-// run.
-func (s *Service) Grow(g *Grant, b []byte, n int) ([]byte, error) {
-	soon, cancel := context.WithTimeout(context.Background(), growFor)
-	defer cancel()
-	next, err := s.Extend(soon, g, b, n)
-	if err != nil && soon.Err() != nil {
-		s.metrics.refused.WithLabelValues("memory").Inc()
-		return nil, overloaded(retryMemory, "ingestion memory (ingest_memory_bytes) is full; retry later")
-	}
-	return next, err
-}
-
-// Extend returns a buffer with what b holds, and room for at least n bytes in all.
-// It takes b, which is nil or one of the grant's, back. It waits for memory.
-//
-// Errors: ctx's; ErrUnavailable when the service does not run.
-func (s *Service) Extend(ctx context.Context, g *Grant, b []byte, n int) ([]byte, error) {
-	if err := s.live(); err != nil {
-		return nil, err
-	}
-	_, size := bufferClass(max(n, min(2*len(b), wire.MaxFrame+1<<20)))
-	borrowed, err := s.memory.more(ctx, int64(size), g.borrowed)
-	if err != nil {
-		return nil, err
-	}
-	g.borrowed, g.n = borrowed, g.n+int64(size)
-	next := g.Buffer(size)
-	copy(next, b)
-	g.giveBack(b)
-	return next[:len(b)], nil
-}
-
-// giveBack releases one buffer.
-func (g *Grant) giveBack(b []byte) {
-	i := slices.IndexFunc(g.bufs, func(one []byte) bool { return first(one) == first(b) })
-	if i < 0 || first(b) == nil {
-		return
-	}
-	n := min(g.n, int64(len(g.bufs[i])))
-	g.from.free.put(g.bufs[i])
-	g.from.release(n, false)
-	g.n -= n
-	g.bufs = slices.Delete(g.bufs, i, i+1)
-}
-
-// first is where a buffer begins.
-func first(b []byte) *byte {
-	if cap(b) == 0 {
-		return nil
-	}
-	return &b[:1][0]
-}
-
-// Buffer returns n of the bytes that were admitted, with whatever is in them.
-// They are used for other frames as soon as the grant is released: by Ingest
-// when nobody needs its frames' data any more, which may be long after it has
-// returned.
-func (g *Grant) Buffer(n int) []byte {
-	b := g.from.free.get(n)
-	g.bufs = append(g.bufs, b)
-	return b
-}
-
-// Add makes one grant of two. The other one is empty then.
-func (g *Grant) Add(o *Grant) *Grant {
-	if g == nil {
-		return o
-	}
-	if o != nil {
-		g.n, o.n = g.n+o.n, 0
-		g.borrowed, o.borrowed = g.borrowed || o.borrowed, false
-		g.bufs, o.bufs = append(g.bufs, o.bufs...), nil
-	}
-	return g
-}
-
-// Release gives the memory back, also what Buffer returned; nil is nothing.
+// Release frees the grant and its buffers. g may be nil.
 func (g *Grant) Release() {
 	if g == nil || g.lent.Add(-1) >= 0 {
 		return
 	}
 	g.lender.Release()
-	g.lender = nil
-	for _, b := range g.bufs {
-		g.from.free.put(b)
+	for _, b := range g.buffers {
+		g.from.pool.put(b)
 	}
-	g.from.release(g.n, g.borrowed)
-	g.n, g.borrowed, g.bufs = 0, false, nil
+	g.lender, g.buffers = nil, nil
+	g.from.release(g, g.n)
 }

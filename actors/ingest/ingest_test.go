@@ -315,7 +315,7 @@ func TestBatchesAndLinger(t *testing.T) {
 	if took := time.Since(start); writes != 2 || took > wire.MaxLinger*time.Millisecond {
 		t.Errorf("20 frames in %d writes of 10 took %v", writes, took)
 	}
-	// A frame that lingers longer than SpillAfter is not late.
+	// Lingering for longer than SpillAfter does not spool a frame.
 	b.routes.set(source, Settings{Linger: 3000}, target)
 	start = time.Now()
 	r := b.take(master, frame(source, 20))[0]

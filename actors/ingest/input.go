@@ -29,7 +29,8 @@ type Fetcher struct {
 	Input   Input
 	Queues  Queues // of Input.Cluster; nil for a directory
 
-	now func() time.Time // for files; nil is time.Now
+	now      func() time.Time // for files; nil is time.Now
+	noLeases bool             // see watch.Config
 
 	mu     sync.Mutex
 	status FetchStatus // guarded by mu
@@ -70,19 +71,18 @@ func (f *Fetcher) Run(ctx context.Context) {
 	log := f.Service.log.With("source", f.Source, "input", f.Input.Kind)
 	one := f.open(log)
 	defer one.close()
-	for failures := 0; ctx.Err() == nil; {
+	for backoff := newBackoff(); ctx.Err() == nil; {
 		n, err := one.fetch(ctx)
 		f.troubled(err)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			log.Warn("cannot read the input; retrying", "err", err)
-			sleep(ctx, backoff(failures))
-			failures++
+			backoff.Sleep(ctx)
 		case n == 0:
 			one.wait(ctx)
-			failures = 0
+			backoff.Reset()
 		default:
-			failures = 0
+			backoff.Reset()
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) 
 	for i := range todo {
 		todo[i] = i
 	}
-	for failures := 0; len(todo) > 0; failures++ {
+	for backoff := newBackoff(); len(todo) > 0; {
 		part := make([]ingest.Frame, len(todo))
 		for i, at := range todo {
 			part[i] = fs[at]
@@ -146,7 +146,6 @@ func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) 
 			return bad, err
 		}
 		var again []int
-		wait := backoff(failures)
 		for i, at := range todo {
 			switch {
 			case err != nil || results[i].Error != nil && !forGood(results[i].Error):
@@ -156,7 +155,7 @@ func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) 
 			}
 		}
 		if todo = again; len(todo) > 0 {
-			sleep(ctx, wait)
+			backoff.Sleep(ctx)
 		}
 		if ctx.Err() != nil {
 			return bad, ctx.Err()

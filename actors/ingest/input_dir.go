@@ -44,6 +44,9 @@ type dirFetcher struct {
 	left    map[string]leftFile
 	gone    int       // files that the current fetch moved or deleted
 	counted time.Time // when the skipped files were last counted
+
+	retained map[string]*retainedFile // by current path; nil before the first fetch
+	checked  time.Time                // when they were last checked
 }
 
 // leftFile is the progress of a file that remains in the directory.
@@ -61,7 +64,7 @@ func newDirFetcher(f *Fetcher, log *slog.Logger) *dirFetcher {
 		d.now = time.Now
 	}
 	d.dir = watch.Open(watch.Config{
-		Path: f.Input.Path, Pattern: f.Input.Glob, Subfolders: f.Input.Subfolders, Except: []string{d.doneDir(), d.badDir()}, Now: d.now,
+		Path: f.Input.Path, Pattern: f.Input.Glob, Subfolders: f.Input.Subfolders, Except: []string{d.doneDir(), d.badDir()}, Now: d.now, NoLeases: f.noLeases,
 	})
 	return d
 }
@@ -85,6 +88,10 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	}
 	defer d.count()
 	d.gone = 0
+	if d.retained == nil {
+		d.adoptRetained()
+	}
+	defer d.checkRetained()
 	for len(files) > 0 {
 		n, err := d.takeSome(ctx, files)
 		if err != nil {
@@ -126,7 +133,7 @@ func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, err
 }
 
 // wholeFile returns the size of the largest file that is read in one piece.
-func (d *dirFetcher) wholeFile() int64 { return min(wire.MaxFrame, d.Service.memory.max/2) }
+func (d *dirFetcher) wholeFile() int64 { return min(wire.MaxFrame, d.Service.memory.share/2) }
 
 // take ingests a batch, and then moves or deletes its files.
 func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
@@ -154,6 +161,12 @@ func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
 // finish moves or deletes a file whose frames are stored. If a writer has returned
 // to the file, it stays, and a later fetch reads what follows the stored part.
 func (d *dirFetcher) finish(f watch.File, bad error, stored part) {
+	left := d.left[f.Name]
+	if f.Grace > 0 && left.part.n > 0 && left.part != stored {
+		f.Grace = watch.QuietOpen // its writer has returned before
+	}
+	left.part = stored
+	d.left[f.Name] = left
 	var err error
 	switch {
 	case d.dir.Changed(f, d.dir.Path(f.Name)):

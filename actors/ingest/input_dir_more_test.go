@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 )
 
-// watched is a directory that a test has files be fetched from, a step at a time.
+// watched is a watched directory whose fetcher the test runs step by step.
 type watched struct {
 	*bed
 	*dirFetcher
@@ -44,7 +44,7 @@ func (w *watched) write(name string, data []byte, flag int) {
 	}
 }
 
-// fetched has the fetcher look, and expects so many frames in all.
+// fetched fetches once and checks the total number of stored frames.
 func (w *watched) fetched(want int) {
 	w.t.Helper()
 	if _, err := w.fetch(w.t.Context()); err != nil {
@@ -64,8 +64,7 @@ func (w *watched) names(dir string) []string {
 	return all
 }
 
-// TestARecorderIsNotCutOff: nothing is taken while it has its file open, and all of
-// it then.
+// A file is ingested only after its recorder closes it, and then completely.
 func TestARecorderIsNotCutOff(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{}, nil)
@@ -91,7 +90,7 @@ func TestARecorderIsNotCutOff(t *testing.T) {
 	w.fetched(8)
 }
 
-// TestAnUploadMayGoOn after a break in which its file is closed.
+// An upload may close its file and resume later.
 func TestAnUploadMayGoOn(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{After: AfterMove}, nil)
@@ -132,8 +131,7 @@ func (m *meanwhile) Store(ctx context.Context, lane frames.Lane, opts frames.Put
 	return m.Destination.Store(ctx, lane, opts)
 }
 
-// TestWhatIsAddedComesNext when a file is written again while its frames are taken,
-// and what was in it does not come twice.
+// Frames appended during ingestion are stored next, and earlier ones are not stored twice.
 func TestWhatIsAddedComesNext(t *testing.T) {
 	t.Parallel()
 	for name, memory := range map[string]int64{"whole": 0, "in pieces": 1 << 10} {
@@ -156,7 +154,7 @@ func TestWhatIsAddedComesNext(t *testing.T) {
 	}
 }
 
-// TestOriginalsAreKept though others have their names, and folders keep theirs.
+// Moving preserves subfolders and never replaces a file of the same name.
 func TestOriginalsAreKept(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{After: AfterMove, Subfolders: true}, nil)

@@ -87,10 +87,9 @@ func (d *dirFetcher) read(ctx context.Context, f watch.File, b *fileBatch) error
 // admit takes memory for a file. Waiting while holding memory could deadlock, so
 // it ingests the batch first if memory is full.
 func (d *dirFetcher) admit(ctx context.Context, n int64, b *fileBatch) (*Grant, error) {
-	memory := d.Service.memory
 	if b.grant != nil {
-		if memory.try(n) {
-			return &Grant{from: memory, n: memory.share(n)}, nil
+		if grant := d.Service.memory.try(n); grant != nil {
+			return grant, nil
 		}
 		if err := d.take(ctx, b); err != nil {
 			return nil, err

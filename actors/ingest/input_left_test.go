@@ -15,8 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestWhatADeadAgentTookIsTakenOver by the one that fetches after it, and not
-// before that agent is surely not at it any more.
+// The next owner reclaims a dead agent's elements, but only after claimIdle.
 func TestWhatADeadAgentTookIsTakenOver(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
@@ -56,7 +55,7 @@ func TestWhatADeadAgentTookIsTakenOver(t *testing.T) {
 	b.stored(1, 5)
 	b.length("q:taken:dead", 0)
 	b.length("q:taken:agent", 0)
-	// It was not dead: what it does with its list then loses nothing.
+	// If the first agent resumes after all, it removes no element.
 	rdb.LPush(ctx, "q", encoded(frame(source, 5)))
 	if err := dead.done(ctx, rdb, 2, nil); err != nil {
 		t.Error(err)
@@ -68,8 +67,8 @@ func TestWhatADeadAgentTookIsTakenOver(t *testing.T) {
 	}
 }
 
-// TestAnElementWithoutAKeyIsTakenOnce, though its agent died before it removed
-// it, and two that are alike are two.
+// An element without a key is stored once after a crash, and two equal elements are two
+// frames.
 func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
@@ -85,7 +84,7 @@ func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
 	if n := frames(); n != 3 {
 		t.Fatalf("%d frames came of 3 elements", n)
 	}
-	// As it would be, had it died before the last step.
+	// Simulate a crash before the last step.
 	rdb.LPush(ctx, "q:taken:agent", elements...)
 	place := parsePlace(rdb.HGet(ctx, "q:takers", "agent").Val())
 	place.n -= 3
@@ -105,8 +104,8 @@ func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
 	}
 }
 
-// TestAFileThatStaysIsTakenOnce: its frames are not stored again, whatever was
-// forgotten meanwhile, and others are not held up by it.
+// A file that cannot be moved is not stored again, even after its tokens expire, and does
+// not block other files.
 func TestAFileThatStaysIsTakenOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
@@ -158,7 +157,7 @@ type clock struct{ time time.Time }
 func (c *clock) now() time.Time      { return c.time }
 func (c *clock) add(d time.Duration) { c.time = c.time.Add(d) }
 
-// TestAFileThatCannotBeRead holds up no other, and is taken as soon as it can be.
+// An unreadable file does not block others, and is ingested once it is readable.
 func TestAFileThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
@@ -187,7 +186,7 @@ func TestAFileThatCannotBeRead(t *testing.T) {
 		t.Fatalf("%d files were taken, %v", n, err)
 	}
 	b.stored(1, 2)
-	clock.add(watch.Quiet) // who writes a file that cannot be read is not known
+	clock.add(watch.Quiet) // an unreadable file gives no lease
 	if n, err := fetch(); n != 0 || err != nil || len(d.left) != 1 {
 		t.Fatalf("%d files were taken, %v are left, %v", n, d.left, err)
 	}
@@ -201,7 +200,7 @@ func TestAFileThatCannotBeRead(t *testing.T) {
 	b.stored(0, 2)
 }
 
-// asNobody runs f with the rights on files of somebody who is not root.
+// asNobody runs f with the file permissions of an unprivileged user.
 func asNobody(t *testing.T, f func()) {
 	t.Helper()
 	if os.Getuid() != 0 {

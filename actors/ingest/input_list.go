@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // listFetcher ingests a Redis list to which producers LPUSH one frame per element (see
@@ -53,7 +53,7 @@ func parsePlace(text string) place {
 	return place{list, n}
 }
 
-func (l *listFetcher) wait(ctx context.Context) { sleep(ctx, queuePause) }
+func (l *listFetcher) wait(ctx context.Context) { retry.Sleep(ctx, queuePause) }
 
 func (l *listFetcher) close() {}
 
@@ -75,23 +75,50 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 	if err != nil || len(moved) == 0 {
 		return 0, err
 	}
-	grant, err := l.admit(ctx, moved)
-	if err != nil {
-		l.resumed = false
-		return 0, err
+	if err = l.take(ctx, rdb, moved); err != nil {
+		l.resumed = false // the elements are still in the processing list
 	}
-	elements, err := rdb.LRange(ctx, l.taken(), int64(-len(moved)), -1).Result()
-	if err != nil {
-		grant.Release()
-		l.resumed = false
-		return 0, err
+	if err == redis.Nil { // another agent has reclaimed the list
+		return 0, nil
 	}
-	slices.Reverse(elements)
+	return len(moved), err
+}
+
+// load reads the oldest elements of the processing list into buf.
+func (l *listFetcher) load(ctx context.Context, rdb *redis.Client, moved []element, buf []byte) ([][]byte, error) {
+	pipe := rdb.Pipeline()
+	reads := make([]*redis.ZeroCopyStringCmd, len(moved))
+	for i, e := range moved {
+		reads[i] = redis.NewZeroCopyStringCmd(ctx, buf[:e.bytes:e.bytes], "LINDEX", l.taken(), -1-i)
+		pipe.Process(ctx, reads[i])
+		buf = buf[e.bytes:]
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		return nil, err
+	}
+	elements := make([][]byte, len(reads))
+	for i, read := range reads {
+		elements[i] = read.Bytes()
+	}
+	return elements, nil
+}
+
+// take ingests the oldest elements of the processing list and removes them.
+func (l *listFetcher) take(ctx context.Context, rdb *redis.Client, moved []element) error {
+	grant, buf, err := l.admit(ctx, moved)
+	if err != nil {
+		return err
+	}
+	defer grant.Release()
+	elements, err := l.load(ctx, rdb, moved, buf)
+	if err != nil {
+		return err
+	}
 	var fs []ingest.Frame
 	var bad []any
 	for i, e := range elements {
 		at := place{l.place.list, l.place.n + int64(i)}
-		f, err := parseElement(bytesOf(e), wire.RequestID("list:"+at.String()))
+		f, err := parseElement(e, wire.RequestID("list:"+at.String()))
 		if err != nil {
 			l.log.Error("a queue element is not a frame; moving it to the dead-letter list", "err", err)
 			l.refused(err)
@@ -100,17 +127,11 @@ func (l *listFetcher) fetch(ctx context.Context) (int, error) {
 		}
 		fs = append(fs, f)
 	}
-	refused, err := l.takeAll(ctx, fs, grant)
+	refused, err := l.ingestQueued(ctx, fs, grant)
 	if err != nil {
-		l.resumed = false // the elements are still in the processing list
-		return 0, err
+		return err
 	}
-	for i, why := range refused {
-		l.log.Error("a frame from the queue was refused; moving it to the dead-letter list", "frame", fs[i].Key, "err", why)
-		l.refused(why)
-		bad = append(bad, rejected(&fs[i]))
-	}
-	return len(elements), l.done(ctx, rdb, len(elements), bad)
+	return l.done(ctx, rdb, len(elements), append(bad, refused...))
 }
 
 // move fills the processing list and returns the lengths of its oldest elements.
@@ -205,16 +226,5 @@ func (l *listFetcher) done(ctx context.Context, rdb *redis.Client, n int, bad []
 	_, err := step(ctx, rdb, append(putAside(l.Input.Key, bad),
 		[]any{"LTRIM", l.taken(), 0, -n - 1},
 		[]any{"HSET", l.takers(), string(l.Service.cfg.Agent), l.place.String()})...)
-	if err != nil {
-		l.resumed = false
-	}
 	return err
-}
-
-// sliceWriter collects what is written.
-type sliceWriter []byte
-
-func (w *sliceWriter) Write(b []byte) (int, error) {
-	*w = append(*w, b...)
-	return len(b), nil
 }

@@ -2,16 +2,14 @@ package ingest
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/actors/ingest/watch"
 )
@@ -33,7 +31,10 @@ func (d *dirFetcher) move(f watch.File, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.rename(f, to); !errors.Is(err, syscall.EXDEV) {
+	if err = d.rename(f, to); err == nil {
+		d.retain(f, to)
+	}
+	if !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
 	if err := copyFile(d.dir.Path(f.Name), to); err != nil {
@@ -50,11 +51,19 @@ func (d *dirFetcher) move(f watch.File, dir string) error {
 // hidden file behind, the next removal replaces it.
 func (d *dirFetcher) remove(f watch.File) error {
 	path := d.dir.Path(f.Name)
-	hidden := filepath.Join(filepath.Dir(path), fmt.Sprintf(".framedb-%x", xxh3.HashString(string(d.Source))))
+	unguard := func() {}
+	if f.Grace > 0 {
+		if err := d.removeLater(f); err == nil || errors.As(err, new(changedError)) {
+			return err
+		}
+		unguard = d.dir.Guard(path, f.Name, true) // the disk is full, or the file is on another mount
+	}
+	hidden := filepath.Join(filepath.Dir(path), d.hiddenName())
 	switch err := d.rename(f, hidden); {
 	case err == nil:
 		return os.Remove(hidden)
 	case errors.As(err, new(changedError)), errors.Is(err, fs.ErrNotExist):
+		unguard()
 		return err
 	}
 	return os.Remove(path) // a full disk can refuse the rename
@@ -67,12 +76,26 @@ func (d *dirFetcher) rename(f watch.File, to string) error {
 	if err := os.Rename(from, to); err != nil || !d.dir.Changed(f, to) {
 		return err
 	}
-	if os.Link(to, from) == nil { // unlike a rename, this never replaces a newer file
-		return errors.Join(changedError{f.Name}, os.Remove(to))
-	}
-	name := stamped(f.Name, time.Now())
-	return errors.Join(changedError{name}, os.Rename(to, d.dir.Path(name)))
+	name, err := d.moveBack(to, f.Name)
+	return errors.Join(changedError{name}, err)
 }
+
+// moveBack returns the file at path to the watched directory. It returns the file's
+// name there, which has a timestamp if a newer file uses the original name.
+func (d *dirFetcher) moveBack(path, name string) (string, error) {
+	to := d.dir.Path(name)
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil || watch.RenameNew(path, to) == nil {
+		return name, err
+	}
+	if os.Link(path, to) == nil { // for file systems without RenameNew
+		return name, os.Remove(path)
+	}
+	name = stamped(stamp.ReplaceAllString(name, ""), time.Now())
+	return name, os.Rename(path, d.dir.Path(name))
+}
+
+// stamp matches the time that stamped inserts.
+var stamp = regexp.MustCompile(`~\d{8}T\d{6}\.\d{9}`)
 
 // stamped inserts a time before the extension of a file name.
 func stamped(path string, at time.Time) string {

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // frameField is the field of a stream entry that has the frame.
@@ -36,7 +38,7 @@ type streamFetcher struct {
 	claimed time.Time // the latest attempt to reclaim other consumers' entries
 }
 
-func (s *streamFetcher) wait(ctx context.Context) { sleep(ctx, queuePause) }
+func (s *streamFetcher) wait(ctx context.Context) { retry.Sleep(ctx, queuePause) }
 
 func (s *streamFetcher) close() {}
 
@@ -58,11 +60,7 @@ func (s *streamFetcher) fetch(ctx context.Context) (int, error) {
 	if err != nil || len(next) == 0 {
 		return 0, err
 	}
-	grant, err := s.admit(ctx, next)
-	if err == nil {
-		err = s.take(ctx, rdb, next, grant)
-	}
-	if err != nil {
+	if err = s.take(ctx, rdb, next); err != nil {
 		s.resumed = false // the entries are still pending
 	}
 	return len(next), err
@@ -112,26 +110,39 @@ func (s *streamFetcher) lengths(ctx context.Context, rdb *redis.Client, ids ...a
 	return found, s.rejoin(err)
 }
 
-// load reads entries. One that somebody deleted has no values.
-func (s *streamFetcher) load(ctx context.Context, rdb *redis.Client, next []element) ([]redis.XMessage, error) {
-	loads := make([]*redis.XMessageSliceCmd, len(next))
-	_, err := rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
-		for i, e := range next {
-			loads[i] = p.XRange(ctx, s.Input.Key, e.id, e.id)
-		}
-		return nil
-	})
-	if err != nil {
+// load reads entries into buf and returns the fields of each. A deleted entry has none.
+func (s *streamFetcher) load(ctx context.Context, rdb *redis.Client, next []element, buf []byte) ([]map[string][]byte, error) {
+	pipe, replies := rdb.Pipeline(), bytes.NewBuffer(buf[:0])
+	reads := make([]*redis.RawWriteToCmd, len(next))
+	for i, e := range next {
+		reads[i] = redis.NewRawWriteToCmd(ctx, replies, "XRANGE", s.Input.Key, e.id, e.id)
+		pipe.Process(ctx, reads[i])
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
 		return nil, err
 	}
-	all := make([]redis.XMessage, len(next))
-	for i, load := range loads {
-		all[i].ID = next[i].id
-		if found := load.Val(); len(found) > 0 {
-			all[i] = found[0]
+	all := make([]map[string][]byte, len(next))
+	for i, read := range reads {
+		texts, err := bulkStrings(replies.Next(int(read.Val())))
+		if err != nil {
+			return nil, err
+		}
+		all[i] = map[string][]byte{}
+		for at := 1; at+1 < len(texts); at += 2 { // the ID comes first
+			all[i][string(texts[at])] = texts[at+1]
 		}
 	}
 	return all, nil
+}
+
+// fieldsJSON encodes the fields of an entry as a JSON object of strings.
+func fieldsJSON(fields map[string][]byte) []byte {
+	texts := map[string]string{}
+	for name, value := range fields {
+		texts[name] = string(value)
+	}
+	b, _ := json.Marshal(texts) // strings cannot fail
+	return b
 }
 
 func (s *streamFetcher) join(ctx context.Context, rdb *redis.Client) error {
@@ -156,44 +167,43 @@ func (s *streamFetcher) rejoin(err error) error {
 }
 
 // take ingests entries and acknowledges them.
-func (s *streamFetcher) take(ctx context.Context, rdb *redis.Client, next []element, grant *Grant) error {
-	entries, err := s.load(ctx, rdb, next)
+func (s *streamFetcher) take(ctx context.Context, rdb *redis.Client, next []element) error {
+	grant, buf, err := s.admit(ctx, next)
 	if err != nil {
-		grant.Release()
+		return err
+	}
+	defer grant.Release()
+	fields, err := s.load(ctx, rdb, next, buf)
+	if err != nil {
 		return s.rejoin(err)
 	}
 	var fs []ingest.Frame
 	ack, del := []any{"XACK", s.Input.Key, s.group()}, []any{"XDEL", s.Input.Key}
 	var bad []any
-	for _, e := range entries {
-		ack, del = append(ack, e.ID), append(del, e.ID)
-		if e.Values == nil {
+	for i, e := range next {
+		ack, del = append(ack, e.id), append(del, e.id)
+		if len(fields[i]) == 0 {
 			continue
 		}
-		text, ok := e.Values[frameField].(string)
-		f, err := parseElement(bytesOf(text), wire.RequestID("stream:"+e.ID))
+		text, ok := fields[i][frameField]
+		f, err := parseElement(text, wire.RequestID("stream:"+e.id))
 		if !ok {
 			err = wire.Errorf(wire.CodeMissingField, "the entry has no field %q", frameField)
-			all, _ := json.Marshal(e.Values) // strings
-			text = string(all)
+			text = fieldsJSON(fields[i])
 		}
 		if err != nil {
-			s.log.Error("a stream entry is not a frame; moving it to the dead-letter list", "entry", e.ID, "err", err)
+			s.log.Error("a stream entry is not a frame; moving it to the dead-letter list", "entry", e.id, "err", err)
 			s.refused(err)
 			bad = append(bad, text)
 			continue
 		}
 		fs = append(fs, f)
 	}
-	refused, err := s.takeAll(ctx, fs, grant)
+	refused, err := s.ingestQueued(ctx, fs, grant)
 	if err != nil {
 		return err
 	}
-	for i, why := range refused {
-		s.log.Error("a frame from the stream was refused; moving it to the dead-letter list", "frame", fs[i].Key, "err", why)
-		s.refused(why)
-		bad = append(bad, rejected(&fs[i]))
-	}
+	bad = append(bad, refused...)
 	_, err = step(ctx, rdb, append(putAside(s.Input.Key, bad), ack, del)...)
 	return s.rejoin(err)
 }

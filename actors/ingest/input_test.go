@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -122,8 +121,8 @@ func TestAListIsAQueue(t *testing.T) {
 	b.length("q", 0)
 	b.length("q:taken:agent", 0)
 	stop()
-	// It died before it removed what it had taken, and another time before it
-	// took it. What was counted down does not come back.
+	// The agent crashed once after storing an element and once before. Acknowledged frames do
+	// not return.
 	if _, err := b.cluster.Decrement(ctx, "", []wire.Decrement{{Key: frame(source, 0).Key.Count(), By: 1, Sizes: []string{"1x1", "2x2"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -374,16 +373,14 @@ func TestAStreamWaitsForMemory(t *testing.T) {
 		done <- b.service.FromStream(context.Background(), source, r, received, func(ingest.Result) error { return nil })
 	}()
 	b.eventually("memory is full", func() error {
-		if b.service.memory.inUse() < 13_000 {
+		m := b.service.memory
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if len(m.queues[forFrame]) == 0 {
 			return errors.New("not yet")
 		}
 		return nil
 	})
-	select {
-	case err := <-done:
-		t.Fatalf("50 frames of 2 KB fit into 15 KB: %v", err)
-	case <-time.After(50 * time.Millisecond):
-	}
 	g.set(func() { close(g.closed); g.closed = nil })
 	if err := <-done; err != nil {
 		t.Fatal(err)

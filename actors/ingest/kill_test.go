@@ -23,7 +23,7 @@ import (
 // childEnv tells a process of this test to take frames in until it is killed.
 const childEnv = "FRAMEDB_INGEST_CHILD"
 
-// childSpec is what it is to do.
+// childSpec configures the child process.
 type childSpec struct {
 	Dir     string
 	Members []wire.Instance
@@ -36,8 +36,8 @@ func killFrame(s wire.SourceID, n int) ingest.Frame {
 	return ingest.Frame{Key: wire.NewFrameKey(s, 1, 1, uint64(n)), Sizes: []ingest.Size{{Name: "1x1", Data: data[:50]}, {Name: "2x2", Data: data}}}
 }
 
-// child takes in frames of some sources and says which were acknowledged. Like a
-// producer, it repeats those that were not in its last life.
+// child ingests frames and prints those that were acknowledged. Like a producer, it
+// resends the frames that its previous run left unacknowledged.
 func child(text string) {
 	var spec childSpec
 	if err := json.Unmarshal([]byte(text), &spec); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // A lane carries the frames of one source to one target, in order. It normally writes from
@@ -26,6 +26,8 @@ type lane struct {
 	log     *slog.Logger
 
 	frames, bytes atomic.Int64 // written since the lane was created
+
+	largestRecord int64 // used only by the writer: the buffer size that the spool needs
 
 	opening sync.Mutex // held while the spool is opened or closed
 
@@ -242,20 +244,7 @@ func (l *lane) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
-// backoff is the pause after so many failures in a row.
-func backoff(failures int) time.Duration {
-	d := min(50*time.Millisecond<<min(failures, 10), 5*time.Second)
-	return d/2 + rand.N(d/2)
-}
+func newBackoff() retry.Backoff { return retry.NewBackoff(40*time.Millisecond, 3*time.Second) }
 
 // depth returns the backlog in memory and on disk.
 func (l *lane) depth() (memory int, d spool.Depth) {

@@ -8,8 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 )
 
-// drain writes some of what is in the spool, or all. While a batch is written
-// the next one is read.
+// drain writes up to maxDrains batches from the spool.
 func (l *lane) drain(ctx context.Context) error {
 	log, err := l.openSpool()
 	if err != nil {
@@ -22,30 +21,26 @@ func (l *lane) drain(ctx context.Context) error {
 		return err
 	}
 	settings := l.settings()
-	size := max(minDrain, min(settings.batchBytes(), log.Depth().Bytes, l.service.drains.max/2))
-	if err := l.service.drains.wait(ctx, 2*size); err != nil {
+	memory := l.service.memory
+	size := max(minDrain, l.largestRecord, min(settings.batchBytes(), log.Depth().Bytes, memory.reserve()/2))
+	total := size
+	if 2*size <= memory.reserve() {
+		total = 2 * size
+	}
+	grant, err := memory.wait(ctx, forDrain, total)
+	if err != nil {
 		return err
 	}
-	defer l.service.drains.release(l.service.drains.share(2*size), false)
+	defer grant.Release()
+	buf := grant.Buffer(int(total))
 	log.Rewind()
-	d := drainer{lane: l, log: log, storage: target.Storage, limit: settings.batchFrames()}
-	for i := range d.bufs {
-		d.bufs[i] = drainBuffer(size)
-		defer func() { drainBuffers.Put(&d.bufs[i]) }()
-	}
+	d := drainer{lane: l, log: log, storage: target.Storage, limit: settings.batchFrames(), buf: buf[:size], spare: buf[size:]}
 	err = d.run(ctx)
+	if log.Empty() {
+		l.largestRecord = 0
+	}
 	l.setTrouble(err)
 	return err
-}
-
-// drainBuffers are of those that drained before.
-var drainBuffers sync.Pool
-
-func drainBuffer(size int64) []byte {
-	if b, ok := drainBuffers.Get().(*[]byte); ok && int64(cap(*b)) >= size && int64(cap(*b)) <= DefaultBatchBytes {
-		return (*b)[:size]
-	}
-	return make([]byte, size)
 }
 
 func (l *lane) setTrouble(err error) {
@@ -54,48 +49,59 @@ func (l *lane) setTrouble(err error) {
 	l.trouble = err
 }
 
-// drainer reads one batch ahead.
+// drainer moves batches from a spool to their destination.
 type drainer struct {
 	lane    *lane
 	log     *spool.Log
 	storage bool
 	limit   int
-	bufs    [2][]byte
-	turn    int
+	buf     []byte // of the current batch
+	spare   []byte // for reading ahead; empty if the records are too large for that
 }
 
 func (d *drainer) run(ctx context.Context) error {
-	now := d.read()
+	read := func() drained { return d.read(d.buf) }
 	for range maxDrains {
-		if now.err != nil || len(now.batch.Records) == 0 {
-			break
+		now := read()
+		if now.err != nil {
+			return now.err
 		}
-		ahead := make(chan drained, 1)
-		go func() { ahead <- d.read() }()
+		if len(now.batch.Records) == 0 {
+			d.ack(now.batch) // it may have skipped damaged records
+			d.lane.largestRecord = max(d.lane.largestRecord, now.batch.Need)
+			return nil
+		}
+		var ahead sync.WaitGroup
+		if len(d.spare) > 0 {
+			d.buf, d.spare = d.spare, d.buf
+			ahead.Go(func() {
+				next := d.read(d.buf)
+				read = func() drained { return next }
+			})
+		}
 		err := d.write(ctx, now.entries)
-		next := <-ahead
-		if err != nil {
+		if ahead.Wait(); err != nil {
 			return err
 		}
-		if err := d.log.Ack(now.batch); err != nil {
-			d.lane.log.Warn("cannot save the spool position; after a crash, frames are replayed and deduplicated", "err", err)
-		}
-		d.lane.poke()
-		now = next
-		if ctx.Err() != nil || d.lane.pausedNow() {
-			return ctx.Err()
+		d.ack(now.batch)
+		if ctx.Err() != nil || d.lane.pausedNow() || d.lane.service.memory.drainsShouldYield() {
+			break
 		}
 	}
-	return now.err
+	return ctx.Err()
 }
 
-// read reads the next batch.
-func (d *drainer) read() drained {
+func (d *drainer) ack(b spool.Batch) {
+	if err := d.log.Ack(b); err != nil {
+		d.lane.log.Warn("cannot save the spool position; after a crash, frames are replayed and deduplicated", "err", err)
+	}
+	d.lane.poke()
+}
+
+// read reads the next batch into buf.
+func (d *drainer) read(buf []byte) drained {
 	var r drained
-	buf := d.bufs[d.turn]
-	r.batch, buf, r.err = d.log.Read(buf, d.limit)
-	d.bufs[d.turn] = buf
-	d.turn = 1 - d.turn
+	r.batch, r.err = d.log.Read(buf, d.limit)
 	for _, rec := range r.batch.Records {
 		e, err := parseRecord(rec.Payload, d.lane.key.source, d.storage)
 		switch {

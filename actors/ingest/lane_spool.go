@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // maxSpill bounds the bytes that are appended with one sync.
@@ -133,7 +134,7 @@ func (l *lane) waitForRoom() bool {
 	l.mu.Unlock()
 	ended := l.service.writing.Err() != nil
 	if !ended {
-		sleep(l.service.writing, wait)
+		retry.Sleep(l.service.writing, wait)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -225,7 +226,7 @@ func (l *lane) flush(deadline time.Time) {
 		if done {
 			return
 		}
-		sleep(context.Background(), 5*time.Millisecond)
+		retry.Sleep(context.Background(), 5*time.Millisecond)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // runWriter writes until there is nothing to write or ctx ends. At most one
 // runs for a lane.
 func (l *lane) runWriter(ctx context.Context) {
-	failures := 0
+	backoff := newBackoff()
 	for ctx.Err() == nil {
 		batch, drain, wait := l.nextBatch()
 		var err error
@@ -30,11 +30,10 @@ func (l *lane) runWriter(ctx context.Context) {
 			continue
 		}
 		if err == nil {
-			failures = 0
+			backoff.Reset()
 			continue
 		}
-		sleep(ctx, backoff(failures))
-		failures++
+		backoff.Sleep(ctx)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

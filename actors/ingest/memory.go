@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,9 +29,10 @@ const silence = 15 * time.Second
 type Memory struct {
 	cluster *frames.Cluster
 
+	slots chan struct{} // one element for each pipeline in flight
+
 	mu      sync.Mutex
 	waiting []*write // guarded by mu
-	running int      // guarded by mu: callers that write for themselves and others
 }
 
 var (
@@ -39,7 +41,9 @@ var (
 )
 
 // NewMemory makes the destination. There should be one for each cluster.
-func NewMemory(c *frames.Cluster) *Memory { return &Memory{cluster: c} }
+func NewMemory(c *frames.Cluster) *Memory {
+	return &Memory{cluster: c, slots: make(chan struct{}, maxWrites)}
+}
 
 // write is the pending batch of one lane.
 type write struct {
@@ -50,15 +54,12 @@ type write struct {
 
 	stored []frames.Stored
 	err    error
-	// turn gets false when it is written, and true when its caller is to write
-	// what waits.
-	turn chan bool
+	done   chan struct{} // closed when stored and err are set
 }
 
-// Store implements Destination. A caller that finds nobody writing writes what
-// waits, its own first, until its own is done; then the next one goes on.
+// Store implements Destination. A caller that gets a slot writes for all waiting callers.
 func (m *Memory) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	w := &write{lane: lane, opts: opts, turn: make(chan bool, 2)}
+	w := &write{lane: lane, opts: opts, done: make(chan struct{})}
 	for _, f := range lane.Frames {
 		for _, p := range f.Pairs {
 			w.bytes += len(p.Value)
@@ -67,58 +68,31 @@ func (m *Memory) Store(ctx context.Context, lane frames.Lane, opts frames.PutOpt
 	}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, w)
-	lead := m.running < maxWrites
-	if lead {
-		m.running++
-	}
 	m.mu.Unlock()
-	if lead || <-w.turn {
-		m.lead(ctx, w)
-	}
-	return w.stored, w.err
-}
-
-// lead writes until own is written, and gives the turn to somebody else.
-func (m *Memory) lead(ctx context.Context, own *write) {
-	for done := false; !done; {
-		group := m.take()
-		m.writeAll(ctx, group)
-		for _, w := range group {
-			if w == own {
-				done = true
-			} else {
-				w.turn <- false
-			}
+	for slots := m.slots; ; {
+		select {
+		case <-w.done:
+			return w.stored, w.err
+		case slots <- struct{}{}:
 		}
-		done = done || m.taken(own, len(group) == 0)
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.waiting) == 0 {
-		m.running--
-		return
-	}
-	m.waiting[0].turn <- true
-}
-
-// taken reports whether another leader has written own, waiting for it when
-// there is nothing else to do.
-func (m *Memory) taken(own *write, wait bool) bool {
-	if wait {
-		return !<-own.turn
-	}
-	select {
-	case turn := <-own.turn:
-		return !turn
-	default:
-		return false
+		group := m.take(w)
+		m.writeAll(ctx, group)
+		for _, written := range group {
+			close(written.done)
+		}
+		if <-slots; len(group) == 0 {
+			slots = nil
+		}
 	}
 }
 
-// take dequeues as many writes as fit into one pipeline.
-func (m *Memory) take() []*write {
+// take dequeues as many writes as fit into one pipeline, or none if own is no longer queued.
+func (m *Memory) take(own *write) []*write {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !slices.Contains(m.waiting, own) {
+		return nil
+	}
 	n, bytes, pairs := 0, 0, 0
 	for _, w := range m.waiting {
 		bytes, pairs = bytes+w.bytes, pairs+w.pairs

@@ -30,7 +30,8 @@ func (d *slowDisk) open(path string) (spool.File, error) {
 	return slowFile{f, d}, err
 }
 
-// Datasync notes what the file has; who does not wait for it is ahead of it.
+// Datasync records the file's length after a delay, which exposes callers that do not wait
+// for it.
 func (f slowFile) Datasync() error {
 	<-time.After(5 * time.Millisecond)
 	text, err := os.ReadFile(f.Name())
@@ -47,8 +48,7 @@ func (d *slowDisk) left() map[string][]byte {
 	return maps.Clone(d.synced)
 }
 
-// TestAPowerCut loses nothing that was acknowledged because it is on disk: the
-// files are then as they were synced, and what was not is gone.
+// Durable frames survive a power cut, which discards all unsynced data.
 func TestAPowerCut(t *testing.T) {
 	t.Parallel()
 	disk := &slowDisk{synced: map[string][]byte{}}

@@ -121,14 +121,14 @@ func (p *pressure) hear(ctx context.Context, m Messenger) {
 		defer p.mu.Unlock()
 		delete(p.hearing, m)
 	}()
-	for failures := 0; ctx.Err() == nil && p.messengers()[m]; failures++ {
+	for backoff := newBackoff(); ctx.Err() == nil && p.messengers()[m]; {
 		start := time.Now()
 		err := m.Subscribe(ctx, routingPattern, p.obey)
 		if time.Since(start) > time.Minute {
-			failures = 0
+			backoff.Reset()
 		}
 		p.service.log.Debug("back-pressure messages are not heard for a moment", "err", err)
-		sleep(ctx, backoff(failures))
+		backoff.Sleep(ctx)
 	}
 }
 

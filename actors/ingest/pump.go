@@ -28,6 +28,10 @@ func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Rea
 	return s.pump(ctx, s.framesOf(ctx, buffered), s.ingestTo(ctx, source, level, each))
 }
 
+// frameOverhead is about the memory that a frame needs besides its data. Smaller frames
+// of a stream are charged this much.
+const frameOverhead = 1 << 10
+
 // framesOf returns a function that reads the next frame of a stream.
 func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, error) {
 	d := ingest.NewDecoder(r)
@@ -36,7 +40,10 @@ func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, 
 		if err != nil {
 			return piece{}, err
 		}
-		grant, err := s.await(ctx, int64(n))
+		if key, err := d.Check(); err != nil {
+			return piece{frame: ingest.Frame{Key: key}, bad: err}, nil
+		}
+		grant, err := s.await(ctx, int64(max(n, frameOverhead)))
 		if err != nil {
 			return piece{}, err
 		}
@@ -65,8 +72,8 @@ func (s *Service) FromImages(ctx context.Context, source wire.SourceID, r io.Rea
 // picturesOf returns a function that reads the next picture of a stream, and one
 // that releases the scanner's memory.
 func (s *Service) picturesOf(ctx context.Context, r io.Reader) (next func() (piece, error), end func()) {
-	room := s.room(ctx)
-	scanner := images.NewScannerIn(r, wire.MaxFrame, room)
+	memory := &scanMemory{ctx: ctx, service: s, grant: Grant{from: s.memory}}
+	scanner := images.NewScannerIn(r, wire.MaxFrame, memory)
 	return func() (piece, error) {
 		img, err := scanner.Next()
 		if images.Skipped(err) {
@@ -75,7 +82,7 @@ func (s *Service) picturesOf(ctx context.Context, r io.Reader) (next func() (pie
 		if err != nil {
 			return piece{}, err
 		}
-		return piece{frame: ingest.Frame{Sizes: []ingest.Size{{Name: img.Size(), Data: img.Data}}}, grant: room.take(img.Data)}, nil
+		return piece{frame: ingest.Frame{Sizes: []ingest.Size{{Name: img.Size(), Data: img.Data}}}, grant: memory.take(img.Data)}, nil
 	}, scanner.Close
 }
 

@@ -1,9 +1,10 @@
 package ingest
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"strconv"
-	"unsafe"
 
 	"github.com/redis/go-redis/v9"
 
@@ -62,8 +63,8 @@ while n < tonumber(ARGV[1]) and sum < tonumber(ARGV[2]) do
     if not read then break end
     entries = read[1][2]
   end
-  local size = 0
-  for _, text in ipairs(entries[1][2] or {}) do size = size + #text end
+  local size = 128 -- with the framing of the reply to XRANGE
+  for _, text in ipairs(entries[1][2] or {}) do size = size + #text + 16 end
   found[#found + 1] = entries[1][1]
   found[#found + 1] = tostring(size)
   n, sum = n + 1, sum + size
@@ -93,21 +94,58 @@ func entries(cmd *redis.Cmd) (all []element, err error) {
 	return all, err
 }
 
-// admit waits for memory for elements.
-func (f *Fetcher) admit(ctx context.Context, all []element) (*Grant, error) {
-	n := int64(0)
+// admit waits for a buffer that holds all elements, and the spare bytes without which
+// a bytes.Buffer would reallocate it.
+func (f *Fetcher) admit(ctx context.Context, all []element) (*Grant, []byte, error) {
+	n := int64(bytes.MinRead)
 	for _, e := range all {
 		n += e.bytes
 	}
-	return f.Service.await(ctx, n)
+	grant, err := f.Service.await(ctx, n)
+	if err != nil {
+		return nil, nil, err
+	}
+	return grant, grant.Buffer(int(n)), nil
 }
 
-// bytesOf are the bytes of a text, without a copy: frames are only read.
-func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }
+// bulkStrings returns the strings in a RESP reply of nested arrays. They alias reply;
+// the parser of go-redis would copy them to the heap.
+func bulkStrings(reply []byte) (all [][]byte, err error) {
+	for len(reply) > 0 {
+		line, rest, _ := bytes.Cut(reply, []byte("\r\n"))
+		if reply = rest; bytes.HasPrefix(line, []byte("*")) {
+			continue
+		}
+		length, isString := bytes.CutPrefix(line, []byte("$"))
+		n, err := strconv.Atoi(string(length))
+		if !isString || err != nil || n < 0 || n > len(rest)-2 {
+			return nil, fmt.Errorf("unexpected reply from Redis: %.200q", line)
+		}
+		all, reply = append(all, rest[:n:n]), rest[n+2:]
+	}
+	return all, nil
+}
 
-// rejected is what is put aside of a frame that was refused.
-func rejected(f *ingest.Frame) []byte {
-	var b sliceWriter
-	f.Write(&b)
-	return b
+// ingestQueued ingests frames whose data lie in grant. It returns the refused ones,
+// encoded for the dead-letter list; they are valid until the caller releases grant.
+func (f *Fetcher) ingestQueued(ctx context.Context, fs []ingest.Frame, grant *Grant) (bad []any, err error) {
+	refused, err := f.takeAll(ctx, fs, grant.lend())
+	if err != nil {
+		return nil, err
+	}
+	for i, why := range refused {
+		f.Service.log.Error("a frame from the queue was refused; moving it to the dead-letter list", "source", f.Source, "input", f.Input.Kind, "frame", fs[i].Key, "err", why)
+		f.refused(why)
+		head := fs[i].Append(nil)
+		b, err := f.Service.extend(ctx, grant, nil, len(head)+fs[i].Bytes())
+		if err != nil {
+			return nil, err
+		}
+		b = append(b, head...)
+		for _, size := range fs[i].Sizes {
+			b = append(b, size.Data...)
+		}
+		bad = append(bad, b)
+	}
+	return bad, nil
 }

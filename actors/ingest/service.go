@@ -99,7 +99,6 @@ type Service struct {
 	cfg     Config
 	log     *slog.Logger
 	memory  *budget
-	drains  *budget // of frames that come back from disk
 	quota   *spool.Quota
 	metrics *metrics
 	id      identity
@@ -140,9 +139,7 @@ func New(cfg Config) (*Service, error) {
 	cfg.applyDefaults()
 	s := &Service{
 		cfg: cfg, log: cfg.Logger,
-		// A quarter is for frames that come back from disk.
-		memory:  newBudget(cfg.MemoryBytes * 3 / 4),
-		drains:  newBudget(cfg.MemoryBytes / 4),
+		memory:  newBudget(cfg.MemoryBytes),
 		quota:   spool.NewQuota(cfg.SpoolBytes),
 		lanes:   map[laneKey]*lane{},
 		numbers: map[wire.SourceID]*numbers{},
@@ -164,14 +161,15 @@ const tick = time.Second
 // Errors: those of the spool directory.
 func (s *Service) Run(ctx context.Context) error {
 	defer s.metrics.unregister()
+	defer s.memory.pool.close()
 	defer s.stop()
 	if err := s.start(); err != nil {
 		return err
 	}
 	var messages sync.WaitGroup
-	listening, deaf := context.WithCancel(context.WithoutCancel(ctx))
+	listening, stopListening := context.WithCancel(context.WithoutCancel(ctx))
 	defer messages.Wait()
-	defer deaf()
+	defer stopListening()
 	messages.Go(func() { s.pressure.run(listening) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -239,6 +237,7 @@ func (s *Service) allLanes() []*lane {
 
 // maintain syncs the spools, removes idle lanes and frees unused buffers.
 func (s *Service) maintain() {
+	s.memory.pool.trim(time.Now().Add(-idleFor))
 	for _, l := range s.allLanes() {
 		if l.maintain() && l.retire() {
 			s.mu.Lock()

@@ -31,7 +31,7 @@ type Trouble struct {
 
 // Status returns the current status.
 func (s *Service) Status() Status {
-	st := Status{MemoryBytes: s.memory.inUse() + s.drains.inUse()}
+	st := Status{MemoryBytes: s.memory.inUse()}
 	for _, l := range s.allLanes() {
 		_, d := l.depth()
 		st.SpoolFrames += d.Records

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Options are the options of one Ingest call.
@@ -221,7 +222,7 @@ func (c *call) deliver(t *Target, entries []*entry) {
 		if l.add(t, entries) {
 			return
 		}
-		sleep(context.Background(), time.Millisecond) // the lane is closing
+		retry.Sleep(context.Background(), time.Millisecond) // the lane is closing
 	}
 }
 

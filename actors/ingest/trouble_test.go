@@ -125,6 +125,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	g.set(func() { close(g.closed); g.closed = nil })
 	b.idle()
+	b.memoryIsGivenBack()
 	big := frame(source, 1000)
 	big.Sizes[0].Data = make([]byte, 100_000)
 	grant, err := b.service.Admit(int64(big.Bytes()))
@@ -222,7 +223,7 @@ func TestWhatIsInMemoryAtTheEnd(t *testing.T) {
 	}
 }
 
-// late is a router that answers what it is asked next of a source when it is let.
+// late is a router that blocks its next call until the test releases it.
 type late struct {
 	Router
 	source        wire.SourceID
@@ -238,8 +239,7 @@ func (r *late) Route(s wire.SourceID) (Route, error) {
 	return r.Router.Route(s)
 }
 
-// TestAnEndInTheMiddleOfACall: whoever has been let in before hears of it,
-// whether there was a lane already or not, and nobody waits for ever.
+// A call admitted before shutdown gets a result, whether or not its lane already existed.
 func TestAnEndInTheMiddleOfACall(t *testing.T) {
 	t.Parallel()
 	for _, s := range []wire.SourceID{source, "cam-2"} {
@@ -255,7 +255,7 @@ func TestAnEndInTheMiddleOfACall(t *testing.T) {
 			target.Destination = g
 			b.routes.set("cam-2", Settings{}, target)
 			b.take(master, frame(source, 1))
-			if s != source { // which has the end take its time
+			if s != source { // delays the shutdown
 				b.routes.set(source, Settings{}, target)
 				b.take(received, frame(source, 3))
 			}
@@ -387,8 +387,8 @@ func TestReplicated(t *testing.T) {
 	})
 }
 
-// More replicas than there can be are refused, and hold up nobody who asked for
-// them while there were more.
+// A call that asks for too many replicas is refused. Frames spooled before a scale-down
+// still drain.
 func TestMoreReplicasThanThereAre(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.ReplicaTimeout = 10 * time.Millisecond })

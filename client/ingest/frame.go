@@ -92,7 +92,7 @@ func (f *Frame) checkSizes() error {
 		case len(s.Data) == 0:
 			return refuse("sizes", "%.100q has 0 bytes", s.Name)
 		case len(s.Data) > wire.MaxFrame:
-			return wire.InField("sizes", wire.Errorf(wire.CodeTooLarge, "%.100q has %d bytes: at most %d", s.Name, len(s.Data), wire.MaxFrame))
+			return sizeTooLarge(s.Name, len(s.Data))
 		case slices.Contains(names[:i], s.Name):
 			return refuse("sizes", "%.100q comes twice", s.Name)
 		}
@@ -101,6 +101,10 @@ func (f *Frame) checkSizes() error {
 		return wire.InField("sizes", wire.Errorf(wire.CodeTooLarge, "the frame has %d bytes: at most %d", n, MaxBytes))
 	}
 	return nil
+}
+
+func sizeTooLarge(name string, n int) error {
+	return wire.InField("sizes", wire.Errorf(wire.CodeTooLarge, "%.100q has %d bytes: at most %d", name, n, wire.MaxFrame))
 }
 
 func refuse(field, format string, args ...any) error {

@@ -133,6 +133,18 @@ func (d *Decoder) Next() (int, error) {
 	return d.left, nil
 }
 
+// Check returns an error if the head of the current frame is invalid or declares a size
+// above wire.MaxFrame. The caller can then skip the data by calling Next. The key is
+// zero if it is unknown.
+func (d *Decoder) Check() (wire.FrameKey, error) {
+	for i, n := range d.lengths {
+		if n > wire.MaxFrame {
+			return d.frame.Key, sizeTooLarge(d.frame.Sizes[i].Name, n)
+		}
+	}
+	return d.frame.Key, d.bad
+}
+
 // Frame reads the frame's data into buf, which must be large enough. The result aliases
 // buf.
 //

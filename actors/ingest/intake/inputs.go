@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -98,7 +99,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	for ctx.Err() == nil {
 		if err := fetch(ctx, f); err != nil {
 			log.Error("input crashed; restarting", "in", crashPause, "err", err)
-			sleep(ctx, crashPause)
+			retry.Sleep(ctx, crashPause)
 		}
 	}
 }
@@ -176,13 +177,4 @@ func (q queues) Redis(ctx context.Context) (*redis.Client, error) {
 		return nil, err
 	}
 	return p.cluster.Redis(ctx)
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -134,8 +134,7 @@ func TestInputsTellOfTrouble(t *testing.T) {
 	}
 }
 
-// A size is told of once, and again after a while, when the cluster may have
-// lost it.
+// A size is recorded once, and again after learnAgain.
 func TestSizesAreLearnedOnce(t *testing.T) {
 	b := newBed(t)
 	p, err := b.paths.to(b.state.View(), "c1")

@@ -53,7 +53,7 @@ func BenchmarkRead(b *testing.B) {
 	b.SetBytes(100 << 10)
 	buf := make([]byte, 4<<20)
 	for i := 0; i < b.N; {
-		batch, _, err := l.Read(buf, b.N-i)
+		batch, err := l.Read(buf, b.N-i)
 		if err != nil {
 			b.Fatal(err)
 		}

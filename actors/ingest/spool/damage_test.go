@@ -153,7 +153,7 @@ func TestALostDoneFileRepeatsAndLosesNothing(t *testing.T) {
 	l := open(t, dir, Config{SegmentBytes: 1})
 	add(t, l, "a")
 	add(t, l, "b")
-	b, _, _ := l.Read(nil, 1)
+	b, _, _ := readGrowing(l, nil, 1)
 	if err := l.Ack(b); err != nil {
 		t.Fatal(err)
 	}

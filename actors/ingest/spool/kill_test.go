@@ -45,7 +45,7 @@ func child(dir string) {
 	var buf []byte
 	for {
 		var b Batch
-		if b, buf, err = l.Read(buf, 10); err != nil {
+		if b, buf, err = readGrowing(l, buf, 10); err != nil {
 			out("read %v\n", err)
 			return
 		}

@@ -17,7 +17,10 @@ type Record struct {
 // Batch is the result of one Read.
 type Batch struct {
 	Records []Record
-	end     position
+	// Need is the buffer size that the next record requires, if Read returned none
+	// because the buffer was too small.
+	Need int64
+	end  position
 }
 
 // Read reads up to limit records into buf and advances the read position. An empty batch
@@ -25,28 +28,30 @@ type Batch struct {
 // and reported to Config.OnDamage.
 //
 // Errors: I/O errors. The position is unchanged, so the next call retries.
-func (l *Log) Read(buf []byte, limit int) (Batch, []byte, error) {
+func (l *Log) Read(buf []byte, limit int) (Batch, error) {
+	if len(buf) < headerSize {
+		return Batch{Need: headerSize}, nil
+	}
 	for {
 		l.mu.Lock()
 		r, ok := l.readerLocked(l.read, limit)
 		end, closed := l.read, l.closed
 		l.mu.Unlock()
 		if closed {
-			return Batch{}, buf, errClosed
+			return Batch{}, errClosed
 		}
 		if !ok {
-			return Batch{end: end}, buf, nil
+			return Batch{end: end}, nil
 		}
-		records, grown, err := r.read(buf)
-		buf = grown
+		records, err := r.read(buf)
 		if err != nil {
-			return Batch{}, buf, err
+			return Batch{}, err
 		}
 		l.mu.Lock()
 		l.read = r.pos
 		l.mu.Unlock()
-		if len(records) > 0 {
-			return Batch{Records: records, end: r.pos}, buf, nil
+		if len(records) > 0 || r.need > 0 {
+			return Batch{Records: records, Need: r.need, end: r.pos}, nil
 		}
 	}
 }
@@ -81,15 +86,13 @@ type reader struct {
 	walker
 	pos   position
 	limit int
+	need  int64  // see Batch.Need
 	next  uint64 // index of the first record after this segment
 }
 
 // read reads records and advances pos. It returns none if all were damaged, or if the
 // first does not fit into buf, in which case it sets r.need.
-func (r *reader) read(buf []byte) (records []Record, _ []byte, err error) {
-	if len(buf) < headerSize {
-		buf = make([]byte, 64<<10)
-	}
+func (r *reader) read(buf []byte) (records []Record, err error) {
 	chunk, err := r.chunk(buf)
 	for err == nil && len(records) < r.limit && r.pos.offset < r.end {
 		h, ok := parseHeader(chunk, r.nonce)
@@ -104,17 +107,17 @@ func (r *reader) read(buf []byte) (records []Record, _ []byte, err error) {
 			}
 			chunk = chunk[h.size():]
 		case !ok && (len(chunk) >= headerSize || left < headerSize):
-			return records, buf, r.resync()
+			return records, r.resync()
 		case len(records) > 0:
-			return records, buf, nil
+			return records, nil
+		case int64(len(buf)) < h.size():
+			r.need = h.size()
+			return nil, nil
 		default: // the record continues after the chunk
-			if int64(len(buf)) < h.size() {
-				buf = make([]byte, h.size())
-			}
 			chunk, err = r.chunk(buf)
 		}
 	}
-	return records, buf, err
+	return records, err
 }
 
 // chunk fills buf from pos on.
@@ -178,9 +181,11 @@ func (l *Log) Ack(b Batch) error {
 		l.mu.Unlock()
 		return errClosed
 	}
-	if b.end.index >= l.acked.index {
-		l.acked = b.end
+	if b.end.index <= l.acked.index {
+		l.mu.Unlock()
+		return nil
 	}
+	l.acked = b.end
 	index := l.acked.index
 	l.mu.Unlock()
 	err := l.acks.store(index)

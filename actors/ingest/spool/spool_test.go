@@ -70,7 +70,7 @@ func drain(t tb, l *Log, ack bool) []string {
 	var all []string
 	var buf []byte
 	for {
-		b, grown, err := l.Read(buf, 3)
+		b, grown, err := readGrowing(l, buf, 3)
 		if err != nil {
 			t.Fatalf("Read: %v", err)
 		}
@@ -110,7 +110,7 @@ func TestRecordsComeInOrderUntilTheyAreDone(t *testing.T) {
 	closeIt(t, l)
 
 	l = open(t, dir, Config{})
-	b, _, err := l.Read(nil, 2)
+	b, _, err := readGrowing(l, nil, 2)
 	if err != nil || len(b.Records) != 2 {
 		t.Fatalf("Read gave %d records, %v", len(b.Records), err)
 	}
@@ -175,8 +175,7 @@ func TestSpaceComesBack(t *testing.T) {
 	}
 }
 
-// TestManyLogsShareTheirRoom: what is done takes it from nobody, however many
-// logs keep a little.
+// Acknowledged records in many small logs must not exhaust the shared quota.
 func TestManyLogsShareTheirRoom(t *testing.T) {
 	t.Parallel()
 	q := NewQuota(10_000)
@@ -296,7 +295,7 @@ func TestModel(t *testing.T) {
 				all = append(all, texts...)
 			},
 			"read": func(t *rapid.T) {
-				b, _, err := l.Read(make([]byte, rapid.IntRange(0, 200).Draw(t, "buf")), rapid.IntRange(1, 5).Draw(t, "limit"))
+				b, _, err := readGrowing(l, make([]byte, rapid.IntRange(0, 200).Draw(t, "buf")), rapid.IntRange(1, 5).Draw(t, "limit"))
 				if err != nil || len(b.Records) == 0 != (read == len(all)) {
 					t.Fatalf("%d records at %d of %d, %v", len(b.Records), read, len(all), err)
 				}
@@ -371,4 +370,18 @@ func FuzzSegment(f *testing.F) {
 		}
 		closeIt(t, l)
 	})
+}
+
+// readGrowing is Read with a buffer that grows as needed.
+func readGrowing(l *Log, buf []byte, limit int) (Batch, []byte, error) {
+	if buf == nil {
+		buf = make([]byte, 64<<10)
+	}
+	for {
+		b, err := l.Read(buf, limit)
+		if b.Need == 0 {
+			return b, buf, err
+		}
+		buf = make([]byte, b.Need)
+	}
 }

@@ -48,6 +48,7 @@ func isRemote(path string) bool {
 // inotify implements events on Linux.
 type inotify struct {
 	file *os.File
+	fd   int // of file
 	wake chan struct{}
 	done chan struct{} // closed when read returns
 
@@ -55,6 +56,10 @@ type inotify struct {
 	dirs  map[int32]string // guarded by mu: names by watch
 	names map[string]event // guarded by mu: not taken yet
 	lost  bool             // guarded by mu
+
+	guards map[int32]string // guarded by mu: file names by watch
+	kept   []int            // guarded by mu: watches on files that are not deleted, oldest first
+	late   []string         // guarded by mu: guarded files that were written
 }
 
 const watched = unix.IN_CREATE | unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE |
@@ -66,22 +71,21 @@ func openEvents() events {
 	if err != nil {
 		return nil
 	}
-	n := &inotify{file: os.NewFile(uintptr(fd), "inotify"), wake: make(chan struct{}, 1), done: make(chan struct{}), dirs: map[int32]string{}, names: map[string]event{}}
+	n := &inotify{
+		fd: fd, file: os.NewFile(uintptr(fd), "inotify"), wake: make(chan struct{}, 1), done: make(chan struct{}),
+		dirs: map[int32]string{}, names: map[string]event{}, guards: map[int32]string{},
+	}
 	go n.read()
 	return n
 }
 
 func (n *inotify) add(path, name string) bool {
-	wd := -1
-	control, err := n.file.SyscallConn()
-	if err == nil {
-		control.Control(func(fd uintptr) { wd, err = unix.InotifyAddWatch(int(fd), path, watched) })
-	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	wd, err := unix.InotifyAddWatch(n.fd, path, watched)
 	if err != nil {
 		return false
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	n.dirs[int32(wd)] = name
 	return true
 }
@@ -137,6 +141,9 @@ func (n *inotify) note(b []byte) (wake bool) {
 		switch {
 		case mask&unix.IN_IGNORED != 0:
 			delete(n.dirs, wd)
+			delete(n.guards, wd)
+		case n.guards[wd] != "" && mask&unix.IN_MODIFY != 0:
+			n.late = append(n.late, n.guards[wd])
 		case mask&unix.IN_Q_OVERFLOW != 0 || name == "" || len(n.names) > maxNames:
 			n.lost = true
 		case known:

@@ -2,7 +2,10 @@
 
 package watch
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
 // writerOf cannot detect writers on this platform.
 
@@ -13,3 +16,6 @@ func isRemote(string) bool { return true }
 func openEvents() events { return nil }
 
 func endsWithWrite(os.FileInfo) bool { return false }
+
+// RenameNew is not supported on this platform.
+func RenameNew(from, to string) error { return errors.ErrUnsupported }

@@ -25,9 +25,9 @@ const (
 	Pause = 500 * time.Millisecond
 	// Quiet is how long a file must stay unchanged if its writers cannot be detected.
 	Quiet = 10 * time.Second
-	// quietOpen replaces Quiet for a file that was written and not closed, according
+	// QuietOpen replaces Quiet for a file that was written and not closed, according
 	// to the events. It is finite because the close event can be lost.
-	quietOpen = time.Hour
+	QuietOpen = time.Hour
 	// relist is how often the directory is listed in spite of events.
 	relist = time.Minute
 )
@@ -44,7 +44,10 @@ type Config struct {
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 
-	remote, noLeases bool // set by tests
+	// NoLeases treats every file like another user's file without CAP_LEASE. It is for tests.
+	NoLeases bool
+
+	remote bool // set by tests
 }
 
 // File is a file that is complete.
@@ -54,6 +57,9 @@ type File struct {
 	At   time.Time // of the last change
 	// Since is when this size and time were first observed.
 	Since time.Time
+	// Grace is how long a writer may still write to the file after it is moved. It is
+	// zero if leases work for the file, because Changed then detects every writer.
+	Grace time.Duration
 }
 
 // Same reports whether the file did not change.
@@ -74,10 +80,11 @@ type Dir struct {
 
 type file struct {
 	File
-	due  time.Time // when to look again
-	last event     // the last write or close
-	why  string    // why it is not ready; empty means beingWritten
-	seen time.Time // when it was last listed
+	due       time.Time // when to look again
+	last      event     // the last write or close
+	why       string    // why it is not ready; empty means beingWritten
+	seen      time.Time // when it was last listed
+	unwatched bool      // a listing found it, so its earlier events are unknown
 }
 
 // Open returns a Dir, which the caller must close.
@@ -166,6 +173,24 @@ func (d *Dir) Changed(f File, path string) bool {
 	return err == nil && !f.Same(&File{Size: info.Size(), At: info.ModTime()})
 }
 
+// Guard makes LateWrites report name if the file at path is written, even after it is
+// deleted. Of the files that the caller is not deleting, only the latest are guarded.
+// Guard does nothing where events are unavailable.
+func (d *Dir) Guard(path, name string, deleting bool) (cancel func()) {
+	if d.events == nil {
+		return func() {}
+	}
+	return d.events.guard(path, name, deleting)
+}
+
+// LateWrites returns the guarded files that were written since the last call.
+func (d *Dir) LateWrites() []string {
+	if d.events == nil {
+		return nil
+	}
+	return d.events.lateWrites()
+}
+
 // SameDir reports whether two paths lead to the same existing directory.
 func SameDir(a, b string) bool {
 	x, errA := os.Stat(a)
@@ -211,7 +236,7 @@ func (d *Dir) list() error {
 		return err
 	}
 	for name, f := range d.files {
-		if f.seen.Before(seen) {
+		if f.unwatched = f.last == other; f.seen.Before(seen) {
 			d.Gone(name)
 		}
 	}
@@ -304,8 +329,12 @@ func (d *Dir) look(name string, f *file, now time.Time) {
 	case somebody:
 		wait = Pause
 	case unknown:
+		f.Grace = Quiet
+		if f.last == other && f.unwatched && d.events != nil {
+			f.Grace = max(Quiet, min(QuietOpen, QuietOpen-now.Sub(at.At)))
+		}
 		if f.last == written && endsWithWrite(info) {
-			wait = quietOpen - now.Sub(at.Since)
+			wait = QuietOpen - now.Sub(at.Since)
 		} else if f.last != closed {
 			wait = Quiet - now.Sub(at.Since)
 		}
@@ -323,7 +352,7 @@ func (d *Dir) look(name string, f *file, now time.Time) {
 }
 
 func (d *Dir) writer(path string) writer {
-	if d.remote || d.cfg.noLeases {
+	if d.remote || d.cfg.NoLeases {
 		return unknown
 	}
 	return writerOf(path)
@@ -354,6 +383,8 @@ type events interface {
 	add(path, name string) bool
 	// take returns the last event of each changed name, and whether events were lost.
 	take() (names map[string]event, lost bool)
+	guard(path, name string, deleting bool) (cancel func())
+	lateWrites() []string
 	changed() <-chan struct{}
 	close()
 }

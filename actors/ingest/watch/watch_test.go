@@ -92,8 +92,8 @@ func (f *folder) skips() string {
 	return strings.Join(all, "\n")
 }
 
-// TestAFileThatSomebodyWritesIsNotComplete, however long its writer pauses. The
-// clock stands still: it is the events that tell.
+// An open file is incomplete however long its writer pauses. Its close event is noticed
+// without the clock advancing.
 func TestAFileThatSomebodyWritesIsNotComplete(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{})
@@ -118,7 +118,7 @@ func TestAFileThatSomebodyWritesIsNotComplete(t *testing.T) {
 	f.comes("whole")
 }
 
-// TestWhereNobodyTellsAFileHasToBeQuiet on network file systems.
+// On network file systems, a file must stay unchanged for Quiet.
 func TestWhereNobodyTellsAFileHasToBeQuiet(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{remote: true})
@@ -231,7 +231,7 @@ func BenchmarkFiles(b *testing.B) {
 // The agent gets no lease on another user's file, so only events show that it is open.
 func TestAnotherUsersRecorderMayPause(t *testing.T) {
 	t.Parallel()
-	f := open(t, Config{noLeases: true})
+	f := open(t, Config{NoLeases: true})
 	f.next()
 	recorder := f.create("recording")
 	if _, err := recorder.WriteString("x"); err != nil {

@@ -102,10 +102,15 @@ func NewScannerIn(r io.Reader, max int, memory Memory) *Scanner {
 
 // Close releases the scanner's buffer.
 func (s *Scanner) Close() {
+	s.releaseWindow()
+	s.ended = io.EOF
+}
+
+func (s *Scanner) releaseWindow() {
 	if s.r != nil && s.data != nil {
 		s.memory.Release(s.data)
 	}
-	s.data, s.begin, s.pos, s.ended = nil, 0, 0, io.EOF
+	s.data, s.begin, s.pos = nil, 0, 0
 }
 
 // Skipped reports whether an error of Next affects only one picture, so that scanning can
@@ -217,6 +222,15 @@ func (s *Scanner) give(img Image) (Image, error) {
 	case s.begin == 0 && s.pos == len(s.data):
 		img.Data = s.data[:s.pos:s.pos]
 		s.data, s.begin, s.pos = nil, 0, 0
+	case len(s.data)-s.pos < s.pos-s.begin:
+		rest, err := s.memory.Grow(nil, max(len(s.data)-s.pos, 1))
+		if err != nil {
+			return Image{}, err
+		}
+		rest = append(rest[:0], s.data[s.pos:]...)
+		n := copy(s.data, s.parsed())
+		img.Data = s.data[:n:n]
+		s.data, s.begin, s.pos = rest, 0, 0
 	default:
 		b, err := s.memory.Grow(nil, s.pos-s.begin)
 		if err != nil {

@@ -115,7 +115,7 @@ func TestSizesOfRareKinds(t *testing.T) {
 	}
 }
 
-// TestOtherFormatsAreNamed with what to do.
+// The error for an unsupported format names the format and a remedy.
 func TestOtherFormatsAreNamed(t *testing.T) {
 	t.Parallel()
 	jpeg := string(encode(t, images.JPEG, 9, 9))
@@ -143,8 +143,8 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 	}
 }
 
-// TestPicturesOfAStreamComeThrough joins, cuts and pads pictures at random: all
-// whole ones come out, in order and as they were, and one that was cut is told of.
+// Pictures are joined, truncated and padded at random. Complete ones must come out
+// unchanged and in order, and truncated ones must be reported.
 func TestPicturesOfAStreamComeThrough(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
@@ -195,7 +195,7 @@ func scanAll(s *images.Scanner) (all []images.Image, bad int, err error) {
 type madeStream struct {
 	data     []byte
 	whole    [][]byte
-	reported int // errors that are due at least: neighbours that are cut may be one
+	reported int // the minimum number of errors: adjacent truncated pictures may count as one
 	story    string
 }
 

@@ -71,7 +71,7 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 		}
 		return s.data[s.pos:], s.err != nil && s.r.Buffered() == 0
 	}
-	s.data, s.begin, s.pos = s.data[:0], 0, 0
+	s.releaseWindow() // an idle stream holds no memory
 	s.peek(look)
 	return s.peek(s.r.Buffered()), s.err != nil
 }

@@ -36,6 +36,9 @@ func (s *Scanner) load(n int) error {
 	if s.over = s.over || len(s.data)+missing-s.begin > s.max; s.over {
 		s.lost += int64(s.pos - s.begin)
 		s.begin = s.pos
+		if s.pos == len(s.data) && cap(s.data) > s.max/2 {
+			s.releaseWindow()
+		}
 	}
 	if err := s.room(missing); err != nil {
 		return err
@@ -55,7 +58,7 @@ func (s *Scanner) load(n int) error {
 
 // room makes room in the window for n more bytes.
 func (s *Scanner) room(n int) error {
-	if s.begin > len(s.data)/2 || s.begin == len(s.data) { // drop the bytes before the picture
+	if s.begin > len(s.data)/8 || s.begin == len(s.data) { // drop the bytes before the picture
 		s.data = s.data[:copy(s.data, s.data[s.begin:])]
 		s.pos, s.begin = s.pos-s.begin, 0
 	}
