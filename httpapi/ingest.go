@@ -67,12 +67,12 @@ func (s *Server) logRefusal(c *gin.Context, err error) {
 }
 
 func (s *Server) ingestBody(c *gin.Context) (reply, error) {
-	in, err := takeInOf(c)
+	in, err := parseIngestRequest(c)
 	if err != nil {
 		return reply{}, err
 	}
 	if s.cfg.Ingest == nil {
-		return reply{}, later(wire.CodeUnavailable, "this agent takes no frames in")
+		return reply{}, later(wire.CodeUnavailable, "ingestion is not available on this agent")
 	}
 	if err := s.cfg.Ingest.Known(in.source); err != nil {
 		return reply{}, err
@@ -95,7 +95,7 @@ func (s *Server) ingestBody(c *gin.Context) (reply, error) {
 }
 
 // ingestOne ingests the body as one frame in one size.
-func (s *Server) ingestOne(c *gin.Context, in takeIn) (reply, error) {
+func (s *Server) ingestOne(c *gin.Context, in ingestRequest) (reply, error) {
 	size := c.Request.ContentLength
 	switch {
 	case size > wire.MaxFrame:
@@ -119,7 +119,7 @@ func (s *Server) ingestOne(c *gin.Context, in takeIn) (reply, error) {
 var errEmpty = wire.Errorf(wire.CodeMalformed, "the body is empty: send a frame")
 
 // frame reads the body, which is a frame.
-func (in *takeIn) frame(held Hold, size int64) (ingest.Frame, error) {
+func (in *ingestRequest) frame(held Hold, size int64) (ingest.Frame, error) {
 	data, err := fill(in.body, held, size)
 	if err == nil && len(data) == 0 {
 		err = errEmpty
@@ -192,7 +192,7 @@ func answerOf(c *gin.Context, results []ingest.Result, err error) (reply, error)
 	}
 	if len(results) > 1 {
 		all := *worst
-		all.Message = "none of the frames was taken; of one: " + worst.Message
+		all.Message = "all frames failed; for example: " + worst.Message
 		worst = &all
 	}
 	return reply{}, worst
@@ -216,7 +216,7 @@ func (s *Server) v1IngestStatus(c *gin.Context) (reply, error) {
 		return reply{}, err
 	}
 	if s.cfg.Ingest == nil {
-		return reply{}, later(wire.CodeUnavailable, "this agent takes no frames in")
+		return reply{}, later(wire.CodeUnavailable, "ingestion is not available on this agent")
 	}
 	status := s.cfg.Ingest.IngestStatus()
 	if source != "" {

@@ -38,7 +38,7 @@ func sizeOf(data []byte, given string) (ingest.Size, error) {
 	}
 	img, err := images.Only(data)
 	if err != nil {
-		return ingest.Size{}, wire.Errorf(wire.CodeInvalidArgument, "it cannot be read from the frame: %v", err)
+		return ingest.Size{}, wire.Errorf(wire.CodeInvalidArgument, "cannot detect the size: %v", err)
 	}
 	return ingest.Size{Name: img.Size(), Data: img.Data}, nil
 }
@@ -46,7 +46,7 @@ func sizeOf(data []byte, given string) (ingest.Size, error) {
 // batch holds the frames of a multipart body, ordered by their first parts. A small body
 // is ingested as a whole, a large one in pieces.
 type batch struct {
-	in      *takeIn
+	in      *ingestRequest
 	server  *Server
 	frames  []batchFrame
 	known   map[string]int // index in frames, by the <frame> of a part name
@@ -64,7 +64,7 @@ type batchFrame struct {
 
 // ingestBatch ingests a multipart body. Each part is one size of a frame and is named
 // [<frame>/]<size>. Parts with the same <frame> form one frame.
-func (s *Server) ingestBatch(c *gin.Context, in takeIn) (reply, error) {
+func (s *Server) ingestBatch(c *gin.Context, in ingestRequest) (reply, error) {
 	if c.Request.ContentLength > ingest.MaxBytes {
 		return reply{}, tooLarge(ingest.MaxBytes)
 	}
@@ -162,7 +162,7 @@ func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, e
 	}
 	i, found := b.known[group]
 	if found && i < b.taken {
-		return i, size, wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "the parts of frame %.100q are too far apart: send them one behind the other", label))
+		return i, size, wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "the parts of frame %.100q are too far apart: send them consecutively", label))
 	}
 	if found {
 		return i, size, nil

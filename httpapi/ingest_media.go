@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// takeIn is a parsed ingestion request.
-type takeIn struct {
+// ingestRequest is a parsed ingestion request.
+type ingestRequest struct {
 	source  wire.SourceID
 	level   ingest.Level
 	media   string            // the body's media type; empty until it is detected
@@ -28,8 +28,8 @@ type takeIn struct {
 	size    string
 }
 
-// takeInOf parses the path, query and headers.
-func takeInOf(c *gin.Context) (in takeIn, err error) {
+// parseIngestRequest parses the path, query and headers.
+func parseIngestRequest(c *gin.Context) (in ingestRequest, err error) {
 	if in.source, err = pathName[wire.SourceID](c, "source"); err != nil {
 		return in, err
 	}
@@ -59,7 +59,7 @@ func takeInOf(c *gin.Context) (in takeIn, err error) {
 	if text := q.Get("frame"); text != "" {
 		var isFrame bool
 		if in.key, isFrame = wire.ParseFrame(text); !isFrame {
-			return in, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is no frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(text)))
+			return in, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame key: give <source>?<updates>?<restarts>__<n>, percent-encoded", clip(text)))
 		}
 		if in.key.Source() != in.source {
 			return in, wire.InField("frame", notOf(in.key, in.source))
@@ -72,14 +72,14 @@ func takeInOf(c *gin.Context) (in takeIn, err error) {
 }
 
 func badSize(field, size string) error {
-	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%q is no size: give <width>x<height>", clip(size)))
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%q is not a size: give <width>x<height>", clip(size)))
 }
 
 // bodyKind classifies a request body.
 type bodyKind int
 
 const (
-	notTaken bodyKind = iota
+	unsupportedBody bodyKind = iota
 	oneFrame
 	batchOfFrames
 	streamOfFrames
@@ -88,7 +88,7 @@ const (
 
 const contentMJPEG = "video/x-motion-jpeg"
 
-func (in *takeIn) kind() bodyKind {
+func (in *ingestRequest) kind() bodyKind {
 	switch in.media {
 	case wire.ContentFrames:
 		return streamOfFrames
@@ -105,12 +105,12 @@ func (in *takeIn) kind() bodyKind {
 	if strings.HasPrefix(in.media, "video/") { // MJPEG has many names; the scanner names other formats
 		return streamOfPictures
 	}
-	return notTaken
+	return unsupportedBody
 }
 
 // readMedia parses the Content-Type. If it is missing or curl's default, the type is
 // detected from the body later.
-func (in *takeIn) readMedia(text string) (err error) {
+func (in *ingestRequest) readMedia(text string) (err error) {
 	const field = "Content-Type"
 	if text == "" {
 		return nil
@@ -122,16 +122,16 @@ func (in *takeIn) readMedia(text string) (err error) {
 		in.media = ""
 		return nil
 	}
-	if in.kind() == notTaken {
+	if in.kind() == unsupportedBody {
 		return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument,
-			"%q is not taken in: give image/*, application/octet-stream, multipart/form-data, multipart/mixed, %s, multipart/x-mixed-replace or %s, or none",
+			"%q is not supported: give image/*, application/octet-stream, multipart/form-data, multipart/mixed, %s, multipart/x-mixed-replace or %s, or none",
 			clip(in.media), wire.ContentFrames, contentMJPEG))
 	}
 	return in.checkParameters()
 }
 
 // checkParameters refuses parameters that do not apply to this kind of body.
-func (in *takeIn) checkParameters() error {
+func (in *ingestRequest) checkParameters() error {
 	kind := in.kind()
 	single, stream := kind == oneFrame, kind == streamOfFrames || kind == streamOfPictures
 	for _, only := range []struct {
@@ -141,12 +141,12 @@ func (in *takeIn) checkParameters() error {
 	}{
 		{"frame", in.key != (wire.FrameKey{}), single, "name frames in the body"},
 		{"size", in.size != "", single, "name sizes in the body"},
-		{"count", in.count != nil, !stream, "say it in the head of each frame, or of the source"},
-		{"ttl_ms", in.ttl != 0, !stream, "say it in the head of each frame, or of the source"},
+		{"count", in.count != nil, !stream, "set it in each frame's head, or in the source's ingestion"},
+		{"ttl_ms", in.ttl != 0, !stream, "set it in each frame's head, or in the source's ingestion"},
 		{wire.HeaderRequestID, in.id != "", !stream, "give each frame of a stream an id of its own"},
 	} {
 		if only.given && !only.allowed {
-			return wire.InField(only.name, wire.Errorf(wire.CodeInvalidArgument, "it does not go with %s: %s", in.media, only.remedy))
+			return wire.InField(only.name, wire.Errorf(wire.CodeInvalidArgument, "not allowed with %s: %s", in.media, only.remedy))
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func (in *takeIn) checkParameters() error {
 
 // detect derives the media type from the start of the body. A body of unknown
 // length is a stream, unless the request has parameters of a single frame.
-func (in *takeIn) detect(length int64) error {
+func (in *ingestRequest) detect(length int64) error {
 	start := make([]byte, 512)
 	n, err := io.ReadFull(in.body, start)
 	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {

@@ -43,7 +43,7 @@ type fromStream func(ctx context.Context, source wire.SourceID, r io.Reader, lev
 //
 // An error of the whole stream sets the HTTP status if no frame has a result yet.
 // Otherwise it appears in the last line.
-func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply, error) {
+func (s *Server) ingestStream(c *gin.Context, in ingestRequest, from fromStream) (reply, error) {
 	slot, err := s.ingestStreams.take(1)
 	if err != nil {
 		return reply{}, err
@@ -70,7 +70,7 @@ func (s *Server) ingestStream(c *gin.Context, in takeIn, from fromStream) (reply
 		return out.result(r)
 	})
 	if body.stopped() && err != nil {
-		err = later(wire.CodeUnavailable, "the agent is stopping: send what has no result to another one, or again")
+		err = later(wire.CodeUnavailable, "the agent is stopping: resend the frames without a result, later or to another agent")
 	}
 	if err != nil && out.end.Frames == 0 {
 		control.SetWriteDeadline(time.Now().Add(lineTimeout))
@@ -103,7 +103,7 @@ func (b *streamBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return n, wire.Errorf(wire.CodeMalformed, "the stream stood still for %v", streamIdle)
+		return n, wire.Errorf(wire.CodeMalformed, "the stream was idle for %v", streamIdle)
 	case err != nil && err != io.EOF:
 		return n, bodyError(err)
 	case err != nil:

@@ -342,7 +342,7 @@ func TestIngestStreamThatIsCut(t *testing.T) {
 	if len(d.taken(t)) != 1 {
 		t.Error("the whole frame was not taken")
 	}
-	a.do("POST", "/v1/ingest/cam-1", "no stream of frames", "Content-Type", wire.ContentFrames).refused(t, wire.CodeMalformed, "")
+	a.do("POST", "/v1/ingest/cam-1", "not a stream of frames", "Content-Type", wire.ContentFrames).refused(t, wire.CodeMalformed, "")
 	r = a.do("POST", "/v1/ingest/cam-1", picture(8, 8), "Content-Type", "multipart/x-mixed-replace; boundary=x").want(t, 200)
 	if lines := linesOf(t, r.body); len(lines) != 2 || lines[1].End == nil || lines[1].End.Error != nil {
 		t.Errorf("answer %s", r.body)

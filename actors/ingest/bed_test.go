@@ -126,9 +126,9 @@ func (b *bed) eventually(what string, f func() error) {
 	redistest.Eventually(b.t, what, f)
 }
 
-// memoryIsGivenBack waits until all memory is released. A lane may still hold frames after
+// memoryIsReleased waits until all memory is released. A partition may still hold frames after
 // Ingest returns.
-func (b *bed) memoryIsGivenBack() {
+func (b *bed) memoryIsReleased() {
 	b.t.Helper()
 	b.eventually("all memory is given back", func() error {
 		if used := b.service.memory.inUse(); used != 0 {
@@ -230,7 +230,7 @@ type gate struct {
 	refuse error
 }
 
-func (g *gate) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+func (g *gate) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
 	g.mu.Lock()
 	closed, refuse := g.closed, g.refuse
 	g.mu.Unlock()
@@ -244,11 +244,11 @@ func (g *gate) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptio
 	if refuse != nil {
 		return nil, refuse
 	}
-	stored, err := g.Destination.Store(ctx, lane, opts)
+	stored, err := g.Destination.Store(ctx, partition, opts)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.writes++
-	for i, f := range lane.Frames {
+	for i, f := range partition.Frames {
 		if err == nil && !stored[i].Duplicate {
 			g.frames = append(g.frames, f.Frame)
 		}

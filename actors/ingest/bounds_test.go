@@ -30,7 +30,7 @@ type watermark struct {
 	most    atomic.Int64
 }
 
-func (w *watermark) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+func (w *watermark) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
 	used, pool := w.service.memory.inUse(), &w.service.memory.pool
 	pool.mu.Lock()
 	used = max(used, pool.bytes)
@@ -38,7 +38,7 @@ func (w *watermark) Store(ctx context.Context, lane frames.Lane, opts frames.Put
 	if used > w.most.Load() {
 		w.most.Store(used)
 	}
-	return w.Destination.Store(ctx, lane, opts)
+	return w.Destination.Store(ctx, partition, opts)
 }
 
 // heapAllocated returns the cumulative bytes of large heap objects. Small ones are left
@@ -107,7 +107,7 @@ func TestAllEntrancesShareOneBound(t *testing.T) {
 		stop()
 	}
 	b.idle()
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 	if n := heapAllocated() - before; n >= each*one {
 		t.Errorf("%d bytes were allocated on the heap", n)
 	}
@@ -136,7 +136,7 @@ func TestPicturesThatGrowDoNotWaitForEachOther(t *testing.T) {
 		})
 	}
 	work.Wait()
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 }
 
 func TestAnOversizedFrameOfAStreamNeedsNoMemory(t *testing.T) {

@@ -93,7 +93,7 @@ func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
 func TestASpoolThatCannotBeOpened(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
-	blocked := filepath.Dir(spoolOf(b.cfg.SpoolDir, laneKey{source, OfTag("rack-1")}))
+	blocked := filepath.Dir(spoolOf(b.cfg.SpoolDir, partitionKey{source, OfTag("rack-1")}))
 	if err := os.WriteFile(blocked, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

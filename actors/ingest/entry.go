@@ -24,9 +24,9 @@ type entry struct {
 	pairs []frames.Pair
 	bytes int64
 
-	held  int  // guarded by lane.mu: references to the call's data
-	tried bool // guarded by lane.mu: a write may have succeeded
-	over  bool // guarded by lane.mu: it is written, spooled or failed
+	held     int  // guarded by partition.mu: references to the call's data
+	tried    bool // guarded by partition.mu: a write may have succeeded
+	finished bool // guarded by partition.mu: it is written, spooled or failed
 }
 
 // complete builds the Redis key-value pairs of the entry.

@@ -16,7 +16,7 @@ import (
 )
 
 // identity distinguishes spool directories and agent starts, so that no sequence number of
-// a lane is used twice.
+// a partition is used twice.
 type identity struct {
 	// Spool is random, chosen when the directory is made.
 	Spool uint32 `json:"spool"`
@@ -77,14 +77,14 @@ func storeIdentity(path string, id identity) error {
 	return dir.Sync()
 }
 
-// spoolOf returns the directory of a lane: <target>/<source>. Both names are safe in a
+// spoolOf returns the directory of a partition: <target>/<source>. Both names are safe in a
 // path; see wire.NodeTag and wire.SourceID.
-func spoolOf(dir string, key laneKey) string {
+func spoolOf(dir string, key partitionKey) string {
 	return filepath.Join(dir, string(key.target), string(key.source))
 }
 
-// leftLanes returns the lanes that have a spool directory.
-func leftLanes(dir string) ([]laneKey, error) {
+// spooledPartitions returns the partitions that have a spool directory.
+func spooledPartitions(dir string) ([]partitionKey, error) {
 	if dir == "" {
 		return nil, nil
 	}
@@ -92,9 +92,9 @@ func leftLanes(dir string) ([]laneKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ingest: %w", err)
 	}
-	var keys []laneKey
+	var keys []partitionKey
 	for _, path := range paths {
-		key := laneKey{wire.SourceID(filepath.Base(path)), TargetName(filepath.Base(filepath.Dir(path)))}
+		key := partitionKey{wire.SourceID(filepath.Base(path)), TargetName(filepath.Base(filepath.Dir(path)))}
 		if kind, name, _ := strings.Cut(string(key.target), ":"); kind != "" && name != "" && key.source.Validate() == nil {
 			keys = append(keys, key)
 		}

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// TestLeftLanesInOddDirectory: frames that an agent acknowledged and kept on
+// TestSpooledPartitionsInOddDirectory: frames that an agent acknowledged and kept on
 // disk are found again, though the path reads like a pattern.
-func TestLeftLanesInOddDirectory(t *testing.T) {
+func TestSpooledPartitionsInOddDirectory(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), `frames[1]\n?`)
-	want := laneKey{source: "camera-1", target: "cluster:alpha"}
+	want := partitionKey{source: "camera-1", target: "cluster:alpha"}
 	if err := os.MkdirAll(spoolOf(dir, want), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := leftLanes(dir); err != nil || !slices.Equal(got, []laneKey{want}) {
+	if got, err := spooledPartitions(dir); err != nil || !slices.Equal(got, []partitionKey{want}) {
 		t.Errorf("%v, %v", got, err)
 	}
 }

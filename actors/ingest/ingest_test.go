@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
@@ -28,7 +29,7 @@ func TestFramesAreWrittenWhole(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 	if n := b.metric("frames_total"); n != 200 {
 		t.Errorf("metrics tell of %v frames", n)
 	}
@@ -113,7 +114,7 @@ func TestOneBadFrameIsNamedAndTheOthersAreStored(t *testing.T) {
 	if results, err := b.service.Ingest(t.Context(), source, nil, Options{}); err != nil || len(results) != 0 {
 		t.Errorf("no frames: %v, %v", results, err)
 	}
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 }
 
 func TestARetryStoresOneFrameAndOneCount(t *testing.T) {
@@ -289,39 +290,45 @@ type pickyDestination struct {
 	bad string
 }
 
-func (p pickyDestination) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	for _, f := range lane.Frames {
+func (p pickyDestination) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+	for _, f := range partition.Frames {
 		if f.Frame == p.bad {
 			return nil, wire.Errorf(wire.CodeTooLarge, "%s is not wanted", f.Frame)
 		}
 	}
-	return p.Destination.Store(ctx, lane, opts)
+	return p.Destination.Store(ctx, partition, opts)
+}
+
+// discard is a destination that needs no I/O, for tests with a fake clock.
+type discard struct{}
+
+func (discard) Store(_ context.Context, partition frames.Lane, _ frames.PutOptions) ([]frames.Stored, error) {
+	return make([]frames.Stored, len(partition.Frames)), nil
 }
 
 func TestBatchesAndLinger(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpillAfter = 2 * time.Second })
-	g := &gate{Destination: b.memory}
-	target := b.target("rack-1")
-	target.Destination = g
-	b.routes.set(source, Settings{Linger: wire.MaxLinger, BatchFrames: 10}, target)
-	start := time.Now()
-	for n := range 20 {
-		b.take(received, frame(source, n))
-	}
-	b.idle()
-	writes := 0
-	g.set(func() { writes = g.writes })
-	if took := time.Since(start); writes != 2 || took > wire.MaxLinger*time.Millisecond {
-		t.Errorf("20 frames in %d writes of 10 took %v", writes, took)
-	}
-	// Lingering for longer than SpillAfter does not spool a frame.
-	b.routes.set(source, Settings{Linger: 3000}, target)
-	start = time.Now()
-	r := b.take(master, frame(source, 20))[0]
-	if took := time.Since(start); took < 3*time.Second || r.Level != master {
-		t.Errorf("one frame lingered for %v: %+v", took, r)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		b := &bed{t: t, routes: &routes{}}
+		b.cfg = Config{Router: b.routes, SpoolDir: t.TempDir(), SpillAfter: 2 * time.Second}
+		b.start()
+		g := &gate{Destination: discard{}}
+		target := Target{Name: OfTag("rack-1"), Destination: g}
+		b.routes.set(source, Settings{Linger: wire.MaxLinger, BatchFrames: 10}, target)
+		for n := range 20 {
+			b.take(received, frame(source, n))
+		}
+		if synctest.Wait(); g.writes != 2 {
+			t.Errorf("20 frames took %d writes of 10", g.writes)
+		}
+		// Lingering for longer than SpillAfter does not spool a frame.
+		b.routes.set(source, Settings{Linger: 3000}, target)
+		start := time.Now()
+		r := b.take(master, frame(source, 20))[0]
+		if took := time.Since(start); took != 3*time.Second || r.Level != master {
+			t.Errorf("one frame lingered for %v: %+v", took, r)
+		}
+	})
 }
 
 func TestStoredSettingsAreCapped(t *testing.T) {

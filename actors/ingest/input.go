@@ -123,13 +123,13 @@ func (f *Fetcher) level() ingest.Level {
 	return ingest.Level{Promise: ingest.Master}
 }
 
-// takeAll ingests frames and retries until each is accepted or permanently refused. It
+// ingestAll ingests frames and retries until each is accepted or permanently refused. It
 // returns the refusals by index.
 //
-// The grant holds the frames' data; takeAll releases it.
+// The grant holds the frames' data; ingestAll releases it.
 //
 // Errors: those of Ingest that apply to the whole call; ctx's.
-func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) (bad map[int]error, err error) {
+func (f *Fetcher) ingestAll(ctx context.Context, fs []ingest.Frame, grant *Grant) (bad map[int]error, err error) {
 	defer grant.Release()
 	bad = map[int]error{}
 	todo := make([]int, len(fs))
@@ -148,7 +148,7 @@ func (f *Fetcher) takeAll(ctx context.Context, fs []ingest.Frame, grant *Grant) 
 		var again []int
 		for i, at := range todo {
 			switch {
-			case err != nil || results[i].Error != nil && !forGood(results[i].Error):
+			case err != nil || results[i].Error != nil && !permanent(results[i].Error):
 				again = append(again, at)
 			case results[i].Error != nil:
 				bad[at] = results[i].Error
@@ -180,5 +180,5 @@ func parseElement(b []byte, id wire.RequestID) (f ingest.Frame, err error) {
 	return f, err
 }
 
-// maxBad is the maximum length of a dead-letter list.
-const maxBad = 1000
+// maxDeadLetters is the maximum length of a dead-letter list.
+const maxDeadLetters = 1000

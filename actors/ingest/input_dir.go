@@ -93,7 +93,7 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	}
 	defer d.checkRetained()
 	for len(files) > 0 {
-		n, err := d.takeSome(ctx, files)
+		n, err := d.ingestSome(ctx, files)
 		if err != nil {
 			for _, f := range files {
 				d.dir.Later(f.Name, 0, "")
@@ -105,11 +105,11 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	return d.gone, nil
 }
 
-// takeSome ingests a prefix of files and returns its length: one batch, or one file that
+// ingestSome ingests a prefix of files and returns its length: one batch, or one file that
 // is too large to read whole.
 //
 // It returns only errors that are not specific to one file.
-func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, error) {
+func (d *dirFetcher) ingestSome(ctx context.Context, files []watch.File) (int, error) {
 	var batch fileBatch
 	for n, f := range files {
 		switch left, known := d.left[f.Name]; {
@@ -119,7 +119,7 @@ func (d *dirFetcher) takeSome(ctx context.Context, files []watch.File) (int, err
 			if n > 0 {
 				return n, d.take(ctx, &batch)
 			}
-			return 1, d.takeLarge(ctx, f)
+			return 1, d.ingestLarge(ctx, f)
 		default:
 			if err := d.read(ctx, f, &batch); err != nil {
 				return n, err
@@ -141,7 +141,7 @@ func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
 	refused := map[int]error{}
 	// Each frame of a call costs memory besides its data, and a file may hold very many.
 	for from := 0; from < len(b.frames); from += wire.MaxBatchFrames {
-		some, err := d.takeAll(ctx, b.frames[from:min(from+wire.MaxBatchFrames, len(b.frames))], b.grant.lend())
+		some, err := d.ingestAll(ctx, b.frames[from:min(from+wire.MaxBatchFrames, len(b.frames))], b.grant.lend())
 		if err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (d *dirFetcher) finish(f watch.File, bad error, stored part) {
 	case d.dir.Changed(f, d.dir.Path(f.Name)):
 		err = changedError{f.Name}
 	case bad != nil:
-		err = d.setAside(f, bad)
+		err = d.moveToBad(f, bad)
 	case d.Input.After == AfterMove:
 		err = d.move(f, d.doneDir())
 	default:
@@ -207,8 +207,8 @@ func (d *dirFetcher) leave(f watch.File, left leftFile, why error) {
 	d.dir.Later(f.Name, leftPause, "it cannot be read, moved or deleted")
 }
 
-// setAside moves a file with unusable content to the directory "bad".
-func (d *dirFetcher) setAside(f watch.File, why error) error {
+// moveToBad moves a file with unusable content to the directory "bad".
+func (d *dirFetcher) moveToBad(f watch.File, why error) error {
 	if err := d.move(f, d.badDir()); err != nil {
 		return err
 	}

@@ -123,12 +123,12 @@ type meanwhile struct {
 	do func()
 }
 
-func (m *meanwhile) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+func (m *meanwhile) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
 	if do := m.do; do != nil {
 		m.do = nil
 		do()
 	}
-	return m.Destination.Store(ctx, lane, opts)
+	return m.Destination.Store(ctx, partition, opts)
 }
 
 // Frames appended during ingestion are stored next, and earlier ones are not stored twice.

@@ -165,11 +165,11 @@ func parseStream(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Fr
 	return frames, bad
 }
 
-// takeLarge streams a file that is too large to read whole. Its end cannot be checked in
+// ingestLarge streams a file that is too large to read whole. Its end cannot be checked in
 // advance, so it must first stay unchanged for cutPause.
 //
 // It returns only errors that are not specific to one file.
-func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
+func (d *dirFetcher) ingestLarge(ctx context.Context, f watch.File) error {
 	if age := d.now().Sub(f.Since); age < cutPause {
 		d.dir.Later(f.Name, cutPause-age, "it is large and must stay unchanged for 10 s")
 		return nil
@@ -188,7 +188,7 @@ func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
 		file.Seek(0, io.SeekStart)
 	}
 	r := bufio.NewReader(io.TeeReader(io.LimitReader(file, f.Size-before.n), hash))
-	bad, err := d.takeFrom(ctx, r, d.name(f))
+	bad, err := d.ingestFrom(ctx, r, d.name(f))
 	if err != nil {
 		return err
 	}
@@ -196,10 +196,10 @@ func (d *dirFetcher) takeLarge(ctx context.Context, f watch.File) error {
 	return nil
 }
 
-// takeFrom ingests all frames of r. The result bad is the first refusal.
+// ingestFrom ingests all frames of r. The result bad is the first refusal.
 //
-// Errors: those of takeAll.
-func (d *dirFetcher) takeFrom(ctx context.Context, r *bufio.Reader, name func(int, *ingest.Frame)) (bad, err error) {
+// Errors: those of ingestAll.
+func (d *dirFetcher) ingestFrom(ctx context.Context, r *bufio.Reader, name func(int, *ingest.Frame)) (bad, err error) {
 	next, end := d.Service.framesOf(ctx, r), func() {}
 	if start, _ := r.Peek(16); !ingest.IsStream(start) {
 		next, end = d.Service.picturesOf(ctx, r)
@@ -216,7 +216,7 @@ func (d *dirFetcher) takeFrom(ctx context.Context, r *bufio.Reader, name func(in
 			}
 		}
 		fs, grant := framesIn(batch)
-		refused, failed := d.takeAll(ctx, fs, grant)
+		refused, failed := d.ingestAll(ctx, fs, grant)
 		for _, why := range refused {
 			bad = cmp.Or(bad, why)
 		}

@@ -86,9 +86,9 @@ func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
 	}
 	// Simulate a crash before the last step.
 	rdb.LPush(ctx, "q:taken:agent", elements...)
-	place := parsePlace(rdb.HGet(ctx, "q:takers", "agent").Val())
-	place.n -= 3
-	rdb.HSet(ctx, "q:takers", "agent", place.String())
+	position := parsePosition(rdb.HGet(ctx, "q:takers", "agent").Val())
+	position.n -= 3
+	rdb.HSet(ctx, "q:takers", "agent", position.String())
 	stop := b.fetching(in)
 	b.length("q:taken:agent", 0)
 	rdb.LPush(ctx, "q", elements[0])

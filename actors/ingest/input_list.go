@@ -26,31 +26,31 @@ import (
 // resumes after all, that agent finds no list and removes nothing.
 type listFetcher struct {
 	*Fetcher
-	log     *slog.Logger
-	master  *redis.Client // used by the previous fetch
-	resumed bool          // the processing list has no elements from earlier fetches
-	place   place         // of the oldest element in the processing list
-	looked  time.Time     // the first fetch, or the latest search for abandoned lists
+	log      *slog.Logger
+	master   *redis.Client // used by the previous fetch
+	resumed  bool          // the processing list has no elements from earlier fetches
+	position position      // of the oldest element in the processing list
+	looked   time.Time     // the first fetch, or the latest search for abandoned lists
 }
 
 // position identifies the n-th element that entered a processing list.
-type place struct {
+type position struct {
 	list string // random and unique
 	n    int64
 }
 
-func newPlace() place { return place{list: rand.Text()} }
+func newPosition() position { return position{list: rand.Text()} }
 
-func (p place) String() string { return p.list + ":" + strconv.FormatInt(p.n, 10) }
+func (p position) String() string { return p.list + ":" + strconv.FormatInt(p.n, 10) }
 
-// parsePlace parses the result of String. Any other text yields a new position.
-func parsePlace(text string) place {
+// parsePosition parses the result of String. Any other text yields a new position.
+func parsePosition(text string) position {
 	list, number, _ := strings.Cut(text, ":")
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
-		return newPlace()
+		return newPosition()
 	}
-	return place{list, n}
+	return position{list, n}
 }
 
 func (l *listFetcher) wait(ctx context.Context) { retry.Sleep(ctx, queuePause) }
@@ -117,7 +117,7 @@ func (l *listFetcher) take(ctx context.Context, rdb *redis.Client, moved []eleme
 	var fs []ingest.Frame
 	var bad []any
 	for i, e := range elements {
-		at := place{l.place.list, l.place.n + int64(i)}
+		at := position{l.position.list, l.position.n + int64(i)}
 		f, err := parseElement(e, wire.RequestID("list:"+at.String()))
 		if err != nil {
 			l.log.Error("a queue element is not a frame; moving it to the dead-letter list", "err", err)
@@ -141,7 +141,7 @@ func (l *listFetcher) move(ctx context.Context, rdb *redis.Client) ([]element, e
 			return left, err
 		}
 	}
-	if err := l.takeOver(ctx, rdb); err != nil || !l.resumed {
+	if err := l.reclaim(ctx, rdb); err != nil || !l.resumed {
 		return nil, err
 	}
 	moved, err := lengths(moveScript.Run(ctx, rdb, []string{l.Input.Key}, l.taken(), DefaultBatchFrames, queueBytes))
@@ -160,7 +160,7 @@ const takersLife = 30 * 24 * time.Hour
 func (l *listFetcher) resume(ctx context.Context, rdb *redis.Client) (left []element, err error) {
 	agent := string(l.Service.cfg.Agent)
 	answers, err := step(ctx, rdb,
-		[]any{"HSETNX", l.takers(), agent, newPlace().String()},
+		[]any{"HSETNX", l.takers(), agent, newPosition().String()},
 		[]any{"EXPIRE", l.takers(), int64(takersLife / time.Second)},
 		[]any{"HGET", l.takers(), agent})
 	if err != nil {
@@ -170,21 +170,21 @@ func (l *listFetcher) resume(ctx context.Context, rdb *redis.Client) (left []ele
 		return nil, err
 	}
 	at, _ := answers[2].(string)
-	l.place = parsePlace(at)
+	l.position = parsePosition(at)
 	if len(left) > 0 {
 		return left, nil
 	}
-	l.place = newPlace()
-	_, err = step(ctx, rdb, []any{"HSET", l.takers(), agent, l.place.String()})
+	l.position = newPosition()
+	_, err = step(ctx, rdb, []any{"HSET", l.takers(), agent, l.position.String()})
 	if l.resumed = err == nil; l.resumed && l.looked.IsZero() {
 		l.looked = time.Now()
 	}
 	return nil, err
 }
 
-// takeOver renames another agent's processing list to this agent's, which must be empty.
+// reclaim renames another agent's processing list to this agent's, which must be empty.
 // It first waits for claimIdle, by which time the previous owner has stopped fetching.
-func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
+func (l *listFetcher) reclaim(ctx context.Context, rdb *redis.Client) error {
 	if time.Since(l.looked) < claimIdle {
 		return nil
 	}
@@ -222,9 +222,9 @@ func (l *listFetcher) takeOver(ctx context.Context, rdb *redis.Client) error {
 
 // done removes the oldest n elements from the right end of the processing list.
 func (l *listFetcher) done(ctx context.Context, rdb *redis.Client, n int, bad []any) error {
-	l.place.n += int64(n)
-	_, err := step(ctx, rdb, append(putAside(l.Input.Key, bad),
+	l.position.n += int64(n)
+	_, err := step(ctx, rdb, append(deadLetter(l.Input.Key, bad),
 		[]any{"LTRIM", l.taken(), 0, -n - 1},
-		[]any{"HSET", l.takers(), string(l.Service.cfg.Agent), l.place.String()})...)
+		[]any{"HSET", l.takers(), string(l.Service.cfg.Agent), l.position.String()})...)
 	return err
 }

@@ -43,7 +43,7 @@ func (d *dirFetcher) retain(f watch.File, path string) {
 // removeLater moves a file to retainDir as <stored bytes>-<random>-<name>.
 func (d *dirFetcher) removeLater(f watch.File) error {
 	const maxName = 200
-	if err := os.MkdirAll(d.retainDir(), 0o755); err != nil {
+	if err := os.MkdirAll(d.retainDir(), 0o700); err != nil {
 		return err
 	}
 	name := filepath.Base(f.Name)

@@ -204,6 +204,6 @@ func (s *streamFetcher) take(ctx context.Context, rdb *redis.Client, next []elem
 		return err
 	}
 	bad = append(bad, refused...)
-	_, err = step(ctx, rdb, append(putAside(s.Input.Key, bad), ack, del)...)
+	_, err = step(ctx, rdb, append(deadLetter(s.Input.Key, bad), ack, del)...)
 	return s.rejoin(err)
 }

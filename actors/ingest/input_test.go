@@ -326,7 +326,7 @@ func TestFromStream(t *testing.T) {
 	if err := b.service.FromStream(t.Context(), "nobody", strings.NewReader(cut), master, each); !errors.Is(err, wire.ErrNotFound) {
 		t.Errorf("an unknown source: %v", err)
 	}
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 }
 
 func TestFromImages(t *testing.T) {

@@ -25,7 +25,7 @@ const (
 const silence = 15 * time.Second
 
 // Memory stores frames in an in-memory cluster. It combines concurrent writes of several
-// lanes into one pipeline.
+// partitions into one pipeline.
 type Memory struct {
 	cluster *frames.Cluster
 
@@ -45,12 +45,12 @@ func NewMemory(c *frames.Cluster) *Memory {
 	return &Memory{cluster: c, slots: make(chan struct{}, maxWrites)}
 }
 
-// write is the pending batch of one lane.
+// write is the pending batch of one partition.
 type write struct {
-	lane  frames.Lane
-	opts  frames.PutOptions
-	bytes int
-	pairs int
+	partition frames.Lane
+	opts      frames.PutOptions
+	bytes     int
+	pairs     int
 
 	stored []frames.Stored
 	err    error
@@ -58,9 +58,9 @@ type write struct {
 }
 
 // Store implements Destination. A caller that gets a slot writes for all waiting callers.
-func (m *Memory) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	w := &write{lane: lane, opts: opts, done: make(chan struct{})}
-	for _, f := range lane.Frames {
+func (m *Memory) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+	w := &write{partition: partition, opts: opts, done: make(chan struct{})}
+	for _, f := range partition.Frames {
 		for _, p := range f.Pairs {
 			w.bytes += len(p.Value)
 			w.pairs++
@@ -107,20 +107,20 @@ func (m *Memory) take(own *write) []*write {
 }
 
 // writeAll stores the group in one transaction. If that is permanently refused, it stores
-// each write separately, so that one lane cannot fail the others.
+// each write separately, so that one partition cannot fail the others.
 func (m *Memory) writeAll(ctx context.Context, group []*write) {
 	if len(group) == 0 {
 		return
 	}
-	lanes := make([]frames.Lane, len(group))
+	partitions := make([]frames.Lane, len(group))
 	var opts frames.PutOptions
 	for i, w := range group {
-		lanes[i] = w.lane
+		partitions[i] = w.partition
 		opts.Replicas = max(opts.Replicas, w.opts.Replicas)
 		opts.ReplicaTimeout = max(opts.ReplicaTimeout, w.opts.ReplicaTimeout)
 	}
-	stored, err := m.cluster.StoreOnce(ctx, lanes, opts)
-	if err != nil && len(group) > 1 && forGood(err) {
+	stored, err := m.cluster.StoreOnce(ctx, partitions, opts)
+	if err != nil && len(group) > 1 && permanent(err) {
 		for _, w := range group {
 			m.writeAll(ctx, []*write{w})
 		}
@@ -134,8 +134,8 @@ func (m *Memory) writeAll(ctx context.Context, group []*write) {
 	}
 }
 
-// forGood reports whether the frame itself causes err, so that a retry cannot succeed.
-func forGood(err error) bool {
+// permanent reports whether the frame itself causes err, so that a retry cannot succeed.
+func permanent(err error) bool {
 	switch wire.CodeOf(err) {
 	case wire.CodeInvalidArgument, wire.CodeTooLarge, wire.CodeMalformed, wire.CodeMissingField, wire.CodePrecondition:
 		return true

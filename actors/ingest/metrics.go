@@ -69,21 +69,21 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 		repeated:   counter("duplicates_total", "Acknowledged frames that an earlier attempt had already stored."),
 		failed:     counters("failed_frames_total", "Frames that failed or were broken, by error code.", "code"),
 		refused:    counters("refused_total", "Calls and frames that were refused because memory or the spool is full.", "full"),
-		latency:    histograms("latency_seconds", "From the call to the acknowledgement of a frame, by level.", "level", seconds),
-		writes:     histograms("write_seconds", "How long writes to FrameDBs took, by result.", "result", seconds),
-		batch:      histogram("batch_frames", "Frames of one lane that were written at once.", prometheus.ExponentialBuckets(1, 2, 10)),
-		batchBytes: histogram("batch_bytes", "Bytes of one lane that were written at once.", prometheus.ExponentialBuckets(4096, 4, 8)),
-		written:    counter("written_bytes_total", "Bytes that were written to FrameDBs."),
+		latency:    histograms("latency_seconds", "Time from the call to the acknowledgement of a frame, by level.", "level", seconds),
+		writes:     histograms("write_seconds", "Duration of writes to instances, by result.", "result", seconds),
+		batch:      histogram("batch_frames", "Frames per write of one partition.", prometheus.ExponentialBuckets(1, 2, 10)),
+		batchBytes: histogram("batch_bytes", "Bytes per write of one partition.", prometheus.ExponentialBuckets(4096, 4, 8)),
+		written:    counter("written_bytes_total", "Bytes written to instances."),
 		retries:    counter("retries_total", "Writes that failed and are tried again."),
 
-		spooledFrames: counter("spooled_frames_total", "Frames that went to disk."),
-		spooledBytes:  counter("spooled_bytes_total", "Bytes that went to disk."),
-		spoolSeconds:  histogram("spool_seconds", "How long it took to have a batch on disk.", seconds),
-		drained:       counter("drained_frames_total", "Frames that were written from disk to their FrameDB."),
-		drainedBytes:  counter("drained_bytes_total", "Bytes that were written from disk to their FrameDB."),
+		spooledFrames: counter("spooled_frames_total", "Frames appended to the spool."),
+		spooledBytes:  counter("spooled_bytes_total", "Bytes appended to the spool."),
+		spoolSeconds:  histogram("spool_seconds", "Duration of one append to the spool.", seconds),
+		drained:       counter("drained_frames_total", "Frames written from the spool to their target."),
+		drainedBytes:  counter("drained_bytes_total", "Bytes written from the spool to their target."),
 		damaged:       counter("damaged_frames_total", "Spooled frames that were lost to disk corruption."),
 		expired:       counter("expired_frames_total", "Frames that expired in the spool."),
-		dropped:       counter("dropped_frames_total", "Frames that were acknowledged and given up. It must be zero."),
+		dropped:       counter("dropped_frames_total", "Acknowledged frames that were dropped. Should be zero."),
 		messages:      counters("backpressure_messages_total", "Back-pressure messages, by sent or heard.", "way"),
 	}
 	all = append(all, depths{s})
@@ -143,17 +143,17 @@ func (m *metrics) drainedFrames(frames int, bytes int64) {
 // depths collects the gauges of the backlog in memory and on disk.
 type depths struct{ service *Service }
 
-var depthDescs = struct{ memory, records, bytes, age, lanes *prometheus.Desc }{
+var depthDescs = struct{ memory, records, bytes, age, partitions *prometheus.Desc }{
 	prometheus.NewDesc("framedb_ingest_memory_bytes", "Bytes of frames in memory.", nil, nil),
 	prometheus.NewDesc("framedb_ingest_spool_frames", "Frames on disk that are not written yet.", nil, nil),
 	prometheus.NewDesc("framedb_ingest_spool_bytes", "Bytes that the spools take on disk.", nil, nil),
 	prometheus.NewDesc("framedb_ingest_spool_oldest_seconds", "Age of the oldest frame on disk.", nil, nil),
-	prometheus.NewDesc("framedb_ingest_lanes", "Sources at targets, by state: direct, spooling or trouble.", []string{"state"}, nil),
+	prometheus.NewDesc("framedb_ingest_lanes", "Partitions (one source at one target), by state: direct, spooling or trouble.", []string{"state"}, nil),
 }
 
 // Describe implements prometheus.Collector.
 func (depths) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{depthDescs.memory, depthDescs.records, depthDescs.bytes, depthDescs.age, depthDescs.lanes} {
+	for _, d := range []*prometheus.Desc{depthDescs.memory, depthDescs.records, depthDescs.bytes, depthDescs.age, depthDescs.partitions} {
 		ch <- d
 	}
 }
@@ -172,7 +172,7 @@ func (d depths) Collect(ch chan<- prometheus.Metric) {
 	gauge(depthDescs.records, float64(st.SpoolFrames))
 	gauge(depthDescs.bytes, float64(st.SpoolBytes))
 	gauge(depthDescs.age, age)
-	gauge(depthDescs.lanes, float64(st.Direct), "direct")
-	gauge(depthDescs.lanes, float64(st.Spooling), "spooling")
-	gauge(depthDescs.lanes, float64(len(st.Trouble)), "trouble")
+	gauge(depthDescs.partitions, float64(st.Direct), "direct")
+	gauge(depthDescs.partitions, float64(st.Spooling), "spooling")
+	gauge(depthDescs.partitions, float64(len(st.Trouble)), "trouble")
 }

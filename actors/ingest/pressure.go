@@ -47,40 +47,40 @@ const (
 type pressure struct {
 	service *Service
 
-	mu      sync.Mutex
-	waiting map[pressed]bool   // guarded by mu: paused by received messages
-	hearing map[Messenger]bool // guarded by mu: active subscriptions
+	mu         sync.Mutex
+	waiting    map[pauseKey]bool  // guarded by mu: paused by received messages
+	subscribed map[Messenger]bool // guarded by mu: active subscriptions
 
-	sent map[pressed]time.Time // used only by run: when each active bp_on was last sent
+	sent map[pauseKey]time.Time // used only by run: when each active bp_on was last sent
 }
 
-// pressed identifies a source on a tag. The empty tag means all tags.
-type pressed struct {
+// pauseKey identifies a source on a tag. The empty tag means all tags.
+type pauseKey struct {
 	source wire.SourceID
 	tag    wire.NodeTag
 }
 
 func newPressure(s *Service) *pressure {
-	return &pressure{service: s, waiting: map[pressed]bool{}, hearing: map[Messenger]bool{}, sent: map[pressed]time.Time{}}
+	return &pressure{service: s, waiting: map[pauseKey]bool{}, subscribed: map[Messenger]bool{}, sent: map[pauseKey]time.Time{}}
 }
 
 // paused reports whether a message has paused the source on this tag or on all tags.
 func (p *pressure) paused(source wire.SourceID, tag wire.NodeTag) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.waiting) > 0 && (p.waiting[pressed{source, tag}] || p.waiting[pressed{source, ""}])
+	return len(p.waiting) > 0 && (p.waiting[pauseKey{source, tag}] || p.waiting[pauseKey{source, ""}])
 }
 
 // run sends and receives messages until ctx ends.
 func (p *pressure) run(ctx context.Context) {
-	var ears sync.WaitGroup
-	defer ears.Wait()
+	var subscribers sync.WaitGroup
+	defer subscribers.Wait()
 	ticker := time.NewTicker(tick / 4)
 	defer ticker.Stop()
 	for {
 		for m := range p.messengers() {
 			if p.listen(m) {
-				ears.Go(func() { p.hear(ctx, m) })
+				subscribers.Go(func() { p.subscribe(ctx, m) })
 			}
 		}
 		p.send(ctx)
@@ -96,15 +96,15 @@ func (p *pressure) run(ctx context.Context) {
 func (p *pressure) listen(m Messenger) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first := !p.hearing[m]
-	p.hearing[m] = true
+	first := !p.subscribed[m]
+	p.subscribed[m] = true
 	return first
 }
 
-// messengers returns the destinations of all lanes that carry messages.
+// messengers returns the destinations of all partitions that carry messages.
 func (p *pressure) messengers() map[Messenger]bool {
 	all := map[Messenger]bool{}
-	for _, l := range p.service.allLanes() {
+	for _, l := range p.service.allPartitions() {
 		l.mu.Lock()
 		if m, ok := l.target.Destination.(Messenger); ok {
 			all[m] = true
@@ -114,12 +114,12 @@ func (p *pressure) messengers() map[Messenger]bool {
 	return all
 }
 
-// subscribe obeys the messages of one cluster while any lane writes to it.
-func (p *pressure) hear(ctx context.Context, m Messenger) {
+// subscribe obeys the messages of one cluster while any partition writes to it.
+func (p *pressure) subscribe(ctx context.Context, m Messenger) {
 	defer func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		delete(p.hearing, m)
+		delete(p.subscribed, m)
 	}()
 	for backoff := newBackoff(); ctx.Err() == nil && p.messengers()[m]; {
 		start := time.Now()
@@ -127,7 +127,7 @@ func (p *pressure) hear(ctx context.Context, m Messenger) {
 		if time.Since(start) > time.Minute {
 			backoff.Reset()
 		}
-		p.service.log.Debug("back-pressure messages are not heard for a moment", "err", err)
+		p.service.log.Debug("back-pressure subscription ended; resubscribing", "err", err)
 		backoff.Sleep(ctx)
 	}
 }
@@ -146,7 +146,7 @@ func (p *pressure) obey(channel string, message []byte) {
 	if err := json.Unmarshal(m.Payload, &payload); len(m.Payload) > 0 && err != nil || payload.Agent != "" {
 		return
 	}
-	what := pressed{wire.SourceID(source), payload.NodeTag}
+	what := pauseKey{wire.SourceID(source), payload.NodeTag}
 	on := false
 	switch m.Command {
 	case bpOn, bpOff:
@@ -166,7 +166,7 @@ func (p *pressure) obey(channel string, message []byte) {
 		delete(p.waiting, what)
 	}
 	p.mu.Unlock()
-	for _, l := range p.service.allLanes() {
+	for _, l := range p.service.allPartitions() {
 		if l.key.source == what.source {
 			l.poke()
 		}
@@ -175,10 +175,10 @@ func (p *pressure) obey(channel string, message []byte) {
 
 // send publishes state changes and repeats active pauses.
 func (p *pressure) send(ctx context.Context) {
-	now := map[pressed]bool{}
-	for _, l := range p.service.allLanes() {
+	now := map[pauseKey]bool{}
+	for _, l := range p.service.allPartitions() {
 		if tag, ok := l.pressing(); ok {
-			now[pressed{l.key.source, tag}] = true
+			now[pauseKey{l.key.source, tag}] = true
 		}
 	}
 	dead := map[Messenger]bool{} // unreachable; skipped for the rest of this round
@@ -196,7 +196,7 @@ func (p *pressure) send(ctx context.Context) {
 
 // pressing reports whether the source's writers should pause: they support back-pressure,
 // and the destination is down or slow or the spool is filling up.
-func (l *lane) pressing() (wire.NodeTag, bool) {
+func (l *partition) pressing() (wire.NodeTag, bool) {
 	_, d := l.depth()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -208,7 +208,7 @@ func (l *lane) pressing() (wire.NodeTag, bool) {
 
 // publish sends a message on each reachable cluster of the source. It reports whether any
 // succeeded.
-func (p *pressure) publish(ctx context.Context, what pressed, command wire.RoutingCommand, dead map[Messenger]bool) bool {
+func (p *pressure) publish(ctx context.Context, what pauseKey, command wire.RoutingCommand, dead map[Messenger]bool) bool {
 	route, err := p.service.cfg.Router.Route(what.source)
 	if err != nil {
 		return wire.CodeOf(err) == wire.CodeNotFound // nobody listens

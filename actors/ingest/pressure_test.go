@@ -61,8 +61,8 @@ func TestBackPressureIsObeyed(t *testing.T) {
 			}
 			n++
 		}
-		if lanes := b.service.Lanes(); len(lanes) != 1 || !strings.Contains(lanes[0].Trouble, "bp_on") {
-			t.Errorf("nobody is told why the source waits: %+v", lanes)
+		if partitions := b.service.Lanes(); len(partitions) != 1 || !strings.Contains(partitions[0].Trouble, "bp_on") {
+			t.Errorf("nobody is told why the source waits: %+v", partitions)
 		}
 		b.say(off)
 		b.paused(false)
@@ -133,7 +133,7 @@ func TestBackPressureIsSent(t *testing.T) {
 	}
 	b.redis.Servers[0].Kill()
 	b.take(master, frame(source, 1))
-	hear := func(command wire.RoutingCommand) {
+	subscribe := func(command wire.RoutingCommand) {
 		t.Helper()
 		for {
 			m, err := sub.ReceiveTimeout(t.Context(), 20*time.Second)
@@ -157,8 +157,8 @@ func TestBackPressureIsSent(t *testing.T) {
 			}
 		}
 	}
-	hear(bpOn)
+	subscribe(bpOn)
 	b.redis.Servers[0].Restart()
-	hear(bpOff)
+	subscribe(bpOff)
 	b.idle()
 }

@@ -129,7 +129,7 @@ func bulkStrings(reply []byte) (all [][]byte, err error) {
 // ingestQueued ingests frames whose data lie in grant. It returns the refused ones,
 // encoded for the dead-letter list; they are valid until the caller releases grant.
 func (f *Fetcher) ingestQueued(ctx context.Context, fs []ingest.Frame, grant *Grant) (bad []any, err error) {
-	refused, err := f.takeAll(ctx, fs, grant.lend())
+	refused, err := f.ingestAll(ctx, fs, grant.lend())
 	if err != nil {
 		return nil, err
 	}

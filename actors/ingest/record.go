@@ -16,7 +16,7 @@ import (
 //	1   1  0
 //	2   2  replicas that must have it
 //	4   8  epoch, and
-//	12  8  place in the lane
+//	12  8  sequence number in the partition
 //	20 16  token
 //	36     the frame with its key, count and life, as in a stream of frames
 //	       (client/ingest), in the sizes that the target gets

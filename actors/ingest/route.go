@@ -58,13 +58,13 @@ type Target struct {
 
 // Destination stores frames. Safe for concurrent use.
 type Destination interface {
-	// Store stores the frames of one lane in order, each once (see frames.Cluster.StoreOnce).
+	// Store stores the frames of one partition in order, each once (see frames.Cluster.StoreOnce).
 	// It must not use the values after it returns, because their memory may be unmapped.
 	//
 	// Errors: ErrUnavailable, ErrOutcomeUnknown, ErrOverloaded and ctx's are temporary.
 	// ErrUnavailable in Field "replicas" comes with results, because the master has the
 	// frames. All others are permanent.
-	Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error)
+	Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error)
 }
 
 // Messenger is a Destination that carries pub/sub messages.
@@ -88,7 +88,7 @@ func (s *Settings) sizesOf(f *ingest.Frame, t *Target) ([]ingest.Size, error) {
 	for _, name := range wanted {
 		i := slices.IndexFunc(f.Sizes, func(s ingest.Size) bool { return s.Name == name })
 		if i < 0 {
-			return nil, refuse("sizes", "%s asks for %s, and the frame comes without: send that size, too, or change what is asked for", by, name)
+			return nil, refuse("sizes", "%s asks for %s, which the frame lacks: send that size too, or change the configured sizes", by, name)
 		}
 		kept = append(kept, f.Sizes[i])
 	}

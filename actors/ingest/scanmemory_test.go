@@ -59,7 +59,7 @@ func TestScanningNeverUsesReleasedMemory(t *testing.T) {
 		}
 		end()
 	}
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 }
 
 func TestAnIdleStreamHoldsNoMemory(t *testing.T) {
@@ -71,5 +71,5 @@ func TestAnIdleStreamHoldsNoMemory(t *testing.T) {
 	defer w.Close()
 	stream.Go(func() { b.service.FromImages(t.Context(), source, r, master, func(ingest.Result) error { return nil }) })
 	w.Write(slices.Concat(bitmap(100_000)[:60_000], bitmap(100_000)))
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 }

@@ -44,7 +44,7 @@ type Config struct {
 	// SpoolBytes bounds all spools together, and each of them. Default 8 GiB.
 	SpoolBytes int64
 	// SpoolAge is the age of a source's oldest spooled frame at which new frames are refused.
-	// Default 24 h; at most 29 days, because Redis keeps a lane's position for 30.
+	// Default 24 h; at most 29 days, because Redis keeps a partition's position for 30.
 	SpoolAge time.Duration
 	// SpoolMinFree is how much of the spools' disk stays free; see spool.Config.
 	SpoolMinFree int64
@@ -109,10 +109,10 @@ type Service struct {
 	stop    context.CancelFunc
 	work    sync.WaitGroup
 
-	mu      sync.Mutex
-	lanes   map[laneKey]*lane          // guarded by mu
-	numbers map[wire.SourceID]*numbers // guarded by mu
-	state   state                      // guarded by mu
+	mu         sync.Mutex
+	partitions map[partitionKey]*partition // guarded by mu
+	numbers    map[wire.SourceID]*numbers  // guarded by mu
+	state      state                       // guarded by mu
 
 	pressure *pressure
 }
@@ -127,7 +127,7 @@ const (
 	stopping
 )
 
-type laneKey struct {
+type partitionKey struct {
 	source wire.SourceID
 	target TargetName
 }
@@ -139,10 +139,10 @@ func New(cfg Config) (*Service, error) {
 	cfg.applyDefaults()
 	s := &Service{
 		cfg: cfg, log: cfg.Logger,
-		memory:  newBudget(cfg.MemoryBytes),
-		quota:   spool.NewQuota(cfg.SpoolBytes),
-		lanes:   map[laneKey]*lane{},
-		numbers: map[wire.SourceID]*numbers{},
+		memory:     newBudget(cfg.MemoryBytes),
+		quota:      spool.NewQuota(cfg.SpoolBytes),
+		partitions: map[partitionKey]*partition{},
+		numbers:    map[wire.SourceID]*numbers{},
 	}
 	s.writing, s.stop = context.WithCancel(context.Background())
 	s.pressure = newPressure(s)
@@ -190,13 +190,13 @@ func (s *Service) start() error {
 	if s.id, err = openIdentity(s.cfg.SpoolDir); err != nil {
 		return err
 	}
-	left, err := leftLanes(s.cfg.SpoolDir)
+	left, err := spooledPartitions(s.cfg.SpoolDir)
 	if err != nil {
 		return err
 	}
 	// Spooled frames must be written before new ones.
 	for _, key := range left {
-		l := s.lane(key)
+		l := s.partition(key)
 		if _, err := l.openSpool(); err != nil {
 			l.log.Error("cannot open the spool; retrying", "err", err)
 		}
@@ -208,62 +208,62 @@ func (s *Service) start() error {
 	return nil
 }
 
-// lane returns the lane for a key, and creates it if needed. A lane created during
+// partition returns the partition for a key, and creates it if needed. A partition created during
 // shutdown is already retired, because nothing would close it.
-func (s *Service) lane(key laneKey) *lane {
+func (s *Service) partition(key partitionKey) *partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.lanes[key]
+	l := s.partitions[key]
 	if l == nil {
-		l = newLane(s, key)
+		l = newPartition(s, key)
 		if s.state == stopping {
 			l.retired = true
 			return l
 		}
-		s.lanes[key] = l
+		s.partitions[key] = l
 	}
 	return l
 }
 
-func (s *Service) allLanes() []*lane {
+func (s *Service) allPartitions() []*partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*lane, 0, len(s.lanes))
-	for _, l := range s.lanes {
+	all := make([]*partition, 0, len(s.partitions))
+	for _, l := range s.partitions {
 		all = append(all, l)
 	}
 	return all
 }
 
-// maintain syncs the spools, removes idle lanes and frees unused buffers.
+// maintain syncs the spools, removes idle partitions and frees unused buffers.
 func (s *Service) maintain() {
 	s.memory.pool.trim(time.Now().Add(-idleFor))
-	for _, l := range s.allLanes() {
+	for _, l := range s.allPartitions() {
 		if l.maintain() && l.retire() {
 			s.mu.Lock()
-			delete(s.lanes, l.key)
+			delete(s.partitions, l.key)
 			s.mu.Unlock()
 		}
 	}
 }
 
 // shutDown refuses new frames, keeps writing for FlushFor, spools the rest and closes the
-// lanes.
+// partitions.
 func (s *Service) shutDown() {
 	s.mu.Lock()
 	s.state = stopping
 	s.mu.Unlock()
-	lanes := s.allLanes()
+	partitions := s.allPartitions()
 	deadline := time.Now().Add(s.cfg.FlushFor)
-	for _, l := range lanes {
+	for _, l := range partitions {
 		l.flush(deadline)
 	}
-	for _, l := range lanes {
+	for _, l := range partitions {
 		l.spillAll()
 	}
 	s.stop()
 	s.work.Wait()
-	for _, l := range lanes {
+	for _, l := range partitions {
 		l.close()
 	}
 }
@@ -275,7 +275,7 @@ func (s *Service) live() error {
 	if s.state == running {
 		return nil
 	}
-	e := wire.Errorf(wire.CodeUnavailable, "this agent does not take frames in now")
+	e := wire.Errorf(wire.CodeUnavailable, "ingestion is unavailable while the agent starts or stops")
 	e.RetryAfter = time.Second
 	return e
 }

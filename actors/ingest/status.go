@@ -16,13 +16,13 @@ type Status struct {
 	SpoolFrames uint64
 	SpoolBytes  int64
 	Oldest      time.Time // of the frames on disk; zero when there is none
-	// Direct and Spooling count lanes: a source at a target.
+	// Direct and Spooling count partitions: a source at a target.
 	Direct, Spooling int
-	// Trouble lists the lanes that cannot write or whose spool is full.
+	// Trouble lists the partitions that cannot write or whose spool is full.
 	Trouble []Trouble
 }
 
-// Trouble describes why a lane is blocked.
+// Trouble describes why a partition is blocked.
 type Trouble struct {
 	Source wire.SourceID
 	Target TargetName
@@ -32,7 +32,7 @@ type Trouble struct {
 // Status returns the current status.
 func (s *Service) Status() Status {
 	st := Status{MemoryBytes: s.memory.inUse()}
-	for _, l := range s.allLanes() {
+	for _, l := range s.allPartitions() {
 		_, d := l.depth()
 		st.SpoolFrames += d.Records
 		st.SpoolBytes += d.Bytes
@@ -67,7 +67,7 @@ type Backlog struct {
 // Backlog returns the backlog of a source, summed over its targets.
 func (s *Service) Backlog(source wire.SourceID) Backlog {
 	var b Backlog
-	for _, l := range s.allLanes() {
+	for _, l := range s.allPartitions() {
 		if l.key.source != source {
 			continue
 		}
@@ -86,18 +86,18 @@ func (s *Service) Backlog(source wire.SourceID) Backlog {
 type LaneStatus struct {
 	Source wire.SourceID
 	Target TargetName
-	// Frames and Bytes count what the lane has written. They restart at zero after an idle
-	// lane is removed.
+	// Frames and Bytes count what the partition has written. They restart at zero after an idle
+	// partition is removed.
 	Frames, Bytes int64
 	Backlog
-	// Trouble is why the lane is blocked, or empty.
+	// Trouble is why the partition is blocked, or empty.
 	Trouble string
 }
 
-// Lanes returns the status of each lane, sorted by source and target.
+// Lanes returns the status of each partition, sorted by source and target.
 func (s *Service) Lanes() []LaneStatus {
 	var all []LaneStatus
-	for _, l := range s.allLanes() {
+	for _, l := range s.allPartitions() {
 		n, d := l.depth()
 		st := LaneStatus{
 			Source: l.key.source, Target: l.key.target, Frames: l.frames.Load(), Bytes: l.bytes.Load(),
@@ -119,8 +119,8 @@ func (s *Service) Lanes() []LaneStatus {
 	return all
 }
 
-// problemLocked returns why the lane is blocked, or nil.
-func (l *lane) problemLocked() error {
+// problemLocked returns why the partition is blocked, or nil.
+func (l *partition) problemLocked() error {
 	switch {
 	case l.full != nil:
 		return l.full

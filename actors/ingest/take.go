@@ -45,11 +45,11 @@ func (s *Service) Ingest(ctx context.Context, source wire.SourceID, fs []ingest.
 	c.enqueue()
 	c.item.drop() // the call's own reference
 	select {
-	case <-c.settled:
+	case <-c.done:
 		return c.results, nil
 	case <-ctx.Done():
 	}
-	return c.soFar(), ctx.Err()
+	return c.partialResults(), ctx.Err()
 }
 
 // call is the state of one Ingest call.
@@ -64,10 +64,10 @@ type call struct {
 	item    item
 
 	mu      sync.Mutex
-	results []ingest.Result // guarded by mu until settled is closed
+	results []ingest.Result // guarded by mu until done is closed
 	waits   []int           // guarded by mu: targets that each frame waits for
 	left    int             // guarded by mu: frames that wait
-	settled chan struct{}
+	done    chan struct{}
 }
 
 // item is a reference count for the data of a call.
@@ -125,13 +125,13 @@ func (c *call) begin() error {
 	}
 	c.results = make([]ingest.Result, len(c.frames))
 	c.waits = make([]int, len(c.frames))
-	c.settled = make(chan struct{})
+	c.done = make(chan struct{})
 	return nil
 }
 
-// enqueue gives each frame to the lanes of its targets.
+// enqueue gives each frame to the partitions of its targets.
 func (c *call) enqueue() {
-	perLane := make([][]*entry, len(c.route.Targets))
+	perPartition := make([][]*entry, len(c.route.Targets))
 	c.mu.Lock()
 	c.left = len(c.frames)
 	for i := range c.frames {
@@ -139,25 +139,25 @@ func (c *call) enqueue() {
 		if err != nil {
 			c.results[i].Error = wire.AsError(err)
 			c.service.metrics.failed.WithLabelValues(string(wire.CodeOf(err))).Inc()
-			c.settleLocked(i)
+			c.finishLocked(i)
 			continue
 		}
 		c.results[i].Level = c.level
 		for t, e := range entries {
 			if e != nil {
 				c.waits[i]++
-				perLane[t] = append(perLane[t], e)
+				perPartition[t] = append(perPartition[t], e)
 			}
 		}
 		if c.waits[i] == 0 { // its reference count is zero at every target
-			c.settleLocked(i)
+			c.finishLocked(i)
 		}
 	}
 	if len(c.frames) == 0 {
-		close(c.settled)
+		close(c.done)
 	}
 	c.mu.Unlock()
-	for t, entries := range perLane {
+	for t, entries := range perPartition {
 		if len(entries) > 0 {
 			c.deliver(&c.route.Targets[t], entries)
 		}
@@ -211,23 +211,23 @@ func (c *call) entries(i int) ([]*entry, error) {
 	return out, nil
 }
 
-// deliver gives entries to the lane of a target.
+// deliver gives entries to the partition of a target.
 func (c *call) deliver(t *Target, entries []*entry) {
 	for _, e := range entries {
 		c.item.hold()
 		e.held = 1
 	}
 	for {
-		l := c.service.lane(laneKey{c.source, t.Name})
+		l := c.service.partition(partitionKey{c.source, t.Name})
 		if l.add(t, entries) {
 			return
 		}
-		retry.Sleep(context.Background(), time.Millisecond) // the lane is closing
+		retry.Sleep(context.Background(), time.Millisecond) // the partition is closing
 	}
 }
 
 // report records the result of frame i at one target.
-func (c *call) settle(i int, err error, spooled bool, s frames.Stored) {
+func (c *call) report(i int, err error, spooled bool, s frames.Stored) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := &c.results[i]
@@ -242,11 +242,11 @@ func (c *call) settle(i int, err error, spooled bool, s frames.Stored) {
 		r.Duplicate, r.Frame = true, s.Frame
 	}
 	if c.waits[i]--; c.waits[i] == 0 {
-		c.settleLocked(i)
+		c.finishLocked(i)
 	}
 }
 
-func (c *call) settleLocked(i int) {
+func (c *call) finishLocked(i int) {
 	r := &c.results[i]
 	if r.Error != nil {
 		r.Level, r.Duplicate = ingest.Level{}, false
@@ -254,12 +254,12 @@ func (c *call) settleLocked(i int) {
 		c.service.metrics.accepted(c, &c.frames[i], r)
 	}
 	if c.left--; c.left == 0 {
-		close(c.settled)
+		close(c.done)
 	}
 }
 
-// soFar returns the partial results of a canceled call.
-func (c *call) soFar() []ingest.Result {
+// partialResults returns the partial results of a canceled call.
+func (c *call) partialResults() []ingest.Result {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]ingest.Result, len(c.results))
@@ -267,7 +267,7 @@ func (c *call) soFar() []ingest.Result {
 		out[i] = c.results[i]
 		if c.waits[i] > 0 {
 			out[i] = ingest.Result{Frame: c.results[i].Frame, Error: wire.Errorf(wire.CodeOutcomeUnknown,
-				"the call ended before the frame was acknowledged: repeat it, nothing is stored twice")}
+				"the call ended before the frame was acknowledged; a retry is safe")}
 		}
 	}
 	return out

@@ -64,9 +64,9 @@ func TestADestinationThatIsDown(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	// A source that is never idle does not keep what is done on disk.
-	l := b.service.lane(laneKey{source, target.Name})
+	l := b.service.partition(partitionKey{source, target.Name})
 	l.mu.Lock()
-	l.straight = time.Now().Add(-time.Hour)
+	l.directSince = time.Now().Add(-time.Hour)
 	l.mu.Unlock()
 	b.eventually("the spool gives its room back", func() error {
 		b.take(master, frame(source, 101))
@@ -125,7 +125,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	g.set(func() { close(g.closed); g.closed = nil })
 	b.idle()
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 	big := frame(source, 1000)
 	big.Sizes[0].Data = make([]byte, 100_000)
 	grant, err := b.service.Admit(int64(big.Bytes()))
@@ -135,7 +135,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	if _, err := b.service.Ingest(t.Context(), source, []ingest.Frame{big}, Options{Grant: grant}); err != nil {
 		t.Fatal(err)
 	}
-	b.memoryIsGivenBack()
+	b.memoryIsReleased()
 	for i := range n - 1 {
 		if err := b.has(frame(source, i), "1"); err != nil {
 			t.Error(err)
@@ -239,7 +239,7 @@ func (r *late) Route(s wire.SourceID) (Route, error) {
 	return r.Router.Route(s)
 }
 
-// A call admitted before shutdown gets a result, whether or not its lane already existed.
+// A call admitted before shutdown gets a result, whether or not its partition already existed.
 func TestAnEndInTheMiddleOfACall(t *testing.T) {
 	t.Parallel()
 	for _, s := range []wire.SourceID{source, "cam-2"} {
@@ -260,7 +260,7 @@ func TestAnEndInTheMiddleOfACall(t *testing.T) {
 				b.take(received, frame(source, 3))
 			}
 			b.eventually("nobody else asks for the route", func() error {
-				l := b.service.lane(laneKey{source, OfTag("rack-1")})
+				l := b.service.partition(partitionKey{source, OfTag("rack-1")})
 				l.mu.Lock()
 				defer l.mu.Unlock()
 				if l.writing && s == source {

@@ -29,10 +29,10 @@ func step(ctx context.Context, rdb *redis.Client, commands ...[]any) ([]any, err
 	return stepScript.Run(ctx, rdb, nil, args...).Slice()
 }
 
-// putAside returns the commands that add elements to a queue's dead-letter list.
-func putAside(key string, bad []any) [][]any {
+// deadLetter returns the commands that add elements to a queue's dead-letter list.
+func deadLetter(key string, bad []any) [][]any {
 	if len(bad) == 0 {
 		return nil
 	}
-	return [][]any{append([]any{"LPUSH", key + ":bad"}, bad...), {"LTRIM", key + ":bad", 0, maxBad - 1}}
+	return [][]any{append([]any{"LPUSH", key + ":bad"}, bad...), {"LTRIM", key + ":bad", 0, maxDeadLetters - 1}}
 }

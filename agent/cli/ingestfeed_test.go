@@ -43,7 +43,7 @@ func TestIngestNamesEachFileThatFails(t *testing.T) {
 		"a.png": img, "b.png": img, "c.png": append(img[:40:40], img...), "d.heic": []byte("\x00\x00\x00\x18ftypheic12345678901234567890"), "e.txt": []byte("text"),
 	})
 	o := stage{api: f}.run(t, "ingest", "--source", "cam-1", dir)
-	for _, want := range []string{"b.png: frame 2 was not taken: no such size", "c.png: picture 1 is broken", "d.heic: HEIC is not taken in: convert it", "e.txt: there is no picture", "4 of 5 files failed"} {
+	for _, want := range []string{"b.png: frame 2 was not taken: no such size", "c.png: picture 1 is broken", "d.heic: HEIC is not supported: convert it", "e.txt: there is no picture", "4 of 5 files failed"} {
 		if !strings.Contains(o.stderr, want) {
 			t.Errorf("it does not say %q: %s", want, o.stderr)
 		}

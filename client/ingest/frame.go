@@ -60,7 +60,7 @@ func (f *Frame) Bytes() int {
 func (f *Frame) Check(source wire.SourceID) error {
 	if f.Key != (wire.FrameKey{}) {
 		if k, ok := wire.ParseFrame(f.Key.String()); !ok || k != f.Key {
-			return refuse("frame", "%.300q is no frame key: give <source>?<updates>?<restarts>__<number>", f.Key.String())
+			return refuse("frame", "%.300q is not a frame key: give <source>?<updates>?<restarts>__<number>", f.Key.String())
 		} else if k.Source() != source {
 			return refuse("frame", "%.300q belongs to source %q, not to %q", f.Key.String(), k.Source(), source)
 		}
@@ -74,7 +74,7 @@ func (f *Frame) Check(source wire.SourceID) error {
 	case f.TTL < 0 || f.TTL > MaxTTL || f.TTL > 0 && f.TTL < time.Millisecond:
 		return refuse("ttl_ms", "%d is out of range: give 0 to %d", f.TTL.Milliseconds(), MaxTTL.Milliseconds())
 	case len(f.Sizes) == 0:
-		return refuse("sizes", "there is none: give the data of at least one")
+		return refuse("sizes", "the frame has no data: give at least one size")
 	}
 	return f.checkSizes()
 }

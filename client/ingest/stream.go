@@ -120,7 +120,7 @@ func (d *Decoder) Next() (int, error) {
 	h, n := binary.BigEndian.Uint32(prefix[:]), binary.BigEndian.Uint32(prefix[4:])
 	switch {
 	case h > MaxHead:
-		return 0, wire.Errorf(wire.CodeMalformed, "frame %d of the stream: its head has %d bytes, at most %d are allowed; or this is no stream of frames", d.n, h, MaxHead)
+		return 0, wire.Errorf(wire.CodeMalformed, "frame %d of the stream: its head has %d bytes, at most %d are allowed; or this is not a stream of frames", d.n, h, MaxHead)
 	case n > MaxBytes:
 		return 0, wire.Errorf(wire.CodeTooLarge, "frame %d of the stream has %d bytes: at most %d", d.n, n, MaxBytes)
 	}
@@ -208,13 +208,13 @@ func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 		return f, nil, headError(err)
 	}
 	if dec.More() {
-		return f, nil, wire.Errorf(wire.CodeMalformed, "the head has something behind its JSON")
+		return f, nil, wire.Errorf(wire.CodeMalformed, "the head has extra data after its JSON")
 	}
 	f = Frame{ID: wire.RequestID(h.ID), Count: h.Count}
 	if h.Frame != "" {
 		var ok bool
 		if f.Key, ok = wire.ParseFrame(h.Frame); !ok {
-			return f, nil, refuse("frame", "%.300q is no frame key: give <source>?<updates>?<restarts>__<number>", h.Frame)
+			return f, nil, refuse("frame", "%.300q is not a frame key: give <source>?<updates>?<restarts>__<number>", h.Frame)
 		}
 	}
 	if h.TTL < 0 || h.TTL > MaxTTL.Milliseconds() {
@@ -231,7 +231,7 @@ func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 		lengths = append(lengths, int(s.Bytes))
 	}
 	if total != int64(data) {
-		return f, nil, refuse("sizes", "they have %d bytes in all, and %d come", total, data)
+		return f, nil, refuse("sizes", "the sizes total %d bytes, but the frame has %d", total, data)
 	}
 	return f, lengths, nil
 }
@@ -242,9 +242,9 @@ var due = map[reflect.Kind]string{reflect.Int64: "a whole number", reflect.Strin
 func headError(err error) error {
 	var t *json.UnmarshalTypeError
 	if errors.As(err, &t) && t.Field != "" {
-		return refuse(t.Field, "a JSON %s is of no use there: give %s", t.Value, due[t.Type.Kind()])
+		return refuse(t.Field, "a JSON %s is not allowed here: give %s", t.Value, due[t.Type.Kind()])
 	}
-	return wire.Errorf(wire.CodeMalformed, "the head is not as it should be: %v", err)
+	return wire.Errorf(wire.CodeMalformed, "invalid frame head: %v", err)
 }
 
 // Cut returns the first frame of the stream in b, and the rest. The frame's data alias b.
@@ -280,7 +280,7 @@ func Unmarshal(b []byte) (Frame, error) {
 	case err != nil:
 		return Frame{}, err
 	case r.Len() != n:
-		return d.frame, wire.Errorf(wire.CodeMalformed, "%d bytes come behind the head, and it speaks of %d", r.Len(), n)
+		return d.frame, wire.Errorf(wire.CodeMalformed, "%d bytes follow the head, but it declares %d", r.Len(), n)
 	case d.bad != nil:
 		return d.frame, d.bad
 	}

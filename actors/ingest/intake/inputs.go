@@ -121,7 +121,7 @@ func (i *Intake) Inputs() []wire.IngestInput {
 	defer i.mu.Unlock()
 	all := []wire.IngestInput{}
 	for f := range i.fetchers {
-		all = append(all, i.told(f))
+		all = append(all, i.inputStatus(f))
 	}
 	slices.SortFunc(all, func(a, b wire.IngestInput) int {
 		if c := strings.Compare(string(a.Source), string(b.Source)); c != 0 || a.Queue != nil == (b.Queue != nil) {
@@ -136,7 +136,7 @@ func (i *Intake) Inputs() []wire.IngestInput {
 
 // inputStatus reports the state of one input. A source without a target is reported even
 // before its first frame arrives.
-func (i *Intake) told(f *ingest.Fetcher) wire.IngestInput {
+func (i *Intake) inputStatus(f *ingest.Fetcher) wire.IngestInput {
 	st := f.Status()
 	out := wire.IngestInput{Source: f.Source, Refused: st.Refused}
 	if in := f.Input; in.Kind == ingest.InputDirectory {

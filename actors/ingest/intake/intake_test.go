@@ -141,17 +141,17 @@ func TestSizesAreLearnedOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lane := frames.Lane{Frames: []frames.LaneFrame{{Pairs: []frames.Pair{{Key: "cam?0?0__1__8x8"}, {Key: "ref__cam?0?0__1"}}}, {Pairs: []frames.Pair{{Key: "cam?0?0__2__8x8"}, {Key: "cam?0?0__2__4x4"}}}}}
+	partition := frames.Lane{Frames: []frames.LaneFrame{{Pairs: []frames.Pair{{Key: "cam?0?0__1__8x8"}, {Key: "ref__cam?0?0__1"}}}, {Pairs: []frames.Pair{{Key: "cam?0?0__2__8x8"}, {Key: "cam?0?0__2__4x4"}}}}}
 	now := time.Unix(1_700_000_000, 0)
-	found := p.unknown(lane, now)
+	found := p.unknown(partition, now)
 	if len(found) != 1 || len(found["cam"]) != 2 {
 		t.Fatalf("unknown are %v", found)
 	}
 	p.note("cam", found["cam"], now)
-	if again := p.unknown(lane, now.Add(learnAgain-1)); again != nil {
+	if again := p.unknown(partition, now.Add(learnAgain-1)); again != nil {
 		t.Errorf("unknown are %v again", again)
 	}
-	if again := p.unknown(lane, now.Add(learnAgain)); len(again["cam"]) != 2 {
+	if again := p.unknown(partition, now.Add(learnAgain)); len(again["cam"]) != 2 {
 		t.Errorf("after a while unknown are %v", again)
 	}
 }

@@ -102,15 +102,15 @@ func (ps *paths) close() {
 
 // Store implements ingest.Destination. It records the sizes before it stores the
 // frames, so that a decrement finds all data of a frame.
-func (p *path) Store(ctx context.Context, lane frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
-	if err := p.learn(ctx, lane); err != nil {
-		return make([]frames.Stored, len(lane.Frames)), err
+func (p *path) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+	if err := p.learn(ctx, partition); err != nil {
+		return make([]frames.Stored, len(partition.Frames)), err
 	}
-	return p.Memory.Store(ctx, lane, opts)
+	return p.Memory.Store(ctx, partition, opts)
 }
 
-func (p *path) learn(ctx context.Context, lane frames.Lane) error {
-	for source, all := range p.unknown(lane, time.Now()) {
+func (p *path) learn(ctx context.Context, partition frames.Lane) error {
+	for source, all := range p.unknown(partition, time.Now()) {
 		for sizes := range slices.Chunk(all, wire.MaxIngestSizes) {
 			switch err := p.cluster.Learn(ctx, map[wire.SourceID][]string{source: sizes}); wire.CodeOf(err) {
 			case "", wire.CodeInvalidArgument, wire.CodeTooLarge: // the sweep records the valid sizes
@@ -120,29 +120,29 @@ func (p *path) learn(ctx context.Context, lane frames.Lane) error {
 			}
 		}
 	}
-	if p.hasManySizes(lane) {
-		return p.cluster.LearnFrames(ctx, lane)
+	if p.hasManySizes(partition) {
+		return p.cluster.LearnFrames(ctx, partition)
 	}
 	return nil
 }
 
-// hasManySizes reports whether the lane's source has more sizes than a decrement tries.
-func (p *path) hasManySizes(lane frames.Lane) bool {
-	if len(lane.Frames) == 0 {
+// hasManySizes reports whether the partition's source has more sizes than a decrement tries.
+func (p *path) hasManySizes(partition frames.Lane) bool {
+	if len(partition.Frames) == 0 {
 		return false
 	}
-	frame, _ := wire.ParseFrame(lane.Frames[0].Frame)
+	frame, _ := wire.ParseFrame(partition.Frames[0].Frame)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.learned[frame.Source()]) > frames.FewSizes
 }
 
 // unknown returns the sizes in a batch that were not recorded recently.
-func (p *path) unknown(lane frames.Lane, now time.Time) map[wire.SourceID][]string {
+func (p *path) unknown(partition frames.Lane, now time.Time) map[wire.SourceID][]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var found map[wire.SourceID][]string
-	for _, f := range lane.Frames {
+	for _, f := range partition.Frames {
 		for _, pair := range f.Pairs {
 			key, size, isData := wire.ParseDataKey(pair.Key)
 			if !isData || now.Sub(p.learned[key.Source()][size]) < learnAgain || slices.Contains(found[key.Source()], size) {

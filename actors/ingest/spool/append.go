@@ -52,7 +52,7 @@ func (l *Log) admit(total int64) error {
 		return full("the oldest frame has been in the spool since %v, longer than %v", d.Oldest.UTC(), l.cfg.MaxAge)
 	}
 	if free, err := l.cfg.free(l.dir); err == nil && l.cfg.MinFree > 0 && free-total < l.cfg.MinFree {
-		e := wire.Errorf(wire.CodeDiskFull, "%d bytes are free on the spool's disk, and %d are to stay free", free, l.cfg.MinFree)
+		e := wire.Errorf(wire.CodeDiskFull, "%d bytes are free on the spool's disk, and %d must stay free", free, l.cfg.MinFree)
 		e.RetryAfter = retryDiskFull
 		return e
 	}
@@ -79,7 +79,7 @@ func (l *Log) append(payloads []Payload, sync bool) (first uint64, err error) {
 		l.dirty = true
 	}
 	if err != nil {
-		l.takeBack(s, offset)
+		l.rollBack(s, offset)
 		return 0, err
 	}
 	l.mu.Lock()
@@ -93,9 +93,9 @@ func (l *Log) append(payloads []Payload, sync bool) (first uint64, err error) {
 	return next, nil
 }
 
-// takeBack truncates a failed append and stops using the segment. After a failed sync, the
+// rollBack truncates a failed append and stops using the segment. After a failed sync, the
 // kernel may treat unwritten pages as clean.
-func (l *Log) takeBack(s *segment, offset int64) {
+func (l *Log) rollBack(s *segment, offset int64) {
 	s.file.Truncate(offset) // on failure, recovery truncates or skips the rest
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,7 @@ func (l *Log) recover() (err error) {
 	}
 	l.next = done
 	if n := len(l.segments); n > 0 {
-		next, err := l.mend(l.segments[n-1])
+		next, err := l.truncateTorn(l.segments[n-1])
 		if err != nil {
 			return err
 		}
@@ -40,9 +40,9 @@ func (l *Log) recover() (err error) {
 	return l.acks.fill(l.acked.index)
 }
 
-// mend truncates the newest segment after its last complete record and returns the next
+// truncateTorn truncates the newest segment after its last complete record and returns the next
 // index.
-func (l *Log) mend(s *segment) (next uint64, err error) {
+func (l *Log) truncateTorn(s *segment) (next uint64, err error) {
 	next = s.first
 	var end, at int64
 	w := &walker{segment: s, end: s.size}

@@ -17,7 +17,7 @@ func (c *Config) skips(e fs.DirEntry) string {
 	case strings.HasPrefix(name, "."):
 		return "its name begins with a dot"
 	case !e.Type().IsRegular():
-		return "it is no regular file"
+		return "it is not a regular file"
 	case ingest.IsPartial(name):
 		return "it has the name of a file that is being written"
 	}

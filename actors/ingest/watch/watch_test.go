@@ -154,7 +154,7 @@ func TestWhichFilesAreTold(t *testing.T) {
 	f.next("2026-12-24/a.jpg", "Shot-1.JPG", "shot-2.jpg", "shot-10.jpg")
 	want := `2 more.txt: it does not match *.JPG
 5 2026-12-24/b.jpg.crdownload: it has the name of a file that is being written
-1 link.jpg: it is no regular file
+1 link.jpg: it is not a regular file
 1 .hidden.jpg: its name begins with a dot`
 	if got := f.skips(); got != want {
 		t.Errorf("skipped are\n%s\nwant\n%s", got, want)

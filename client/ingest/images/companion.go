@@ -86,7 +86,7 @@ func containerBytes(segment []byte) (total int) {
 // reports whether they are there. Editors often remove them and keep the index.
 func (s *Scanner) takeCompanion(c *companion) bool {
 	end := s.pos - s.begin
-	if c.first < end || c.end > s.max || s.over || c.first-end > piece {
+	if c.first < end || max(c.end, c.first+2) > s.max || s.over || c.first-end > piece {
 		return false
 	}
 	err := s.load(c.first - end + 2)

@@ -73,9 +73,9 @@ func matches(b []byte, start string) bool {
 
 func (f foreign) refusal() error {
 	if f.video {
-		return wire.Errorf(wire.CodeMalformed, "%s video is not taken in: split it into pictures, as by ffmpeg -i FILE -f image2pipe -c:v mjpeg -", f.name)
+		return wire.Errorf(wire.CodeMalformed, "%s video is not supported: split it into pictures, for example with ffmpeg -i FILE -f image2pipe -c:v mjpeg -", f.name)
 	}
-	return wire.Errorf(wire.CodeMalformed, "%s is not taken in: convert it to JPEG, PNG or WebP, or give its size to store it as it is", f.name)
+	return wire.Errorf(wire.CodeMalformed, "%s is not supported: convert it to JPEG, PNG or WebP, or give its size to store it as it is", f.name)
 }
 
 // refused returns an error if an unsupported format starts where a picture is expected. At

@@ -71,7 +71,7 @@ func (s *Scanner) pnm(img *Image) error {
 	img.Width, img.Height = numbers[0], numbers[1]
 	switch {
 	case numbers[2] > 65535:
-		return s.broken("its greatest value is %d", numbers[2])
+		return s.broken("its maximum sample value is %d", numbers[2])
 	case numbers[2] > 255:
 		channels *= 2
 	}
@@ -102,11 +102,11 @@ func (s *Scanner) number() (int, error) {
 				return 0, err
 			}
 		case !isSpace(c):
-			return 0, s.broken("%q stands in its header", c)
+			return 0, s.broken("%q is invalid in its header", c)
 		case digits.Len() > 0:
 			n, err := strconv.Atoi(digits.String())
 			if err != nil || n < 1 || n > 1<<20 {
-				return 0, s.broken("%s stands in its header", digits.String())
+				return 0, s.broken("%s is invalid in its header", digits.String())
 			}
 			return n, nil
 		}
@@ -129,7 +129,7 @@ func (s *Scanner) bmp(img *Image) error {
 	}
 	size := int64(binary.LittleEndian.Uint32(b[2:]))
 	if size < 54 {
-		return s.broken("it says that it has %d bytes", size)
+		return s.broken("it declares only %d bytes", size)
 	}
 	header := string(b)
 	img.Width = int(int32(binary.LittleEndian.Uint32(b[18:])))
@@ -186,7 +186,7 @@ func (s *Scanner) gif(img *Image) error {
 				err = s.skip(colors(b[8]) + 1)
 			}
 		default:
-			return s.broken("%#x is no GIF block", b[0])
+			return s.broken("%#x is not a GIF block", b[0])
 		}
 		if err == nil {
 			err = s.subBlocks()
@@ -230,7 +230,7 @@ func (s *Scanner) webp(img *Image) error {
 	switch data := b[20:]; string(b[12:16]) {
 	case "VP8 ": // three bytes, a start code, 14 bits each
 		if !bytes.Equal(data[3:6], []byte{0x9d, 0x01, 0x2a}) {
-			return s.broken("its VP8 data begin with no key frame")
+			return s.broken("its VP8 data do not start with a key frame")
 		}
 		img.Width, img.Height = int(binary.LittleEndian.Uint16(data[6:])&0x3fff), int(binary.LittleEndian.Uint16(data[8:])&0x3fff)
 	case "VP8L": // a signature, 14 bits each, less one
@@ -242,7 +242,7 @@ func (s *Scanner) webp(img *Image) error {
 		return s.broken("its first WebP chunk is %q", b[12:16])
 	}
 	if size < 30 {
-		return s.broken("it says that it has %d bytes", size)
+		return s.broken("it declares only %d bytes", size)
 	}
 	if err := s.skip(size - 30); err != nil {
 		return err

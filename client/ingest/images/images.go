@@ -198,7 +198,7 @@ func (s *Scanner) parse(format Format) (img Image, err error) {
 	case img.Width <= 0 || img.Height <= 0:
 		err = s.broken("it is %dx%d", img.Width, img.Height)
 	case s.leavesPart():
-		err = s.broken("it is cut: its part has %d bytes", s.part)
+		err = s.broken("it is truncated: its part has %d bytes", s.part)
 	}
 	return img, err
 }

@@ -202,3 +202,21 @@ func BenchmarkScan(b *testing.B) {
 		}
 	}
 }
+
+// The limit may fall on any byte of a picture, including its header.
+func TestAnOversizedPictureIsSkippedAtEveryLimit(t *testing.T) {
+	const next = "P5 1 1 255 x"
+	for _, format := range []images.Format{images.JPEG, images.PNG, images.PNM, images.BMP} {
+		data := encode(t, format, 8, 8)
+		stream := fmt.Appendf(nil, "Content-Length: 50\r\n\r\n%s\r\n\r\n%s", data, next)
+		for limit := 64; limit < len(data)+8; limit++ {
+			s := images.NewScanner(bytes.NewReader(stream), limit)
+			if _, err := s.Next(); errors.Is(err, wire.ErrTooLarge) != (len(data) > limit) {
+				t.Fatalf("%s of %d bytes, limit %d: %v", format, len(data), limit, err)
+			}
+			if img, err := s.Next(); string(img.Data) != next {
+				t.Fatalf("after %s, limit %d: %q, %v", format, limit, img.Data, err)
+			}
+		}
+	}
+}

@@ -60,7 +60,7 @@ func (s *Scanner) jpeg(img *Image) error {
 			s.resume = s.pos - 2 - s.begin
 			return s.broken("another one begins in the middle of it")
 		case !isSegment(marker):
-			return s.broken("%#x is no JPEG marker", marker)
+			return s.broken("%#x is not a JPEG marker", marker)
 		}
 		if err := p.segment(marker); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (p *jpegParser) marker() (byte, error) {
 		return 0, err
 	}
 	if b[0] != 0xff {
-		return 0, p.broken("a JPEG marker is due at byte %d, and %#x is there", p.pos-p.begin-1, b[0])
+		return 0, p.broken("expected a JPEG marker at byte %d, found %#x", p.pos-p.begin-1, b[0])
 	}
 	for b[0] == 0xff {
 		if b, err = p.next(1); err != nil {
@@ -110,7 +110,11 @@ func (p *jpegParser) segment(marker byte) error {
 	if b, err = p.next(n); err != nil {
 		return err
 	}
-	if at, certain := another(p.parsed()[start:]); certain {
+	var whole []byte // the window keeps nothing of an oversized picture
+	if !p.over {
+		whole = p.parsed()[start:]
+	}
+	if at, certain := another(whole); certain {
 		p.resume = start + at
 		return p.broken("another one begins in the middle of its header")
 	} else if at >= 0 && p.doubt == 0 {
@@ -119,7 +123,7 @@ func (p *jpegParser) segment(marker byte) error {
 	switch {
 	case isSOF(marker):
 		if p.frames++; p.frames > 1 || n < 5 {
-			return p.broken("its JPEG frame header is not the only one, or has %d bytes", n)
+			return p.broken("its JPEG frame header is repeated or too short (%d bytes)", n)
 		}
 		p.img.Height, p.img.Width = int(binary.BigEndian.Uint16(b[1:])), int(binary.BigEndian.Uint16(b[3:]))
 	case marker == dnl && n >= 2 && p.img.Height == 0:

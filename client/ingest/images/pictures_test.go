@@ -120,8 +120,8 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 	t.Parallel()
 	jpeg := string(encode(t, images.JPEG, 9, 9))
 	for start, want := range map[string]string{
-		"\x00\x00\x00\x18ftypheic": "HEIC is not taken in: convert", "\x00\x00\x00\x1cftypavif": "AVIF is not taken in: convert",
-		"\x00\x00\x00\x18ftypisom": "MP4 or MOV video is not taken in: split", "II*\x00": "TIFF", "RIFF....AVI LIST": "AVI video", "PK\x03\x04" + jpeg: "ZIP", "hello": "no picture in it: give JPEG",
+		"\x00\x00\x00\x18ftypheic": "HEIC is not supported: convert", "\x00\x00\x00\x1cftypavif": "AVIF is not supported: convert",
+		"\x00\x00\x00\x18ftypisom": "MP4 or MOV video is not supported: split", "II*\x00": "TIFF", "RIFF....AVI LIST": "AVI video", "PK\x03\x04" + jpeg: "ZIP", "hello": "no picture in it: give JPEG",
 	} {
 		file := start + strings.Repeat(" ", 100)
 		if _, err := images.Only([]byte(file)); wire.CodeOf(err) != wire.CodeMalformed || !strings.Contains(err.Error(), want) {

@@ -128,7 +128,7 @@ func (s *Scanner) leavesPart() bool {
 	if s.part == 0 || s.over || s.pos-s.begin <= s.part {
 		return false
 	}
-	s.load(4) // may be the end
+	s.load(min(4, s.max-(s.pos-s.begin))) // may be the end
 	rest := bytes.TrimLeft(s.data[s.begin+s.part:], "\r\n")
 	return len(rest) == 0 || bytes.HasPrefix(rest, []byte("--"))
 }

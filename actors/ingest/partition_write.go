@@ -9,8 +9,8 @@ import (
 )
 
 // runWriter writes until there is nothing to write or ctx ends. At most one
-// runs for a lane.
-func (l *lane) runWriter(ctx context.Context) {
+// runs for a partition.
+func (l *partition) runWriter(ctx context.Context) {
 	backoff := newBackoff()
 	for ctx.Err() == nil {
 		batch, drain, wait := l.nextBatch()
@@ -41,7 +41,7 @@ func (l *lane) runWriter(ctx context.Context) {
 }
 
 // endWriter ends the writer if there is still nothing to do.
-func (l *lane) endWriter() bool {
+func (l *partition) endWriter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.queue) > 0 || l.spooling {
@@ -55,9 +55,9 @@ func (l *lane) endWriter() bool {
 // pausedFor is the polling interval of a paused writer.
 const pausedFor = 500 * time.Millisecond
 
-// nextBatch decides whether the writer writes a batch (which it moves to flying), drains
+// nextBatch decides whether the writer writes a batch (which it moves to inFlight), drains
 // the spool or waits. If all results are zero, the writer ends.
-func (l *lane) nextBatch() (batch []*entry, drain bool, wait time.Duration) {
+func (l *partition) nextBatch() (batch []*entry, drain bool, wait time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	paused := l.service.pressure.paused(l.key.source, l.target.NodeTag)
@@ -82,16 +82,16 @@ func (l *lane) nextBatch() (batch []*entry, drain bool, wait time.Duration) {
 	if left := settings.linger() - time.Since(l.queue[0].at); n == len(l.queue) && left > 0 && bytes < settings.batchBytes() && n < settings.batchFrames() {
 		return nil, false, left
 	}
-	l.flying = l.queue[:n:n]
+	l.inFlight = l.queue[:n:n]
 	l.queue = l.queue[n:]
-	for _, e := range l.flying {
+	for _, e := range l.inFlight {
 		l.holdLocked(e)
 	}
-	return l.flying, false, 0
+	return l.inFlight, false, 0
 }
 
 // settings returns the source's current settings, or the defaults if it is unknown.
-func (l *lane) settings() Settings {
+func (l *partition) settings() Settings {
 	route, err := l.service.cfg.Router.Route(l.key.source)
 	if err != nil {
 		return Settings{}
@@ -100,13 +100,13 @@ func (l *lane) settings() Settings {
 }
 
 // behindLocked reports whether frames wait for longer than they should.
-func (l *lane) behindLocked(settings *Settings) bool {
+func (l *partition) behindLocked(settings *Settings) bool {
 	return l.service.hasSpool() && time.Since(l.queue[0].at) > settings.linger()+l.service.cfg.SpillAfter
 }
 
 // drainsLocked reports whether the spool has records to drain. If it is empty and no
-// append is pending, the lane returns to writing from memory.
-func (l *lane) drainsLocked(paused bool) bool {
+// append is pending, the partition returns to writing from memory.
+func (l *partition) drainsLocked(paused bool) bool {
 	if paused {
 		return false
 	}
@@ -117,21 +117,21 @@ func (l *lane) drainsLocked(paused bool) bool {
 		// Entries that the full spool refused are written from memory.
 		l.queue, l.spill = l.spill, nil
 		l.spooling, l.slow, l.full = false, false, nil
-		l.straight = time.Now()
+		l.directSince = time.Now()
 		l.poke()
 	}
 	return false
 }
 
 // writeBatch writes the batch in flight.
-func (l *lane) writeBatch(ctx context.Context, batch []*entry) error {
+func (l *partition) writeBatch(ctx context.Context, batch []*entry) error {
 	slow := time.AfterFunc(l.service.cfg.SpillAfter, l.tooSlow)
 	stored, err := l.store(ctx, batch)
 	slow.Stop()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer func() {
-		l.flying = nil
+		l.inFlight = nil
 		for _, e := range batch {
 			l.dropLocked(e)
 		}
@@ -152,10 +152,10 @@ func (l *lane) writeBatch(ctx context.Context, batch []*entry) error {
 				l.endLocked(e, nil, false, stored[i])
 			}
 		}
-	case forGood(err) && len(batch) == 1:
+	case permanent(err) && len(batch) == 1:
 		l.trouble = nil
 		l.endLocked(batch[0], err, false, frames.Stored{})
-	case forGood(err):
+	case permanent(err):
 		l.mu.Unlock()
 		l.writeSingly(ctx, batch)
 		l.mu.Lock()
@@ -167,11 +167,11 @@ func (l *lane) writeBatch(ctx context.Context, batch []*entry) error {
 }
 
 // writeSingly writes a refused batch frame by frame, so that only the bad frames fail.
-func (l *lane) writeSingly(ctx context.Context, batch []*entry) {
+func (l *partition) writeSingly(ctx context.Context, batch []*entry) {
 	for i := range batch {
 		stored, err := l.store(ctx, batch[i:i+1])
 		l.mu.Lock()
-		if err != nil && !forGood(err) {
+		if err != nil && !permanent(err) {
 			l.failedLocked(batch[i:], err)
 			l.mu.Unlock()
 			return
@@ -186,7 +186,7 @@ func (l *lane) writeSingly(ctx context.Context, batch []*entry) {
 
 // failedLocked handles a temporary write failure. It spools the batch and all later
 // entries. Without a spool, it retries for Config.RetryFor.
-func (l *lane) failedLocked(batch []*entry, err error) {
+func (l *partition) failedLocked(batch []*entry, err error) {
 	l.service.metrics.retries.Inc()
 	l.log.Debug("frames cannot be written now", "frames", len(batch), "err", err)
 	for _, e := range batch {
@@ -202,7 +202,7 @@ func (l *lane) failedLocked(batch []*entry, err error) {
 	var left []*entry
 	for _, e := range batch {
 		if !e.acked() && time.Since(e.at) > l.service.cfg.RetryFor {
-			l.endLocked(e, maybe(err, e.tried), false, frames.Stored{})
+			l.endLocked(e, finalError(err, e.tried), false, frames.Stored{})
 		} else {
 			left = append(left, e)
 		}
@@ -212,26 +212,26 @@ func (l *lane) failedLocked(batch []*entry, err error) {
 
 // finalError returns the error of an abandoned frame. If a write was attempted, the
 // outcome is unknown.
-func maybe(err error, tried bool) error {
+func finalError(err error, tried bool) error {
 	if !tried || wire.CodeOf(err) == wire.CodeOutcomeUnknown {
 		return err
 	}
-	unknown := wire.Errorf(wire.CodeOutcomeUnknown, "it may or may not be stored (repeat it, nothing is stored twice): %v", err)
+	unknown := wire.Errorf(wire.CodeOutcomeUnknown, "the frame may or may not be stored (a retry is safe): %v", err)
 	unknown.RetryAfter = wire.AsError(err).RetryAfter
 	return unknown
 }
 
 // store writes entries to the target's current destination.
-func (l *lane) store(ctx context.Context, batch []*entry) ([]frames.Stored, error) {
+func (l *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored, error) {
 	target, err := l.current()
 	if err != nil {
 		return nil, err
 	}
-	lane := frames.Lane{ID: l.id, Frames: make([]frames.LaneFrame, len(batch))}
+	partition := frames.Lane{ID: l.id, Frames: make([]frames.LaneFrame, len(batch))}
 	opts := frames.PutOptions{ReplicaTimeout: l.service.cfg.ReplicaTimeout}
 	bytes := int64(0)
 	for i, e := range batch {
-		lane.Frames[i] = e.laneFrame()
+		partition.Frames[i] = e.laneFrame()
 		need := e.level.Replicas
 		if e.call == nil { // from the spool
 			need = min(need, target.Replicas)
@@ -243,7 +243,7 @@ func (l *lane) store(ctx context.Context, batch []*entry) ([]frames.Stored, erro
 		opts.Replicas = 0
 	}
 	start := time.Now()
-	stored, err := target.Destination.Store(ctx, lane, opts)
+	stored, err := target.Destination.Store(ctx, partition, opts)
 	l.service.metrics.wrote(len(batch), bytes, time.Since(start), err)
 	if err == nil {
 		l.frames.Add(int64(len(batch)))
@@ -253,7 +253,7 @@ func (l *lane) store(ctx context.Context, batch []*entry) ([]frames.Stored, erro
 }
 
 // current returns the target from the latest route.
-func (l *lane) current() (Target, error) {
+func (l *partition) current() (Target, error) {
 	route, err := l.service.cfg.Router.Route(l.key.source)
 	if err != nil {
 		return Target{}, err

@@ -15,9 +15,9 @@ import (
 // maxSpill bounds the bytes that are appended with one sync.
 const maxSpill = 32 << 20
 
-// runSpiller appends spill to the spool until spill is empty. At most one runs per lane.
+// runSpiller appends spill to the spool until spill is empty. At most one runs per partition.
 // It outlives the writers, because shutdown spools the frames in memory.
-func (l *lane) runSpiller() {
+func (l *partition) runSpiller() {
 	for {
 		batch, sync := l.nextSpill()
 		if len(batch) == 0 {
@@ -45,13 +45,13 @@ func (l *lane) runSpiller() {
 }
 
 // nextSpill returns the next entries to append. An empty batch ends the spiller.
-func (l *lane) nextSpill() (batch []*entry, sync bool) {
+func (l *partition) nextSpill() (batch []*entry, sync bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bytes, most := int64(0), min(maxSpill, l.service.cfg.SpoolBytes/8)
 	for len(l.spill) > 0 {
 		e := l.spill[0]
-		if !e.over {
+		if !e.finished {
 			if bytes += e.bytes; len(batch) > 0 && bytes > most {
 				break
 			}
@@ -70,7 +70,7 @@ func (l *lane) nextSpill() (batch []*entry, sync bool) {
 }
 
 // append appends entries to the spool.
-func (l *lane) append(batch []*entry, sync bool) error {
+func (l *partition) append(batch []*entry, sync bool) error {
 	log, err := l.openSpool()
 	if err != nil {
 		return err
@@ -90,22 +90,22 @@ func (l *lane) append(batch []*entry, sync bool) error {
 
 // unspillLocked handles a failed append. Unacknowledged entries in the batch and in spill
 // fail; acknowledged entries wait for a retry.
-func (l *lane) unspillLocked(batch []*entry, err error) {
+func (l *partition) unspillLocked(batch []*entry, err error) {
 	why := fullSpool(err)
 	if l.full == nil {
-		l.log.Warn("the spool takes no more", "err", why)
+		l.log.Warn("cannot append to the spool", "err", why)
 	}
 	l.full, l.fullTill = why, time.Now().Add(why.RetryAfter)
 	all := append(batch[:len(batch):len(batch)], l.spill...)
 	l.spill = nil
 	for _, e := range all {
 		switch {
-		case e.over:
+		case e.finished:
 		case e.acked():
 			l.spill = append(l.spill, e)
 		default:
 			l.service.metrics.refused.WithLabelValues("spool").Inc()
-			l.endLocked(e, maybe(why, e.tried), false, frames.Stored{})
+			l.endLocked(e, finalError(why, e.tried), false, frames.Stored{})
 		}
 	}
 	for _, e := range batch {
@@ -121,14 +121,14 @@ func fullSpool(err error) *wire.Error {
 	if errors.Is(err, wire.ErrDiskFull) {
 		code = wire.CodeDiskFull
 	}
-	why := wire.Errorf(code, "the frame is to go to disk (its FrameDB is down or slow, or it is to be durable), and the spool takes no more: %v", err)
+	why := wire.Errorf(code, "cannot spool the frame (it is durable, or its target is down or slow): %v", err)
 	why.RetryAfter = cmp.Or(wire.AsError(err).RetryAfter, time.Second)
 	return why
 }
 
 // waitForRoom waits until the append may be retried. It returns true if the spiller must
 // end, because spill is empty or the service is stopping.
-func (l *lane) waitForRoom() bool {
+func (l *partition) waitForRoom() bool {
 	l.mu.Lock()
 	wait := time.Until(l.fullTill)
 	l.mu.Unlock()
@@ -148,7 +148,7 @@ func (l *lane) waitForRoom() bool {
 const (
 	// minDrain is the smallest buffer to drain with.
 	minDrain = 64 << 10
-	// maxDrains is how many batches a lane drains before it yields its memory.
+	// maxDrains is how many batches a partition drains before it yields its memory.
 	maxDrains = 16
 )
 
@@ -159,15 +159,15 @@ type drained struct {
 	err     error
 }
 
-// idleFor is how long an unused spool or lane stays open.
+// idleFor is how long an unused spool or partition stays open.
 const idleFor = 10 * time.Second
 
 // maintain syncs the spool, and closes it if it is unused, to free disk space. It reports
-// whether the lane has been idle for idleFor.
-func (l *lane) maintain() bool {
+// whether the partition has been idle for idleFor.
+func (l *partition) maintain() bool {
 	l.mu.Lock()
 	log := l.spool
-	spare := log != nil && !l.spooling && time.Since(l.straight) > idleFor
+	spare := log != nil && !l.spooling && time.Since(l.directSince) > idleFor
 	idle := !l.writing && !l.spilling && !l.idle.IsZero() && time.Since(l.idle) > idleFor
 	l.kickLocked()
 	l.mu.Unlock()
@@ -183,7 +183,7 @@ func (l *lane) maintain() bool {
 }
 
 // closeSpool closes the spool unless it is in use.
-func (l *lane) closeSpool() {
+func (l *partition) closeSpool() {
 	l.opening.Lock()
 	defer l.opening.Unlock()
 	l.mu.Lock()
@@ -202,9 +202,9 @@ func (l *lane) closeSpool() {
 	}
 }
 
-// retire closes the lane if it is idle. A replacement may be created only after retire
+// retire closes the partition if it is idle. A replacement may be created only after retire
 // returns, because both would use the same spool.
-func (l *lane) retire() bool {
+func (l *partition) retire() bool {
 	l.mu.Lock()
 	if l.writing || l.spilling || l.spooling || len(l.queue) > 0 || len(l.spill) > 0 {
 		l.mu.Unlock()
@@ -218,10 +218,10 @@ func (l *lane) retire() bool {
 
 // flush waits until what is in memory is written or on disk, or until the
 // deadline.
-func (l *lane) flush(deadline time.Time) {
+func (l *partition) flush(deadline time.Time) {
 	for time.Now().Before(deadline) {
 		l.mu.Lock()
-		done := len(l.queue) == 0 && len(l.flying) == 0 && len(l.spill) == 0
+		done := len(l.queue) == 0 && len(l.inFlight) == 0 && len(l.spill) == 0
 		l.mu.Unlock()
 		if done {
 			return
@@ -231,30 +231,30 @@ func (l *lane) flush(deadline time.Time) {
 }
 
 // spillAll sends what is in memory to disk.
-func (l *lane) spillAll() {
+func (l *partition) spillAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.queue)+len(l.flying) > 0 {
+	if len(l.queue)+len(l.inFlight) > 0 {
 		l.startSpoolingLocked()
 		l.kickLocked()
 	}
 }
 
-// close closes a lane whose goroutines have ended. Frames that were neither stored nor
+// close closes a partition whose goroutines have ended. Frames that were neither stored nor
 // spooled fail. Those acknowledged as received are lost, as that level allows.
-func (l *lane) close() {
+func (l *partition) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lost := 0
 	for _, e := range append(l.queue, l.spill...) {
-		if e.over {
+		if e.finished {
 			continue
 		}
 		if e.acked() {
 			lost++
 		}
 		gone := wire.Errorf(wire.CodeUnavailable, "the agent is stopping and could neither store nor spool the frame")
-		l.endLocked(e, maybe(gone, e.tried), false, frames.Stored{})
+		l.endLocked(e, finalError(gone, e.tried), false, frames.Stored{})
 	}
 	l.queue, l.spill = nil, nil
 	if lost > 0 {

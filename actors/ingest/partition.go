@@ -16,68 +16,68 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// A lane carries the frames of one source to one target, in order. It normally writes from
+// A partition carries the frames of one source to one target, in order. It normally writes from
 // memory. After a failed or slow write, and for durable frames, all frames go through the
 // spool until the spool is empty again.
-type lane struct {
+type partition struct {
 	service *Service
-	key     laneKey
+	key     partitionKey
 	id      string // in Redis
 	log     *slog.Logger
 
-	frames, bytes atomic.Int64 // written since the lane was created
+	frames, bytes atomic.Int64 // written since the partition was created
 
 	largestRecord int64 // used only by the writer: the buffer size that the spool needs
 
 	opening sync.Mutex // held while the spool is opened or closed
 
-	mu       sync.Mutex
-	target   Target        // guarded by mu: from the latest route
-	queue    []*entry      // guarded by mu: to be written
-	flying   []*entry      // guarded by mu: being written; older than queue and spill
-	spill    []*entry      // guarded by mu: to be spooled
-	spooling bool          // guarded by mu: queue is empty, and new entries go to spill
-	slow     bool          // guarded by mu: spooling because writing took too long
-	spool    *spool.Log    // guarded by mu; nil until it is needed
-	left     bool          // guarded by mu: an earlier service left a spool, which is not open yet
-	writing  bool          // guarded by mu: the writer runs
-	spilling bool          // guarded by mu: the spiller runs
-	onDisk   bool          // guarded by mu: the spiller is appending a batch
-	retired  bool          // guarded by mu: closed; a new lane may replace it
-	full     error         // guarded by mu: why the last append failed
-	fullTill time.Time     // guarded by mu: frames are refused until then
-	trouble  error         // guarded by mu: the error of the last write
-	idle     time.Time     // guarded by mu: when the writer last ended
-	straight time.Time     // guarded by mu: when spooling last ended
-	wake     chan struct{} // capacity 1; wakes the writer
+	mu          sync.Mutex
+	target      Target        // guarded by mu: from the latest route
+	queue       []*entry      // guarded by mu: to be written
+	inFlight    []*entry      // guarded by mu: being written; older than queue and spill
+	spill       []*entry      // guarded by mu: to be spooled
+	spooling    bool          // guarded by mu: queue is empty, and new entries go to spill
+	slow        bool          // guarded by mu: spooling because writing took too long
+	spool       *spool.Log    // guarded by mu; nil until it is needed
+	left        bool          // guarded by mu: an earlier service left a spool, which is not open yet
+	writing     bool          // guarded by mu: the writer runs
+	spilling    bool          // guarded by mu: the spiller runs
+	onDisk      bool          // guarded by mu: the spiller is appending a batch
+	retired     bool          // guarded by mu: closed; a new partition may replace it
+	full        error         // guarded by mu: why the last append failed
+	fullTill    time.Time     // guarded by mu: frames are refused until then
+	trouble     error         // guarded by mu: the error of the last write
+	idle        time.Time     // guarded by mu: when the writer last ended
+	directSince time.Time     // guarded by mu: when spooling last ended
+	wake        chan struct{} // capacity 1; wakes the writer
 }
 
-func newLane(s *Service, key laneKey) *lane {
+func newPartition(s *Service, key partitionKey) *partition {
 	sum := xxh3.HashString128(string(key.source) + "\x00" + string(key.target)).Bytes()
 	id := identity{Spool: s.id.Spool}
-	return &lane{
-		service: s, key: key, id: id.lane(sum[:]),
+	return &partition{
+		service: s, key: key, id: id.partition(sum[:]),
 		log:  s.log.With("source", key.source, "target", key.target),
 		wake: make(chan struct{}, 1),
 	}
 }
 
-// lane returns a lane ID that is unique to this spool directory.
-func (id identity) lane(sum []byte) string {
+// partition returns a partition ID that is unique to this spool directory.
+func (id identity) partition(sum []byte) string {
 	return base64.RawURLEncoding.EncodeToString(append([]byte{byte(id.Spool >> 24), byte(id.Spool >> 16), byte(id.Spool >> 8), byte(id.Spool)}, sum...))
 }
 
-// add queues entries, or fails them if the lane refuses frames. It returns false if the
-// lane is retired and the caller must look it up again.
-func (l *lane) add(t *Target, entries []*entry) bool {
+// add queues entries, or fails them if the partition refuses frames. It returns false if the
+// partition is retired and the caller must look it up again.
+func (l *partition) add(t *Target, entries []*entry) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.target = *t
 	paused := l.service.pressure.paused(l.key.source, t.NodeTag)
 	if err := l.refusalLocked(paused); err != nil {
 		for _, e := range entries {
-			e.over = true
-			e.call.settle(e.frame, err, false, frames.Stored{})
+			e.finished = true
+			e.call.report(e.frame, err, false, frames.Stored{})
 			l.dropLocked(e)
 		}
 		return true
@@ -90,7 +90,7 @@ func (l *lane) add(t *Target, entries []*entry) bool {
 		e.at = now
 		e.seq = frames.LaneSeq{Epoch: l.service.id.Epoch, N: l.service.seq.Add(1)}
 		if e.acked() {
-			e.call.settle(e.frame, nil, false, frames.Stored{})
+			e.call.report(e.frame, nil, false, frames.Stored{})
 		}
 	}
 	if !l.spooling && (paused || entries[0].level.Promise == ingest.Durable && !t.Storage) {
@@ -105,13 +105,13 @@ func (l *lane) add(t *Target, entries []*entry) bool {
 	return true
 }
 
-// refusalLocked returns why the lane refuses frames now, or nil.
-func (l *lane) refusalLocked(paused bool) error {
+// refusalLocked returns why the partition refuses frames now, or nil.
+func (l *partition) refusalLocked(paused bool) error {
 	switch {
 	case l.retired || l.service.writing.Err() != nil:
-		return l.service.live() // nil if a new lane will replace this one
+		return l.service.live() // nil if a new partition will replace this one
 	case paused && !l.service.hasSpool():
-		return overloaded(time.Second, "the source is asked to wait (back-pressure), and this agent has no spool")
+		return overloaded(time.Second, "back-pressure has paused the source, and this agent has no spool")
 	case l.spooling && l.full != nil && time.Now().Before(l.fullTill):
 		return l.full
 	}
@@ -120,16 +120,16 @@ func (l *lane) refusalLocked(paused bool) error {
 
 // startSpoolingLocked sends all entries in memory to the spool, in order. That includes
 // the batch in flight: if its write succeeds, the spooled copy is deduplicated.
-func (l *lane) startSpoolingLocked() {
+func (l *partition) startSpoolingLocked() {
 	if l.spooling || !l.service.hasSpool() {
 		return
 	}
 	l.spooling = true
-	for _, e := range l.flying {
+	for _, e := range l.inFlight {
 		e.tried = true
 	}
-	for _, e := range append(l.flying[:len(l.flying):len(l.flying)], l.queue...) {
-		if !e.over {
+	for _, e := range append(l.inFlight[:len(l.inFlight):len(l.inFlight)], l.queue...) {
+		if !e.finished {
 			l.spill = append(l.spill, e)
 		}
 	}
@@ -137,7 +137,7 @@ func (l *lane) startSpoolingLocked() {
 }
 
 // resume drains what an earlier service left in the spool, before anything else.
-func (l *lane) resume() {
+func (l *partition) resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.left = l.spool == nil
@@ -146,7 +146,7 @@ func (l *lane) resume() {
 }
 
 // tooSlow starts spooling because a write has exceeded Config.SpillAfter.
-func (l *lane) tooSlow() {
+func (l *partition) tooSlow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.slow = l.service.hasSpool()
@@ -155,7 +155,7 @@ func (l *lane) tooSlow() {
 }
 
 // kickLocked starts the writer and the spiller if they have work and are idle.
-func (l *lane) kickLocked() {
+func (l *partition) kickLocked() {
 	if len(l.spill) > 0 && !l.spilling {
 		l.spilling = true
 		l.service.work.Go(l.runSpiller)
@@ -168,7 +168,7 @@ func (l *lane) kickLocked() {
 }
 
 // poke wakes the writer.
-func (l *lane) poke() {
+func (l *partition) poke() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -176,24 +176,24 @@ func (l *lane) poke() {
 }
 
 // endLocked reports an entry's result, at most once, and releases its data.
-func (l *lane) endLocked(e *entry, err error, spooled bool, s frames.Stored) {
-	if e.over {
+func (l *partition) endLocked(e *entry, err error, spooled bool, s frames.Stored) {
+	if e.finished {
 		return
 	}
-	e.over = true
+	e.finished = true
 	if !e.acked() {
-		e.call.settle(e.frame, err, spooled, s)
+		e.call.report(e.frame, err, spooled, s)
 	}
 	l.dropLocked(e)
 }
 
 // holdLocked adds a reference to an entry's data; dropLocked removes one.
-func (l *lane) holdLocked(e *entry) {
+func (l *partition) holdLocked(e *entry) {
 	e.call.item.hold()
 	e.held++
 }
 
-func (l *lane) dropLocked(e *entry) {
+func (l *partition) dropLocked(e *entry) {
 	if e.held--; e.held == 0 {
 		e.sizes, e.pairs = nil, nil
 	}
@@ -201,7 +201,7 @@ func (l *lane) dropLocked(e *entry) {
 }
 
 // openSpool opens the spool if it is not open.
-func (l *lane) openSpool() (*spool.Log, error) {
+func (l *partition) openSpool() (*spool.Log, error) {
 	l.opening.Lock()
 	defer l.opening.Unlock()
 	l.mu.Lock()
@@ -224,9 +224,9 @@ func (l *lane) openSpool() (*spool.Log, error) {
 	return log, nil
 }
 
-func (l *lane) damaged(d spool.Damage) {
+func (l *partition) damaged(d spool.Damage) {
 	if d.Torn {
-		l.log.Warn("the end of the spool was not written completely when the agent died; it was not acknowledged", "damage", d)
+		l.log.Warn("truncated an incomplete, unacknowledged record at the end of the spool", "damage", d)
 		return
 	}
 	l.log.Error("the spool is damaged; skipping the damaged records", "damage", d)
@@ -234,7 +234,7 @@ func (l *lane) damaged(d spool.Damage) {
 }
 
 // pause waits for d, a poke or the end of ctx.
-func (l *lane) pause(ctx context.Context, d time.Duration) {
+func (l *partition) pause(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -247,11 +247,11 @@ func (l *lane) pause(ctx context.Context, d time.Duration) {
 func newBackoff() retry.Backoff { return retry.NewBackoff(40*time.Millisecond, 3*time.Second) }
 
 // depth returns the backlog in memory and on disk.
-func (l *lane) depth() (memory int, d spool.Depth) {
+func (l *partition) depth() (memory int, d spool.Depth) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.spool != nil {
 		d = l.spool.Depth()
 	}
-	return len(l.queue) + len(l.flying) + len(l.spill), d
+	return len(l.queue) + len(l.inFlight) + len(l.spill), d
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // drain writes up to maxDrains batches from the spool.
-func (l *lane) drain(ctx context.Context) error {
+func (l *partition) drain(ctx context.Context) error {
 	log, err := l.openSpool()
 	if err != nil {
 		l.setTrouble(err)
@@ -34,7 +34,7 @@ func (l *lane) drain(ctx context.Context) error {
 	defer grant.Release()
 	buf := grant.Buffer(int(total))
 	log.Rewind()
-	d := drainer{lane: l, log: log, storage: target.Storage, limit: settings.batchFrames(), buf: buf[:size], spare: buf[size:]}
+	d := drainer{partition: l, log: log, storage: target.Storage, limit: settings.batchFrames(), buf: buf[:size], spare: buf[size:]}
 	err = d.run(ctx)
 	if log.Empty() {
 		l.largestRecord = 0
@@ -43,7 +43,7 @@ func (l *lane) drain(ctx context.Context) error {
 	return err
 }
 
-func (l *lane) setTrouble(err error) {
+func (l *partition) setTrouble(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.trouble = err
@@ -51,12 +51,12 @@ func (l *lane) setTrouble(err error) {
 
 // drainer moves batches from a spool to their destination.
 type drainer struct {
-	lane    *lane
-	log     *spool.Log
-	storage bool
-	limit   int
-	buf     []byte // of the current batch
-	spare   []byte // for reading ahead; empty if the records are too large for that
+	partition *partition
+	log       *spool.Log
+	storage   bool
+	limit     int
+	buf       []byte // of the current batch
+	spare     []byte // for reading ahead; empty if the records are too large for that
 }
 
 func (d *drainer) run(ctx context.Context) error {
@@ -68,7 +68,7 @@ func (d *drainer) run(ctx context.Context) error {
 		}
 		if len(now.batch.Records) == 0 {
 			d.ack(now.batch) // it may have skipped damaged records
-			d.lane.largestRecord = max(d.lane.largestRecord, now.batch.Need)
+			d.partition.largestRecord = max(d.partition.largestRecord, now.batch.Need)
 			return nil
 		}
 		var ahead sync.WaitGroup
@@ -84,7 +84,7 @@ func (d *drainer) run(ctx context.Context) error {
 			return err
 		}
 		d.ack(now.batch)
-		if ctx.Err() != nil || d.lane.pausedNow() || d.lane.service.memory.drainsShouldYield() {
+		if ctx.Err() != nil || d.partition.pausedNow() || d.partition.service.memory.drainsShouldYield() {
 			break
 		}
 	}
@@ -93,9 +93,9 @@ func (d *drainer) run(ctx context.Context) error {
 
 func (d *drainer) ack(b spool.Batch) {
 	if err := d.log.Ack(b); err != nil {
-		d.lane.log.Warn("cannot save the spool position; after a crash, frames are replayed and deduplicated", "err", err)
+		d.partition.log.Warn("cannot save the spool position; after a crash, frames are replayed and deduplicated", "err", err)
 	}
-	d.lane.poke()
+	d.partition.poke()
 }
 
 // read reads the next batch into buf.
@@ -103,12 +103,12 @@ func (d *drainer) read(buf []byte) drained {
 	var r drained
 	r.batch, r.err = d.log.Read(buf, d.limit)
 	for _, rec := range r.batch.Records {
-		e, err := parseRecord(rec.Payload, d.lane.key.source, d.storage)
+		e, err := parseRecord(rec.Payload, d.partition.key.source, d.storage)
 		switch {
 		case err != nil:
-			d.lane.reject(rec.Index, "", err)
+			d.partition.reject(rec.Index, "", err)
 		case e.expired(time.Since(rec.At)):
-			d.lane.service.metrics.expired.Inc()
+			d.partition.service.metrics.expired.Inc()
 		default:
 			r.entries = append(r.entries, e)
 		}
@@ -121,20 +121,20 @@ func (d *drainer) write(ctx context.Context, entries []*entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	_, err := d.lane.store(ctx, entries)
+	_, err := d.partition.store(ctx, entries)
 	switch {
 	case err == nil:
 		bytes := int64(0)
 		for _, e := range entries {
 			bytes += e.bytes
 		}
-		d.lane.service.metrics.drainedFrames(len(entries), bytes)
+		d.partition.service.metrics.drainedFrames(len(entries), bytes)
 		return nil
-	case !forGood(err):
-		d.lane.service.metrics.retries.Inc()
+	case !permanent(err):
+		d.partition.service.metrics.retries.Inc()
 		return err
 	case len(entries) == 1:
-		d.lane.reject(entries[0].seq.N, entries[0].key.String(), err)
+		d.partition.reject(entries[0].seq.N, entries[0].key.String(), err)
 		return nil
 	}
 	for i := range entries {
@@ -146,12 +146,12 @@ func (d *drainer) write(ctx context.Context, entries []*entry) error {
 }
 
 // reject drops a spooled frame that can never be written.
-func (l *lane) reject(record uint64, key string, err error) {
+func (l *partition) reject(record uint64, key string, err error) {
 	l.log.Error("dropping an unusable frame from the spool", "record", record, "frame", key, "err", err)
 	l.service.metrics.dropped.Inc()
 }
 
-func (l *lane) pausedNow() bool {
+func (l *partition) pausedNow() bool {
 	l.mu.Lock()
 	tag := l.target.NodeTag
 	l.mu.Unlock()
