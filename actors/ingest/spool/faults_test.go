@@ -68,13 +68,13 @@ func TestAFullDiskTakesNothingAndEndsByItself(t *testing.T) {
 	}
 }
 
+// The test is not parallel: a process forked by another test briefly keeps removed files open.
 func TestARealFullDisk(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
 		t.Skipf("a small disk cannot be mounted here (%v): TestAFullDiskTakesNothingAndEndsByItself shows the same with a file that fails", err)
 	}
-	t.Cleanup(func() { syscall.Unmount(dir, 0) })
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	l := open(t, filepath.Join(dir, "l"), Config{MinFree: -1, SegmentBytes: 100 << 10})
 	var taken []string
 	var err error
@@ -88,6 +88,7 @@ func TestARealFullDisk(t *testing.T) {
 		t.Fatalf("after %d records: %v", len(taken), err)
 	}
 	equal(t, "on the full disk", drain(t, l, true), taken)
+	l.removing.Wait()
 	add(t, l, strings.Repeat("y", 500<<10))
 	closeIt(t, l)
 }
