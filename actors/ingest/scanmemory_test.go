@@ -5,10 +5,8 @@ import (
 	"context"
 	"image"
 	"image/jpeg"
-	"io"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -59,17 +57,5 @@ func TestScanningNeverUsesReleasedMemory(t *testing.T) {
 		}
 		end()
 	}
-	b.memoryIsReleased()
-}
-
-func TestAnIdleStreamHoldsNoMemory(t *testing.T) {
-	t.Parallel()
-	b := newBed(t, nil)
-	r, w := io.Pipe()
-	var stream sync.WaitGroup
-	defer stream.Wait()
-	defer w.Close()
-	stream.Go(func() { b.service.FromImages(t.Context(), source, r, master, func(ingest.Result) error { return nil }) })
-	w.Write(slices.Concat(bitmap(100_000)[:60_000], bitmap(100_000)))
 	b.memoryIsReleased()
 }

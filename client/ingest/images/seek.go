@@ -71,7 +71,7 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 		}
 		return s.data[s.pos:], s.err != nil && s.r.Buffered() == 0
 	}
-	s.releaseWindow() // an idle stream holds no memory
+	s.releaseWindow() // it is consumed, and the next read may block
 	s.peek(look)
 	return s.peek(s.r.Buffered()), s.err != nil
 }
