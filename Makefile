@@ -88,7 +88,6 @@ lint: ## Check formatting, go.mod, vet, staticcheck; ruff and mypy for Python
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)
-	@deploy/dev/setup-bench.sh
 	go run ./internal/bench $(BENCH_ARGS)
 	@[ -n "$(BENCH_ARGS)" ] || FRAMEDB_TEST_BINARY=$(CURDIR)/bin/framedb python3 client/python/check.py bench
 

@@ -1,153 +1,88 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
 )
 
-const (
-	// ingestFrame is the size of the frames that go in by batches of ingestBatch.
-	ingestFrame = 100 << 10
-	ingestBatch = 64
-	// ingestCallers keep the agent busy, as redis-benchmark's pipeline does Redis.
-	ingestCallers = 2
-	ingestLane    = "1920x1080"
-	// What is asked of both ways, as parts of redis-benchmark's rate.
-	ingestAgentAsked  = 0.7
-	ingestClientAsked = 0.9
-	// ingestResident is asked of the agent throughout, in MiB.
-	ingestResident = 256
-)
-
-// measureIngest compares batches of new frames, with their counts, to the level
-// "master", with redis-benchmark's pipelined SET; then has cameras send.
-func measureIngest(ctx context.Context, b *bench) error {
-	to := b.at.targets[len(b.at.targets)-1] // the unix socket
-	b.say("ingest")
-	var n numbers
-	data := randomBytes(ingestFrame)
-	peers, err := setPeers(ctx, to, b.slot)
-	if err != nil {
-		return err
-	}
-	all := append([]contestant{
-		{by: fmt.Sprintf("client.Ingest, %d frames a call, %d callers, the agent's unix socket", ingestBatch, ingestCallers), slot: ingesters(ctx, func(ctx context.Context) error {
-			return allStored(b.at.db.Client().Ingest(ctx, benchSource, n.batch(data), client.IngestOptions{Level: ingest.Level{Promise: ingest.Master}}))
-		})},
-		{by: fmt.Sprintf("FrameDB.StoreOnce, %d frames a call, %d callers, Redis' unix socket", ingestBatch, ingestCallers), slot: ingesters(ctx, func(ctx context.Context) error {
-			return allStored(b.at.db.StoreOnce(ctx, benchSource, n.batch(data), frames.PutOptions{}))
-		})},
-		{by: fmt.Sprintf("frames.Cluster.Put, %d frames a call, %d callers, Redis' unix socket", ingestBatch, ingestCallers), slot: ingesters(ctx, func(ctx context.Context) error {
-			return to.framedb.Put(ctx, n.pairs(data), frames.PutOptions{})
-		})},
-	}, peers...)
-	// What went in goes out between the rounds.
-	got, err := compare(ctx, b.rounds, b.slot, func(ctx context.Context) error { return empty(ctx, to) }, all)
-	if err != nil {
-		return err
-	}
-	b.addIngest(all, got)
-	if err := measureCameras(ctx, b); err != nil {
-		return err
-	}
-	return errors.Join(empty(ctx, to), b.addResident())
+// ingestPath is a way to store frames with their reference counts on the master.
+type ingestPath struct {
+	name  string
+	least float64 // goal for batches, as a fraction of redis-benchmark's rate
+	store func(wire.SourceID, ...ingest.Frame) error
 }
 
-func (b *bench) addIngest(all []contestant, got [][]sample) {
-	measured := fmt.Sprintf("new frames of %d KiB, in batches", ingestFrame>>10)
-	asked := []float64{ingestAgentAsked, ingestClientAsked, ingestClientAsked}
-	for i, c := range all {
-		s := typical(got[i])
-		r := row{Group: "ingest", Measured: measured, By: c.by, Result: s.rate, Unit: "frames/s", MB: s.rate * ingestFrame / 1e6, P50: s.p50, CPU: s.cpu, Alloc: s.alloc}
-		b.rows.add(r)
-		if i >= len(asked) {
-			continue
-		}
-		for j := len(asked); j < len(all); j++ {
-			ratio := ratios(got[i], got[j])
-			peer := row{Group: "ingest", Measured: measured, By: all[j].by, Result: typical(got[j]).rate, Unit: "frames/s", Alloc: -1, Ratio: &ratio}
-			if j == len(asked) {
-				peer.Asked = atLeast(ratio, asked[i])
-			}
-			b.rows.add(peer)
-		}
-	}
-}
-
-// setPeers are redis-benchmark's pipelined SET of new keys, and of one key over
-// and over, whose memory Redis has at hand.
-func setPeers(ctx context.Context, to *target, slot time.Duration) ([]contestant, error) {
-	var peers []contestant
-	for _, args := range [][]string{
-		{"-P", fmt.Sprint(ingestBatch), "-d", fmt.Sprint(ingestFrame), "-r", "1000000000", "-t", "set"},
-		{"-P", fmt.Sprint(ingestBatch), "-d", fmt.Sprint(ingestFrame), "-t", "set"},
+func measureIngest(b *bench) {
+	n := b.startNode()
+	sources := b.mapCameras(n, nil)
+	for _, path := range []ingestPath{
+		{"through the agent", 0.7, func(source wire.SourceID, batch ...ingest.Frame) error {
+			return allStored(n.api.Ingest(b.ctx, source, batch, client.IngestOptions{Level: ingest.Level{Promise: ingest.Master}}))
+		}},
+		{"with StoreOnce", 0.9, func(source wire.SourceID, batch ...ingest.Frame) error {
+			return allStored(n.db.StoreOnce(b.ctx, source, batch, frames.PutOptions{}))
+		}},
 	} {
-		r, err := redisBenchmark{to: *to, args: args}.paced(ctx, slot, ingestBatch)
-		if err != nil {
-			return nil, err
-		}
-		peers = append(peers, r.contestant())
+		b.compareBatches(n, path)
+		b.ingestCameras(n, path, sources)
 	}
-	return peers, nil
+	_, peak := memoryMiB(n.Pid)
+	b.report("peak memory of the agent", peak, "MiB", goal{most: 256})
 }
 
-// ingesters has ingestCallers call at once; a sample's rate is in frames.
-func ingesters(ctx context.Context, call func(context.Context) error) func(context.Context, time.Duration) (sample, error) {
-	writers := make([]writer, ingestCallers)
-	for i := range writers {
-		writers[i] = func(int) error { return call(ctx) }
-	}
-	run := together(writers)
-	return func(ctx context.Context, d time.Duration) (sample, error) {
-		before := cpuOfThis()
-		s, err := run(ctx, d)
-		s.rate *= ingestBatch
-		s.cpu = time.Duration(float64(cpuOfThis()-before) / s.calls)
-		return s, err
-	}
-}
-
-// empty unlinks all frames, and what redis-benchmark wrote.
-func empty(ctx context.Context, to *target) error {
-	keys := to.redis.Scan(ctx, 0, "*", ingestBatch).Iterator()
-	for keys.Next(ctx) {
-		if err := to.redis.Unlink(ctx, keys.Val()).Err(); err != nil {
-			return err
+func (b *bench) compareBatches(n *node, path ingestPath) {
+	const size, length = 100 << 10, 64
+	data := newData(size)
+	deleteAll := func(int) {
+		for keys := range slices.Chunk(must(n.unix.redis.Keys(b.ctx, "*").Result()), 1000) {
+			check(n.unix.redis.Del(b.ctx, keys...).Err())
 		}
 	}
-	return keys.Err()
+	b.compare(comparison{
+		name: "batches of 64 × 100 KiB " + path.name, peer: "redis-benchmark SET -P 64, new keys", least: path.least, bytes: size, before: deleteAll,
+		// Two callers keep the agent as busy as the peer's pipeline keeps Redis.
+		ours: b.parallel(2, length, func(int) error {
+			batch := make([]ingest.Frame, length)
+			for i := range batch {
+				batch[i] = ingest.Frame{Key: n.nextFrame(benchSource), Sizes: []ingest.Size{{Name: sizeLabel, Data: data}}}
+			}
+			return path.store(benchSource, batch...)
+		}),
+		theirs: b.redisBenchmark(n.unix, length, "-d", strconv.Itoa(size), "-r", "1000000000", "-t", "set"),
+	})
+	deleteAll(0)
+}
+
+// ingestCameras lowers the number of cameras until their frames are acknowledged in time.
+func (b *bench) ingestCameras(n *node, path ingestPath, sources []wire.SourceID) {
+	sizes, target := cameraSizes(), goal{most: cameraP99}
+	for count := cameras; count > 0; count -= cameras / 4 {
+		p99 := p99Millis(b.film(sources[:count], func(source wire.SourceID, _ time.Time) error {
+			return path.store(source, ingest.Frame{Key: n.nextFrame(source), TTL: time.Second, Sizes: sizes})
+		}))
+		b.report(fmt.Sprintf("%d cameras %s, P99 to the acknowledgement", count, path.name), p99, "ms", target)
+		if p99 <= cameraP99 {
+			return
+		}
+		target = goal{} // it applies to the full number only
+	}
 }
 
 func allStored(results []ingest.Result, err error) error {
-	if err != nil {
-		return err
-	}
 	for _, r := range results {
 		if r.Error != nil {
 			return r.Error
 		}
 		if r.Duplicate {
-			return fmt.Errorf("frame %s is said to be there already", r.Frame)
+			return fmt.Errorf("new frame %s was reported as a duplicate", r.Frame)
 		}
 	}
-	return nil
-}
-
-// addResident is what the agent came to have, with what it takes in itself.
-func (b *bench) addResident() error {
-	most, err := residentMiB(b.at.agent.cmd.Process.Pid, residentMost)
-	if err != nil {
-		return err
-	}
-	b.rows.add(row{
-		Group: "ingest", Measured: "agent, memory at its highest", By: residentMost, Result: most, Unit: "MiB", Alloc: -1,
-		Asked: &figure{Text: fmt.Sprintf("≤ %d MiB", ingestResident), Verdict: judge(most <= ingestResident)},
-	})
-	return nil
+	return err
 }

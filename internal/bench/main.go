@@ -1,40 +1,14 @@
-// Command bench measures FrameDB against named peers, all in one run on one
-// machine, and prints one table.
+// Command bench measures the figures of docs/figures.md and prints them in a table.
 //
-// # How numbers are taken
+// A comparison runs FrameDB and a named peer against the same server, with the same
+// keys and transport. After a warm-up, both sides get one slot in every round, and
+// their order alternates, so a machine that changes speed favours neither. The ratio
+// is FrameDB's rate divided by the peer's in the same round. The table shows the median
+// of the rounds and its 95 % confidence interval. A goal is "met" if the median reaches
+// it, and "within noise" if only the upper end of the interval does.
 //
-// What is compared runs in rounds: in each round every contestant has one slot
-// of the same length, one after the other, and the order turns round by round
-// (A B C, C B A, …), so that a machine that becomes slower or faster favours
-// none. FrameDB and go-redis with frames below 1 MiB divide their slots into
-// turns of 5 ms (A B, B A, …): such a call is mostly the system's waking of one
-// process by the other, whose cost depends on the cores that they happen to be
-// on, and that changes in tenths of a second.
-//
-// A number is the median of its rounds. A ratio is FrameDB's rate over the
-// peer's in the same round (the median of its turns' where both take turns), and
-// of these the median; behind it stands between what it lies with 95 %
-// confidence. A figure is met when the median reaches it, "within noise" when
-// only the upper end does, and missed else. Before each slot or turn of this
-// process its garbage is collected, so that nobody pays for another's; whom that
-// spares is go-redis, which makes more of it. There is one warm-up slot that
-// does not count.
-//
-// Both sides have one connection, one call under way at a time, the same
-// server, the same keys and the same transport; over TCP the connections are
-// new in each round. FrameDB's side is what an application gets from
-// client.Open; for TCP, which an application on the same node never gets, it is
-// the same code that is told of no socket.
-//
-// CPU/CALL and ALLOC/CALL are the processor time, in user and system mode, that
-// this process used and the bytes that it allocated in a slot, divided by its
-// calls. Both are the client's side alone, and steadier than the rate.
-//
-// # What it runs
-//
-// Its own agents (--agent) on short temporary directories with real Redis,
-// each ended by its PID. It exits 0 whether figures are met or not, 1 when
-// something failed to run.
+// Each group starts its own agents and servers in temporary directories. The exit code
+// is 1 if a measurement could not run; missed goals do not change it.
 package main
 
 import (
@@ -42,193 +16,150 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
+// group is a set of measurements that -run selects.
+type group struct {
+	name    string
+	measure func(*bench)
+}
+
+var groups = []group{
+	{"agent", measureAgent}, {"data", measureData}, {"views", measureViews}, {"decr", measureDecrement},
+	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers},
+	{"objects", measureObjects}, {"consensus", measureConsensus}, {"failover", measureFailover},
+}
+
+// bench holds the flags and the results. Like a test, a measurement stops at its first
+// error (see check) and registers cleanups for what it starts.
+type bench struct {
+	ctx                   context.Context
+	groups                []group
+	binary, match         string
+	rounds, starts, kills int
+	slot, idle            time.Duration
+	json                  bool
+
+	rows     []row
+	cleanups []func() error
+}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	b := &bench{ctx: ctx}
 	var err error
-	if task := os.Getenv(transferOf); task != "" {
-		err = transferAlone(ctx, task, os.Stdout)
-	} else if sockets := os.Getenv(readerOf); sockets != "" {
-		err = readAlone(ctx, sockets, os.Stdin, os.Stdout)
-	} else {
-		err = run(ctx, os.Args[1:], os.Stdout, os.Stderr)
+	switch os.Getenv(envRole) {
+	case "reader":
+		err = b.try(runReader)
+	case "transfer":
+		err = b.try(runTransfer)
+	default:
+		if err = b.parseFlags(os.Args[1:]); err == nil {
+			err = b.run()
+		}
 	}
 	stop()
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-	case err != nil:
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-// options are the flags.
-type options struct {
-	groups []string
-	agent  string
-	match  string
-	rounds int
-	slot   time.Duration
-	starts int
-	kills  int
-	idle   time.Duration
-	json   bool
-	prof   string
-}
-
-// group is one part of the table.
-type group struct {
-	name    string
-	measure func(context.Context, *bench) error
-	server  bool // it needs the agent with its cluster
-}
-
-// groups are all there are, in the order in which they run. The agent's own
-// footprint comes first, before anything else uses the machine.
-func groups() []group {
-	return []group{
-		{"agent", measureAgent, false},
-		{"data", measureData, true},
-		{"views", measureViews, true},
-		{"decr", measureDecrement, true},
-		{"lookup", measureLookup, true},
-		{"ingest", measureIngest, true},
-		{"consumers", measureConsumers, true},
-		{"objects", measureObjects, false},
-		{"consensus", measureConsensus, false},
-		{"failover", measureFailover, false},
-	}
-}
-
-func parseFlags(args []string, stderr io.Writer) (options, error) {
+func (b *bench) parseFlags(args []string) error {
 	var names []string
-	for _, g := range groups() {
+	for _, g := range groups {
 		names = append(names, g.name)
 	}
-	var o options
-	f := flag.NewFlagSet("bench", flag.ContinueOnError)
-	f.SetOutput(stderr)
-	list := f.String("run", strings.Join(names, ","), "groups to run")
-	f.StringVar(&o.match, "match", "", "of the data and objects groups, only what has this in its name, such as \"6 MiB, TCP\" or \"get an object\"")
-	f.StringVar(&o.agent, "agent", "bin/framedb", "the framedb binary")
-	f.IntVar(&o.rounds, "rounds", 15, "rounds of each comparison, 1 to 100")
-	f.DurationVar(&o.slot, "slot", 120*time.Millisecond, "how long each contestant runs in a round, 10ms to 10s")
-	f.IntVar(&o.starts, "starts", 5, "starts of the agent, 1 to 20")
-	f.IntVar(&o.kills, "kills", 20, "kills of the leader, 1 to 100")
-	f.DurationVar(&o.idle, "idle", 10*time.Second, "how long the agent is left alone before its memory is read, at most 5m")
-	f.BoolVar(&o.json, "json", false, "print JSON instead of the table")
-	f.StringVar(&o.prof, "cpuprofile", "", "write a CPU profile of this process, the clients' side, to a file")
-	if err := f.Parse(args); err != nil {
-		return o, err
-	}
-	o.groups = strings.Split(*list, ",")
-	for _, g := range o.groups {
-		if !slices.Contains(names, g) {
-			return o, fmt.Errorf("-run: there is no group %q: give some of %s", g, strings.Join(names, ","))
+	f := flag.NewFlagSet("bench", flag.ExitOnError)
+	run := f.String("run", strings.Join(names, ","), "groups to run")
+	f.StringVar(&b.match, "match", "", `skip comparisons whose name lacks this text, such as "6 MiB, TCP"`)
+	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
+	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")
+	f.DurationVar(&b.slot, "slot", 120*time.Millisecond, "how long each side runs in a round, 10ms to 10s")
+	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")
+	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
+	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory is read")
+	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
+	f.Parse(args)
+	for name := range strings.SplitSeq(*run, ",") {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return fmt.Errorf("-run: unknown group %q; choose from %s", name, strings.Join(names, ","))
 		}
+		b.groups = append(b.groups, groups[i])
 	}
 	switch {
 	case f.NArg() > 0:
-		return o, fmt.Errorf("%q is no flag", f.Arg(0))
-	case o.rounds < 1 || o.rounds > 100:
-		return o, fmt.Errorf("-rounds: %d is out of range: give 1 to 100", o.rounds)
-	case o.slot < 10*time.Millisecond || o.slot > 10*time.Second:
-		return o, fmt.Errorf("-slot: %v is out of range: give 10ms to 10s", o.slot)
-	case o.starts < 1 || o.starts > 20:
-		return o, fmt.Errorf("-starts: %d is out of range: give 1 to 20", o.starts)
-	case o.kills < 1 || o.kills > 100:
-		return o, fmt.Errorf("-kills: %d is out of range: give 1 to 100", o.kills)
-	case o.idle < 0 || o.idle > 5*time.Minute:
-		return o, fmt.Errorf("-idle: %v is out of range: give 0s to 5m", o.idle)
+		return fmt.Errorf("unexpected argument %q; select groups with -run", f.Arg(0))
+	case min(b.rounds, b.starts, b.kills) < 1 || max(b.rounds, b.starts, b.kills) > 100:
+		return errors.New("-rounds, -starts and -kills must be 1 to 100")
+	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
+		return errors.New("-slot must be 10ms to 10s")
 	}
-	return o, nil
+	return nil
 }
 
-// bench is what the groups share.
-type bench struct {
-	options
-	rows   table
-	stderr io.Writer
-	at     *setup // nil for groups that need no server
-}
-
-// say tells the person who waits what is going on.
-func (b *bench) say(format string, args ...any) {
-	fmt.Fprintf(b.stderr, "bench: "+format+"\n", args...)
-}
-
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err error) {
-	opts, err := parseFlags(args, stderr)
-	if err != nil {
-		return err
-	}
-	stopProfile, err := startProfile(opts.prof)
-	if err != nil {
-		return err
-	}
-	defer stopProfile()
-	b := &bench{options: opts, stderr: stderr}
-	b.rows.notes = []string{machine()}
-	err = b.measure(ctx)
-	switch {
-	case len(b.rows.rows) == 0:
-		return err
-	case opts.json:
-		return errors.Join(err, b.rows.writeJSON(stdout))
-	}
-	return errors.Join(err, b.rows.write(stdout))
-}
-
-// machine says what the numbers were taken on. What else ran on it shows in the
-// load.
-func machine() string {
-	word := func(path string) string {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return "unknown"
+// run measures the selected groups. If one fails, the others still run.
+func (b *bench) run() (err error) {
+	machine := describeMachine()
+	for _, g := range b.groups {
+		fmt.Fprintln(os.Stderr, "bench: running", g.name)
+		if failed := b.try(g.measure); failed != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", g.name, failed))
 		}
-		return strings.Fields(string(b) + " -")[0]
+		if b.ctx.Err() != nil {
+			break
+		}
 	}
-	load, congestion := word("/proc/loadavg"), word("/proc/sys/net/ipv4/tcp_congestion_control")
-	return fmt.Sprintf("%d cores, %s/%s, %s, TCP congestion control %s, load %s at the start.",
-		runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version(), congestion, load)
+	return errors.Join(err, b.print(os.Stdout, machine))
 }
 
-// measure runs the groups. What one could not measure does not keep the others
-// from running; that the person wants to stop does.
-func (b *bench) measure(ctx context.Context) (err error) {
+// failure is the panic value of check.
+type failure struct{ err error }
+
+// check aborts the measurement if err is not nil. Only the goroutine that runs try
+// may call it.
+func check(err error) {
+	if err != nil {
+		panic(failure{err})
+	}
+}
+
+// must is check for a call that also returns a value.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+// errOf discards the value of a call.
+func errOf[T any](_ T, err error) error { return err }
+
+// try runs measure and then its cleanups, in reverse order.
+func (b *bench) try(measure func(*bench)) (err error) {
 	defer func() {
-		if b.at != nil {
-			err = errors.Join(err, b.at.close())
+		for _, cleanup := range slices.Backward(b.cleanups) {
+			err = errors.Join(err, cleanup())
+		}
+		b.cleanups = nil
+		switch p := recover().(type) {
+		case nil:
+		case failure:
+			err = errors.Join(p.err, err)
+		default:
+			panic(p)
 		}
 	}()
-	for _, g := range groups() {
-		if !slices.Contains(b.groups, g.name) {
-			continue
-		}
-		if g.server && b.at == nil {
-			at, e := newSetup(ctx, b)
-			if e != nil {
-				return errors.Join(err, e)
-			}
-			b.at = at
-			b.rows.notes = append(b.rows.notes, at.notes()...)
-		}
-		if e := g.measure(ctx, b); e != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", g.name, e))
-		}
-		if ctx.Err() != nil {
-			return err
-		}
-	}
-	return err
+	measure(b)
+	return nil
 }
+
+func (b *bench) cleanup(f func() error) { b.cleanups = append(b.cleanups, f) }
+
+// skips reports whether -match excludes a comparison.
+func (b *bench) skips(name string) bool { return !strings.Contains(name, b.match) }

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+)
+
+// scripted returns a side that logs its name and returns the given rates after its warm-up.
+func scripted(log *string, name string, rates ...float64) side {
+	rates = append([]float64{1}, rates...)
+	return func(time.Duration) (rate float64) {
+		*log += name
+		rate, rates = rates[0], rates[1:]
+		return rate
+	}
+}
+
+// A machine that halves its speed during the run must not change the ratio.
+func TestRatiosAreTakenWithinARound(t *testing.T) {
+	var order string
+	b := &bench{rounds: 5, slot: time.Second}
+	b.compare(comparison{name: "read", peer: "peer", least: 2.1, bytes: 1e6, before: func(int) { order += "|" },
+		ours: scripted(&order, "a", 200, 210, 100, 90, 110), theirs: scripted(&order, "b", 100, 100, 50, 50, 50)})
+	var out strings.Builder
+	err := b.print(&out, "machine")
+	const want = "read  2.00 × (1.80-2.20)  ≥ 2.1: within noise  110/s, 110 MB/s; peer: 50/s, 50 MB/s\nmachine\n"
+	if err != nil || order != "ab|ab|ba|ab|ba|ab" || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("order %s, error %v:\n%s", order, err, &out)
+	}
+}
+
+func TestAStalledTurnDoesNotChangeTheRatio(t *testing.T) {
+	var order string
+	b := &bench{rounds: 1, slot: 3 * shortTurn}
+	b.compare(comparison{turn: shortTurn, ours: scripted(&order, "a", 50, 1, 100), theirs: scripted(&order, "b", 40, 80, 80)})
+	if order != "ababbaab" || b.rows[0].Value != 1.25 {
+		t.Errorf("order %s, rows %v", order, b.rows)
+	}
+}
+
+// The values come from the tables for the sign test.
+func TestCutOffKeeps95Percent(t *testing.T) {
+	for n, want := range map[int]int{1: 0, 5: 0, 6: 0, 8: 0, 9: 1, 11: 1, 12: 2, 15: 3, 20: 5, 31: 9, 100: 39} {
+		if got := cutOff(n); got != want {
+			t.Errorf("cutOff(%d) = %d, want %d", n, got, want)
+		}
+	}
+}
+
+func TestVerdicts(t *testing.T) {
+	for g, want := range map[goal]string{
+		{}: "", {least: 2}: "≥ 2: met", {least: 3}: "≥ 3: within noise", {least: 4}: "≥ 4: MISSED", {most: 2}: "≤ 2: met", {most: 1}: "≤ 1: MISSED",
+	} {
+		if got := g.judge(2, 3); got != want {
+			t.Errorf("%+v: got %q, want %q", g, got, want)
+		}
+	}
+}
+
+func TestAFailureAbortsAndCleansUp(t *testing.T) {
+	var order string
+	err := (&bench{ctx: t.Context()}).try(func(b *bench) {
+		b.cleanup(func() error { order += "1"; return nil })
+		b.cleanup(func() error { order += "2"; return nil })
+		b.serial(1, func() error { return io.EOF })(0)
+		order += "continued"
+	})
+	if !errors.Is(err, io.EOF) || order != "21" {
+		t.Errorf("order %s, error %v", order, err)
+	}
+}
+
+func TestBadFlagsAreRejected(t *testing.T) {
+	for _, bad := range []string{"-run=x", "-rounds=0", "-slot=1h", "-kills=101", "data"} {
+		if new(bench).parseFlags([]string{bad}) == nil {
+			t.Errorf("%s was accepted", bad)
+		}
+	}
+}
+
+func TestComparisonsRunOnRedis(t *testing.T) {
+	c := redistest.StartCluster(t, 1)
+	b := &bench{ctx: t.Context(), rounds: 2, slot: 10 * time.Millisecond}
+	err := b.try(func(b *bench) {
+		cluster := frames.New(frames.Config{Password: redistest.Password}, benchCluster, c.Members(benchCluster))
+		b.cleanup(cluster.Close)
+		to := b.unixTarget(cluster, c.Servers[0].Socket, redistest.Password)
+		b.compareData(to, 1<<10)
+		b.compareDecrement(to)
+	})
+	if err != nil || len(b.rows) != 4 || slices.ContainsFunc(b.rows, func(r row) bool { return !(r.Value > 0) }) {
+		t.Errorf("rows %v, error %v", b.rows, err)
+	}
+}
