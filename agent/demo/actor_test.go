@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Actor is the first argument of a test binary that plays a part of a run without
-// FrameDB, and with a fault that a real one cannot be made to show: the second argument.
+// Actor, as the first argument, makes the test binary play a part without FrameDB. The
+// second argument names a fault that a real deployment cannot be made to show.
 const Actor = "actor"
 
 // Act plays the part; see Part.Args. It returns the exit code.
@@ -29,8 +29,9 @@ func Act(args []string) int {
 		return 2
 	}
 	lines := json.NewEncoder(os.Stdout)
-	lines.Encode(event{Ready: true})
+	// Ready comes last, so that the run's patience never expires while frames are due.
 	if p.Role == RoleWriter {
+		defer lines.Encode(event{Ready: true})
 		return actWriter(p, fault, lines)
 	}
 	for n := range uint64(p.Frames) {
@@ -56,6 +57,7 @@ func Act(args []string) int {
 		}
 		lines.Encode(e)
 	}
+	lines.Encode(event{Ready: true})
 	io.Copy(io.Discard, os.Stdin) // until the run is over
 	return 0
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// consume takes frames as one of its group. Asking for the next frame acknowledges the
-// last one: what this program has in hand when it dies goes to another one.
-func consume(ctx context.Context, db *client.FrameDB, p Part, tell func(event) error) error {
+// consume receives frames as a member of its group. Taking the next frame acknowledges the
+// previous one; a frame that this program holds when it dies goes to another member.
+func consume(ctx context.Context, db *client.FrameDB, p Part, emit func(event) error) error {
 	consumer, err := db.Consume(ctx, client.Consume{
 		Sources:  []string{string(p.Source)},
 		Group:    p.Group,
@@ -21,7 +21,7 @@ func consume(ctx context.Context, db *client.FrameDB, p Part, tell func(event) e
 		return err
 	}
 	defer consumer.Close()
-	if err := tell(event{Ready: true}); err != nil {
+	if err := emit(event{Ready: true}); err != nil {
 		return err
 	}
 	for frame, err := range consumer.All() {
@@ -32,9 +32,14 @@ func consume(ctx context.Context, db *client.FrameDB, p Part, tell func(event) e
 		if key != p.frame(key.Number) {
 			continue // of another run
 		}
+		if p.Group == groups[0] && key.Number == uint64(p.Frames/2) && frame.Deliveries == 1 {
+			err := emit(event{Holding: true}) // the demo's fault: hang until killed
+			<-ctx.Done()
+			return err
+		}
 		e := seen(key.Number, frame.Data)
 		e.Deliveries = frame.Deliveries
-		if err := tell(e); err != nil {
+		if err := emit(e); err != nil {
 			return err
 		}
 	}

@@ -41,20 +41,6 @@ func TestQuantiles(t *testing.T) {
 	}
 }
 
-func TestAHeldFrameIsAGap(t *testing.T) {
-	t.Parallel()
-	tally := newTally()
-	for _, step := range []struct {
-		frame uint64
-		gap   bool
-	}{{3, false}, {5, false}, {6, false}, {8, true}, {7, false}} {
-		tally.add(Part{Role: RoleConsumer, Group: groups[0]}, event{Frame: step.frame})
-		if got := tally.hasGap(groups[0], 5); got != step.gap {
-			t.Errorf("after frame %d: %v", step.frame, got)
-		}
-	}
-}
-
 func TestFramesThatComeAgain(t *testing.T) {
 	t.Parallel()
 	tally, at := newTally(), time.Now()
@@ -69,7 +55,7 @@ func TestFramesThatComeAgain(t *testing.T) {
 	} {
 		tally.add(consumer, e)
 	}
-	g, delays := tally.judge(groups[0])
+	g, delays, _ := tally.judge(groups[0])
 	if want := (Group{Name: groups[0], Received: 2, Redelivered: 2}); g != want || len(delays) != 1 || delays[0] != 0 {
 		t.Errorf("%+v, %v", g, delays)
 	}

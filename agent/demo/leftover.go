@@ -2,117 +2,68 @@ package demo
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
-	// page is how many frames are listed or removed in one step.
+	// page is how many frames are listed or deleted in one step.
 	page = 1000
 	// goneWait is how long the last acknowledgements may take.
-	goneWait  = 5 * time.Second
-	lookAgain = 50 * time.Millisecond
+	goneWait = 5 * time.Second
 )
 
-// store is what keys needs of frames.Cluster.
+// store is the part of frames.Cluster that finds and deletes leftover frames.
 type store interface {
 	Decrement(ctx context.Context, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error)
 	List(ctx context.Context, source wire.SourceID, cursor string, limit int) ([]wire.FrameInfo, string, error)
 }
 
-var _ store = (*frames.Cluster)(nil)
-
-// keys are those of a run's frames.
-type keys struct {
-	run   *run
-	store func(context.Context) (store, error)
-}
-
-// waitUntilGone waits until no frame is left, and returns how many keys are.
-func (k *keys) waitUntilGone(ctx context.Context) (left int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, goneWait)
+// sweep gives the run's frames up to wait to disappear. It then deletes the rest, even if
+// ctx has ended, and returns how many keys they had.
+func (r *run) sweep(ctx context.Context, s store, wait time.Duration) (keys int, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait+cleanUpWait)
 	defer cancel()
-	for {
-		n, err := k.count(context.WithoutCancel(ctx))
-		if n == 0 || err != nil {
-			return n, err
-		}
-		select {
-		case <-time.After(lookAgain):
-		case <-ctx.Done():
-			return n, nil
-		}
+	left, err := r.leftovers(ctx, s)
+	for end := time.Now().Add(wait); len(left) > 0 && time.Now().Before(end) && retry.Sleep(ctx, 50*time.Millisecond); {
+		left, err = r.leftovers(ctx, s)
 	}
-}
-
-func (k *keys) count(ctx context.Context) (n int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cleanUpWait)
-	defer cancel()
-	err = k.frames(ctx, func(_ wire.FrameKey, f *wire.FrameInfo) {
-		if n += len(f.Sizes); f.Count >= 0 {
-			n++
-		}
-	})
-	return n, err
-}
-
-// remove takes away what a run that went wrong left, as far as a count is there to be
-// dropped.
-func (k *keys) remove(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpWait)
-	defer cancel()
 	var batch []wire.Decrement
-	err := k.frames(ctx, func(key wire.FrameKey, f *wire.FrameInfo) {
-		d := wire.Decrement{Key: key.Count(), By: wire.MaxDecrementBy}
-		for size := range f.Sizes {
-			d.Sizes = append(d.Sizes, size)
+	for key, f := range left {
+		if keys += len(f.Sizes); f.Count >= 0 {
+			keys++
 		}
-		batch = append(batch, d)
-	})
-	if err != nil {
-		return err
-	}
-	to, err := k.store(ctx)
-	if err != nil {
-		return err
+		batch = append(batch, wire.Decrement{Key: key.Count(), By: wire.MaxDecrementBy, Sizes: slices.Collect(maps.Keys(f.Sizes))})
 	}
 	for some := range slices.Chunk(batch, page) {
-		if _, err := to.Decrement(ctx, client.NewRequestID(), some); err != nil {
-			return err
+		if _, err := s.Decrement(ctx, client.NewRequestID(), some); err != nil {
+			return keys, err
 		}
 	}
-	return nil
+	return keys, err
 }
 
-// frames calls f once for each frame of the run that is there, but for the newest when
-// all groups are done with it: a source keeps that one for consumers which ask for the
-// last frame. A cursor may bring a frame twice.
-func (k *keys) frames(ctx context.Context, f func(wire.FrameKey, *wire.FrameInfo)) error {
-	from, err := k.store(ctx)
-	if err != nil {
-		return err
-	}
-	newest := k.run.part.frame(uint64(k.run.Frames - 1))
-	seen := map[string]bool{}
+// leftovers returns the run's frames that still exist. The newest one may keep a single
+// reference, which the source holds for consumers that ask for the last frame.
+func (r *run) leftovers(ctx context.Context, s store) (map[wire.FrameKey]wire.FrameInfo, error) {
+	left, newest := map[wire.FrameKey]wire.FrameInfo{}, r.part.frame(uint64(r.Frames-1))
 	for cursor := ""; ; {
-		found, next, err := from.List(ctx, k.run.Source, cursor, page)
+		found, next, err := s.List(ctx, r.Source, cursor, page)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for _, info := range found {
-			key, ok := wire.ParseFrame(info.Frame)
-			if !ok || key != k.run.part.frame(key.Number) || key == newest && info.Count == 1 || seen[info.Frame] {
-				continue
+		for _, f := range found {
+			if key, _ := wire.ParseFrame(f.Frame); key == r.part.frame(key.Number) && (key != newest || f.Count != 1) {
+				left[key] = f
 			}
-			seen[info.Frame] = true
-			f(key, &info)
 		}
 		if cursor = next; cursor == "" {
-			return nil
+			return left, nil
 		}
 	}
 }

@@ -2,131 +2,120 @@ package demo
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
+	"image"
 	"image/jpeg"
+	"math"
 	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// picture is a frame as JPEGs, by their sizes.
+// picture maps each size of a frame to its JPEG.
 type picture map[string][]byte
 
-// material is where frames come from. It is safe for concurrent use.
-type material interface {
-	// frame returns frame n, with n stamped into each size, so that no two frames
-	// are alike and one that was swapped for another is found out.
-	frame(n uint64) (picture, error)
-}
+// material returns frame n. The number is stamped into each size, so that all frames
+// differ and a mix-up is detected. It is safe for concurrent use.
+type material func(n uint64) (picture, error)
 
-func loadMaterial(ctx context.Context, input string, frames int) (material, error) {
+// loopLength is the number of generated pictures.
+const loopLength = 25
+
+// loopSizes are a camera's picture and the inputs of two typical detectors.
+var loopSizes = [...]image.Point{{X: 1920, Y: 1080}, {X: 608, Y: 608}, {X: 416, Y: 416}}
+
+func loadMaterial(input string, frames int) (material, error) {
 	if input != "" {
 		return openDir(input)
 	}
-	return encodeLoop(ctx, min(loopLength, frames))
-}
-
-// loopLength is how many pictures are encoded ahead: at 25 a second, two cores
-// have better to do than JPEG while the job runs.
-const loopLength = 25
-
-// loop is a moving picture in all sizes.
-type loop struct{ pictures []picture }
-
-func encodeLoop(ctx context.Context, length int) (*loop, error) {
-	l := &loop{make([]picture, length)}
-	next := make(chan int)
-	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		workers.Go(func() {
-			for i := range next {
-				l.pictures[i] = encodeAll(float64(i) / float64(length))
+	// Encoding during the run would take more than a core.
+	loop := make([][len(loopSizes)]bytes.Buffer, min(loopLength, frames))
+	var encoders sync.WaitGroup
+	for i := range loop {
+		encoders.Go(func() {
+			for j, size := range loopSizes {
+				jpeg.Encode(&loop[i][j], paint(size, float64(i)/loopLength), &jpeg.Options{Quality: 85}) // cannot fail on a buffer
 			}
 		})
 	}
-	defer workers.Wait()
-	defer close(next)
-	for i := range length {
-		select {
-		case next <- i:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+	encoders.Wait()
+	return func(n uint64) (picture, error) {
+		p := picture{}
+		for j, size := range loopSizes {
+			p[fmt.Sprintf("%dx%d", size.X, size.Y)] = stamp(loop[n%uint64(len(loop))][j].Bytes(), n)
+		}
+		return p, nil
+	}, nil
+}
+
+// paint draws one moment of the loop (0 to 1): a ball that circles over sky and tiles.
+func paint(size image.Point, at float64) *image.YCbCr {
+	img := image.NewYCbCr(image.Rectangle{Max: size}, image.YCbCrSubsampleRatio420)
+	sin, cos := math.Sincos(2 * math.Pi * at)
+	for y := range size.Y {
+		for x := range size.X {
+			u, v := float64(x)/float64(size.X), float64(y)/float64(size.Y)
+			dx, dy := u-0.5-0.35*cos, v-0.5-0.3*sin
+			luma, cb, cr := uint8(190-100*v), uint8(155), uint8(115)
+			if dx*dx*(256./81)+dy*dy < 0.03 { // round at 16:9
+				luma, cb, cr = uint8(235-2500*(dx*dx+dy*dy)), 100, 200
+			} else if v >= 0.6 {
+				tile := int(20*(u+0.05*at)/v) + int(12*v*v)
+				noise := uint32(u*8191)*2654435761 ^ uint32(v*8191)*40503 // makes the JPEG as large as a camera's
+				luma, cb, cr = uint8(70+50*(tile&1)+int(noise>>16&31)), 120, 130
+			}
+			c := img.COffset(x, y)
+			img.Y[img.YOffset(x, y)], img.Cb[c], img.Cr[c] = luma, cb, cr
 		}
 	}
-	return l, nil
+	return img
 }
 
-func encodeAll(at float64) picture {
-	all := picture{}
-	for _, s := range loopSizes {
-		var b bytes.Buffer
-		if err := jpeg.Encode(&b, paint(s.w, s.h, at), &jpeg.Options{Quality: 85}); err != nil {
-			panic(err) // a buffer takes everything, and the sizes are right
-		}
-		all[s.String()] = b.Bytes()
-	}
-	return all
-}
-
-func (l *loop) frame(n uint64) (picture, error) {
-	all := picture{}
-	for size, data := range l.pictures[n%uint64(len(l.pictures))] {
-		all[size] = stamp(data, n)
-	}
-	return all, nil
-}
-
-// stamp puts n into a JPEG as a comment segment behind the start of image:
+// stamp inserts n into a JPEG as a comment segment after the start-of-image marker:
 //
 //	FF D8 | FF FE, length 2+16, "framedb " and n in 8 bytes, big endian | rest
 func stamp(jpg []byte, n uint64) []byte {
-	stamped := make([]byte, 0, len(jpg)+20)
-	stamped = append(stamped, jpg[:2]...)
-	stamped = append(stamped, 0xFF, 0xFE, 0, 18)
-	stamped = append(stamped, "framedb "...)
-	stamped = binary.BigEndian.AppendUint64(stamped, n)
-	return append(stamped, jpg[2:]...)
+	return slices.Concat(jpg[:2], binary.BigEndian.AppendUint64([]byte("\xff\xfe\x00\x12framedb "), n), jpg[2:])
 }
 
-// dir is a directory of JPEG files. They are read when their frame is due, so
-// that there may be more of them than fits into memory.
-type dir struct {
-	files []dirFile
-}
-
-type dirFile struct{ path, size string }
-
-// openDir finds the JPEG files of a directory, by name.
-//
-// Errors: ErrInvalidArgument (there are none, or one is no JPEG), os errors.
-func openDir(path string) (*dir, error) {
-	entries, err := os.ReadDir(path)
+// openDir uses the JPEG files of a directory in name order. Each is read when its frame
+// is due, so they need not fit into memory. All its errors are ErrInvalidArgument.
+func openDir(dir string) (material, error) {
+	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, wire.InField("input", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
+		return nil, invalid("input", "%v", err)
 	}
-	d := &dir{}
+	var paths, sizes []string
 	for _, e := range entries {
-		ext := strings.ToLower(filepath.Ext(e.Name()))
-		if e.IsDir() || ext != ".jpg" && ext != ".jpeg" {
+		if ext := strings.ToLower(filepath.Ext(e.Name())); e.IsDir() || ext != ".jpg" && ext != ".jpeg" {
 			continue
 		}
-		f := filepath.Join(path, e.Name())
-		size, err := sizeOf(f)
+		path := filepath.Join(dir, e.Name())
+		size, err := sizeOf(path)
 		if err != nil {
-			return nil, wire.InField("input", wire.Errorf(wire.CodeInvalidArgument, "%s: %v", f, err))
+			return nil, invalid("input", "%s: %v", path, err)
 		}
-		d.files = append(d.files, dirFile{f, size})
+		paths, sizes = append(paths, path), append(sizes, size)
 	}
-	if len(d.files) == 0 {
-		return nil, wire.InField("input", wire.Errorf(wire.CodeInvalidArgument, "no .jpg file is in %s", path))
+	if len(paths) == 0 {
+		return nil, invalid("input", "%s contains no .jpg file", dir)
 	}
-	return d, nil
+	return func(n uint64) (picture, error) {
+		i := n % uint64(len(paths))
+		data, err := os.ReadFile(paths[i])
+		if err != nil {
+			return nil, err
+		}
+		if len(data) < 2 || len(data)+20 > wire.MaxFrame {
+			return nil, wire.Errorf(wire.CodeTooLarge, "%s has %d bytes: a frame has at most %d", paths[i], len(data), wire.MaxFrame)
+		}
+		return picture{sizes[i]: stamp(data, n)}, nil
+	}, nil
 }
 
 func sizeOf(path string) (string, error) {
@@ -136,20 +125,5 @@ func sizeOf(path string) (string, error) {
 	}
 	defer f.Close()
 	header, err := jpeg.DecodeConfig(f)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%dx%d", header.Width, header.Height), nil
-}
-
-func (d *dir) frame(n uint64) (picture, error) {
-	f := d.files[n%uint64(len(d.files))]
-	data, err := os.ReadFile(f.path)
-	if err != nil {
-		return nil, err
-	}
-	if len(data) < 2 || len(data)+20 > wire.MaxFrame {
-		return nil, wire.Errorf(wire.CodeTooLarge, "%s has %d bytes: a frame has at most %d", f.path, len(data), wire.MaxFrame)
-	}
-	return picture{f.size: stamp(data, n)}, nil
+	return fmt.Sprintf("%dx%d", header.Width, header.Height), err
 }

@@ -24,14 +24,14 @@ const (
 	RoleRedisReader Role = "redis-reader"
 )
 
-// Part says what one program of a run does. Args are its flags.
+// Part configures one program of a run.
 type Part struct {
 	Role    Role
 	Source  wire.SourceID
 	NodeTag wire.NodeTag
-	Run     uint64 // tells the frames of this run from others
+	Run     uint64 // distinguishes the frames of this run from others
 
-	Input       string // of the writer, as the next two; see Options
+	Input       string // see Options
 	Frames, FPS int
 
 	Group wire.GroupName
@@ -45,8 +45,8 @@ func (p Part) Args() []string {
 		"--group", string(p.Group), "--index", strconv.Itoa(p.Index)}
 }
 
-// Play does a part until it is done or in, which nobody writes to, ends: so no program
-// outlives the one that started it. What it does is told on out, an event a line.
+// Play runs a part and writes its events to out, one per line. It also returns when in is
+// closed, so that no program outlives its parent.
 func Play(ctx context.Context, cfg client.Config, p Part, in io.Reader, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -62,20 +62,20 @@ func Play(ctx context.Context, cfg client.Config, p Part, in io.Reader, out io.W
 	defer db.Close()
 	lines := json.NewEncoder(out)
 	var mu sync.Mutex
-	tell := func(e event) error {
+	emit := func(e event) error {
 		mu.Lock()
 		defer mu.Unlock()
 		return lines.Encode(e)
 	}
 	switch p.Role {
 	case RoleWriter:
-		err = writeBoth(ctx, db, p, tell)
+		err = writeBoth(ctx, db, p, emit)
 	case RoleConsumer:
-		err = consume(ctx, db, p, tell)
+		err = consume(ctx, db, p, emit)
 	case RoleRedisReader:
-		err = readRedis(ctx, db, p, tell)
+		err = readRedis(ctx, db, p, emit)
 	default:
-		err = wire.InField("role", wire.Errorf(wire.CodeInvalidArgument, "there is no role %q", p.Role))
+		err = invalid("role", "there is no role %q", p.Role)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -83,11 +83,12 @@ func Play(ctx context.Context, cfg client.Config, p Part, in io.Reader, out io.W
 	return err
 }
 
-// event is a line of a program.
+// event is one line of a program's output.
 type event struct {
-	Ready bool   `json:"ready,omitempty"` // it begins to write, or gets each frame from now on
-	Redis bool   `json:"redis,omitempty"` // the frame went through plain Redis
-	Frame uint64 `json:"frame"`
+	Ready   bool   `json:"ready,omitempty"`   // the writer starts, or the reader has subscribed
+	Holding bool   `json:"holding,omitempty"` // the consumer holds a frame and waits to be killed
+	Redis   bool   `json:"redis,omitempty"`   // the frame went through plain Redis
+	Frame   uint64 `json:"frame"`
 	// At is when the write was acknowledged, or when the program had the data.
 	At time.Time `json:"at"`
 	// Bytes and Sum (SHA-256) are those of the largest size, which is what is read.
@@ -97,7 +98,7 @@ type event struct {
 	Deliveries int `json:"deliveries,omitempty"`
 }
 
-// seen describes data that is in hand now.
+// seen returns the event for data that the program has just obtained.
 func seen(n uint64, data []byte) event {
 	e := event{Frame: n, At: time.Now(), Bytes: len(data)}
 	sum := sha256.Sum256(data)

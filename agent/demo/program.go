@@ -13,33 +13,33 @@ import (
 	"time"
 )
 
-// endWait is how long a program has to end by itself.
+// endWait is how long a program may take to exit.
 const endWait = 10 * time.Second
 
 // program is one process of a run.
 type program struct {
 	part   Part
 	cmd    *exec.Cmd
-	stdin  io.Closer // its end tells the program to end
+	stdin  io.Closer // closing it asks the program to exit
 	stderr bytes.Buffer
-	killed bool // by this run, so that its failure is none
+	killed bool // on purpose, so its exit status is not a failure
 }
 
-// said is what a program said, or how it ended.
-type said struct {
+// message is an event of a program, or its exit.
+type message struct {
 	by    *program
 	event event
 	ended bool
 	err   error // with ended
 }
 
-// start starts a program. All that it says comes on to, and then once that it ended:
-// somebody must receive until then.
-func start(command []string, part Part, to chan<- said) (*program, error) {
+// start starts a program and sends its events to the channel, followed by its exit. The
+// caller must receive all of them.
+func start(command []string, part Part, to chan<- message) (*program, error) {
 	args := slices.Concat(command[1:], part.Args())
 	p := &program{part: part, cmd: exec.Command(command[0], args...)}
 	p.cmd.Stderr = &p.stderr
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for the run alone
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // only the parent handles Ctrl-C
 	stdin, err := p.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -57,26 +57,23 @@ func start(command []string, part Part, to chan<- said) (*program, error) {
 		if err != nil {
 			err = fmt.Errorf("%s: %w: %s", part, err, bytes.TrimSpace(p.stderr.Bytes()))
 		}
-		to <- said{by: p, ended: true, err: err}
+		to <- message{by: p, ended: true, err: err}
 	}()
 	return p, nil
 }
 
-func (p *program) listen(stdout io.Reader, to chan<- said) error {
+func (p *program) listen(stdout io.Reader, to chan<- message) error {
 	lines := bufio.NewScanner(stdout)
 	for lines.Scan() {
 		var e event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			p.cmd.Process.Kill()
-			return fmt.Errorf("it said %.100q: %w", lines.Text(), err)
+			return fmt.Errorf("unexpected output %.100q: %w", lines.Text(), err)
 		}
-		to <- said{by: p, event: e}
+		to <- message{by: p, event: e}
 	}
 	return lines.Err()
 }
-
-// freeze has the program stand still, as one that hangs.
-func (p *program) freeze() error { return p.cmd.Process.Signal(syscall.SIGSTOP) }
 
 // kill is kill -9.
 func (p *program) kill() error {

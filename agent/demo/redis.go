@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-// redisLasts is how long the frames of the comparison live: nobody counts them down.
-const redisLasts = 10 * time.Second
+// redisTTL expires the frames of the comparison, which have no reference count.
+const redisTTL = 10 * time.Second
 
 // masterOf is a plain client of the Redis that the source writes to.
 func masterOf(ctx context.Context, db *client.FrameDB, p Part) (*redis.Client, error) {
@@ -22,7 +22,7 @@ func masterOf(ctx context.Context, db *client.FrameDB, p Part) (*redis.Client, e
 	return cluster.Redis(ctx)
 }
 
-// channel is where the readers of plain Redis hear of new frames.
+// channel is where new frames are published for the readers of plain Redis.
 func (p Part) channel() string { return fmt.Sprintf("demo:%s:%d", p.Source, p.Run) }
 
 func (p Part) redisKey(n uint64, size string) string {
@@ -35,7 +35,7 @@ func redisPutter(ctx context.Context, db *client.FrameDB, p Part) (putter, error
 	return func(ctx context.Context, n uint64, sizes map[string][]byte) error {
 		_, err := rdb.TxPipelined(ctx, func(tx redis.Pipeliner) error {
 			for size, data := range sizes {
-				tx.Set(ctx, p.redisKey(n, size), data, redisLasts)
+				tx.Set(ctx, p.redisKey(n, size), data, redisTTL)
 			}
 			return tx.Publish(ctx, p.channel(), fmt.Sprint(n, " ", largest(sizes))).Err()
 		})
@@ -43,9 +43,9 @@ func redisPutter(ctx context.Context, db *client.FrameDB, p Part) (putter, error
 	}, err
 }
 
-// readRedis gets the frames that are published. Each reader hears of all of them, and
-// gets its share: as many as one of two consumers that share them.
-func readRedis(ctx context.Context, db *client.FrameDB, p Part, tell func(event) error) error {
+// readRedis reads published frames. Each reader is notified of all frames and reads every
+// second one, like a consumer in a group of two.
+func readRedis(ctx context.Context, db *client.FrameDB, p Part, emit func(event) error) error {
 	rdb, err := masterOf(ctx, db, p)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func readRedis(ctx context.Context, db *client.FrameDB, p Part, tell func(event)
 	if _, err := pubsub.Receive(ctx); err != nil {
 		return err
 	}
-	if err := tell(event{Ready: true}); err != nil {
+	if err := emit(event{Ready: true}); err != nil {
 		return err
 	}
 	published := pubsub.Channel(redis.WithChannelSize(10_000))
@@ -76,7 +76,7 @@ func readRedis(ctx context.Context, db *client.FrameDB, p Part, tell func(event)
 			}
 			e := seen(n, data)
 			e.Redis = true
-			if err := tell(e); err != nil {
+			if err := emit(e); err != nil {
 				return err
 			}
 		case <-ctx.Done():

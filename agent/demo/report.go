@@ -9,14 +9,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Report is how a run went.
+// Report is the result of a run.
 type Report struct {
 	Frames       int     `json:"frames"` // written and acknowledged
 	FramesPerSec float64 `json:"frames_per_second"`
 	Groups       []Group `json:"groups"`
 	// BytesChecked were received and compared with what was written.
 	BytesChecked int64 `json:"bytes_checked"`
-	// LeftOver counts the keys of this run that were there at the end.
+	// LeftOver counts the keys of this run that remained at the end.
 	LeftOver int   `json:"keys_left_over"`
 	FrameDB  Delay `json:"framedb"`
 	// Redis is the same for the same frames through plain Redis, and RedisFaults the
@@ -29,25 +29,24 @@ type Report struct {
 
 func (r *run) report(left int) Report {
 	report := Report{Frames: len(r.framedb.written), LeftOver: left, wanted: r.Frames}
-	if took := r.framedb.writtenIn().Seconds(); took > 0 {
+	first, last := r.framedb.written[0], r.framedb.written[uint64(report.Frames-1)]
+	if took := last.At.Sub(first.At).Seconds(); took > 0 {
 		report.FramesPerSec = float64(report.Frames-1) / took
 	}
 	var framedb, redis []time.Duration
 	for _, name := range groups {
-		g, delays := r.framedb.judge(name)
+		g, delays, checked := r.framedb.judge(name)
 		report.Groups, framedb = append(report.Groups, g), append(framedb, delays...)
-		for _, d := range r.framedb.groups[name].deliveries {
-			report.BytesChecked += int64(d.bytes)
-		}
-		plain, delays := r.redis.judge(name)
+		report.BytesChecked += checked
+		plain, delays, _ := r.redis.judge(name)
 		report.RedisFaults, redis = report.RedisFaults+plain.Lost+plain.Changed, append(redis, delays...)
 	}
 	report.FrameDB, report.Redis = delayOf(framedb), delayOf(redis)
 	return report
 }
 
-// Err returns nil when every frame was written, came to each group as it was written,
-// and is gone.
+// Err returns nil if every frame was written, reached each group unchanged, and was
+// deleted.
 func (r *Report) Err() error {
 	if r.Frames != r.wanted {
 		return wire.Errorf(wire.CodeInternal, "%d of %d frames were written", r.Frames, r.wanted)

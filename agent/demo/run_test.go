@@ -46,7 +46,7 @@ func act(t *testing.T, fault string, s *fakeStore) (Report, error) {
 	if fault == "lost" {
 		r.patience = time.Second
 	}
-	return r.do(t.Context(), &keys{r, func(context.Context) (store, error) { return s, nil }})
+	return r.do(t.Context(), s)
 }
 
 func TestAGoodRun(t *testing.T) {
@@ -91,7 +91,7 @@ func TestAProgramThatFailsEndsTheRun(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[string]string{
 		"crash":  "consumer 2 of group demo-recorder: exit status 3: it hurts",
-		"babble": `it said "hello"`,
+		"babble": `unexpected output "hello"`,
 		"full":   "writer: exit status 1: memory is full",
 	} {
 		t.Run(fault, func(t *testing.T) {

@@ -19,7 +19,8 @@ const (
 	cleanUpWait = 15 * time.Second
 )
 
-// stage is where a run takes place, and what of it was made for the run.
+// stage is the cluster and the mapping of a run, and records which of them the run
+// created.
 type stage struct {
 	client      *client.Client
 	opts        Options
@@ -29,8 +30,7 @@ type stage struct {
 	complete    bool // both are there
 }
 
-// setUp makes or finds the cluster and the mapping. What it returns beside an
-// error can be torn down.
+// setUp finds or creates the cluster and the mapping. Call tearDown even after an error.
 func setUp(ctx context.Context, c *client.Client, o Options) (*stage, error) {
 	s := &stage{client: c, opts: o, tag: o.NodeTag}
 	if err := s.cluster(ctx); err != nil {
@@ -76,7 +76,7 @@ func (s *stage) createCluster(ctx context.Context) (wire.Cluster, error) {
 	return cluster, err
 }
 
-// ownTag is the first tag of the node that is asked.
+// ownTag returns the first tag of the agent's node.
 func (s *stage) ownTag(ctx context.Context) (wire.NodeTag, error) {
 	status, err := s.client.Status(ctx)
 	if err != nil {
@@ -90,11 +90,11 @@ func (s *stage) ownTag(ctx context.Context) (wire.NodeTag, error) {
 	return "", wire.Errorf(wire.CodeInvalidArgument, "node %s has no tag: give --node-tag", status.Node)
 }
 
-// forGroups are the metadata of a source whose frames only consumer groups get.
+// forGroups is the metadata of a source that only consumer groups read.
 var forGroups = json.RawMessage(`{"groups":true,"ref_count":1}`)
 
-// mapping makes the source write to the cluster, for consumer groups. A mapping that is
-// there already is used when it says the same.
+// mapping maps the source to the cluster for consumer groups, or reuses an equivalent
+// mapping.
 func (s *stage) mapping(ctx context.Context) error {
 	source, cluster := s.opts.Source, s.opts.Cluster
 	found, err := s.client.Source(ctx, source)
@@ -108,7 +108,7 @@ func (s *stage) mapping(ctx context.Context) error {
 	}
 	for _, r := range found.Routes {
 		if r.NodeTag != s.tag || r.Cluster != cluster || !onlyGroups(r.Metadata) {
-			return wire.Errorf(wire.CodeConflict, "source %s is in other use: give another --source, or end that use by %s source unmap %s --node-tag %s",
+			return wire.Errorf(wire.CodeConflict, "source %s is already in use: give another --source, or run %s source unmap %s --node-tag %s",
 				source, s.opts.Command, source, r.NodeTag)
 		}
 	}
@@ -143,8 +143,8 @@ func onlyGroups(metadata json.RawMessage) bool {
 	return err == nil && m.Groups && len(m.Sizes) == 0 && (m.RefCount == nil || *m.RefCount == 1)
 }
 
-// tearDown removes what was made, also when ctx has ended, and says what
-// stays.
+// tearDown removes what the run created, even if ctx has ended. With Keep it only prints a
+// note.
 func (s *stage) tearDown(ctx context.Context) error {
 	if s.opts.Keep {
 		if s.complete {
@@ -167,7 +167,7 @@ func (s *stage) tearDown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// noteWhatStays says how to take away what this run made, and nothing else.
+// noteWhatStays prints the commands that remove exactly what this run created.
 func (s *stage) noteWhatStays() {
 	var commands []string
 	if s.madeMapping {
@@ -178,7 +178,7 @@ func (s *stage) noteWhatStays() {
 	}
 	note := fmt.Sprintf("cluster %s and source %s stay", s.opts.Cluster, s.opts.Source)
 	if len(commands) > 0 {
-		note += "; to take away what was made: " + strings.Join(commands, " && ")
+		note += "; to remove what the demo created: " + strings.Join(commands, " && ")
 	}
 	s.opts.Note(note)
 }

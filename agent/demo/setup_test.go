@@ -141,9 +141,9 @@ func TestTheNoteOfWhatStaysCanBeRun(t *testing.T) {
 		cluster, mapping bool
 		want             string
 	}{
-		{true, true, "cluster demo and source demo-cam stay; to take away what was made: " +
+		{true, true, "cluster demo and source demo-cam stay; to remove what the demo created: " +
 			"bin/framedb --addr h:1 source unmap demo-cam --node-tag node-1 && bin/framedb --addr h:1 cluster remove demo"},
-		{false, true, "cluster demo and source demo-cam stay; to take away what was made: " +
+		{false, true, "cluster demo and source demo-cam stay; to remove what the demo created: " +
 			"bin/framedb --addr h:1 source unmap demo-cam --node-tag node-1"},
 		{false, false, "cluster demo and source demo-cam stay"},
 	} {

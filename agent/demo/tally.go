@@ -1,92 +1,48 @@
 package demo
 
 import (
-	"crypto/sha256"
+	"bytes"
 	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tally is what was written one way, and what each group received of it.
+// tally records the frames written and received on one path: FrameDB or plain Redis.
 type tally struct {
-	written map[uint64]copied
-	groups  map[wire.GroupName]*groupTally
-}
-
-// copied is a frame as one program had it.
-type copied struct {
-	at    time.Time
-	bytes int
-	sum   [sha256.Size]byte
-}
-
-// delivery is a frame that a reader got.
-type delivery struct {
-	copied
-	frame uint64
-	count int // how often the group was given it
-}
-
-type groupTally struct {
-	deliveries []delivery
-	frames     map[uint64]bool
+	written map[uint64]event
+	groups  map[wire.GroupName]map[uint64][]event // the deliveries of each frame
 }
 
 func newTally() *tally {
-	t := &tally{written: map[uint64]copied{}, groups: map[wire.GroupName]*groupTally{}}
+	t := &tally{written: map[uint64]event{}, groups: map[wire.GroupName]map[uint64][]event{}}
 	for _, g := range groups {
-		t.groups[g] = &groupTally{frames: map[uint64]bool{}}
+		t.groups[g] = map[uint64][]event{}
 	}
 	return t
 }
 
 func (t *tally) add(by Part, e event) {
-	c := copied{at: e.At, bytes: e.Bytes}
-	copy(c.sum[:], e.Sum)
 	if by.Role == RoleWriter {
-		t.written[e.Frame] = c
-		return
+		t.written[e.Frame] = e
+	} else {
+		t.groups[by.Group][e.Frame] = append(t.groups[by.Group][e.Frame], e)
 	}
-	g := t.groups[by.Group]
-	g.deliveries = append(g.deliveries, delivery{c, e.Frame, e.Deliveries})
-	g.frames[e.Frame] = true
 }
 
 // received counts the frames that the groups have, all together.
 func (t *tally) received() int {
 	n := 0
 	for _, g := range t.groups {
-		n += len(g.frames)
+		n += len(g)
 	}
 	return n
 }
 
-// complete reports whether each group has as many frames as were written.
-func (t *tally) complete() bool {
-	for _, g := range t.groups {
-		if len(g.frames) < len(t.written) {
-			return false
-		}
-	}
-	return true
-}
+// complete reports whether each group has received every frame.
+func (t *tally) complete() bool { return t.received() >= len(groups)*len(t.written) }
 
-// hasGap reports whether a group lacks a frame from number from on, and has a later one.
-func (t *tally) hasGap(name wire.GroupName, from uint64) bool {
-	g := t.groups[name]
-	if len(g.deliveries) == 0 {
-		return false
-	}
-	for n := from; n < g.deliveries[len(g.deliveries)-1].frame; n++ {
-		if !g.frames[n] {
-			return true
-		}
-	}
-	return false
-}
-
-// Group is how a consumer group fared.
+// Group is the result for one consumer group.
 type Group struct {
 	Name wire.GroupName `json:"group"`
 	// Received frames are counted once each; Redelivered ones came again because the
@@ -98,37 +54,32 @@ type Group struct {
 	Changed int `json:"changed"`
 }
 
-// judge compares what a group received with what was written. It returns how long after
-// the acknowledged write each first delivery came.
-func (t *tally) judge(name wire.GroupName) (Group, []time.Duration) {
-	g, result := t.groups[name], Group{Name: name}
-	var delays []time.Duration
-	for _, d := range g.deliveries {
-		w, acknowledged := t.written[d.frame]
-		if !acknowledged {
-			continue // the writer failed
+// judge compares the frames that a group received with those written. It also returns the
+// delay of each first delivery and the number of bytes checked.
+func (t *tally) judge(name wire.GroupName) (g Group, delays []time.Duration, checked int64) {
+	g.Name = name
+	for n, w := range t.written {
+		if len(t.groups[name][n]) == 0 {
+			g.Lost++
 		}
-		if w.sum != d.sum || w.bytes != d.bytes {
-			result.Changed++
-		}
-		if d.count > 1 {
-			result.Redelivered++
-			continue
-		}
-		delays = append(delays, max(0, d.at.Sub(w.at)))
-	}
-	for n := range t.written {
-		if g.frames[n] {
-			result.Received++
-		} else {
-			result.Lost++
+		for _, d := range t.groups[name][n] {
+			checked += int64(d.Bytes)
+			if !bytes.Equal(w.Sum, d.Sum) {
+				g.Changed++
+			}
+			if d.Deliveries > 1 {
+				g.Redelivered++
+			} else {
+				delays = append(delays, max(0, d.At.Sub(w.At)))
+			}
 		}
 	}
-	return result, delays
+	g.Received = len(t.written) - g.Lost
+	return g, delays, checked
 }
 
-// Delay is the time from an acknowledged write until a reader had the data. It is zero
-// for a reader that had it first.
+// Delay is the time from an acknowledged write until a reader had the data. It is zero if
+// the data arrived before the acknowledgement.
 type Delay struct {
 	P50 time.Duration `json:"p50_ns"`
 	P99 time.Duration `json:"p99_ns"`
@@ -146,18 +97,4 @@ func quantile(sorted []time.Duration, percent int) time.Duration {
 		return 0
 	}
 	return sorted[(len(sorted)*percent+99)/100-1]
-}
-
-// writtenIn is the time from the first to the last acknowledgement.
-func (t *tally) writtenIn() time.Duration {
-	var first, last time.Time
-	for _, w := range t.written {
-		if first.IsZero() || w.at.Before(first) {
-			first = w.at
-		}
-		if w.at.After(last) {
-			last = w.at
-		}
-	}
-	return last.Sub(first)
 }
