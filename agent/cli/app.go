@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,9 +17,9 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-// app is what all commands share: the global flags.
+// app holds the global flags, which all commands share.
 type app struct {
-	// program is how this one was called, for hints that can be run as printed.
+	// program is the name that this binary was called by, so that hints can be run as printed.
 	program string
 	addr    string
 	output  format
@@ -36,7 +36,7 @@ const (
 	formatJSON  format = "json"
 )
 
-func (f *format) String() string { return string(f.or(formatTable)) }
+func (f *format) String() string { return string(cmp.Or(*f, formatTable)) }
 func (f *format) Type() string   { return "format" }
 
 func (f *format) Set(s string) error {
@@ -45,13 +45,6 @@ func (f *format) Set(s string) error {
 	}
 	*f = format(s)
 	return nil
-}
-
-func (f *format) or(otherwise format) format {
-	if *f == "" {
-		return otherwise
-	}
-	return *f
 }
 
 func isTerminal(stream any) bool {
@@ -77,9 +70,12 @@ type session struct {
 	closers []func() error
 }
 
-// run makes a session for a command and runs f in it, bounded by --timeout. An
-// agent that is not there is told of at once.
-func (a *app) run(f func(ctx context.Context, s *session, args []string) error) func(*cobra.Command, []string) error {
+// action is the body of a command.
+type action func(ctx context.Context, s *session, args []string) error
+
+// run returns a RunE that calls f in a new session, bounded by --timeout. It fails without
+// retrying if no agent is reachable.
+func (a *app) run(f action) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		if a.timeout > 0 {
@@ -107,7 +103,7 @@ func (s *session) close() {
 	}
 }
 
-// unreached says what to do when no agent answers.
+// unreached adds the remedy to the error for an unreachable agent.
 func (a *app) unreached(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
@@ -115,7 +111,7 @@ func (a *app) unreached(ctx context.Context, err error) error {
 	return fmt.Errorf("%w\nStart an agent (%s agent --dev starts one for development), or give its address with --addr or %s", err, a.program, client.EnvAddr)
 }
 
-// commandLine begins a command that the user may run next.
+// commandLine returns the program and its --addr, as the start of a suggested command.
 func (a *app) commandLine() string {
 	if a.addr == "" {
 		return a.program
@@ -123,9 +119,9 @@ func (a *app) commandLine() string {
 	return a.program + " --addr " + a.addr
 }
 
-func (a *app) json() bool { return a.output.or(formatTable) == formatJSON }
+func (a *app) json() bool { return a.output == formatJSON }
 
-// print prints v as JSON, or calls the printer of tables.
+// print prints v with -o json, and calls tables otherwise.
 func (s *session) print(v any, tables func()) error {
 	if !s.json() {
 		tables()
@@ -137,7 +133,15 @@ func (s *session) print(v any, tables func()) error {
 	return e.Encode(v)
 }
 
-// printLine prints v as one line of JSON, or the line for people.
+// result returns err if it is not nil, and prints v otherwise.
+func (s *session) result(v any, err error, tables func()) error {
+	if err != nil {
+		return err
+	}
+	return s.print(v, tables)
+}
+
+// printLine prints v as one line with -o json, and the formatted text otherwise.
 func (s *session) printLine(v any, format string, args ...any) error {
 	if !s.json() {
 		_, err := fmt.Fprintf(s.out, format+"\n", args...)
@@ -148,30 +152,20 @@ func (s *session) printLine(v any, format string, args ...any) error {
 	return e.Encode(v)
 }
 
-// note tells a person something beside the output.
+// note prints a line to stderr.
 func (s *session) note(format string, args ...any) {
 	fmt.Fprintf(s.cmd.ErrOrStderr(), format+"\n", args...)
 }
 
-// confirm asks a person on a terminal; a program is not asked.
-func (s *session) confirm(ctx context.Context, question string) error {
-	in := s.cmd.InOrStdin()
-	if !s.terminal(in) {
-		return nil
+// readInput reads at most limit bytes from a file, or from stdin if name is "-".
+func readInput(stdin io.Reader, name string, limit int64) ([]byte, error) {
+	if name == "-" {
+		return io.ReadAll(io.LimitReader(stdin, limit))
 	}
-	fmt.Fprintf(s.cmd.ErrOrStderr(), "%s [y/N] ", question)
-	answer := make(chan string, 1)
-	go func() { // ends with the line, or with the process: a terminal's read cannot be called off
-		line, _ := bufio.NewReader(in).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case a := <-answer:
-		if a == "y" || a == "yes" {
-			return nil
-		}
-		return errors.New("nothing was changed")
-	case <-ctx.Done():
-		return ctx.Err()
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
 	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, limit))
 }

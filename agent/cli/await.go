@@ -11,17 +11,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// errNotYet is returned when something is not what was asked for in time; it
-// goes on becoming that.
+// errNotYet is returned when --wait expires. The agent continues the work.
 var errNotYet = wire.Errorf(wire.CodeTimeout, "not ready yet; the work continues")
 
-// rowState is what await has to know of a row.
+// rowState is the part of a cluster or persistent instance that await needs.
 type rowState struct {
 	kind    string // "cluster", as in "framedb cluster info"
 	key     string
 	phase   wire.Phase
 	index   uint64
-	reached bool // the owner brought the newest spec about
+	reached bool // the owner has applied the latest spec
 }
 
 func clusterState(c *wire.Cluster) rowState {
@@ -34,8 +33,8 @@ func storageState(p *wire.PersistentInstance) rowState {
 	return rowState{"storage", string(p.ID), p.Status.Phase, p.ModifyIndex, reached}
 }
 
-// await follows a row until it is what was asked for, it is gone, or wait is
-// over, and returns it as last seen. seen hears of every state on the way.
+// await watches a row until it matches its spec, it is removed, or wait expires. It calls
+// seen with every state and returns the last one.
 //
 // Errors: errNotYet, ErrConflict (it was removed meanwhile), Watch's.
 func await[T any](ctx context.Context, c *client.Client, table wire.Table, now T, state func(*T) rowState, wait time.Duration, seen func(*T)) (T, error) {

@@ -20,7 +20,7 @@ func lines(text string) http.HandlerFunc {
 	}
 }
 
-// TestBackupCommands compares what is asked, printed and answered to the shell.
+// TestBackupCommands checks the requests, output and exit code of each command.
 func TestBackupCommands(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
@@ -36,14 +36,14 @@ func TestBackupCommands(t *testing.T) {
 	}{
 		{"targets", "GET /v1/backup-targets", "TARGET  ENDPOINT  BUCKET   PREFIX\ns3      h:1       backups  -\n", 0},
 		{"list archive", "GET /v1/framedbs/archive/backups?target=s3", "BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\n" +
-			"b       2026-01-02T03:04:05Z  4s    2        2 KiB  a/*  1 left out, the first is \"x\": bad\nc       -                     -     -        -      -    cannot be read: torn\n", 0},
+			"b       2026-01-02T03:04:05Z  4s    2        2 KiB  a/*  1 skipped, the first is \"x\": bad\nc       -                     -     -        -      -    cannot be read: torn\n", 0},
 		{"create archive --target s3 --name b --prefix a,b --key k --skip-damaged",
 			`POST /v1/framedbs/archive/backups {"target":"s3","name":"b","prefixes":["a,b"],"keys":["k"],"skip_damaged":true}`,
-			"BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\nb       2026-01-02T03:04:05Z  4s    2        2 KiB  all  -\n1 KiB sent, the rest was there\n", 0},
+			"BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\nb       2026-01-02T03:04:05Z  4s    2        2 KiB  all  -\n1 KiB uploaded; any other data was already stored\n", 0},
 		{"restore archive b --to other --prefix a --overwrite --ignore-expiry",
 			`POST /v1/framedbs/archive/backups/b/restore {"target":"s3","to":"other","prefixes":["a"],"overwrite":true,"ignore_expiry":true}`,
-			"1 object restored, 1 KiB; 1 there already; 1 skipped because they have expired\n1 object there with other bytes and stayed, the first is k: --overwrite replaces them\n", 0},
-		{"verify archive b", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`, "1 object right, 1 KiB\ndamaged: k: bad\nframedb: one is damaged\n", exitFailed},
+			"1 object restored, 1 KiB; 1 there already; 1 skipped because they have expired\n1 object kept with different content, the first is k: --overwrite replaces them\n", 0},
+		{"verify archive b", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`, "1 object intact, 1 KiB\ndamaged: k: bad\nframedb: one is damaged\n", exitFailed},
 		{"delete archive b", "DELETE /v1/framedbs/archive/backups/b?target=s3", "b  deleted\n", 0},
 		{"verify archive b -o json", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`,
 			"{\n  \"objects\": 1,\n  \"bytes\": 1024,\n  \"damaged\": 1,\n  \"first_damaged\": [\n    {\n      \"key\": \"k\",\n      \"why\": \"bad\"\n    }\n  ]\n}\nframedb: one is damaged\n", exitFailed},

@@ -10,9 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What takes long, with a bar.
-
-// showWork draws progress; done takes the bar away.
+// showWork returns functions that draw and erase a progress bar.
 func (s *session) showWork(label string) (draw func(wire.BackupProgress), done func()) {
 	bar := s.progress(label)
 	return func(p wire.BackupProgress) {
@@ -21,74 +19,48 @@ func (s *session) showWork(label string) (draw func(wire.BackupProgress), done f
 }
 
 func (a *app) backupCreate() *cobra.Command {
-	var o backupFlags
 	var in wire.CreateBackup
-	var name string
-	cmd := &cobra.Command{
+	cmd := a.withTarget(&cobra.Command{
 		Use:   "create ID",
 		Short: "Back up an instance, or some of its objects",
-		Long: `Back up an instance, or some of its objects. Each object is in the backup whole, as
-it was at some moment while the command ran. What S3 has from earlier backups is not
-sent again; a backup that was interrupted is completed by the same command.`,
-		Example:           "  framedb backup create archive\n  framedb backup create corpus --name before-upgrade --prefix crops/",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeInstances,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			var err error
-			if in.Target, err = s.targetOf(ctx, &o); err != nil {
-				return err
-			}
-			in.Name = wire.BackupName(name)
-			draw, done := s.showWork("backing up")
-			report, err := s.client.CreateBackup(ctx, wire.FrameDBID(args[0]), in, draw)
-			done()
-			if err != nil {
-				return err
-			}
-			return s.print(report, func() {
-				s.backupTable([]wire.Backup{report.Backup})
-				s.note("%s sent, the rest was there", formatBytes(report.Sent))
-			})
-		}),
-	}
-	o.add(cmd, a)
-	cmd.Flags().StringVar(&name, "name", "", "name of the backup (default: derived from the time)")
+		Long: `Back up an instance, or some of its objects. Each object is saved in a consistent
+state from some moment during the backup. Data that earlier backups already hold is
+not uploaded again. Repeat an interrupted backup to resume it.`,
+		Example: "  framedb backup create archive\n  framedb backup create corpus --name before-upgrade --prefix crops/",
+	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
+		in.Target = target
+		draw, done := s.showWork("backing up")
+		report, err := s.client.CreateBackup(ctx, wire.FrameDBID(args[0]), in, draw)
+		done()
+		return s.result(report, err, func() {
+			s.backupTable([]wire.Backup{report.Backup})
+			s.note("%s uploaded; any other data was already stored", formatBytes(report.Sent))
+		})
+	})
+	cmd.Flags().StringVar((*string)(&in.Name), "name", "", "name of the backup (default: derived from the time)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
 	cmd.Flags().BoolVar(&in.SkipDamaged, "skip-damaged", false, "skip damaged objects instead of failing")
 	return cmd
 }
 
 func (a *app) backupRestore() *cobra.Command {
-	var o backupFlags
 	var in wire.RestoreBackup
-	var to string
-	cmd := &cobra.Command{
+	cmd := a.withTarget(&cobra.Command{
 		Use:   "restore ID NAME",
 		Short: "Restore a backup into any instance",
 		Long: `Restore the objects of a backup into their original instance, or with --to into any
 other. Existing objects that differ are kept unless --overwrite is given; objects
 that are not in the backup stay as they are. Repeat an interrupted restore to resume
 it.`,
-		Example:           "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
-		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: a.completeInstances,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			var err error
-			if in.Target, err = s.targetOf(ctx, &o); err != nil {
-				return err
-			}
-			in.To = wire.FrameDBID(to)
-			draw, done := s.showWork("restoring")
-			report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
-			done()
-			if err != nil {
-				return err
-			}
-			return s.print(report, func() { s.restored(report) })
-		}),
-	}
-	o.add(cmd, a)
-	cmd.Flags().StringVar(&to, "to", "", "the instance to restore into (default: ID)")
+		Example: "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
+	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
+		in.Target = target
+		draw, done := s.showWork("restoring")
+		report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
+		done()
+		return s.result(report, err, func() { s.restored(report) })
+	})
+	cmd.Flags().StringVar((*string)(&in.To), "to", "", "the instance to restore into (default: ID)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
 	cmd.Flags().BoolVar(&in.Overwrite, "overwrite", false, "replace existing objects that differ")
 	cmd.Flags().BoolVar(&in.IgnoreExpiry, "ignore-expiry", false, "also restore expired objects, and restore all without expiry")
@@ -105,37 +77,27 @@ func (s *session) restored(r wire.RestoreReport) {
 	}
 	fmt.Fprintln(s.out)
 	if r.Kept > 0 {
-		s.note("%s there with other bytes and stayed, the first is %s: --overwrite replaces them", plural(int(r.Kept), "object"), r.FirstKept[0])
+		s.note("%s kept with different content, the first is %s: --overwrite replaces them", plural(int(r.Kept), "object"), r.FirstKept[0])
 	}
 }
 
 func (a *app) backupVerify() *cobra.Command {
-	var o backupFlags
-	cmd := &cobra.Command{
-		Use:               "verify ID NAME",
-		Short:             "Read all bytes of a backup and compare them with what was stored",
-		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: a.completeInstances,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			target, err := s.targetOf(ctx, &o)
-			if err != nil {
-				return err
+	return a.withTarget(&cobra.Command{
+		Use:   "verify ID NAME",
+		Short: "Read a whole backup and verify its checksums",
+	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
+		draw, done := s.showWork("verifying")
+		report, err := s.client.VerifyBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), target, draw)
+		done()
+		if err != nil && report.Damaged == 0 {
+			return err
+		}
+		printed := s.print(report, func() {
+			fmt.Fprintf(s.out, "%s intact, %s\n", plural(int(report.Objects), "object"), formatBytes(report.Bytes))
+			for _, d := range report.FirstDamaged {
+				fmt.Fprintf(s.out, "damaged: %s: %s\n", d.Key, d.Why)
 			}
-			draw, done := s.showWork("verifying")
-			report, err := s.client.VerifyBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), target, draw)
-			done()
-			if err != nil && report.Damaged == 0 {
-				return err
-			}
-			printed := s.print(report, func() {
-				fmt.Fprintf(s.out, "%s right, %s\n", plural(int(report.Objects), "object"), formatBytes(report.Bytes))
-				for _, d := range report.FirstDamaged {
-					fmt.Fprintf(s.out, "damaged: %s: %s\n", d.Key, d.Why)
-				}
-			})
-			return errors.Join(err, printed)
-		}),
-	}
-	o.add(cmd, a)
-	return cmd
+		})
+		return errors.Join(err, printed)
+	})
 }

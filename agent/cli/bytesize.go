@@ -9,7 +9,7 @@ import (
 // byteSize is a flag in bytes: 1048576, 64MiB, 2GB, 1.5Gi.
 type byteSize int64
 
-// units are tried in order: a longer one before one that it ends with.
+// units are tried in order, so each comes before its own suffixes.
 var units = []struct {
 	name string
 	size float64
@@ -19,7 +19,7 @@ var units = []struct {
 	{"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1},
 }
 
-// String is empty for 0, so that help does not speak of a default.
+// String is empty for 0, so that the help shows no default.
 func (b *byteSize) String() string {
 	if *b == 0 {
 		return ""

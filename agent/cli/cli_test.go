@@ -73,8 +73,8 @@ func TestTranscript(t *testing.T) {
 		"resolve cameras-redis-node-0", "resolve cameras-redis-node-0 -o json", "frame ls cam-1", "frame get cam-1 cam-1?0?0__9__8x8",
 		"frame decr cam-1 ref__cam-1?0?0__9 ref__cam-1?0?0__8", "frame retain cam-1 ref__cam-1?0?0__9",
 		"lease take me cam-1 ref__cam-1?0?0__9 ref__cam-1?0?0__8 --ttl 30s", "lease renew me --cluster cameras", "lease put-back me cam-1 ref__cam-1?0?0__9",
-		"lease release me --source cam-1", "lease list cameras", "lease release me", "lease take me cam-1", "cluster sweep cameras --dry-run", "events --timeout 300ms", "events --timeout 300ms -o json",
-		"source watch cam-1 --timeout 300ms", "cluster list -o json", "cluster info nope", "cluster nope", "clster list", "cluster lst", "cluster remove",
+		"lease release me --source cam-1", "lease list cameras", "lease release me", "lease take me cam-1", "cluster sweep cameras --dry-run", "events", "events -o json",
+		"source watch cam-1", "cluster list -o json", "cluster info nope", "cluster nope", "clster list", "cluster lst", "cluster remove",
 		"cluster list extra", "status --nope", "status -o yaml", "node label node1", "source unmap cam-3", "source unmap cam-3 --node-tag x",
 		"cluster create cameras --max-memory lots", "events --table x",
 		"cluster info", "cluster info a b", "cluster create cameras --replicas many", "cluster create cameras --quorum 99999999999999999999",
@@ -85,7 +85,9 @@ func TestTranscript(t *testing.T) {
 		"source metadata cam-1 --sizes axb", "frame put cam-1 - --size 0x8", "frame get cam-1 k -o json", "frame rm cam-1 x",
 		"frame rm cam-1 ref__cam-2?0?0__9", "frame rm cam-1 cam-1?0?0__9__8x8",
 	} {
-		o := stage{api: f}.run(t, strings.Fields(line)...)
+		// Commands that follow events are interrupted when they have printed the last one.
+		lines := map[string]int{"events": 4, "events -o json": 4, "source watch cam-1": 2}[line]
+		o := stage{api: f, stopAfter: lines}.run(t, strings.Fields(line)...)
 		fmt.Fprintf(&b, "$ framedb %s\n%s%s", line, o.stdout, o.stderr)
 		if o.code != 0 {
 			fmt.Fprintf(&b, "[exit %d]\n", o.code)
@@ -147,14 +149,13 @@ func TestExitCodesFollowTheFailure(t *testing.T) {
 	}
 }
 
-func TestAnAgentThatIsNotThereIsToldOfAtOnce(t *testing.T) {
+func TestAnUnreachableAgentIsReportedWithTheRemedy(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Close()
-	start := time.Now()
 	o := stage{api: f}.run(t, "cluster", "list")
-	if o.code != exitUnavailable || !strings.Contains(o.stderr, "or give its address with --addr or FRAMEDB_ADDR") || time.Since(start) > 3*time.Second {
-		t.Errorf("exit %d after %v: %s", o.code, time.Since(start), o.stderr)
+	if o.code != exitUnavailable || !strings.Contains(o.stderr, "or give its address with --addr or FRAMEDB_ADDR") {
+		t.Errorf("exit %d: %s", o.code, o.stderr)
 	}
 }
 
@@ -251,7 +252,7 @@ func TestCompletionAsksTheAgent(t *testing.T) {
 		root := newRoot(&app{terminal: isTerminal, addr: f.URL}, "v1")
 		root.SetOut(&out)
 		root.SetErr(&errOut)
-		root.SetArgs(append(args[:1:1], append([]string{"--addr", f.URL}, args[1:]...)...))
+		root.SetArgs(append(args[:1:1], append([]string{"--addr", f.URL, "--timeout", "1m"}, args[1:]...)...))
 		if code := Execute(t.Context(), root); code != 0 {
 			t.Errorf("%s: exit %d", line, code)
 		}

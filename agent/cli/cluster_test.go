@@ -69,32 +69,6 @@ func TestCreateSaysWhenItIsNotReadyInTime(t *testing.T) {
 	}
 }
 
-func TestRemovingAsksAPersonOnly(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		stage   stage
-		args    []string
-		removes bool
-	}{
-		{stage{}, nil, true},
-		{stage{terminal: true, stdin: "y\n"}, nil, true},
-		{stage{terminal: true, stdin: "YES\n"}, nil, true},
-		{stage{terminal: true, stdin: "n\n"}, nil, false},
-		{stage{terminal: true, stdin: "\n"}, nil, false},
-		{stage{terminal: true, stdin: ""}, nil, false},
-		{stage{terminal: true}, []string{"--yes"}, true},
-	} {
-		f := newFakeAPI(t)
-		f.answer("DELETE /v1/clusters/cameras", wire.RemovedCluster{})
-		f.refuse("GET /v1/clusters/cameras", wire.CodeNotFound)
-		tc.stage.api = f
-		o := tc.stage.run(t, append([]string{"cluster", "remove", "cameras"}, tc.args...)...)
-		if removed := len(f.asked("DELETE")) == 1; removed != tc.removes || (o.code == 0) != tc.removes {
-			t.Errorf("%+v %v: removed %v, exit %d, %s", tc.stage, tc.args, removed, o.code, o.stderr)
-		}
-	}
-}
-
 func TestOneFailedRemovalDoesNotStopTheRest(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)

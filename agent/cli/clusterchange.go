@@ -81,7 +81,7 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 	return s.printReached(ctx, "creating", cluster, o.wait)
 }
 
-// ownTag is the first tag of the node that is asked.
+// ownTag returns the first tag of the agent's node.
 func (s *session) ownTag(ctx context.Context) (wire.NodeTag, error) {
 	status, err := s.client.Status(ctx)
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *session) ownTag(ctx context.Context) (wire.NodeTag, error) {
 	return "", usagef(s.cmd, "node %s has no tag: give --node-tag", status.Node)
 }
 
-// printReached waits until the cluster is what was asked for, and prints it.
+// printReached waits until the cluster matches its spec, and prints it.
 func (s *session) printReached(ctx context.Context, what string, c wire.Cluster, wait time.Duration) error {
 	bar := s.progress(what + " " + string(c.Name))
 	cluster, err := await(ctx, s.client, wire.TableClusters, c, clusterState, wait, func(c *wire.Cluster) {
@@ -115,7 +115,6 @@ func (a *app) clusterScale() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "scale NAME --replicas N",
 		Short:             "Change how many members a cluster has",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			var update wire.UpdateCluster

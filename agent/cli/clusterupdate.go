@@ -33,7 +33,7 @@ func (o *settings) addSet(cmd *cobra.Command) {
 	}))
 }
 
-// update is what they ask for; errors name the flag.
+// update converts --set and --unset into a request. Errors name the flag.
 func (o *settings) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 	asked := wire.RedisSettings{}
 	for _, s := range o.set {
@@ -89,7 +89,7 @@ parameter: members keep its current value until they restart.`,
 				return err
 			}
 			if reflect.ValueOf(u).IsZero() {
-				return usagef(s.cmd, "give what to change")
+				return usagef(s.cmd, "give at least one setting to change")
 			}
 			cluster, err := s.client.UpdateCluster(ctx, wire.ClusterName(args[0]), u, 0)
 			if err != nil {
@@ -114,7 +114,7 @@ parameter: members keep its current value until they restart.`,
 	return cmd
 }
 
-// update is what was given. A flag goes before the same parameter by --set.
+// update converts the flags into a request. A dedicated flag takes precedence over --set.
 func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 	u, err := o.settings.update(cmd)
 	if err != nil {

@@ -1,165 +1,128 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
 )
 
 const (
-	// completionTimeout bounds asking the agent: a shell that hangs is worse
-	// than one that does not know.
+	// completionTimeout is short because no suggestion is better than a shell that hangs.
+	// --timeout overrides it.
 	completionTimeout = time.Second
-	// completionMax bounds how many sources are offered.
+	// completionMax bounds how many sources or objects are offered.
 	completionMax = 100
 )
 
 type completion = func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective)
 
-// complete asks an agent for names; what goes wrong offers nothing.
-func (a *app) complete(toComplete string, names func(ctx context.Context, c *client.Client) ([]string, error)) ([]cobra.Completion, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+// nameLister fetches candidates for a completion. It may use prefix to fetch fewer.
+type nameLister func(ctx context.Context, c *client.Client, prefix string) ([]string, error)
+
+// offer completes the first n arguments from list, or all arguments if n is negative.
+// Later ones go to next, which may be nil. If the agent fails, nothing is offered.
+func (a *app) offer(n int, list nameLister, next completion) completion {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		var names []string
+		if n < 0 || len(args) < n {
+			names = a.candidates(list, prefix)
+		} else if next != nil {
+			return next(cmd, args[n:], prefix)
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func (a *app) candidates(list nameLister, prefix string) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(a.timeout, completionTimeout))
 	defer cancel()
 	cfg := a.config()
 	cfg.RetryFor = -1
 	c, err := client.New(cfg)
 	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		return nil
 	}
 	defer c.Close()
-	all, err := names(ctx, c)
+	names, err := list(ctx, c, prefix)
 	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		return nil
 	}
-	var fit []cobra.Completion
-	for _, n := range all {
-		if strings.HasPrefix(n, toComplete) {
-			fit = append(fit, n)
-		}
-	}
-	return fit, cobra.ShellCompDirectiveNoFileComp
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
 
-// completeClusters completes up to n arguments, any number when n is negative.
-func (a *app) completeClusters(n int) completion {
-	return func(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if n >= 0 && len(args) >= n {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return a.complete(toComplete, clusterNames)
-	}
+func (a *app) completeClusters(n int) completion          { return a.offer(n, clusterNames, nil) }
+func (a *app) completeStorage(n int) completion           { return a.offer(n, storageNames, nil) }
+func (a *app) completeSources(next completion) completion { return a.offer(1, sourceNames, next) }
+
+func (a *app) completeTags(_ *cobra.Command, _ []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	return a.candidates(tagNames, prefix), cobra.ShellCompDirectiveNoFileComp
 }
 
-func clusterNames(ctx context.Context, c *client.Client) ([]string, error) {
-	clusters, err := c.Clusters(ctx)
-	var names []string
-	for _, cluster := range clusters {
-		names = append(names, string(cluster.Name))
-	}
-	return names, err
-}
-
-// completeSources completes the first argument with sources and hands the
-// second one to next.
-func (a *app) completeSources(next completion) completion {
-	return func(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			if next == nil {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return next(cmd, args[1:], toComplete)
-		}
-		return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-			var names []string
-			for s, err := range c.Sources(ctx, toComplete) {
-				if err != nil {
-					return nil, err
-				}
-				if names = append(names, string(s.Source)); len(names) == completionMax {
-					break
-				}
-			}
-			return names, nil
-		})
-	}
-}
-
-// completeFiles leaves it to the shell.
+// completeFiles lets the shell complete file names.
 func completeFiles(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	return nil, cobra.ShellCompDirectiveDefault
 }
 
-func (a *app) completeInstances(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+func namesOf[T any, N ~string](all []T, name func(T) N) (names []string) {
+	for _, v := range all {
+		names = append(names, string(name(v)))
 	}
-	return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-		instances, err := c.Instances(ctx, client.InstanceQuery{})
-		var names []string
-		for _, i := range instances {
-			names = append(names, string(i.ID))
-		}
-		return names, err
-	})
+	return names
 }
 
-func (a *app) completeNodes(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-		nodes, err := c.Nodes(ctx)
-		var names []string
-		for _, n := range nodes {
-			names = append(names, string(n.Name))
+func sourceNames(ctx context.Context, c *client.Client, prefix string) (names []string, _ error) {
+	for s, err := range c.Sources(ctx, prefix) {
+		if err != nil || len(names) == completionMax {
+			return names, err
 		}
-		return names, err
-	})
+		names = append(names, string(s.Source))
+	}
+	return names, nil
 }
 
-func (a *app) completeTags(_ *cobra.Command, _ []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-		nodes, err := c.Nodes(ctx)
-		var tags []string
-		for _, n := range nodes {
-			tags = append(tags, strings.Split(join(append(n.Tags, n.Label)), ",")...)
+func tagNames(ctx context.Context, c *client.Client, _ string) (tags []string, _ error) {
+	nodes, err := c.Nodes(ctx)
+	for _, n := range nodes {
+		for _, tag := range tagsOf(&n) {
+			tags = append(tags, string(tag))
 		}
-		return tags, err
-	})
+	}
+	return tags, err
 }
 
-// completeStorage completes up to n arguments with persistent FrameDBs, any
-// number when n is negative.
-func (a *app) completeStorage(n int) completion {
-	return func(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if n >= 0 && len(args) >= n {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-			all, err := c.PersistentInstances(ctx)
-			var ids []string
-			for _, p := range all {
-				ids = append(ids, string(p.ID))
-			}
-			return ids, err
-		})
-	}
+func clusterNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.Clusters(ctx)
+	return namesOf(all, func(v wire.Cluster) wire.ClusterName { return v.Name }), err
 }
 
-func (a *app) completeIngestions(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-		all, err := c.Ingestions(ctx)
-		var sources []string
-		for _, in := range all {
-			sources = append(sources, string(in.Source))
-		}
-		return sources, err
-	})
+func storageNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.PersistentInstances(ctx)
+	return namesOf(all, func(v wire.PersistentInstance) wire.FrameDBID { return v.ID }), err
+}
+
+func instanceNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.Instances(ctx, client.InstanceQuery{})
+	return namesOf(all, func(v wire.Resolved) wire.FrameDBID { return v.ID }), err
+}
+
+func nodeNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.Nodes(ctx)
+	return namesOf(all, func(v wire.Node) wire.NodeName { return v.Name }), err
+}
+
+func ingestionNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.Ingestions(ctx)
+	return namesOf(all, func(v wire.Ingestion) wire.SourceID { return v.Source }), err
+}
+
+func targetNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	all, err := c.BackupTargets(ctx)
+	return namesOf(all, func(v wire.BackupTarget) wire.BackupTargetName { return v.Name }), err
 }

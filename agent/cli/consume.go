@@ -18,6 +18,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // consumeFlags are the flags of consume.
@@ -34,25 +35,23 @@ func (a *app) consumeCommand() *cobra.Command {
 	var o consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume SOURCE...",
-		Short: "Take each new frame of sources",
-		Long: `Take each new frame of sources that were mapped with --groups, and write it to
-stdout, one after another, as video tools read them. SOURCE may be a pattern with *
-? and [a-z]; sources that are mapped later join by themselves.
+		Short: "Receive each new frame of one or more sources",
+		Long: `Receive each new frame of sources that were mapped with --groups, and write the frames
+to stdout as a stream for video tools. SOURCE may be a pattern with *, ? and [a-z],
+which also matches sources that are mapped later.
 
-Each group gets every frame, and its consumers share them; without --group this command
-is a group of its own. A frame is acknowledged when the next one is taken: what a
-consumer did not finish goes to another one of its group, at most three times in all.
+Each group gets every frame, and its consumers share them. Without --group, the command
+uses a private group. Taking a frame acknowledges the previous one. A frame that is not
+acknowledged is redelivered within the group, up to three deliveries in total.
 
-With --exec the shell runs a command for each frame, which gets the data on stdin and
-FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_KEY, FRAMEDB_TIME and FRAMEDB_META in its
-environment. When it fails, the frame is given back after a second; after three failures it
-is set aside. With -o json the frames are
-described, one a line.`,
+With --exec, the shell runs a command for each frame, with the data on stdin and
+FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_KEY, FRAMEDB_TIME and FRAMEDB_META in the
+environment. If the command fails, the frame is redelivered after a second; after three
+failures it counts as failed. With -o json, each line describes one frame.`,
 		Example: "  framedb consume camera-001 | ffplay -f mjpeg -\n" +
 			"  framedb consume camera-001 --last 1 --count 1 > now.jpg\n" +
 			"  framedb consume 'camera-*' --group recorder --keep-last 3000 --dir /rec\n" +
 			"  framedb consume camera-001 --group plates --exec 'alpr - >> plates.txt'",
-		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.completeSources(a.completeSources(nil)),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			o.options.Sources, o.options.Group, o.options.NodeTag = args, wire.GroupName(o.group), wire.NodeTag(o.tag)
@@ -62,11 +61,11 @@ described, one a line.`,
 	f := cmd.Flags()
 	f.StringVar(&o.group, "group", "", "the consumer group (default: a private group)")
 	f.IntVar(&o.options.KeepLast, "keep-last", 1, "how many frames of a source may wait for the group; the oldest are dropped")
-	f.StringVar(&o.options.Size, "size", "", "the size that is read, WxH (default: the largest)")
+	f.StringVar(&o.options.Size, "size", "", "the size to read, WxH (default: the largest)")
 	f.IntVar(&o.options.Last, "last", 0, "start with this many earlier frames")
 	f.IntVar(&o.count, "count", 0, "exit after this many frames")
-	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group have frames of one source at the same time")
-	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "after this time on one frame, others of the group take over (default: never)")
+	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group process frames of one source concurrently")
+	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "redeliver a frame to another consumer if it is not acknowledged in this time (default: never)")
 	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: that of the agent's node)")
 	f.StringVar(&o.dir, "dir", "", "write each frame to a file in this directory, named by its ID")
 	f.StringVar(&o.command, "exec", "", "run this shell command for each frame")
@@ -92,19 +91,19 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 			return err
 		}
 		if frame.Restarted {
-			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: the group was made anew: frames before %s may be missing\n", frame.ID)
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: the group was recreated: frames before %s may be missing\n", frame.ID)
 		}
 		if frame.Dropped > 0 && o.options.KeepLast > 1 {
 			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frames dropped before %s: %d\n", frame.ID, frame.Dropped)
 		}
 		switch err := handle(ctx, frame); {
-		case errors.Is(err, errGivenBack):
+		case errors.Is(err, errRedeliver):
 			if err := frame.Nack(ctx); err != nil {
 				return err
 			}
 			continue
 		case err != nil:
-			return err // the frame goes back
+			return err // closing the consumer releases the frame
 		}
 		if n++; n == o.count {
 			return frame.Ack(ctx)
@@ -113,16 +112,16 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 	return nil
 }
 
-// errGivenBack is returned by a handler that did not finish a frame.
-var errGivenBack = errors.New("the frame was given back")
+// errRedeliver is returned by a handler that did not finish a frame.
+var errRedeliver = errors.New("the frame was not processed")
 
-// frameHandler is what is done with each frame.
+// frameHandler returns the function that processes each frame.
 func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Frame) error, error) {
 	switch {
 	case s.cmd.Flags().Changed("count") && o.count < 1:
 		return nil, usagef(s.cmd, "--count must be at least 1")
 	case o.options.KeepLast < 1:
-		return nil, usagef(s.cmd, "--keep-last must be at least 1: always the newest frame")
+		return nil, usagef(s.cmd, "--keep-last must be at least 1, which keeps only the newest frame")
 	case o.dir != "" && o.command != "":
 		return nil, usagef(s.cmd, "give --dir or --exec, not both")
 	case o.dir != "":
@@ -148,8 +147,7 @@ func (s *session) describe(f *client.Frame) error {
 	return err
 }
 
-// keepFrame writes a frame to a file, which is there whole or not at all. One that
-// comes again replaces itself.
+// keepFrame writes a frame to a file atomically. A redelivered frame overwrites its file.
 func (s *session) keepFrame(dir string, f *client.Frame) error {
 	name := filepath.Join(dir, f.ID+"."+extension(f.Format))
 	temporary, err := os.CreateTemp(dir, ".frame-*")
@@ -163,16 +161,12 @@ func (s *session) keepFrame(dir string, f *client.Frame) error {
 	}
 	if err != nil {
 		os.Remove(temporary.Name())
-		return fmt.Errorf("keep frame %s: %w", f.ID, err)
+		return fmt.Errorf("saving frame %s: %w", f.ID, err)
 	}
-	return s.describeFile(name, f)
-}
-
-func (s *session) describeFile(name string, f *client.Frame) error {
 	if s.json() {
 		return s.describe(f)
 	}
-	_, err := fmt.Fprintln(s.out, name)
+	_, err = fmt.Fprintln(s.out, name)
 	return err
 }
 
@@ -184,16 +178,16 @@ func extension(format string) string {
 }
 
 const (
-	// notExecuted, and the next one, are the exit codes by which a shell says that it could
-	// not run a command.
+	// A shell exits with notExecuted or notExecuted+1 if it cannot run the command.
 	notExecuted = 126
-	// execPause is how long a command rests that failed: what it needs may come back.
+	// execPause is the pause after a failed command, to let a transient fault pass.
 	execPause = time.Second
-	// execEnd is how long a command has to end when it is interrupted.
+	// execEnd is how long an interrupted command may take to exit.
 	execEnd = 5 * time.Second
 )
 
-// execFrame runs the command in a process group of its own, which ends as a whole.
+// execFrame runs the command in its own process group, so that an interrupt also stops its
+// children.
 func (s *session) execFrame(ctx context.Context, command string, f *client.Frame) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(f.Data), s.out, s.cmd.ErrOrStderr()
@@ -213,10 +207,7 @@ func (s *session) execFrame(ctx context.Context, command string, f *client.Frame
 	case exit.ExitCode() == notExecuted || exit.ExitCode() == notExecuted+1:
 		return fmt.Errorf("the shell cannot run the command of --exec: %w", err)
 	}
-	fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frame %s is given back: %v\n", f.ID, exit)
-	select {
-	case <-time.After(execPause):
-	case <-ctx.Done():
-	}
-	return errGivenBack
+	fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: --exec failed for frame %s: %v\n", f.ID, exit)
+	retry.Sleep(ctx, execPause)
+	return errRedeliver
 }

@@ -24,10 +24,9 @@ consumer is killed (SIGKILL) in the middle while it holds a frame. At the end no
 frame may be lost, changed or left over, or the exit code is 1. The same frames go
 through plain Redis in the same run, to compare how long they take.
 
-A cluster and a mapping are made unless they exist. They stay with the last frame, so
-that there is something to look at; --keep=false takes away what was made.`,
+The demo creates a cluster and a mapping unless they exist, and keeps them with the
+last frame for you to inspect. --keep=false removes what it created.`,
 		Example: "  framedb demo\n  framedb demo --input ~/pictures --fps 10",
-		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			if part.Role != "" {
 				part.Source, part.NodeTag, part.Input, part.Frames, part.FPS = o.Source, o.NodeTag, o.Input, o.Frames, o.FPS
@@ -38,13 +37,13 @@ that there is something to look at; --keep=false takes away what was made.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Input, "input", "", "a directory of your own .jpg files; each frame gets a 20-byte comment with its number (default: generated pictures)")
-	f.IntVar(&o.Frames, "frames", o.Frames, "how many frames are written")
-	f.IntVar(&o.FPS, "fps", o.FPS, "how many a second")
-	f.IntVar(&o.Replicas, "replicas", o.Replicas, "members of the cluster, if it is made")
+	f.IntVar(&o.Frames, "frames", o.Frames, "number of frames to write")
+	f.IntVar(&o.FPS, "fps", o.FPS, "frames per second")
+	f.IntVar(&o.Replicas, "replicas", o.Replicas, "number of members, if the cluster is created")
 	f.StringVar((*string)(&o.Cluster), "cluster", string(o.Cluster), "the cluster")
 	f.StringVar((*string)(&o.Source), "source", string(o.Source), "the source")
-	f.StringVar((*string)(&o.NodeTag), "node-tag", "", "where the cluster is made (default: first tag of the agent's node)")
-	f.BoolVar(&o.Keep, "keep", o.Keep, "leave the cluster and the mapping")
+	f.StringVar((*string)(&o.NodeTag), "node-tag", "", "node tag for a new cluster (default: first tag of the agent's node)")
+	f.BoolVar(&o.Keep, "keep", o.Keep, "keep the cluster and the mapping afterwards")
 	// For the processes that the demo starts; see demo.Part.
 	f.StringVar((*string)(&part.Role), "role", "", "which program of the demo this is")
 	f.Uint64Var(&part.Run, "run", 0, "the run that it belongs to")

@@ -1,4 +1,3 @@
-// Package cli is the framedb command line for people. It speaks to an agent
-// through the Go client like any other program and has no knowledge of its
-// own: what a command does is one or two calls of package client.
+// Package cli implements the framedb command line. It uses the Go client like any other
+// program: most commands are one or two calls of package client.
 package cli

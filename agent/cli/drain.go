@@ -13,8 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// drainPause is how often a node that drains is looked at: who votes is told by
-// no event.
+// drainPause is the polling interval during a drain. No event reports a change of voters.
 const drainPause = 500 * time.Millisecond
 
 func (a *app) nodeDrain() *cobra.Command {
@@ -29,8 +28,7 @@ node are listed. To move a source, framedb source reassign it first.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeNodes,
+		ValidArgsFunction: a.offer(1, nodeNames, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			node, err := s.client.DrainNode(ctx, wire.NodeName(args[0]), !undo)
 			if err != nil {
@@ -51,8 +49,8 @@ If --wait expires, the drain continues and the exit code is 5.`,
 	return cmd
 }
 
-// awaitDrained returns whether the node keeps its vote, or an ErrTimeout that
-// says what it still has when wait is over.
+// awaitDrained waits until the node is drained and reports whether it is still a voter. If
+// wait expires, it returns an ErrTimeout that names the remaining work.
 func (s *session) awaitDrained(ctx context.Context, name wire.NodeName, wait time.Duration) (voter bool, err error) {
 	over := time.After(wait)
 	tick := time.NewTicker(drainPause)
@@ -76,10 +74,10 @@ func (s *session) awaitDrained(ctx context.Context, name wire.NodeName, wait tim
 	}
 }
 
-// leftOn says what a node that drains has yet to give away, "" when there is
-// nothing that another node could take.
+// leftOn describes the work that a draining node still has to hand over. It returns "" if
+// no other node could take any of it.
 func leftOn(st *wire.Status, name wire.NodeName) string {
-	// others reports whether a node that takes work has what is asked for.
+	// others reports whether another live node that is not draining satisfies has.
 	others := func(has func(*wire.Member) bool) bool {
 		return slices.ContainsFunc(st.Members, func(m wire.Member) bool {
 			return m.Name != name && m.Alive && !m.Draining && has(&m)
@@ -88,7 +86,7 @@ func leftOn(st *wire.Status, name wire.NodeName) string {
 	var has []string
 	me := memberNamed(st, name)
 	if me.Leader && others(func(m *wire.Member) bool { return m.Voter }) {
-		has = append(has, "the lead")
+		has = append(has, "the leadership")
 	}
 	if me.Voter && others(func(m *wire.Member) bool { return !m.Voter }) {
 		has = append(has, "a vote")
@@ -100,7 +98,7 @@ func leftOn(st *wire.Status, name wire.NodeName) string {
 		}
 	}
 	if movable > 0 {
-		has = append(has, plural(movable, "FrameDB")+" that another agent can look after")
+		has = append(has, plural(movable, "cluster")+" that another agent can manage")
 	}
 	return strings.Join(has, " and ")
 }
@@ -118,9 +116,9 @@ func memberNamed(st *wire.Status, name wire.NodeName) wire.Member {
 // drained is what node drain prints.
 type drained struct {
 	wire.Node
-	// Voter says that it keeps its vote, as no other agent can have it.
+	// Voter is true if the node keeps its vote because no other agent can take it.
 	Voter bool `json:"voter"`
-	// Stays are the FrameDBs whose frames are on the node.
+	// Stays lists the instances whose frames remain on the node.
 	Stays []wire.Resolved `json:"stays"`
 }
 
@@ -138,10 +136,10 @@ func (s *session) printDrained(ctx context.Context, node wire.Node, voter bool) 
 	return s.print(d, func() {
 		fmt.Fprintf(s.out, "%s is drained\n", node.Name)
 		if voter {
-			fmt.Fprintln(s.out, "it keeps its vote in Raft: there is no other agent to have it")
+			fmt.Fprintln(s.out, "it keeps its vote in Raft: no other agent can take it")
 		}
 		if len(d.Stays) > 0 {
-			fmt.Fprintln(s.out, "\nthe frames of these stay on it:")
+			fmt.Fprintln(s.out, "\nthese instances keep their frames on the node:")
 			s.instanceTable(d.Stays)
 		}
 	})

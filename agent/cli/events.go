@@ -18,16 +18,15 @@ func (a *app) eventsCommand() *cobra.Command {
 	var since uint64
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Follow the changes of the store until interrupted",
-		Long: `Follow the changes of the store until interrupted. The output starts with all
+		Short: "Follow the changes to the stored state until interrupted",
+		Long: `Follow the changes to the stored state until interrupted. The output starts with all
 existing rows, unless --since names an index whose later changes are still
 available. With -o json each line is an event.`,
-		Args: cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			var chosen []wire.Table
 			for _, name := range tables {
 				if !slices.Contains(wire.Tables, wire.Table(name)) {
-					return usagef(s.cmd, "there is no table %q: give some of %s", name, join(wire.Tables))
+					return usagef(s.cmd, "unknown table %q: choose from %s", name, join(wire.Tables))
 				}
 				chosen = append(chosen, wire.Table(name))
 			}
@@ -37,14 +36,13 @@ available. With -o json each line is an event.`,
 			})
 		}),
 	}
-	cmd.Flags().StringSliceVar(&tables, "table", nil, "only these: "+join(wire.Tables)+" (default: all)")
+	cmd.Flags().StringSliceVar(&tables, "table", nil, "only these tables: "+join(wire.Tables)+" (default: all)")
 	cmd.Flags().Uint64Var(&since, "since", 0, "resume after this index")
 	must(cmd.RegisterFlagCompletionFunc("table", cobra.FixedCompletions(strings.Split(join(wire.Tables), ","), cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 
-// follow hands events on until ctx ends, which is how a person ends it and no
-// failure.
+// follow calls take for each event until ctx ends, which is the normal way to stop it.
 func (s *session) follow(ctx context.Context, since uint64, tables []wire.Table, take func(wire.Event) error) error {
 	for e, err := range s.client.Watch(ctx, since, tables...) {
 		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
@@ -60,7 +58,7 @@ func (s *session) follow(ctx context.Context, since uint64, tables []wire.Table,
 	return nil
 }
 
-// summary is what a person wants to know of a row.
+// summary returns the main fields of the changed row.
 func summary(e *wire.Event) string {
 	var row struct {
 		Cluster wire.ClusterName `json:"cluster"`
@@ -78,28 +76,13 @@ func summary(e *wire.Event) string {
 	if e.Op != wire.OpPut || json.Unmarshal(e.After, &row) != nil {
 		return ""
 	}
-	var parts []string
-	add := func(s string) {
-		if s != "" {
-			parts = append(parts, s)
-		}
-	}
 	switch e.Table {
 	case wire.TableClusters, wire.TablePersistent:
-		add(string(row.Status.Phase))
-		add(string(row.Status.Engine))
-		add(row.Status.Reason)
+		return joinSet(" ", string(row.Status.Phase), string(row.Status.Engine), row.Status.Reason)
 	case wire.TableMappings:
-		add("to " + string(row.Cluster))
+		return "to " + string(row.Cluster)
 	case wire.TableIngestions:
-		if row.Target != "" {
-			add("to " + string(row.Target))
-		}
-	default:
-		add(string(row.Role))
-		add(string(row.Health))
-		add(row.Address)
-		add(row.Reason)
+		return ifSet(row.Target, "to "+string(row.Target))
 	}
-	return strings.Join(parts, " ")
+	return joinSet(" ", string(row.Role), string(row.Health), row.Address, row.Reason)
 }

@@ -21,9 +21,9 @@ const (
 	exitDegraded    = 6
 )
 
-// usageError is a wrong command line.
+// usageError reports an invalid command line.
 type usageError struct {
-	command string // whose help tells more
+	command string // the message refers to this command's help
 	err     error
 }
 
@@ -68,7 +68,7 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// explain is what a person reads of an error.
+// explain returns the message that the user sees for err.
 func explain(cmd *cobra.Command, err error) string {
 	var wrong *usageError
 	switch {

@@ -21,23 +21,19 @@ func (a *app) clusterFailover() *cobra.Command {
 Writes pause for a second or two until the new master has everything, and
 applications that find the master through Sentinel follow.
 
-Without --to Sentinel chooses among the replicas that are in sync. If there is
-no new master when --wait is over, the request ends; the exit code is 5 then.
+Without --to Sentinel chooses among the replicas that are in sync. If --wait
+expires first, the failover is cancelled and the exit code is 5.
 
 Use this command instead of SENTINEL FAILOVER, which can lose writes and is
 refused with NOPERM.`,
 		Example:           "  framedb cluster failover cameras\n  framedb cluster failover cameras --to cameras-redis-node-1",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if wait <= 0 {
 				return usagef(s.cmd, "--wait %v: give more than 0s", wait)
 			}
 			cluster, err := s.client.FailoverCluster(ctx, wire.ClusterName(args[0]), to, wait)
-			if err != nil {
-				return err
-			}
-			return s.print(cluster, func() { fmt.Fprintf(s.out, "%s is master of %s\n", cluster.Status.Master, cluster.Name) })
+			return s.result(cluster, err, func() { fmt.Fprintf(s.out, "%s is master of %s\n", cluster.Status.Master, cluster.Name) })
 		}),
 	}
 	cmd.Flags().StringVar((*string)(&to), "to", "", "the member that becomes master, such as cameras-redis-node-1")
@@ -51,12 +47,8 @@ func (a *app) completeMembers(_ *cobra.Command, args []string, toComplete string
 	if len(args) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
+	return a.candidates(func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
 		members, err := c.Instances(ctx, client.InstanceQuery{Cluster: wire.ClusterName(args[0])})
-		var names []string
-		for _, m := range members {
-			names = append(names, string(m.ID))
-		}
-		return names, err
-	})
+		return namesOf(members, func(m wire.Resolved) wire.FrameDBID { return m.ID }), err
+	}, toComplete), cobra.ShellCompDirectiveNoFileComp
 }

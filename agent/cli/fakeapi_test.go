@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -126,7 +127,7 @@ func (f *fakeAPI) events(events ...wire.Event) {
 	})
 }
 
-// outcome is what a command line did.
+// outcome is the result of a command line.
 type outcome struct {
 	stdout, stderr string
 	code           int
@@ -138,20 +139,30 @@ type stage struct {
 	stdin    string
 	terminal bool
 	ctx      context.Context
+	// stopAfter, if positive, interrupts the command after this many lines of output.
+	stopAfter int
 }
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func (s stage) run(t *testing.T, args ...string) outcome {
 	t.Helper()
 	var out, errOut bytes.Buffer
 	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return s.terminal }}, "v1")
 	root.SetIn(strings.NewReader(s.stdin))
-	root.SetOut(&out)
 	root.SetErr(&errOut)
 	root.SetArgs(append([]string{"--addr", s.api.URL}, args...))
-	ctx := s.ctx
-	if ctx == nil {
-		ctx = t.Context()
-	}
+	ctx, interrupt := context.WithCancel(cmp.Or(s.ctx, t.Context()))
+	defer interrupt()
+	root.SetOut(writerFunc(func(p []byte) (int, error) {
+		out.Write(p)
+		if s.stopAfter > 0 && strings.Count(out.String(), "\n") >= s.stopAfter {
+			interrupt()
+		}
+		return len(p), nil
+	}))
 	code := Execute(ctx, root)
 	plain := strings.NewReplacer(s.api.URL, "http://agent")
 	return outcome{plain.Replace(out.String()), plain.Replace(errOut.String()), code}
@@ -168,7 +179,7 @@ func cluster(name wire.ClusterName, phase wire.Phase) wire.Cluster {
 	return c
 }
 
-// stored is a persistent FrameDB on TiDB, which was asked to grow.
+// stored returns a persistent instance on TiDB that is being scaled up.
 func stored(id wire.FrameDBID, phase wire.Phase) wire.PersistentInstance {
 	spec := wire.StorageSpec{NodeTag: "node-1", Replicas: wire.StorageReplicas{TiKV: 3}, Parameters: wire.StorageParameters{TiKV: json.RawMessage(`{"log":{"level":"warn"}}`)},
 		Exclusive: true, Backup: &wire.BackupPlan{Schedule: "@daily", Target: "s3", Keep: 7}}
@@ -182,7 +193,7 @@ func stored(id wire.FrameDBID, phase wire.Phase) wire.PersistentInstance {
 	return p
 }
 
-// development is one on MariaDB, which is degraded.
+// development returns a degraded instance on MariaDB.
 func development() wire.PersistentInstance {
 	p := stored("lab", wire.PhaseDegraded)
 	p.Replicas, p.Parameters, p.Backup, p.Exclusive = wire.StorageReplicas{PD: 1, TiKV: 1, TiDB: 1}, wire.StorageParameters{}, nil, false

@@ -14,9 +14,9 @@ import (
 )
 
 func (a *app) frameCommand() *cobra.Command {
-	cmd := group("frame", "Write, read and count down frames",
+	cmd := group("frame", "Write and read frames, and change their reference counts",
 		a.framePut(), a.frameGet(), a.frameDecr(), a.frameRetain(), a.frameList(), a.frameRemove())
-	cmd.Long = `Write, read and count down frames by the key protocol. With P standing for
+	cmd.Long = `Write and read frames, and change their reference counts. With P standing for
 SOURCE?<update counter>?<restart counter> and frame number n:
 
   P__n__<WxH>   the data of one size
@@ -32,7 +32,7 @@ type writerMetadata struct {
 	RefCount int64    `json:"ref_count"`
 }
 
-// metadataOf leaves out what is not there or of another type.
+// metadataOf ignores fields that are missing or have the wrong type.
 func metadataOf(m *wire.Mapping) writerMetadata {
 	var w writerMetadata
 	_ = json.Unmarshal(m.Metadata, &w)
@@ -45,24 +45,18 @@ func (a *app) frameGet() *cobra.Command {
 		Use:               "get SOURCE KEY",
 		Short:             "Read one data key",
 		Example:           "  framedb frame get camera-001 'camera-001?0?0__7__608x608' --out shot.jpg",
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			switch {
 			case s.cmd.Flags().Changed("output"):
-				return usagef(s.cmd, "a frame is written as it is: give --out FILE in place of --output")
+				return usagef(s.cmd, "--output does not apply to frame data: give --out FILE")
 			case file == "-" && s.terminal(s.out):
 				return usagef(s.cmd, "a frame is not written to a terminal: give --out FILE")
 			}
-			mapping, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
-			store, done, err := s.openFrames(ctx, mapping)
-			if err != nil {
-				return err
-			}
-			defer done()
 			data, err := store.get(ctx, args[1])
 			if err != nil {
 				return err
@@ -86,24 +80,18 @@ func (a *app) frameList() *cobra.Command {
 		Use:               "ls SOURCE",
 		Aliases:           []string{"list"},
 		Short:             "List a source's frames, their counts and sizes",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			mapping, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
-			store, done, err := s.openFrames(ctx, mapping)
-			if err != nil {
-				return err
-			}
-			defer done()
 			frames, more, err := listFrames(ctx, store, limit)
 			if err != nil {
 				return err
 			}
 			if more {
-				s.note("there are more: raise --limit")
+				s.note("the list is truncated: raise --limit")
 			}
 			return s.print(notNil(frames), func() { s.frameTable(frames) })
 		}),
@@ -113,8 +101,8 @@ func (a *app) frameList() *cobra.Command {
 	return cmd
 }
 
-// listFrames pages until there are limit frames. Redis' cursor may bring a
-// frame twice and in any order.
+// listFrames reads pages until it has limit frames. It sorts and deduplicates them,
+// because a Redis cursor does neither.
 func listFrames(ctx context.Context, store frameStore, limit int) (all []wire.FrameInfo, more bool, err error) {
 	for cursor := ""; ; {
 		page, next, err := store.list(ctx, cursor, min(max(limit, 1), wire.MaxPage))

@@ -62,14 +62,14 @@ func TestFramesGoThroughTheAgentFromElsewhere(t *testing.T) {
 	}
 }
 
-// Only a mapping that names sizes has others.
+// A mapping without sizes covers all sizes, so there is no warning.
 func TestPutNotesOtherSizes(t *testing.T) {
 	for sizes, noted := range map[string]bool{"": false, "8x8": false, "4x4": true} {
 		var stderr bytes.Buffer
 		cmd := &cobra.Command{}
 		cmd.SetErr(&stderr)
 		(&session{cmd: cmd}).noteOtherSizes([]written{{Keys: []string{"cam-1?0?0__1__8x8"}}}, strings.Fields(sizes))
-		if got := stderr.String(); strings.Contains(got, "8x8 is none of the mapping's sizes") != noted {
+		if got := stderr.String(); strings.Contains(got, "8x8 is not among the mapping's sizes") != noted {
 			t.Errorf("of sizes %q: %q", sizes, got)
 		}
 	}
@@ -110,7 +110,7 @@ func TestListingPagesAndSorts(t *testing.T) {
 	if len(frames) != 3 || frames[0].Frame != "cam-1?0?0__1" || frames[2].Frame != "cam-1?0?0__10" {
 		t.Errorf("%+v", frames)
 	}
-	if o := (stage{api: f}).run(t, "frame", "ls", "cam-1", "--limit", "2"); !strings.Contains(o.stderr, "there are more") {
+	if o := (stage{api: f}).run(t, "frame", "ls", "cam-1", "--limit", "2"); !strings.Contains(o.stderr, "the list is truncated") {
 		t.Errorf("a cut list does not say so: %s", o.stderr)
 	}
 }
@@ -137,7 +137,7 @@ func TestCountingDownTakesTheSizesAlong(t *testing.T) {
 	}
 }
 
-// fewKeys is a store that has some keys; the agent cannot drop any.
+// fewKeys is a store with some keys. It replaces the agent, which cannot delete keys.
 type fewKeys struct {
 	frameStore
 	has map[string]bool

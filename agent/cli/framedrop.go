@@ -12,43 +12,33 @@ import (
 )
 
 func (a *app) frameDecr() *cobra.Command {
-	var tag string
 	var sizes []string
 	var by int64
-	cmd := &cobra.Command{
+	cmd := a.withMapping(&cobra.Command{
 		Use:   "decr SOURCE COUNTKEY...",
 		Short: "Decrement reference counts; a frame is deleted at zero",
 		Long: `Decrement reference counts atomically. At zero the count key and the data of the
-named sizes are deleted. Without --sizes they are those of the mapping, and if it
-names none, all that the cluster knows of the source; data of a size that it does
-not know yet is swept within minutes.
+named sizes are deleted. --sizes defaults to the mapping's sizes or, if it has none,
+to all sizes that the cluster has recorded for the source. Data of other sizes is swept
+within minutes.
 
-If a frame does not exist, the others are counted down and the exit code is 3.`,
-		Example:           "  framedb frame decr camera-001 'ref__camera-001?0?0__7' --by 1",
-		Args:              cobra.MinimumNArgs(2),
-		ValidArgsFunction: a.completeSources(nil),
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			mapping, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
-			if err != nil {
-				return err
-			}
-			if len(sizes) == 0 {
-				sizes = metadataOf(&mapping).Sizes
-			}
-			if len(sizes) > wire.MaxIngestSizes && !s.cmd.Flags().Changed("sizes") {
-				sizes = nil // more than a decrement may name: all that the cluster knows
-			}
-			store, done, err := s.openFrames(ctx, mapping)
-			if err != nil {
-				return err
-			}
-			defer done()
-			return s.decrement(ctx, store, args[1:], by, sizes)
-		}),
-	}
+If a frame does not exist, the others are decremented and the exit code is 3.`,
+		Example: "  framedb frame decr camera-001 'ref__camera-001?0?0__7' --by 1",
+	}, func(ctx context.Context, s *session, mapping wire.Mapping, args []string) error {
+		if len(sizes) == 0 {
+			sizes = metadataOf(&mapping).Sizes
+		}
+		if len(sizes) > wire.MaxIngestSizes && !s.cmd.Flags().Changed("sizes") {
+			sizes = nil // too many for one decrement; nil means all known sizes
+		}
+		store, err := s.openFrames(ctx, mapping)
+		if err != nil {
+			return err
+		}
+		return s.decrement(ctx, store, args[1:], by, sizes)
+	})
 	cmd.Flags().Int64Var(&by, "by", 1, "how much to subtract")
 	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes to delete at zero (default: the mapping's, else all)")
-	a.addTagFlag(cmd, &tag)
 	return cmd
 }
 
@@ -74,18 +64,18 @@ func (s *session) printDecremented(results []wire.Decremented) error {
 			missing = append(missing, r.Key)
 		}
 	}
-	return notThere(missing)
+	return missingKeys(missing)
 }
 
-// notThere returns nil when nothing is missing.
-func notThere(keys []string) error {
+// missingKeys returns nil when nothing is missing.
+func missingKeys(keys []string) error {
 	switch len(keys) {
 	case 0:
 		return nil
 	case 1:
 		return wire.Errorf(wire.CodeNotFound, "there is no key %s", keys[0])
 	}
-	return wire.Errorf(wire.CodeNotFound, "%d keys are not there: %s", len(keys), strings.Join(keys, " "))
+	return wire.Errorf(wire.CodeNotFound, "%d keys do not exist: %s", len(keys), strings.Join(keys, " "))
 }
 
 func (s *session) decrementTable(results []wire.Decremented) {
@@ -110,7 +100,6 @@ abandoned frames; framedb frame ls lists them.
 
 This goes to Redis directly, so run it on the node.`,
 		Example:           "  framedb frame rm camera-001 'camera-001?0?0__7__608x608' 'ref__camera-001?0?0__7'",
-		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			for _, key := range args[1:] {
@@ -118,29 +107,25 @@ This goes to Redis directly, so run it on the node.`,
 					return err
 				}
 			}
-			mapping, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
-			store, done, err := s.openFrames(ctx, mapping)
-			if err != nil {
-				return err
-			}
-			defer done()
 			gone, missing, err := removeKeys(ctx, store, args[1:])
 			printed := s.print(notNil(gone), func() {
 				for _, key := range gone {
 					fmt.Fprintf(s.out, "%s is gone\n", key)
 				}
 			})
-			return errors.Join(err, notThere(missing), printed)
+			return errors.Join(err, missingKeys(missing), printed)
 		}),
 	}
 	a.addTagFlag(cmd, &tag)
 	return cmd
 }
 
-// checkKeyOf keeps a typing error from dropping what is no frame of the source.
+// checkKeyOf rejects a key that is not a frame key of source, so that a typo deletes
+// nothing else.
 func checkKeyOf(cmd *cobra.Command, key string, source wire.SourceID) error {
 	frame, isCount := wire.ParseCountKey(key)
 	if !isCount {

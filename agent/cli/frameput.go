@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +25,7 @@ type putOptions struct {
 	together bool
 	time     string
 	meta     string
-	tell     frames.PutOptions // Format, and what time and meta say
+	options  frames.PutOptions // from --format, --time and --meta
 }
 
 func (a *app) framePut() *cobra.Command {
@@ -38,9 +38,8 @@ one frame. The size of a picture (JPEG, PNG, WebP, GIF, PNM, BMP) is read from t
 file.
 
 Without --frame the first number is the time in milliseconds, so that one put
-does not overwrite another. Without --count it is the mapping's ref_count.`,
+does not overwrite another. --count defaults to the mapping's ref_count.`,
 		Example:           "  framedb frame put camera-001 shot.jpg --count 2\n  framedb frame put camera-001 big.bin small.bin --together --size 1920x1080,608x608",
-		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: a.completeSources(completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			return s.putFrames(ctx, wire.SourceID(args[0]), args[1:], o)
@@ -52,7 +51,7 @@ does not overwrite another. Without --count it is the mapping's ref_count.`,
 	f.Uint64Var(&o.frame, "frame", 0, "number of the first frame (default: the time in milliseconds)")
 	f.BoolVar(&o.together, "together", false, "the files are the sizes of one frame")
 	f.StringVar(&o.time, "time", "", "when the frame was taken, as in 2026-01-31T23:59:59Z (default: now)")
-	f.StringVar(&o.tell.Format, "format", "", "pixel format of raw data, as ffmpeg names it, such as bgr24")
+	f.StringVar(&o.options.Format, "format", "", "pixel format of raw data, as ffmpeg names it, such as bgr24")
 	f.StringVar(&o.meta, "meta", "", "file with JSON of your own that consumers get with the frame, at most 4 KiB; - is stdin")
 	a.addTagFlag(cmd, &o.tag)
 	return cmd
@@ -74,7 +73,7 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 	if err := checkSizes(s.cmd, "size", o.sizes); err != nil {
 		return err
 	}
-	if err := s.readTold(&o); err != nil {
+	if err := s.parseFrameInfo(&o); err != nil {
 		return err
 	}
 	mapping, err := s.mapping(ctx, source, wire.NodeTag(o.tag))
@@ -90,49 +89,35 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 	if !s.cmd.Flags().Changed("frame") {
 		o.frame = uint64(time.Now().UnixMilli())
 	}
-	store, done, err := s.openFrames(ctx, mapping)
+	store, err := s.openFrames(ctx, mapping)
 	if err != nil {
 		return err
 	}
-	defer done()
 	all, err := s.writeFiles(ctx, store, source, files, o)
 	s.noteOtherSizes(all, metadataOf(&mapping).Sizes)
 	if len(all) == 0 && err != nil {
 		return err
 	}
-	printed := s.print(notNil(all), func() { s.writtenTable(all) })
-	if err != nil {
-		return err
-	}
-	return printed
+	return cmp.Or(err, s.print(notNil(all), func() { s.writtenTable(all) }))
 }
 
-// readTold reads what consumers are told of the frames.
-func (s *session) readTold(o *putOptions) (err error) {
+// parseFrameInfo parses --time and --meta into o.options.
+func (s *session) parseFrameInfo(o *putOptions) (err error) {
 	if o.time != "" {
-		if o.tell.Time, err = time.Parse(time.RFC3339, o.time); err != nil {
+		if o.options.Time, err = time.Parse(time.RFC3339, o.time); err != nil {
 			return usagef(s.cmd, "--time: %q is not a time: give one such as 2026-01-31T23:59:59Z", o.time)
 		}
 	}
 	if o.meta == "" {
 		return nil
 	}
-	in := s.cmd.InOrStdin()
-	if o.meta != "-" {
-		f, err := os.Open(o.meta)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, wire.MaxMetadata))
-	o.tell.Meta = strings.TrimSpace(string(text))
+	text, err := readInput(s.cmd.InOrStdin(), o.meta, wire.MaxMetadata)
+	o.options.Meta = strings.TrimSpace(string(text))
 	return err
 }
 
-// noteOtherSizes tells of sizes that a countdown does not name by itself. Where
-// the mapping names none, it names all.
+// noteOtherSizes warns about sizes that the mapping does not list, because a decrement
+// does not delete them by default. A mapping without sizes covers all.
 func (s *session) noteOtherSizes(all []written, sizes []string) {
 	if len(sizes) == 0 {
 		return
@@ -143,13 +128,13 @@ func (s *session) noteOtherSizes(all []written, sizes []string) {
 			_, size, _ := wire.ParseDataKey(key)
 			if !slices.Contains(sizes, size) && !noted[size] {
 				noted[size] = true
-				s.note("%s is none of the mapping's sizes: name it by --sizes when you count down", size)
+				s.note("%s is not among the mapping's sizes: pass it to frame decr with --sizes", size)
 			}
 		}
 	}
 }
 
-// writeFiles returns what was written, also when it could not go on.
+// writeFiles returns the frames that it wrote, even with an error.
 func (s *session) writeFiles(ctx context.Context, store frameStore, source wire.SourceID, files []string, o putOptions) ([]written, error) {
 	bar := s.progress("writing")
 	defer bar.finish()
@@ -168,7 +153,7 @@ func (s *session) writeFiles(ctx context.Context, store frameStore, source wire.
 			}
 			pictures = append(pictures, p)
 		}
-		if err := store.put(ctx, frame, pictures, o.count, o.tell); err != nil {
+		if err := store.put(ctx, frame, pictures, o.count, o.options); err != nil {
 			return all, fmt.Errorf("%s: %w", strings.Join(files[i:i+step], ", "), err)
 		}
 		w := written{Frame: frame.String(), CountKey: frame.Count(), Count: o.count}
@@ -195,21 +180,12 @@ func sizeAt(sizes []string, i int) string {
 // readPicture reads a file, "-" being stdin. An empty size is taken from the
 // picture's header.
 func readPicture(stdin io.Reader, name, size string) (picture, error) {
-	var in = stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return picture{}, err
-		}
-		defer f.Close()
-		in = f
-	}
-	data, err := io.ReadAll(io.LimitReader(in, wire.MaxFrame+1))
+	data, err := readInput(stdin, name, wire.MaxFrame+1)
 	if err != nil {
 		return picture{}, err
 	}
 	if len(data) == 0 {
-		return picture{}, wire.Errorf(wire.CodeInvalidArgument, "%s is empty: a frame has at least a byte", name)
+		return picture{}, wire.Errorf(wire.CodeInvalidArgument, "%s is empty: a frame needs at least one byte", name)
 	}
 	if len(data) > wire.MaxFrame {
 		return picture{}, wire.Errorf(wire.CodeTooLarge, "%s is larger than %s", name, formatBytes(wire.MaxFrame))

@@ -11,15 +11,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// frameStore is where a source's frames are, on one node tag.
+// frameStore gives access to a source's frames on one node tag.
 type frameStore interface {
-	// put stores one frame in some sizes, with its count, all or none.
-	put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, tell frames.PutOptions) error
-	// get returns ErrNotFound for a key that is not there.
+	// put stores the sizes of one frame and its reference count atomically.
+	put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, options frames.PutOptions) error
+	// get returns ErrNotFound for a missing key.
 	get(ctx context.Context, key string) ([]byte, error)
 	decrement(ctx context.Context, batch []wire.Decrement) ([]wire.Decremented, error)
 	list(ctx context.Context, cursor string, limit int) ([]wire.FrameInfo, string, error)
-	// remove drops one key and reports whether it was there.
+	// remove deletes one key and reports whether it existed.
 	remove(ctx context.Context, key string) (found bool, err error)
 }
 
@@ -29,34 +29,40 @@ type picture struct {
 	data []byte
 }
 
-// openFrames goes to Redis directly where it may: with the password of the
-// environment, or with the one that the agent of this machine gives. Else the
-// agent is asked to stand in between. Call the returned function at the end.
-func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, func(), error) {
+// openFrames connects directly to Redis if the environment or the local agent provides the
+// password, and goes through the agent otherwise. The session closes the store.
+func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, error) {
 	cfg := s.config()
 	cfg.NodeTags = []wire.NodeTag{m.NodeTag}
 	if os.Getenv(client.EnvPasswordFile) == "" {
 		password, err := s.client.Credentials(ctx)
 		if errors.Is(err, wire.ErrForbidden) {
-			return &routedFrames{s.client, m}, func() {}, nil
+			return &routedFrames{s.client, m}, nil
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		cfg.Password = password
 	}
 	db, err := client.Open(ctx, cfg)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
+	s.closers = append(s.closers, db.Close)
 	cluster, _, err := db.Cluster(ctx, m.Source)
-	if err != nil {
-		return nil, nil, errors.Join(err, db.Close())
-	}
-	return &directFrames{cluster, m}, func() { db.Close() }, nil
+	return &directFrames{cluster, m}, err
 }
 
-// directFrames is the data path.
+// openSource is openFrames for the source's mapping on the tag.
+func (s *session) openSource(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (frameStore, error) {
+	m, err := s.mapping(ctx, source, tag)
+	if err != nil {
+		return nil, err
+	}
+	return s.openFrames(ctx, m)
+}
+
+// directFrames talks to Redis.
 type directFrames struct {
 	cluster *frames.Cluster
 	mapping wire.Mapping
@@ -64,18 +70,18 @@ type directFrames struct {
 
 var _ frameStore = (*directFrames)(nil)
 
-func (d *directFrames) put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, tell frames.PutOptions) error {
+func (d *directFrames) put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, options frames.PutOptions) error {
 	pairs := []frames.Pair{{Key: frame.Count(), Value: strconv.AppendInt(nil, count, 10)}}
 	var sizes []string
 	for _, i := range images {
 		pairs = append(pairs, frames.Pair{Key: frame.Data(i.size), Value: i.data})
 		sizes = append(sizes, i.size)
 	}
-	// Who counts it down without naming sizes finds all of them.
+	// Record the sizes, so that a decrement that names none deletes all of them.
 	if err := d.cluster.Learn(ctx, map[wire.SourceID][]string{d.mapping.Source: sizes}); err != nil {
 		return err
 	}
-	return d.cluster.PutFrame(ctx, frame, pairs, tell, wire.HasGroups(d.mapping.Metadata))
+	return d.cluster.PutFrame(ctx, frame, pairs, options, wire.HasGroups(d.mapping.Metadata))
 }
 
 func (d *directFrames) get(ctx context.Context, key string) ([]byte, error) {
@@ -104,7 +110,7 @@ func (d *directFrames) remove(ctx context.Context, key string) (bool, error) {
 	}
 	n, err := redis.Unlink(ctx, key).Result()
 	if err != nil {
-		return false, wire.Errorf(wire.CodeUnavailable, "dropping %s: %v", key, err)
+		return false, wire.Errorf(wire.CodeUnavailable, "deleting %s: %v", key, err)
 	}
 	return n == 1, nil
 }
@@ -117,11 +123,11 @@ type routedFrames struct {
 
 var _ frameStore = (*routedFrames)(nil)
 
-func (r *routedFrames) put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, tell frames.PutOptions) error {
+func (r *routedFrames) put(ctx context.Context, frame wire.FrameKey, images []picture, count int64, options frames.PutOptions) error {
 	if len(images) != 1 {
-		return wire.Errorf(wire.CodeInvalidArgument, "several sizes are stored in one step only by direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
+		return wire.Errorf(wire.CodeInvalidArgument, "storing several sizes atomically needs direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
 	}
-	_, err := r.client.WriteFrameTelling(ctx, frame, images[0].size, r.mapping.NodeTag, count, images[0].data, tell)
+	_, err := r.client.WriteFrameTelling(ctx, frame, images[0].size, r.mapping.NodeTag, count, images[0].data, options)
 	return err
 }
 
@@ -139,5 +145,5 @@ func (r *routedFrames) list(ctx context.Context, cursor string, limit int) ([]wi
 }
 
 func (r *routedFrames) remove(context.Context, string) (bool, error) {
-	return false, wire.Errorf(wire.CodeForbidden, "keys are dropped only by direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
+	return false, wire.Errorf(wire.CodeForbidden, "deleting keys needs direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 )
 
 func (a *app) groupCommand() *cobra.Command {
-	return group("group", "Look at consumer groups", a.groupList(), a.groupEvents())
+	return group("group", "Inspect consumer groups", a.groupList())
 }
 
 func (a *app) groupList() *cobra.Command {
@@ -34,11 +35,10 @@ func (a *app) groupList() *cobra.Command {
 		Long: `List consumer groups with each of their sources: the consumer that gets its frames,
 how many it acknowledges a second (FPS), the age of the source's newest frame (LAST FRAME),
 how many frames wait (LAG) or are being worked on (PENDING) and for how long, and how many
-were acknowledged, dropped because too many waited, set aside after three deliveries (FAILED),
+were acknowledged, dropped because too many waited, abandoned after three deliveries (FAILED),
 and gone from Redis before they were read (LOST). Sources without a group are listed under "-".
 
 Rates are measured over one second. (!) marks what needs attention.`,
-		Args: cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			list, err := s.client.Groups(ctx, wire.ClusterName(cluster))
 			if err != nil {
@@ -46,10 +46,7 @@ Rates are measured over one second. (!) marks what needs attention.`,
 			}
 			before, asked := list, time.Now()
 			if len(list.Groups) > 0 && !s.json() {
-				select {
-				case <-time.After(rateOver):
-				case <-ctx.Done():
-				}
+				retry.Sleep(ctx, rateOver)
 				if list, err = s.client.Groups(ctx, wire.ClusterName(cluster)); err != nil {
 					return err
 				}
@@ -57,7 +54,7 @@ Rates are measured over one second. (!) marks what needs attention.`,
 			return s.print(list, func() { s.groupTable(list, before, time.Since(asked)) })
 		}),
 	}
-	cmd.Flags().StringVar(&cluster, "cluster", "", "only those of this cluster")
+	cmd.Flags().StringVar(&cluster, "cluster", "", "only the groups of this cluster")
 	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
 	return cmd
 }
@@ -85,7 +82,7 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 		for _, now := range g.Sources {
 			was := earlier[key{g.Name, g.Cluster, now.Source}]
 			dropped := fmt.Sprint(now.Dropped)
-			if now.Dropped > was.Dropped { // at keep_last 1 the group asked for that
+			if now.Dropped > was.Dropped { // drops are expected with keep_last 1
 				dropped = attention(dropped+" ("+rate(now.Dropped-was.Dropped)+"/s)", g.KeepLast > 1)
 			}
 			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), rate(now.Acknowledged-was.Acknowledged), lastFrameCell(now.NewestMS),
@@ -120,7 +117,7 @@ func groupRemarks(g wire.Group, source wire.GroupSource) string {
 		remarks = append(remarks, "ends in "+(time.Duration(g.EndsIn)*time.Millisecond).Round(time.Second).String())
 	}
 	if source.WithoutSize > 0 {
-		remarks = append(remarks, fmt.Sprintf("%d lacked the size asked for (!)", source.WithoutSize))
+		remarks = append(remarks, fmt.Sprintf("%d lacked the requested size (!)", source.WithoutSize))
 	}
 	for _, c := range g.Consumers {
 		if c.PinnedBytes > 0 && (g.Spread || c.ID == source.Consumer) {
@@ -136,7 +133,7 @@ func (s *session) unreachableGroups(list wire.GroupList) {
 	}
 }
 
-// backlog is a number of frames and since when there are any.
+// backlog formats a number of frames and the age of the oldest.
 func backlog(frames, ms int64) string {
 	if frames == 0 {
 		return "0"

@@ -5,34 +5,26 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) groupEvents() *cobra.Command {
-	return &cobra.Command{
-		Use:   "events",
-		Short: "List failed frames, consumers that died, and groups that ended",
-		Long: `List the newest 100 events of each cluster's consumer groups: frames that failed,
-consumers that left with unacknowledged frames, groups that ended, and interruptions
-of announcements. They are kept in the cluster's Redis.`,
-		Args: cobra.NoArgs,
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			list, err := s.client.Groups(ctx, "")
-			if err != nil {
-				return err
-			}
-			defer s.unreachableGroups(list)
-			return s.print(append([]wire.GroupEvent{}, list.Events...), func() {
-				t := newTable(s.out, "TIME", "CLUSTER", "EVENT")
-				for _, e := range list.Events {
-					t.row(time.UnixMilli(e.AtMS).Format(time.DateTime), e.Cluster, groupEventText(e))
-				}
-				t.flush()
-			})
-		}),
+const groupEventsHelp = `Each cluster keeps the newest 100 events of its consumer groups in Redis: frames that
+failed, consumers that left with unacknowledged frames, groups that ended, and
+interruptions of announcements.`
+
+func groupEvents(ctx context.Context, s *session, _ []string) error {
+	list, err := s.client.Groups(ctx, "")
+	if err != nil {
+		return err
 	}
+	defer s.unreachableGroups(list)
+	return s.print(append([]wire.GroupEvent{}, list.Events...), func() {
+		t := newTable(s.out, "TIME", "CLUSTER", "EVENT")
+		for _, e := range list.Events {
+			t.row(time.UnixMilli(e.AtMS).Format(time.DateTime), e.Cluster, groupEventText(e))
+		}
+		t.flush()
+	})
 }
 
 func groupEventText(e wire.GroupEvent) string {

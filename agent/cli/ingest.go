@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -49,17 +50,18 @@ func (a *app) ingestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
 		Short: "Send frames to the agent, or show its backlog",
-		Long: `Give frames of a source to the agent, which writes them where the source goes and
-keeps them on disk while that is down or slow. Pictures (JPEG, PNG, WebP, GIF, PNM,
-BMP) may stand one behind the other, as video tools pipe them; with --size a file is
-one frame as it is. - is stdin. Of a directory its files are taken, by name, 2 before
-10. A picture that is broken is left out, and its file is named with the reason.
+		Long: `Send frames of a source to the agent. The agent writes them to the source's target,
+and spools them on disk while the target is down or slow.
 
-Without --source it shows the rate, lag and spool of the sources whose frames the
-agent takes in: on a terminal, or with --watch, again each second.`,
+A file, or - for stdin, may hold several concatenated pictures (JPEG, PNG, WebP, GIF,
+PNM, BMP), as video tools write them. With --size, each file is stored unchanged as one
+frame. The files of a directory are sent in natural order (2 before 10). A damaged
+picture is skipped, and its file is reported with the reason.
+
+Without --source, show the rate, lag and spool of each source that the agent ingests.
+On a terminal, or with --watch, the display refreshes every second.`,
 		Example: "  ffmpeg -i rtsp://camera/1 -f image2pipe -c:v mjpeg - | framedb ingest --source camera-001 -\n" +
 			"  framedb ingest --source camera-001 --ack durable shots/",
-		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeFiles,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			switch {
@@ -68,19 +70,19 @@ agent takes in: on a terminal, or with --watch, again each second.`,
 			case o.source != "":
 				return s.ingest(ctx, wire.SourceID(o.source), args, o)
 			case len(args) > 0:
-				return usagef(s.cmd, "give --source: whose frames are these?")
+				return usagef(s.cmd, "give --source, the source that these frames belong to")
 			}
 			return s.ingestStatus(ctx, "", o.watch || s.terminal(s.out) && !s.json())
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.source, "source", "", "whose frames they are")
-	f.StringVar(&o.ack, "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default: as the source is configured)")
-	f.Var(&o.format, "format", "what comes: images, frames (with their heads, as /v1/ingest takes them), or auto")
+	f.StringVar(&o.source, "source", "", "the source that the frames belong to")
+	f.StringVar(&o.ack, "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default: the source's setting)")
+	f.Var(&o.format, "format", "input format: images, frames (with headers, as for /v1/ingest) or auto")
 	f.StringVar(&o.size, "size", "", "each file is one frame of this size, WxH")
-	f.Int64Var(&o.count, "count", 0, "how many uses a frame has (default: as the source is configured)")
-	f.DurationVar(&o.ttl, "ttl", 0, "how long a frame lives that nobody counts down (default: as the source is configured)")
-	f.BoolVar(&o.watch, "watch", false, "without --source: show it again each second")
+	f.Int64Var(&o.count, "count", 0, "reference count of each frame (default: the source's setting)")
+	f.DurationVar(&o.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: the source's setting)")
+	f.BoolVar(&o.watch, "watch", false, "without --source: refresh every second")
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
 	cmd.AddCommand(a.ingestStatusCommand())
 	return cmd
@@ -92,7 +94,7 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 		return usage(s.cmd, wire.InField("--ack", err))
 	}
 	if o.size != "" && !wire.IsSize(o.size) {
-		return usagef(s.cmd, "--size: %q is no size: give <width>x<height>", o.size)
+		return usagef(s.cmd, "--size: %q is not a size: give <width>x<height>", o.size)
 	}
 	if s.cmd.Flags().Changed("count") && (o.count < 0 || o.count > ingest.MaxCount) || o.ttl < 0 || o.ttl > ingest.MaxTTL {
 		return usagef(s.cmd, "--count must be 0 to %d and --ttl at most %v", int64(ingest.MaxCount), ingest.MaxTTL)
@@ -105,7 +107,7 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	feed := &feeder{flags: o, counted: s.cmd.Flags().Changed("count"), id: string(client.NewRequestID()), stdin: s.cmd.InOrStdin(), meter: m,
 		stream: s.client.IngestStream(ctx, source, client.IngestOptions{Level: level}, m.result)}
 	fed := make(chan error, 1)
-	go func() { fed <- feed.all(paths) }() // a read of stdin cannot be called off: it ends with the process
+	go func() { fed <- feed.all(paths) }() // a read of stdin cannot be cancelled, so this may run until the process exits
 	select {
 	case err = <-fed:
 	case <-ctx.Done():
@@ -113,14 +115,5 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	}
 	ended := feed.stream.Close()
 	sum, first := m.finish()
-	if ended != nil {
-		err = ended
-	}
-	if err == nil {
-		err = first
-	}
-	if printed := s.print(&sum, func() { s.ingestedTable(source, &sum) }); err == nil {
-		err = printed
-	}
-	return err
+	return cmp.Or(ended, err, first, s.print(&sum, func() { s.ingestedTable(source, &sum) }))
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// takes has the API answer to frames of cam-1 with these lines, and to those
-// behind them that they were taken.
+// takes makes the API answer the first frames of cam-1 with these lines, and accept the
+// rest.
 func (f *fakeAPI) takes(lines ...string) {
 	f.on("POST /v1/ingest/cam-1", func(w http.ResponseWriter, _ *http.Request) {
 		calls := f.asked("POST /v1/ingest/cam-1")
@@ -35,7 +35,7 @@ func (f *fakeAPI) takes(lines ...string) {
 	})
 }
 
-// took are the frames that were sent for cam-1, and with which query.
+// took returns the frames and the query that were sent for cam-1.
 func (f *fakeAPI) took(t *testing.T) (frames []ingest.Frame, query string) {
 	t.Helper()
 	for _, call := range f.asked("POST /v1/ingest/cam-1") {
@@ -106,12 +106,12 @@ func TestIngestTellsOfFramesThatWereNotTaken(t *testing.T) {
 	f := newFakeAPI(t)
 	f.takes(`{"error":{"code":"invalid_argument","message":"no such size","field":"sizes"}}`)
 	o := stage{api: f, stdin: string(gray(2, 2))}.run(t, "ingest", "--source", "cam-1", "-")
-	if o.code != exitUsage || !strings.Contains(o.stderr, "frame 1 was not taken: no such size") {
+	if o.code != exitUsage || !strings.Contains(o.stderr, "frame 1 was rejected: no such size") {
 		t.Errorf("exit %d: %s", o.code, o.stderr)
 	}
 }
 
-// A camera's stream has no end at which to say it.
+// A camera's stream never ends, so the report cannot wait for the end.
 func TestIngestTellsOfTheFirstFailureAtOnce(t *testing.T) {
 	var stderr bytes.Buffer
 	cmd := &cobra.Command{}
@@ -124,7 +124,7 @@ func TestIngestTellsOfTheFirstFailureAtOnce(t *testing.T) {
 		}
 		m.result(r)
 	}
-	if got := stderr.String(); got != "frame 2 was not taken: no such size\n" {
+	if got := stderr.String(); got != "frame 2 was rejected: no such size\n" {
 		t.Errorf("said %q", got)
 	}
 	if sum, err := m.finish(); sum.Failed != 2 || wire.CodeOf(err) != wire.CodeInvalidArgument || strings.Contains(err.Error(), "size") {
@@ -132,7 +132,7 @@ func TestIngestTellsOfTheFirstFailureAtOnce(t *testing.T) {
 	}
 }
 
-// TestIngestPassesOverWhatIsBad and takes what is good behind it.
+// Valid pictures after a damaged one are still sent.
 func TestIngestPassesOverWhatIsBad(t *testing.T) {
 	f := newFakeAPI(t)
 	f.takes()
@@ -198,7 +198,7 @@ func TestIngestStatusShowsLanes(t *testing.T) {
 		Inputs: []wire.IngestInput{{Source: "cam-1", Directory: &wire.IngestDirectory{Node: "node1", Path: "/in"}, Trouble: "no such directory"},
 			{Source: "cam-2", Queue: &wire.IngestQueue{Kind: wire.QueueList, Cluster: "c", Key: "q"}, Refused: 3, Refusal: "too large"}}})
 	o := stage{api: f}.run(t, "ingest", "status", "cam-1")
-	for _, want := range []string{"lag 2.5s", "no master", "/in on node1", "no such directory", "list q in c", "refused last: too large"} {
+	for _, want := range []string{"lag 2.5s", "no master", "/in on node1", "no such directory", "list q in c", "last refusal: too large"} {
 		if o.code != 0 || !strings.Contains(o.stdout, want) {
 			t.Errorf("exit %d, without %q: %s %s", o.code, want, o.stdout, o.stderr)
 		}

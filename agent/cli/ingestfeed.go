@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// listInputs puts the files of directories in their places, as people number
-// them, and tells what it leaves out.
+// listInputs replaces each directory by its files in natural order (2 before 10), and
+// reports the entries that it skips.
 func (s *session) listInputs(inputs []string) ([]string, error) {
 	var all []string
 	for _, name := range inputs {
@@ -39,9 +39,9 @@ func (s *session) listInputs(inputs []string) ([]string, error) {
 			switch {
 			case strings.HasPrefix(e.Name(), "."):
 			case e.IsDir():
-				s.note("%s is a folder and is left out: name it, too", path)
+				s.note("skipping directory %s: pass it as an argument to send its files", path)
 			case !e.Type().IsRegular() || ingest.IsPartial(e.Name()):
-				s.note("%s is left out: it is no regular file, or is being written", path)
+				s.note("skipping %s: not a regular file, or still being written", path)
 			default:
 				all = append(all, path)
 			}
@@ -50,17 +50,16 @@ func (s *session) listInputs(inputs []string) ([]string, error) {
 	return all, nil
 }
 
-// feeder sends what is in files. Each frame has an ID, so that a retry stores it
-// once.
+// feeder sends the frames in files. Each frame has an ID, so a retry creates no duplicate.
 type feeder struct {
 	flags   ingestFlags
 	counted bool
 	id      string
 	n       int // frames without an ID of their own
 	stdin   io.Reader
-	meter   *ingestMeter // hears of what is of no use
+	meter   *ingestMeter // counts frames and reports failures
 	stream  *client.IngestStream
-	ended   error // of stream: nothing more can be sent
+	ended   error // error of stream; nothing can be sent after it
 }
 
 func (f *feeder) all(paths []string) error {
@@ -111,7 +110,7 @@ func (f *feeder) file(path string) error {
 	return f.images(r)
 }
 
-// guess tells a stream of frames from one of pictures.
+// guess detects whether r holds encoded frames or pictures.
 func guess(r *bufio.Reader) ingestFormat {
 	if start, _ := r.Peek(16); ingest.IsStream(start) {
 		return ingestFrames
@@ -119,7 +118,7 @@ func guess(r *bufio.Reader) ingestFormat {
 	return ingestImages
 }
 
-// pictures sends those of a file that fits into memory.
+// pictures sends the pictures of a file that fits into memory.
 func (f *feeder) pictures(r io.Reader) error {
 	data, err := io.ReadAll(r)
 	if err != nil {
@@ -137,14 +136,14 @@ func (f *feeder) pictures(r io.Reader) error {
 	return nil
 }
 
-// images sends those of a stream, while it comes.
+// images sends the pictures of a stream as they arrive.
 func (f *feeder) images(r io.Reader) error {
 	scanner := images.NewScanner(r, wire.MaxFrame)
 	for sent := false; ; {
 		img, err := scanner.Next()
 		switch {
 		case err == io.EOF && !sent:
-			return wire.Errorf(wire.CodeMalformed, "no frame came: check whether the sending program failed")
+			return wire.Errorf(wire.CodeMalformed, "the input contains no frame: check whether the sending program failed")
 		case err == io.EOF:
 			return nil
 		case images.Skipped(err):

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// files writes them into a new directory.
+// files writes the given files into a new directory.
 func files(t *testing.T, all map[string][]byte) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -25,7 +25,7 @@ func TestIngestTakesFilesAsPeopleNumberThem(t *testing.T) {
 	dir := files(t, map[string][]byte{"shot10.png": gray(10, 1), "shot2.png": gray(2, 1), "Shot1.png": gray(1, 1), "shot3.png.part": gray(3, 1)})
 	o := stage{api: f}.run(t, "ingest", "--source", "cam-1", dir)
 	frames, _ := f.took(t)
-	if o.code != 0 || len(frames) != 3 || !strings.Contains(o.stderr, "shot3.png.part is left out") {
+	if o.code != 0 || len(frames) != 3 || !strings.Contains(o.stderr, "shot3.png.part: not a regular file") {
 		t.Fatalf("exit %d, %d frames: %s", o.code, len(frames), o.stderr)
 	}
 	for i, size := range []string{"1x1", "2x1", "10x1"} {
@@ -43,7 +43,7 @@ func TestIngestNamesEachFileThatFails(t *testing.T) {
 		"a.png": img, "b.png": img, "c.png": append(img[:40:40], img...), "d.heic": []byte("\x00\x00\x00\x18ftypheic12345678901234567890"), "e.txt": []byte("text"),
 	})
 	o := stage{api: f}.run(t, "ingest", "--source", "cam-1", dir)
-	for _, want := range []string{"b.png: frame 2 was not taken: no such size", "c.png: picture 1 is broken", "d.heic: HEIC is not supported: convert it", "e.txt: there is no picture", "4 of 5 files failed"} {
+	for _, want := range []string{"b.png: frame 2 was rejected: no such size", "c.png: picture 1 is broken", "d.heic: HEIC is not supported: convert it", "e.txt: there is no picture", "4 of 5 files failed"} {
 		if !strings.Contains(o.stderr, want) {
 			t.Errorf("it does not say %q: %s", want, o.stderr)
 		}
@@ -55,7 +55,7 @@ func TestIngestNamesEachFileThatFails(t *testing.T) {
 
 func TestAPipeWithoutFramesIsAnError(t *testing.T) {
 	f := newFakeAPI(t)
-	if o := (stage{api: f}).run(t, "ingest", "--source", "cam-1", "-"); o.code == 0 || !strings.Contains(o.stderr, "no frame came") {
+	if o := (stage{api: f}).run(t, "ingest", "--source", "cam-1", "-"); o.code == 0 || !strings.Contains(o.stderr, "the input contains no frame") {
 		t.Errorf("exit %d: %s", o.code, o.stderr)
 	}
 }

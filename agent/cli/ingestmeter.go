@@ -9,20 +9,21 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // ingested is what ingest prints at its end.
 type ingested struct {
-	Frames     int `json:"frames"` // that were acknowledged
+	Frames     int `json:"frames"` // acknowledged
 	Duplicates int `json:"duplicates"`
-	// Spooled were acknowledged as durable though less was asked for: their
-	// FrameDB is down or slow, and readers see them later.
+	// Spooled counts frames that went to the agent's disk because their instance is down or
+	// slow. Consumers see them later.
 	Spooled int `json:"spooled"`
 	Failed  int `json:"failed"`
 }
 
-// ingestMeter counts results, and draws a line on a terminal. What fails first in
-// a file is said at once: a camera's stream has no end.
+// ingestMeter counts results and draws a status line on a terminal. It reports the first
+// failure in each file immediately, because a camera's stream never ends.
 type ingestMeter struct {
 	s      *session
 	asked  ingest.Level
@@ -34,20 +35,20 @@ type ingestMeter struct {
 	mu       sync.Mutex
 	sum      ingested  // guarded by mu
 	results  int       // guarded by mu
-	files    []fedFile // guarded by mu: in their order; those before answered have all results
+	files    []fedFile // guarded by mu: in sending order; files[:answered] have all their results
 	answered int       // guarded by mu
 	first    error     // guarded by mu: of the first frame that failed
-	ended    bool      // guarded by mu: nothing is written any more
+	ended    bool      // guarded by mu: suppresses further output
 }
 
-// fedFile is a file of which frames are sent.
+// fedFile tracks the frames of one file.
 type fedFile struct {
 	path   string
-	last   int // how many frames were sent up to its end
+	last   int // total number of frames sent up to the end of this file
 	failed int
 }
 
-// begin is for a file whose frames come next.
+// begin attributes the following frames to path.
 func (m *ingestMeter) begin(path string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -58,7 +59,7 @@ func (m *ingestMeter) begin(path string) {
 	m.files = append(m.files, fedFile{path: path, last: last})
 }
 
-// sent is for a frame that is about to be sent.
+// sent counts a frame. Call it before sending the frame.
 func (m *ingestMeter) sent() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -83,7 +84,7 @@ func (m *ingestMeter) result(r ingest.Result) {
 	}
 	switch {
 	case r.Error != nil:
-		m.failedLocked(m.answered, fmt.Errorf("frame %d was not taken: %w", m.results, r.Error))
+		m.failedLocked(m.answered, fmt.Errorf("frame %d was rejected: %w", m.results, r.Error))
 		return
 	case r.Duplicate:
 		m.sum.Duplicates++
@@ -93,14 +94,14 @@ func (m *ingestMeter) result(r ingest.Result) {
 	m.sum.Frames++
 }
 
-// bad is for a frame or a file that was not sent.
+// bad counts a frame or file that could not be sent.
 func (m *ingestMeter) bad(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failedLocked(len(m.files)-1, err)
 }
 
-// failedLocked counts a failure, and names the file at its first one.
+// failedLocked counts a failure, and prints it if it is the first in its file.
 func (m *ingestMeter) failedLocked(file int, err error) {
 	m.sum.Failed++
 	if m.first == nil {
@@ -122,7 +123,7 @@ func (m *ingestMeter) failedLocked(file int, err error) {
 	}
 }
 
-// writeLocked writes to stderr, on a terminal over the line that is drawn.
+// writeLocked writes to stderr. On a terminal it overwrites the status line.
 func (m *ingestMeter) writeLocked(text string) {
 	w := m.s.cmd.ErrOrStderr()
 	if m.s.terminal(w) {
@@ -133,15 +134,8 @@ func (m *ingestMeter) writeLocked(text string) {
 
 // draw shows rate, lag and spool until ctx ends.
 func (m *ingestMeter) draw(ctx context.Context) {
-	ticker := time.NewTicker(ratePause / 2)
-	defer ticker.Stop()
 	last, at := 0, m.start
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, ratePause/2) {
 		m.mu.Lock()
 		frames, failed := m.sum.Frames, m.sum.Failed
 		m.mu.Unlock()
@@ -157,7 +151,7 @@ func (m *ingestMeter) draw(ctx context.Context) {
 	}
 }
 
-// spoolLine is what waits of the sources in a status.
+// spoolLine summarizes the frames that wait on disk.
 func spoolLine(st wire.IngestStatus) string {
 	var frames uint64
 	var lag int64
@@ -168,7 +162,7 @@ func spoolLine(st wire.IngestStatus) string {
 	return fmt.Sprintf(", %d on disk, lag %s", frames, lagOf(lag))
 }
 
-// finish ends the drawing, and tells what came of all.
+// finish stops drawing and returns the totals.
 func (m *ingestMeter) finish() (sum ingested, err error) {
 	m.stop()
 	m.drawn.Wait()
@@ -186,7 +180,7 @@ func (m *ingestMeter) finish() (sum ingested, err error) {
 	return m.sum, err
 }
 
-// failedFrames stands for the failures, which were said when they happened.
+// failedFrames summarizes failures that have already been printed.
 type failedFrames struct {
 	frames     int
 	bad, files int

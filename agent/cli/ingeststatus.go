@@ -8,37 +8,32 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 func (a *app) ingestStatusCommand() *cobra.Command {
 	watch := false
 	cmd := &cobra.Command{
 		Use:   "status [SOURCE]",
-		Short: "Show rate, lag and spool of the sources whose frames the agent takes in",
-		Long: `Show rate, lag and spool of the sources whose frames this agent takes in, at each
-of their targets, and the queues and directories from which it fetches them. LAG
-is the age of the oldest frame that waits on disk.`,
-		Args:              cobra.MaximumNArgs(1),
+		Short: "Show the rate, lag and spool of each source that the agent ingests",
+		Long: `Show the rate, lag and spool of each source and target that this agent ingests, and
+the queues and directories that it reads. LAG is the age of the oldest frame on disk.`,
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			var source wire.SourceID
-			if len(args) > 0 {
-				source = wire.SourceID(args[0])
-			}
-			return s.ingestStatus(ctx, source, watch)
+			return s.ingestStatus(ctx, wire.SourceID(argument(args, 0, "")), watch)
 		}),
 	}
-	cmd.Flags().BoolVar(&watch, "watch", false, "show it again each second")
+	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second")
 	return cmd
 }
 
-// ratePause is between two looks of which a rate is made.
+// ratePause is the interval over which rates are measured.
 const ratePause = time.Second
 
-// lanesNow is what the status is at a time, with the rates since the look before.
-type lanesNow struct {
+// ingestRates is a status with the rates since the previous one.
+type ingestRates struct {
 	wire.IngestStatus
-	// FramesPerSecond and BytesPerSecond are those of Lanes, in their order.
+	// FramesPerSecond and BytesPerSecond have one element for each of Lanes.
 	FramesPerSecond []float64 `json:"frames_per_second"`
 	BytesPerSecond  []float64 `json:"bytes_per_second"`
 }
@@ -49,9 +44,7 @@ func (s *session) ingestStatus(ctx context.Context, source wire.SourceID, watch 
 		return err
 	}
 	for at := time.Now(); ; {
-		select {
-		case <-time.After(ratePause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, ratePause) {
 			return ctx.Err()
 		}
 		after, err := s.client.IngestStatus(ctx, source)
@@ -69,8 +62,8 @@ func (s *session) ingestStatus(ctx context.Context, source wire.SourceID, watch 
 	}
 }
 
-// ratesOf compares two looks. A lane that was begun anew counts from zero.
-func ratesOf(before, after wire.IngestStatus, seconds float64) lanesNow {
+// ratesOf computes the rates between two statuses. A restarted partition counts from zero.
+func ratesOf(before, after wire.IngestStatus, seconds float64) ingestRates {
 	type lane struct {
 		source wire.SourceID
 		target string
@@ -79,7 +72,7 @@ func ratesOf(before, after wire.IngestStatus, seconds float64) lanesNow {
 	for _, l := range before.Lanes {
 		old[lane{l.Source, l.Target}] = l
 	}
-	now := lanesNow{IngestStatus: after, FramesPerSecond: []float64{}, BytesPerSecond: []float64{}}
+	now := ingestRates{IngestStatus: after, FramesPerSecond: []float64{}, BytesPerSecond: []float64{}}
 	for _, l := range after.Lanes {
 		was := old[lane{l.Source, l.Target}]
 		if was.Frames > l.Frames {
@@ -91,7 +84,7 @@ func ratesOf(before, after wire.IngestStatus, seconds float64) lanesNow {
 	return now
 }
 
-func (s *session) ingestStatusTables(now *lanesNow) {
+func (s *session) ingestStatusTables(now *ingestRates) {
 	fmt.Fprintf(s.out, "node %s: %s in memory, %d frames (%s) on disk, lag %s\n",
 		now.Node, formatBytes(now.MemoryBytes), now.SpoolFrames, formatBytes(now.SpoolBytes), lagOf(now.LagMS))
 	if len(now.Lanes) > 0 {
@@ -102,7 +95,7 @@ func (s *session) ingestStatusTables(now *lanesNow) {
 	}
 }
 
-func (s *session) laneTable(now *lanesNow) {
+func (s *session) laneTable(now *ingestRates) {
 	t := newTable(s.out, "SOURCE", "TARGET", "FRAMES/S", "BYTES/S", "IN MEMORY", "ON DISK", "LAG", "TROUBLE")
 	for i, l := range now.Lanes {
 		t.row(l.Source, l.Target, fmt.Sprintf("%.1f", now.FramesPerSecond[i]), formatBytes(int64(now.BytesPerSecond[i])),
@@ -111,13 +104,13 @@ func (s *session) laneTable(now *lanesNow) {
 	t.flush()
 }
 
-// inputTable shows what is wrong now, or else with what was refused last.
+// inputTable shows each input with its current problem, or else its last rejection.
 func (s *session) inputTable(inputs []wire.IngestInput) {
 	t := newTable(s.out, "SOURCE", "FROM", "REFUSED", "SKIPPED", "TROUBLE")
 	for _, in := range inputs {
 		trouble := in.Trouble
 		if trouble == "" && in.Refusal != "" {
-			trouble = "refused last: " + in.Refusal
+			trouble = "last refusal: " + in.Refusal
 		}
 		t.row(in.Source, fromCell(&wire.IngestionSpec{Queue: in.Queue, Directory: in.Directory}), in.Refused, skippedFiles(in.SkippedFiles()), trouble)
 	}

@@ -1,32 +1,11 @@
 package cli
 
 import (
-	"context"
 	"net"
 	"strconv"
 
-	"github.com/spf13/cobra"
-
 	"github.com/framedb/framedb/client/wire"
 )
-
-func (a *app) resolveCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:               "resolve ID",
-		Short:             "Print the URL of an instance",
-		Long:              "Print the URL of an instance. The name of a cluster stands for its master.",
-		Example:           "  framedb resolve cameras-redis-node-0\n  framedb resolve cameras-redis-node-0 -o json",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeInstances,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			found, err := s.client.Resolve(ctx, wire.FrameDBID(args[0]))
-			if err != nil {
-				return err
-			}
-			return s.print(found, func() { s.instanceTable([]wire.Resolved{found}) })
-		}),
-	}
-}
 
 func (s *session) instanceTable(instances []wire.Resolved) {
 	t := newTable(s.out, "FRAMEDB ID", "ENGINE", "ROLE", "HEALTH", "URL", "SOCKET", "NODE", "REASON")
@@ -40,7 +19,7 @@ func (s *session) instanceTable(instances []wire.Resolved) {
 	t.flush()
 }
 
-// engineCell is what holds the data.
+// engineCell names the server software of an instance.
 func engineCell(r *wire.Resolved) string {
 	if r.Kind == wire.KindMemory {
 		return "redis"

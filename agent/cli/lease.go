@@ -21,12 +21,12 @@ its remaining references are released. Leases are optional.`
 	return cmd
 }
 
-// leaseFlags say where a lease is.
+// leaseFlags select the cluster that holds a lease.
 type leaseFlags struct{ at wire.LeasePlace }
 
 func (o *leaseFlags) add(a *app, cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(&o.at.Cluster), "cluster", "", "the cluster that the lease is on")
-	cmd.Flags().StringVar((*string)(&o.at.Source), "source", "", "a source, in place of the cluster that it is mapped to")
+	cmd.Flags().StringVar((*string)(&o.at.Cluster), "cluster", "", "the cluster that holds the lease")
+	cmd.Flags().StringVar((*string)(&o.at.Source), "source", "", "use the cluster that this source is mapped to")
 	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
 	a.addTagFlag(cmd, (*string)(&o.at.NodeTag))
@@ -53,7 +53,6 @@ claimed references are released when the lease ends.
 
 If a frame does not exist, the others are held and the exit code is 3.`,
 		Example: "  framedb lease take viewer-7 camera-001 'ref__camera-001?0?0__7' --ttl 30s",
-		Args:    cobra.MinimumNArgs(3),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			in.Source, in.NodeTag, in.TTL, in.Uses = wire.SourceID(args[1]), wire.NodeTag(tag), ttl.Milliseconds(), usesOf(args[2:], by)
 			used, err := s.client.TakeLease(ctx, frames.LeaseID(args[0]), in)
@@ -99,7 +98,7 @@ func (s *session) printUsed(used []wire.Used) error {
 			missing = append(missing, u.Key)
 		}
 	}
-	return notThere(missing)
+	return missingKeys(missing)
 }
 
 func (a *app) leaseRenew() *cobra.Command {
@@ -108,7 +107,6 @@ func (a *app) leaseRenew() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "renew LEASE",
 		Short: "Extend a lease",
-		Args:  cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := o.check(s.cmd); err != nil {
 				return err
@@ -117,7 +115,7 @@ func (a *app) leaseRenew() *cobra.Command {
 			if err := s.client.RenewLease(ctx, frames.LeaseID(args[0]), in); err != nil {
 				return err
 			}
-			return s.print(in, func() { fmt.Fprintf(s.out, "%s lasts %s from now on\n", args[0], ttl) })
+			return s.print(in, func() { fmt.Fprintf(s.out, "%s expires in %s\n", args[0], ttl) })
 		}),
 	}
 	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "time until the lease expires, 1s to 24h")
@@ -135,10 +133,8 @@ func (a *app) leasePutBack() *cobra.Command {
 		Long: `Decrement the reference counts of frames, by at most what the lease holds of each.
 Without --sizes, all known sizes of a frame are deleted at zero.
 
-When the lease holds nothing of a frame the others are counted down and the exit
-code is 3.`,
+If the lease does not hold a frame, the others are decremented and the exit code is 3.`,
 		Example: "  framedb lease put-back viewer-7 camera-001 'ref__camera-001?0?0__7'",
-		Args:    cobra.MinimumNArgs(3),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			in := wire.PutBack{LeasePlace: wire.LeasePlace{Source: wire.SourceID(args[1]), NodeTag: wire.NodeTag(tag)}}
 			for _, key := range args[2:] {
@@ -162,16 +158,12 @@ func (a *app) leaseRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release LEASE",
 		Short: "Release all references of a lease",
-		Args:  cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := o.check(s.cmd); err != nil {
 				return err
 			}
 			back, err := s.client.ReleaseLease(ctx, frames.LeaseID(args[0]), o.at)
-			if err != nil {
-				return err
-			}
-			return s.print(back, func() {
+			return s.result(back, err, func() {
 				fmt.Fprintf(s.out, "%s released references to %s; %s deleted\n", args[0], plural(int(back.Frames), "frame"), plural(int(back.Deleted), "key"))
 			})
 		}),
@@ -186,14 +178,10 @@ func (a *app) leaseList() *cobra.Command {
 		Use:               "list CLUSTER",
 		Aliases:           []string{"ls"},
 		Short:             "List the leases of a cluster that hold references, in order of expiry",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			all, err := s.client.Leases(ctx, wire.ClusterName(args[0]), limit)
-			if err != nil {
-				return err
-			}
-			return s.print(notNil(all), func() {
+			return s.result(notNil(all), err, func() {
 				t := newTable(s.out, "LEASE", "LEFT", "FRAMES")
 				for _, l := range all {
 					t.row(l.ID, millis(l.Left), l.Frames)
@@ -202,7 +190,7 @@ func (a *app) leaseList() *cobra.Command {
 			})
 		}),
 	}
-	cmd.Flags().IntVar(&limit, "limit", 100, "how many at most, 1 to 1000")
+	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of leases, 1 to 1000")
 	return cmd
 }
 
@@ -217,7 +205,6 @@ above zero change.
 
 If a frame does not exist, the others are retained and the exit code is 3.`,
 		Example:           "  framedb frame retain camera-001 'ref__camera-001?0?0__7'",
-		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			used, err := s.client.RetainFrames(ctx, wire.SourceID(args[0]), wire.RetainFrames{NodeTag: wire.NodeTag(tag), Uses: usesOf(args[1:], by)})
@@ -240,20 +227,16 @@ func (a *app) clusterSweep() *cobra.Command {
 		Long: `Find orphaned frame keys: data without a count, counts without data, and frames at
 zero or below. The cluster's owner also does this continuously. Keys that are still
 orphaned two minutes later are deleted; --dry-run scans once and deletes nothing.`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			swept, err := s.client.SweepCluster(ctx, wire.ClusterName(args[0]), in)
-			if err != nil {
-				return err
-			}
-			return s.print(swept, func() {
+			return s.result(swept, err, func() {
 				t := newTable(s.out, "LEFT OVER", "JUST SEEN", "FOR TWO MINUTES")
 				for _, kind := range []string{"data", "count", "spent"} {
 					t.row(kind, swept.Suspects[kind], swept.Found[kind])
 				}
 				t.flush()
-				fmt.Fprintf(s.out, "%s looked at, %s dropped\n", plural(int(swept.Keys), "key"), plural(int(swept.Unlinked), "key"))
+				fmt.Fprintf(s.out, "%s scanned, %s deleted\n", plural(int(swept.Keys), "key"), plural(int(swept.Unlinked), "key"))
 			})
 		}),
 	}

@@ -22,9 +22,9 @@ type metadataFlags struct {
 
 func (m *metadataFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&m.object, "metadata", "", "a JSON object")
-	cmd.Flags().StringSliceVar(&m.sizes, "sizes", nil, `its "sizes": the sizes that are written, such as 1920x1080,608x608`)
-	cmd.Flags().IntVar(&m.refCount, "ref-count", 0, "how many programs count each frame down by themselves")
-	cmd.Flags().BoolVar(&m.groups, "groups", false, "consumer groups get the source's frames (framedb consume)")
+	cmd.Flags().StringSliceVar(&m.sizes, "sizes", nil, "the sizes that the source writes, such as 1920x1080,608x608")
+	cmd.Flags().IntVar(&m.refCount, "ref-count", 0, "number of programs that decrement each frame's reference count themselves")
+	cmd.Flags().BoolVar(&m.groups, "groups", false, "deliver the source's frames to consumer groups (framedb consume)")
 	cmd.Flags().IntVar(&m.history, "history", 1, "with --groups: how many of the newest frames are kept for consume --last")
 }
 
@@ -33,7 +33,7 @@ func (m *metadataFlags) given(cmd *cobra.Command) bool {
 	return f.Changed("metadata") || f.Changed("sizes") || f.Changed("ref-count") || f.Changed("groups") || f.Changed("history")
 }
 
-// merge puts the flags over what there is; nil when there is nothing at all.
+// merge applies the flags to the old metadata. It returns nil if the result is empty.
 func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.RawMessage, error) {
 	object := map[string]json.RawMessage{}
 	if cmd.Flags().Changed("metadata") {
@@ -67,45 +67,36 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 }
 
 func (a *app) sourceMetadata() *cobra.Command {
-	var tag string
 	var metadata metadataFlags
-	cmd := &cobra.Command{
+	cmd := a.withMapping(&cobra.Command{
 		Use:   "metadata SOURCE",
 		Short: "Show a mapping's metadata, or change it",
 		Long: `Show a mapping's metadata. With --sizes or --ref-count, change that part of it;
 with --metadata, replace all of it.`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeSources(nil),
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			m, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+	}, func(ctx context.Context, s *session, m wire.Mapping, _ []string) error {
+		if metadata.given(s.cmd) {
+			object, err := metadata.merge(s.cmd, m.Metadata)
 			if err != nil {
 				return err
 			}
-			if metadata.given(s.cmd) {
-				object, err := metadata.merge(s.cmd, m.Metadata)
-				if err != nil {
-					return err
-				}
-				if len(object) == 0 {
-					object = json.RawMessage("{}")
-				}
-				if m, err = s.client.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Metadata: object}); err != nil {
-					return err
-				}
+			if len(object) == 0 {
+				object = json.RawMessage("{}")
 			}
-			if len(m.Metadata) == 0 {
-				m.Metadata = json.RawMessage("{}")
+			if m, err = s.client.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Metadata: object}); err != nil {
+				return err
 			}
-			return s.print(m.Metadata, func() { fmt.Fprintln(s.out, string(m.Metadata)) })
-		}),
-	}
-	a.addTagFlag(cmd, &tag)
+		}
+		if len(m.Metadata) == 0 {
+			m.Metadata = json.RawMessage("{}")
+		}
+		return s.print(m.Metadata, func() { fmt.Fprintln(s.out, string(m.Metadata)) })
+	})
 	metadata.add(cmd)
 	return cmd
 }
 
-// count sets "groups" and "ref_count". All groups together have one use of each frame:
-// it is added to those of the programs that count down by themselves.
+// count sets "groups" and "ref_count". All groups together hold one reference to each
+// frame, in addition to those of programs that decrement the count themselves.
 func (m *metadataFlags) count(cmd *cobra.Command, object map[string]json.RawMessage) error {
 	var old struct {
 		RefCount *int `json:"ref_count"`

@@ -4,16 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 )
 
 func (a *app) nodeCommand() *cobra.Command {
-	return group("node", "List, label, drain and remove nodes",
-		a.nodeList(), a.nodeLabel(), a.nodeDrain(), a.nodeRemove())
+	return group("node", "List, label, drain and remove nodes", a.nodeLabel(), a.nodeDrain())
 }
 
 // nodeRow is what node list prints of one node: its registration, and what
@@ -26,29 +27,18 @@ type nodeRow struct {
 	Owned  int  `json:"owned"`
 }
 
-func (a *app) nodeList() *cobra.Command {
-	return &cobra.Command{
-		Use:     "list",
-		Aliases: []string{"ls"},
-		Short:   "List the nodes that run an agent",
-		Args:    cobra.NoArgs,
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			nodes, err := s.client.Nodes(ctx)
-			if err != nil {
-				return err
-			}
-			status, err := s.client.Status(ctx)
-			if err != nil {
-				return err
-			}
-			rows := nodeRows(nodes, status.Members)
-			return s.print(rows, func() { s.nodeTable(rows) })
-		}),
+// listNodes has the signature of a client method, for listAll.
+func listNodes(c *client.Client, ctx context.Context) ([]nodeRow, error) {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return nil, err
 	}
+	status, err := c.Status(ctx)
+	return nodeRows(nodes, status.Members), err
 }
 
-// nodeRows joins both by name: an agent that has just come is a member before
-// it is registered, and one that left is registered only.
+// nodeRows joins nodes and members by name. A new agent is a member before it is
+// registered, and an agent that has left is only registered.
 func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 	byName := map[wire.NodeName]nodeRow{}
 	for _, n := range nodes {
@@ -57,7 +47,7 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 	for _, m := range members {
 		row, registered := byName[m.Name]
 		if !registered && !m.Alive && !m.Voter {
-			continue // forgotten, but gossip remembers it for a while
+			continue // removed, but gossip remembers it for a while
 		}
 		if !registered {
 			row.Node = wire.Node{Name: m.Name, Address: m.Address, Tags: notNil(m.Tags), Draining: m.Draining, Version: m.Version}
@@ -65,12 +55,7 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 		row.Alive, row.Voter, row.Leader, row.Owned = m.Alive, m.Voter, m.Leader, m.Owned
 		byName[m.Name] = row
 	}
-	rows := []nodeRow{}
-	for _, row := range byName {
-		rows = append(rows, row)
-	}
-	slices.SortFunc(rows, func(a, b nodeRow) int { return cmp.Compare(a.Name, b.Name) })
-	return rows
+	return slices.SortedFunc(maps.Values(byName), func(a, b nodeRow) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (s *session) nodeTable(rows []nodeRow) {
@@ -105,9 +90,9 @@ func (a *app) nodeLabel() *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
 		Use:               "label NODE TAG | label NODE --remove",
-		Short:             "Give a node one more node tag, in place of its former label",
+		Short:             "Set a node's label, which is an additional node tag",
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: a.completeNodes,
+		ValidArgsFunction: a.offer(1, nodeNames, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if remove == (len(args) == 2) {
 				return usagef(s.cmd, "give a tag or --remove")
@@ -120,19 +105,16 @@ func (a *app) nodeLabel() *cobra.Command {
 				}
 			}
 			node, err := s.client.LabelNode(ctx, wire.NodeName(args[0]), label)
-			if err != nil {
-				return err
-			}
-			return s.print(node, func() {
+			return s.result(node, err, func() {
 				fmt.Fprintf(s.out, "%s carries %s\n", node.Name, cmp.Or(join(tagsOf(&node)), "no tag"))
 			})
 		}),
 	}
-	cmd.Flags().BoolVar(&remove, "remove", false, "take the label away")
+	cmd.Flags().BoolVar(&remove, "remove", false, "remove the label")
 	return cmd
 }
 
-// tagsOf are the configured tags and the label.
+// tagsOf returns the configured tags and the label.
 func tagsOf(n *wire.Node) []wire.NodeTag {
 	if n.Label == "" || slices.Contains(n.Tags, n.Label) {
 		return n.Tags
@@ -140,30 +122,4 @@ func tagsOf(n *wire.Node) []wire.NodeTag {
 	return append(slices.Clone(n.Tags), n.Label)
 }
 
-func (a *app) nodeRemove() *cobra.Command {
-	var yes bool
-	cmd := &cobra.Command{
-		Use:     "remove NODE",
-		Aliases: []string{"rm"},
-		Short:   "Forget a node that is gone for good",
-		Long: `Forget a node that is gone for good, in Raft and in the store. Its agent must
-have ended. Should it come back it registers again. On a terminal you are asked
-first.`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeNodes,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			if !yes {
-				if err := s.confirm(ctx, fmt.Sprintf("Forget node %s?", args[0])); err != nil {
-					return err
-				}
-			}
-			node, err := s.client.RemoveNode(ctx, wire.NodeName(args[0]))
-			if err != nil {
-				return err
-			}
-			return s.print(node, func() { fmt.Fprintf(s.out, "%s is forgotten\n", node.Name) })
-		}),
-	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	return cmd
-}
+func (s *session) printForgotten(n *wire.Node) { fmt.Fprintf(s.out, "%s is forgotten\n", n.Name) }

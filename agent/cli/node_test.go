@@ -29,7 +29,7 @@ func TestDrainingWaitsForVoteAndWork(t *testing.T) {
 		json.NewEncoder(w).Encode(st)
 	})
 	o := stage{api: f}.run(t, "node", "drain", "node1")
-	if o.code != 0 || looks.Load() != 3 || !strings.HasPrefix(o.stdout, "node1 is drained\n\nthe frames of these stay on it:\n") ||
+	if o.code != 0 || looks.Load() != 3 || !strings.HasPrefix(o.stdout, "node1 is drained\n\nthese instances keep their frames on the node:\n") ||
 		strings.Count(o.stdout, "cameras-redis-node-") != 3 {
 		t.Errorf("exit %d after %d looks: %s%s", o.code, looks.Load(), o.stdout, o.stderr)
 	}
@@ -60,17 +60,17 @@ func TestOnlyWhatAnotherNodeCanTakeIsWaitedFor(t *testing.T) {
 	st := status()
 	st.Members[0].Leader = true
 	tagged := []wire.NodeTag{"node-1"}
-	const all = "a vote and 2 FrameDBs that another agent can look after"
+	const all = "a vote and 2 clusters that another agent can manage"
 	for name, tc := range map[string]struct {
 		other wire.Member
 		left  string
 	}{
-		"takes it":       {wire.Member{Name: "b", Alive: true, Tags: tagged}, all},
-		"takes the lead": {wire.Member{Name: "b", Alive: true, Voter: true}, "the lead"},
-		"other tag":      {wire.Member{Name: "b", Alive: true, Tags: []wire.NodeTag{"node-a"}}, "a vote"},
-		"dead":           {wire.Member{Name: "b", Tags: tagged}, ""},
-		"draining":       {wire.Member{Name: "b", Alive: true, Draining: true, Tags: tagged}, ""},
-		"itself":         {wire.Member{Name: "node1", Alive: true, Tags: tagged}, ""},
+		"takes it":             {wire.Member{Name: "b", Alive: true, Tags: tagged}, all},
+		"takes the leadership": {wire.Member{Name: "b", Alive: true, Voter: true}, "the leadership"},
+		"other tag":            {wire.Member{Name: "b", Alive: true, Tags: []wire.NodeTag{"node-a"}}, "a vote"},
+		"dead":                 {wire.Member{Name: "b", Tags: tagged}, ""},
+		"draining":             {wire.Member{Name: "b", Alive: true, Draining: true, Tags: tagged}, ""},
+		"itself":               {wire.Member{Name: "node1", Alive: true, Tags: tagged}, ""},
 	} {
 		st.Members = []wire.Member{st.Members[0], tc.other}
 		if got := leftOn(&st, "node1"); got != tc.left {

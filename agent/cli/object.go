@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -45,13 +46,13 @@ func parseObject(arg string) (objectName, error) {
 
 func (n objectName) String() string { return string(n.id) + "/" + n.key }
 
-// isDirectory reports whether all objects below are meant.
+// isDirectory reports whether the name stands for all objects with its prefix.
 func (n objectName) isDirectory() bool { return n.key == "" || strings.HasSuffix(n.key, "/") }
 
-// base is what stands behind the last slash.
+// base returns the part of the key after the last slash.
 func (n objectName) base() string { return n.key[strings.LastIndexByte(n.key, '/')+1:] }
 
-// oneObject is a whole name, of one object.
+// oneObject parses the name of a single object.
 func (s *session) oneObject(arg string) (objectName, error) {
 	n, err := parseObject(arg)
 	if err == nil {
@@ -64,7 +65,6 @@ func (a *app) objectStat() *cobra.Command {
 	return &cobra.Command{
 		Use:               "stat ID/KEY",
 		Short:             "Show an object's metadata",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeObjects(1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			n, err := s.oneObject(args[0])
@@ -76,10 +76,7 @@ func (a *app) objectStat() *cobra.Command {
 				return err
 			}
 			info, err := at.Stat(ctx, objects.Key(n.key))
-			if err != nil {
-				return err
-			}
-			return s.print(info, func() { s.objectDetails(info) })
+			return s.result(info, err, func() { s.objectDetails(info) })
 		}),
 	}
 }
@@ -90,7 +87,7 @@ func (s *session) objectDetails(info objects.Info) {
 	t.row("size", fmt.Sprintf("%s (%d bytes)", formatBytes(info.Size), info.Size))
 	t.row("checksum", info.Sum)
 	t.row("content type", info.ContentType)
-	for _, name := range sortedNames(info.User) {
+	for _, name := range slices.Sorted(maps.Keys(info.User)) {
 		t.row("meta "+name, info.User[name])
 	}
 	t.row("created", when(info.Created))
@@ -102,16 +99,7 @@ func (s *session) objectDetails(info objects.Info) {
 	t.flush()
 }
 
-func sortedNames(m map[string]string) []string {
-	names := make([]string, 0, len(m))
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
-
-// when is empty for no time.
+// when formats t, or returns "" for the zero time.
 func when(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -126,7 +114,6 @@ func (a *app) objectList() *cobra.Command {
 		Aliases:           []string{"list"},
 		Short:             "List objects whose keys begin with a prefix",
 		Example:           "  framedb object ls corpus/crops/\n  framedb object ls corpus -o json",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeObjects(1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			n, err := parseObject(args[0])
@@ -142,12 +129,12 @@ func (a *app) objectList() *cobra.Command {
 				return err
 			}
 			if more {
-				s.note("there are more: raise --limit")
+				s.note("the list is truncated: raise --limit")
 			}
 			return s.print(notNil(list), func() { s.objectTable(list) })
 		}),
 	}
-	cmd.Flags().IntVar(&limit, "limit", 1000, "at most this many")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects")
 	return cmd
 }
 
@@ -159,8 +146,8 @@ func (s *session) objectTable(list []objects.Info) {
 	t.flush()
 }
 
-// listObjects gives objects by key, each once; a negative limit means all. A
-// FrameDB in memory lists in no order, and some twice.
+// listObjects returns up to limit objects, or all if limit is negative. It sorts and
+// deduplicates them, because an in-memory instance does neither.
 func listObjects(ctx context.Context, store *objects.Store, prefix string, limit int) (list []objects.Info, more bool, err error) {
 	opts := objects.ListOptions{Prefix: prefix}
 	for {

@@ -72,8 +72,8 @@ func (s objectStage) list(prefix string) (keys []objects.Key) {
 	return keys
 }
 
-// onObjects runs a test twice: with a direct way to the database, and with an
-// agent in between, which does not tell the password.
+// onObjects runs a test twice: directly against the database, and through an agent that
+// withholds the password.
 func onObjects(t *testing.T, f func(t *testing.T, s objectStage)) {
 	for _, direct := range []bool{true, false} {
 		t.Run(map[bool]string{true: "direct", false: "rest"}[direct], func(t *testing.T) {
@@ -168,7 +168,7 @@ func TestOneObject(t *testing.T) {
 		if o := s.ok("ls", "corpus/c"); !strings.Contains(o.stdout, "crops/7.png") || strings.Contains(o.stdout, "\nstdin.txt") {
 			t.Errorf("ls: %s", o.stdout)
 		}
-		if o := s.ok("ls", "corpus", "--limit", "2"); !strings.Contains(o.stderr, "there are more") || strings.Count(o.stdout, "\n") != 3 {
+		if o := s.ok("ls", "corpus", "--limit", "2"); !strings.Contains(o.stderr, "the list is truncated") || strings.Count(o.stdout, "\n") != 3 {
 			t.Errorf("ls --limit 2: %s%s", o.stdout, o.stderr)
 		}
 		if o := s.ok("rm", "corpus/copied/stdin.txt"); o.stdout != "corpus/copied/stdin.txt  deleted\n" {
@@ -199,7 +199,7 @@ func TestDirectoriesOfObjects(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := s.ok("put", "corpus/tree", dir, "--parallel", "3")
-		if !strings.Contains(o.stdout, "5 objects written, 23 MiB") || !strings.Contains(o.stderr, "left out") {
+		if !strings.Contains(o.stdout, "5 objects written, 23 MiB") || !strings.Contains(o.stderr, "skipped: only regular files") {
 			t.Errorf("put: %s%s", o.stdout, o.stderr)
 		}
 		write(t, filepath.Join(dir, "a.txt"), []byte("b"))
@@ -231,7 +231,7 @@ func TestDirectoriesOfObjects(t *testing.T) {
 		if got := fmt.Sprint(s.list("")); got != "[tree/a.txt tree/large]" {
 			t.Errorf("left: %s", got)
 		}
-		// One that fails does not keep the others from going on.
+		// One failure does not stop the other transfers.
 		write(t, filepath.Join(dir, "bad "), nil)
 		o = s.run("put", "corpus/tree", dir)
 		if o.code != exitUsage || !strings.Contains(o.stderr, "1 of 6 objects failed") || !strings.Contains(o.stderr, "tree/bad ") || len(s.list("")) != 5 {
@@ -252,7 +252,7 @@ func TestDirectoriesOfObjects(t *testing.T) {
 	})
 }
 
-// What takes long shows how far it is.
+// Long transfers show their progress.
 func TestBarsOfObjects(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectStage) {
@@ -272,8 +272,7 @@ func TestBarsOfObjects(t *testing.T) {
 	})
 }
 
-// An interrupted get goes on where it was, with the bytes of the same object
-// only.
+// An interrupted get resumes, but only if the object is unchanged.
 func TestGetGoesOn(t *testing.T) {
 	t.Parallel()
 	a := apitest.StartFar(t)
@@ -322,7 +321,7 @@ func TestGetGoesOn(t *testing.T) {
 	if again := sent.Load() - before; again > int64(len(data))-9<<20 || !bytes.Equal(read(t, file), data) {
 		t.Errorf("%d bytes were read when it went on", again)
 	}
-	// Another object does not go on with these bytes.
+	// A different object does not reuse the partial download.
 	os.Remove(file)
 	write(t, partOf(file, info.Sum), data[:5<<20])
 	put(other)
@@ -330,7 +329,7 @@ func TestGetGoesOn(t *testing.T) {
 	if !bytes.Equal(read(t, file), other) {
 		t.Error("bytes of two objects")
 	}
-	// A damaged part is found, and gone.
+	// A damaged partial download is detected and deleted.
 	os.Remove(file)
 	part := write(t, partOf(file, objects.SumOf(other)), noise(3, 5<<20))
 	if o := s.run("get", "corpus/o", file); o.code != exitFailed {
@@ -340,7 +339,7 @@ func TestGetGoesOn(t *testing.T) {
 		t.Errorf("the damaged part: %v", err)
 	}
 	s.ok("get", "corpus/o", file)
-	// Parts are no files of a directory.
+	// A put of the directory skips partial downloads.
 	write(t, partOf(filepath.Join(dir, "x"), info.Sum), nil)
 	s.store = store
 	os.Remove(partOf(file, info.Sum))
@@ -350,7 +349,7 @@ func TestGetGoesOn(t *testing.T) {
 	}
 }
 
-// cut breaks a body off when so many bytes were sent in all.
+// cut aborts a response after a total number of bytes.
 type cut struct {
 	io.ReadCloser
 	sent, most *atomic.Int64

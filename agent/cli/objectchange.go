@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +21,8 @@ func (a *app) objectRemove() *cobra.Command {
 		Use:               "rm ID/KEY...",
 		Aliases:           []string{"remove"},
 		Short:             "Delete objects",
-		Long:              "Delete objects. With -r a KEY that ends with a slash, or is empty, deletes all objects below it.",
+		Long:              "Delete objects. With -r a KEY that ends with a slash, or is empty, deletes all\nobjects below it. Only -r asks for confirmation." + confirmHelp,
 		Example:           "  framedb object rm corpus/crops/7.png\n  framedb object rm -r corpus/crops/",
-		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.completeObjects(-1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := s.checkParallel(parallel); err != nil {
@@ -40,7 +40,7 @@ func (a *app) objectRemove() *cobra.Command {
 type victim struct {
 	at     objectStore
 	key    objects.Key
-	listed bool // it need not be there any more
+	listed bool // found by a listing, so it may be gone already
 }
 
 func (s *session) removeObjects(ctx context.Context, args []string, recursive bool, parallel int) error {
@@ -107,7 +107,6 @@ an instance or to any other. Metadata and what is left of the time to live are
 copied, too. In a directory, an object that already exists with the same bytes is
 skipped, so an interrupted copy can be repeated.`,
 		Example:           "  framedb object cp cameras-redis-node-0/crop corpus/crops/7.png\n  framedb object cp corpus/ archive/2026/",
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeObjects(2, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := s.checkParallel(parallel); err != nil {
@@ -140,7 +139,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 		dst.key += src.base()
 	}
 	if !many {
-		if err := firstFailure(objects.Key(src.key).Validate(), objects.Key(dst.key).Validate()); err != nil {
+		if err := cmp.Or(objects.Key(src.key).Validate(), objects.Key(dst.key).Validate()); err != nil {
 			return usage(s.cmd, err)
 		}
 	}
@@ -189,44 +188,26 @@ func totalSize(list []objects.Info) (total int64) {
 	return total
 }
 
-func firstFailure(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// completeObjects completes up to n objects, any number when n is negative, and
-// hands what follows to next.
+// completeObjects is offer for objects. The shell adds no space, because the key may continue.
 func (a *app) completeObjects(n int, next completion) completion {
-	return func(cmd *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if n >= 0 && len(args) >= n {
-			if next == nil {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return next(cmd, args[n:], toComplete)
+	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		names, directive := a.offer(n, objectNames, next)(cmd, args, prefix)
+		if len(names) > 0 {
+			directive |= cobra.ShellCompDirectiveNoSpace
 		}
-		found, directive := a.complete(toComplete, func(ctx context.Context, c *client.Client) ([]string, error) {
-			return objectNames(ctx, &session{app: a, cmd: cmd, client: c}, toComplete)
-		})
-		return found, directive | cobra.ShellCompDirectiveNoSpace
+		return names, directive
 	}
 }
 
-// objectNames are FrameDB IDs, and behind a slash the keys of one, up to the
-// next slash. They come through the agent, which needs no password.
-func objectNames(ctx context.Context, s *session, toComplete string) ([]string, error) {
+// objectNames returns FrameDB IDs or, after a slash, the keys of that instance up to the
+// next slash. It goes through the agent, which needs no password.
+func objectNames(ctx context.Context, c *client.Client, toComplete string) ([]string, error) {
+	s := &session{client: c}
 	defer s.close()
 	n, err := parseObject(toComplete)
 	if !strings.Contains(toComplete, "/") {
-		instances, err := s.client.Instances(ctx, client.InstanceQuery{})
-		var names []string
-		for _, i := range instances {
-			names = append(names, string(i.ID)+"/")
-		}
-		return names, err
+		ids, err := instanceNames(ctx, c, "")
+		return namesOf(ids, func(id string) string { return id + "/" }), err
 	}
 	if err != nil {
 		return nil, err

@@ -27,7 +27,6 @@ Files that already have the same bytes are skipped. An incomplete file is named
 its checksum is verified.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
-		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			from, err := parseObject(args[0])
@@ -54,7 +53,7 @@ func (s *session) getObject(ctx context.Context, arg, file string) error {
 	}
 	switch {
 	case file == "-" && s.cmd.Flags().Changed("output"):
-		return usagef(s.cmd, "an object is written as it is: give a FILE, or leave out --output")
+		return usagef(s.cmd, "--output does not apply to object data: give a FILE, or omit --output")
 	case file == "-" && s.terminal(s.out):
 		return usagef(s.cmd, "an object is not written to a terminal: give a FILE")
 	}
@@ -92,7 +91,7 @@ func (s *session) getToStdout(ctx context.Context, at objectStore, key objects.K
 
 func (s *session) getDirectory(ctx context.Context, from objectName, dir string, parallel int) error {
 	if dir == "-" {
-		return usagef(s.cmd, "%s stands for many objects, which do not go to stdout: give a directory", from)
+		return usagef(s.cmd, "%s stands for many objects, which cannot be written to stdout: give a directory", from)
 	}
 	if st, err := os.Stat(dir); err == nil && !st.IsDir() {
 		return usagef(s.cmd, "%s stands for many objects, and %s is not a directory: did you mean %s%s?", from, dir, from, filepath.Base(dir))
@@ -116,8 +115,8 @@ func (s *session) getDirectory(ctx context.Context, from objectName, dir string,
 	return t.finish(ctx)
 }
 
-// getBelow reads one object of a directory. Its key is checked again: names of
-// other programs may be anything.
+// getBelow downloads one object of a directory. It validates the key, because other
+// programs can store any name.
 func getBelow(ctx context.Context, at objectStore, listed objects.Info, prefix, dir string, t *transfer) (moved, error) {
 	m := moved{Object: string(at.id) + "/" + string(listed.Key)}
 	rel := strings.TrimPrefix(string(listed.Key), prefix)
@@ -127,7 +126,7 @@ func getBelow(ctx context.Context, at objectStore, listed objects.Info, prefix, 
 	if !filepath.IsLocal(filepath.FromSlash(strings.TrimLeft(rel, "/"))) || strings.HasSuffix(rel, "/") {
 		return m, notAFile(listed.Key)
 	}
-	info, err := at.Stat(ctx, listed.Key) // a list may be behind
+	info, err := at.Stat(ctx, listed.Key) // the listing may be stale
 	if err != nil {
 		return m, err
 	}
@@ -138,7 +137,7 @@ func getBelow(ctx context.Context, at objectStore, listed objects.Info, prefix, 
 	return download(ctx, at, info, file, t)
 }
 
-// download makes the file the object. What is there of it is not read again.
+// download writes the object to file, resuming a partial download.
 func download(ctx context.Context, at objectStore, info objects.Info, file string, t *transfer) (moved, error) {
 	m := moved{Object: string(at.id) + "/" + string(info.Key), File: file, Size: &info.Size, Sum: &info.Sum}
 	if same, err := isObject(file, info); same || err != nil {
@@ -149,7 +148,7 @@ func download(ctx context.Context, at objectStore, info objects.Info, file strin
 	part := partOf(file, info.Sum)
 	err := fetch(ctx, at, info, part, t)
 	if errors.Is(err, wire.ErrCorrupt) {
-		os.Remove(part) // there is no use in going on with it
+		os.Remove(part) // it cannot be resumed
 	}
 	if err != nil {
 		return m, err
@@ -178,18 +177,18 @@ func isObject(file string, info objects.Info) (bool, error) {
 	return sum.Sum() == info.Sum, nil
 }
 
-// maxName is the longest name of a file, in bytes, on what Linux uses.
+// maxName is the longest file name on Linux, in bytes.
 const maxName = 255
 
-// partOf names the file that a file grows in. It names the bytes, too, so that
-// nothing goes on with those of another object.
+// partOf returns the name of the partial download. It includes the checksum, so that a
+// download never resumes with the bytes of another object.
 func partOf(file string, sum objects.Sum) string {
 	end := "." + sum.String() + partEnd
 	name := filepath.Base(file)
 	return filepath.Join(filepath.Dir(file), name[:min(len(name), maxName-len(end))]+end)
 }
 
-// fetch makes the part whole, from where it ends on.
+// fetch appends the missing bytes to the partial download and verifies the checksum.
 func fetch(ctx context.Context, at objectStore, info objects.Info, part string, t *transfer) error {
 	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -221,7 +220,7 @@ func fetch(ctx context.Context, at objectStore, info objects.Info, part string, 
 		}
 	}
 	if sum.Sum() != info.Sum {
-		return wire.Errorf(wire.CodeCorrupt, "%s has another checksum than %q", part, info.Key)
+		return wire.Errorf(wire.CodeCorrupt, "%s does not match the checksum of %q", part, info.Key)
 	}
 	return f.Close()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// objectPut are the flags of object put.
+// objectPut holds the flags of object put.
 type objectPut struct {
 	contentType string
 	meta        map[string]string
@@ -42,7 +42,6 @@ skipped, so an interrupted put can be repeated. The content type is guessed from
 name unless it is given.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
-		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			return s.putObjects(ctx, args[0], argument(args, 1, "-"), o)
@@ -50,14 +49,14 @@ name unless it is given.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.contentType, "content-type", "", "such as image/png (default: from the file extension)")
-	f.StringToStringVar(&o.meta, "meta", nil, "metadata, name=value, once or more")
+	f.StringToStringVar(&o.meta, "meta", nil, "metadata as name=value; repeatable")
 	f.DurationVar(&o.ttl, "ttl", 0, "time until the object expires, such as 24h (default: never)")
 	f.BoolVar(&o.ifAbsent, "if-absent", false, "fail if the object exists")
 	addParallelFlag(cmd, &o.parallel)
 	return cmd
 }
 
-// argument is the i-th one, if it is there.
+// argument returns args[i], or otherwise if it is absent.
 func argument(args []string, i int, otherwise string) string {
 	if i < len(args) {
 		return args[i]
@@ -104,7 +103,7 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	return t.finish(ctx)
 }
 
-// sources are the files that are meant.
+// sources expands the FILE argument into the files to store.
 func (s *session) sources(to objectName, file string) ([]source, error) {
 	if file == "-" {
 		one, err := s.oneObject(to.String())
@@ -157,12 +156,12 @@ func (s *session) filesBelow(dir, prefix string) (all []source, err error) {
 		return err
 	})
 	if others > 0 {
-		s.note("%s left out: only regular files are stored", plural(others, "entry"))
+		s.note("%s skipped: only regular files are stored", plural(others, "file"))
 	}
 	return all, err
 }
 
-// putObject stores one file. With resume one that is there already is skipped.
+// putObject stores one file. With resume, it skips a file that is already stored.
 func (s *session) putObject(ctx context.Context, at objectStore, src source, o objectPut, resume bool, t *transfer) (moved, error) {
 	m := moved{Object: string(at.id) + "/" + string(src.key), File: src.file, Size: &src.size}
 	opts := objects.PutOptions{ContentType: o.contentType, User: o.meta, TTL: o.ttl, Condition: objects.Condition{IfAbsent: o.ifAbsent}}
@@ -208,8 +207,8 @@ func typeByName(src source) string {
 	return mime.TypeByExtension(filepath.Ext(src.file))
 }
 
-// isStored reports whether the object is what would be stored. It reads the
-// file only if the size and the metadata are the same, and rewinds it.
+// isStored reports whether an identical object exists. It reads the file only if size and
+// metadata match, and then rewinds it.
 func isStored(ctx context.Context, at objectStore, src source, opts objects.PutOptions, f *os.File) (bool, error) {
 	info, err := at.Stat(ctx, src.key)
 	switch {
@@ -228,7 +227,7 @@ func isStored(ctx context.Context, at objectStore, src source, opts objects.PutO
 	return sum.Sum() == info.Sum, err
 }
 
-// counter shows on a bar what is read.
+// counter adds the bytes that it reads to the progress of a transfer.
 type counter struct {
 	r io.Reader
 	t *transfer
@@ -242,10 +241,10 @@ func (c *counter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// partEnd ends the name of a file that is not whole yet.
+// partEnd is the suffix of a partial download.
 const partEnd = ".part"
 
-// isPart reports whether object get left a file there.
+// isPart reports whether name is a partial download of object get.
 func isPart(name string) bool {
 	name, is := strings.CutSuffix(name, partEnd)
 	if !is || len(name) < 33 {

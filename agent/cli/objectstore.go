@@ -18,21 +18,19 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// objectStore is the objects of one FrameDB.
+// objectStore gives access to the objects of one instance.
 type objectStore struct {
 	*objects.Store
 	id wire.FrameDBID
-	// rest is set when an agent stands between.
+	// rest is set if requests go through the agent.
 	rest *reststore.Backend
 }
 
-// probe is asked for when nothing else is, to see whether the password is
-// accepted; nobody is surprised when it is not there.
+// probe is looked up to test the password. The key need not exist.
 const probe objects.Key = "framedb.probe"
 
-// openObjects goes to the database directly where it may: with the password of
-// the environment, or with the one that the agent of this machine gives, as
-// long as the database accepts it. Else the agent is asked to stand in between.
+// openObjects connects directly to the database if it accepts the password from the
+// environment or the local agent, and goes through the agent otherwise.
 func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectStore, error) {
 	store, err := s.client.Objects(ctx, id)
 	if err == nil {
@@ -61,21 +59,21 @@ func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststor
 		}
 	}
 	if socket, is := strings.CutPrefix(addr, "unix://"); is {
-		addr = "http://agent" // nobody looks at the host on a socket
+		addr = "http://agent" // the host is ignored on a unix socket
 		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		}
 	}
-	shows, err := token.Open(os.Getenv(client.EnvTokenFile))
+	tokens, err := token.Open(os.Getenv(client.EnvTokenFile))
 	if err != nil {
 		return nil, err
 	}
-	rest := reststore.New(reststore.Config{Base: strings.TrimSuffix(addr, "/"), HTTP: shows.Client(&http.Client{Transport: transport}), ID: id})
+	rest := reststore.New(reststore.Config{Base: strings.TrimSuffix(addr, "/"), HTTP: tokens.Client(&http.Client{Transport: transport}), ID: id})
 	s.closers = append(s.closers, rest.Close)
 	return rest, nil
 }
 
-// copyObject copies, within the agent where that is what is used for both.
+// copyObject copies one object. If both stores go through the agent, the agent copies it.
 func copyObject(ctx context.Context, dst objectStore, to objects.Key, src objectStore, from objects.Key, cond objects.Condition, t *transfer) (objects.Info, error) {
 	var counted int64
 	var info objects.Info
@@ -88,6 +86,6 @@ func copyObject(ctx context.Context, dst objectStore, to objects.Key, src object
 			t.count(int64(n))
 		}})
 	}
-	t.count(info.Size - counted) // of one that failed nothing counts
+	t.count(info.Size - counted) // a failed copy counts as 0 bytes
 	return info, err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Transfers of a directory that are under way at once. More help where the way
-// is long; a database's connections and disk are shared by all of them.
+// Default and limit of --parallel. More transfers help on links with high latency, but all
+// share the database's connections and disk.
 const (
 	defaultParallel = 4
 	maxParallel     = 64
@@ -30,21 +30,21 @@ func (s *session) checkParallel(n int) error {
 	return nil
 }
 
-// moved is what became of one object.
+// moved is the result for one object.
 type moved struct {
 	Object string `json:"object"` // <framedb-id>/<key>
 	File   string `json:"file,omitempty"`
 	From   string `json:"from,omitempty"`
-	// Size is nil for one that was deleted.
+	// Size is nil for a deleted object.
 	Size *int64 `json:"size,omitempty"`
-	// Sum is empty for an object of which nothing was read.
+	// Sum is nil if the object was not read.
 	Sum *objects.Sum `json:"checksum,omitempty"`
-	// Skipped says that it was there already.
+	// Skipped is true if an identical copy already existed.
 	Skipped bool `json:"skipped,omitempty"`
 }
 
-// transfer is a number of objects on their way, with one bar for all of them:
-// of their bytes or, where it is not known how many there are, of the objects.
+// transfer tracks the objects of one command with a single progress bar. The bar counts
+// bytes, or objects if the total size is unknown.
 type transfer struct {
 	s     *session
 	verb  string // "written"
@@ -54,7 +54,7 @@ type transfer struct {
 
 	mu    sync.Mutex
 	bar   *progress // guarded by mu
-	bytes int64     // guarded by mu: on their way, or skipped
+	bytes int64     // guarded by mu: transferred or skipped
 	ended []moved   // guarded by mu
 	errs  []error   // guarded by mu
 }
@@ -63,8 +63,7 @@ func (s *session) newTransfer(label, verb string, files int, total int64) *trans
 	return &transfer{s: s, verb: verb, total: total, files: files, bar: s.progress(label), start: time.Now()}
 }
 
-// count notes bytes that moved; a negative number takes back what is to be
-// moved again.
+// count adds n bytes to the progress. A negative n undoes a failed attempt.
 func (t *transfer) count(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,13 +83,14 @@ func (t *transfer) draw() {
 	t.bar.setBytes(t.bytes, t.total, note)
 }
 
-// Write counts what passes.
+// Write counts the bytes of p.
 func (t *transfer) Write(p []byte) (int, error) {
 	t.count(int64(len(p)))
 	return len(p), nil
 }
 
-// end notes what became of one. What failed is said at once, if there are more.
+// end records the result for one object. With several objects, it prints a failure
+// immediately.
 func (t *transfer) end(m moved, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,8 +106,7 @@ func (t *transfer) end(m moved, err error) {
 	}
 }
 
-// each runs f for each item, some at a time. One that fails does not keep the
-// others from going on, unless the command was interrupted.
+// each calls f for every item, up to parallel at a time. It stops early only if ctx ends.
 func each[T any](ctx context.Context, parallel int, items []T, f func(context.Context, T)) {
 	next := make(chan T)
 	var work sync.WaitGroup
@@ -128,7 +127,7 @@ func each[T any](ctx context.Context, parallel int, items []T, f func(context.Co
 	work.Wait()
 }
 
-// finish prints what was done and returns why it is not all.
+// finish prints the results, and returns an error unless all objects succeeded.
 func (t *transfer) finish(ctx context.Context) error {
 	t.bar.finish()
 	var printed error
@@ -182,7 +181,7 @@ func (t *transfer) summary() {
 	fmt.Fprintln(t.s.out)
 }
 
-// notAFile says that a name of an object cannot be one of a file.
+// notAFile returns the error for a key that is not a valid file name.
 func notAFile(key objects.Key) error {
-	return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q cannot be the name of a file", key))
+	return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid file name", key))
 }

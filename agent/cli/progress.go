@@ -30,7 +30,7 @@ func (s *session) progress(label string) *progress {
 	return &progress{w: w, label: label}
 }
 
-// set shows how much is done, and a short note behind it.
+// set shows the progress, followed by a short note.
 func (p *progress) set(done, total int, note string) {
 	if p == nil {
 		return
@@ -38,7 +38,7 @@ func (p *progress) set(done, total int, note string) {
 	p.draw(int64(done), int64(total), fmt.Sprintf("%d/%d %s", done, total, note))
 }
 
-// setBytes is set for bytes. A negative total is not known.
+// setBytes is set for bytes. A negative total means unknown.
 func (p *progress) setBytes(done, total int64, note string) {
 	if p == nil {
 		return
@@ -67,7 +67,7 @@ func (p *progress) draw(done, total int64, text string) {
 	p.drawn, p.last = now, line
 }
 
-// finish takes the bar away.
+// finish erases the bar.
 func (p *progress) finish() {
 	if p != nil && p.last != "" {
 		fmt.Fprint(p.w, "\r\x1b[K")

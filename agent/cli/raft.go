@@ -10,22 +10,12 @@ import (
 )
 
 func (a *app) raftCommand() *cobra.Command {
-	return group("raft", "Inspect Raft, transfer leadership, recover a lost majority", a.raftStatus(), a.raftTransfer())
+	return group("raft", "Inspect Raft, transfer leadership, recover a lost majority")
 }
 
-func (a *app) raftStatus() *cobra.Command {
-	return &cobra.Command{
-		Use:   "status",
-		Short: "Show the leader, the voters and this agent's log index",
-		Args:  cobra.NoArgs,
-		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			status, err := s.client.Raft(ctx)
-			if err != nil {
-				return err
-			}
-			return s.print(status, func() { s.printRaft(&status) })
-		}),
-	}
+func showRaft(ctx context.Context, s *session, _ []string) error {
+	status, err := s.client.Raft(ctx)
+	return s.result(status, err, func() { s.printRaft(&status) })
 }
 
 func (s *session) printRaft(st *wire.RaftStatus) {
@@ -34,7 +24,7 @@ func (s *session) printRaft(st *wire.RaftStatus) {
 	case st.Leader == "":
 		leader = noLeader
 	case st.Leader != st.Node:
-		leader += fmt.Sprintf(", heard of %v ago", millis(st.LastContact))
+		leader += fmt.Sprintf(", last contact %v ago", millis(st.LastContact))
 	}
 	fmt.Fprintf(s.out, "%s, term %d; answered by %s, index %d\n\n", leader, st.Term, st.Node, st.Index)
 	t := newTable(s.out, "NODE", "RAFT ADDRESS", "RAFT", "STATE")
@@ -44,22 +34,6 @@ func (s *session) printRaft(st *wire.RaftStatus) {
 	t.flush()
 }
 
-func (a *app) raftTransfer() *cobra.Command {
-	return &cobra.Command{
-		Use:               "transfer [NODE]",
-		Short:             "Transfer leadership to the given voter, or to the most up-to-date one",
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.completeNodes,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			var to wire.NodeName
-			if len(args) == 1 {
-				to = wire.NodeName(args[0])
-			}
-			status, err := s.client.TransferLeadership(ctx, to)
-			if err != nil {
-				return err
-			}
-			return s.print(status, func() { fmt.Fprintf(s.out, "%s leads, term %d\n", status.Leader, status.Term) })
-		}),
-	}
+func (s *session) printLeader(st *wire.RaftStatus) {
+	fmt.Fprintf(s.out, "%s leads, term %d\n", st.Leader, st.Term)
 }

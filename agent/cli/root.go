@@ -13,20 +13,20 @@ import (
 )
 
 const rootHelp = `FrameDB keeps large binary data (video frames, images, text) on the nodes where
-it is used: in Redis while it is hot, in TiDB when it is to last.
+it is used: in Redis for fast access, or in TiDB for permanent storage.
 
 The agent is found by --addr, else ` + client.EnvAddr + `, else its unix socket on this
-machine, else ` + client.DefaultAddr + `. Where agents speak TLS, ` + client.EnvCACert + `
-names the PEM file of their authority; where they ask for a token,
+machine, else ` + client.DefaultAddr + `. If agents use TLS, ` + client.EnvCACert + `
+names the PEM file of their certificate authority. If they require a token,
 ` + client.EnvTokenFile + ` names the file that holds it.
 
 Exit codes:
-  0  it is done
-  1  it failed
-  2  the command line or a value in it is wrong
+  0  success
+  1  failure
+  2  invalid command line or value
   3  there is no such cluster, instance, source, node, frame or object
-  4  it exists already, or is in a state that forbids this
-  5  no agent, no leader, no Redis or no database answered, or the time was over
+  4  the resource already exists, or its state does not allow the operation
+  5  the agent, leader, Redis or database is unavailable, or a timeout expired
   6  framedb status --check found something degraded`
 
 // NewRoot builds the command tree, without the agent's own command.
@@ -37,7 +37,7 @@ func NewRoot(version string) *cobra.Command {
 func newRoot(a *app, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "framedb",
-		Short:         "Keep frames near those who use them",
+		Short:         "Keep frames on the nodes that use them",
 		Long:          rootHelp,
 		Version:       version,
 		SilenceErrors: true,
@@ -47,17 +47,20 @@ func newRoot(a *app, version string) *cobra.Command {
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.addr, "addr", "", "the agent: http://host:port or unix:///path, several separated by commas")
-	flags.VarP(&a.output, "output", "o", "how to print: table or json")
+	flags.VarP(&a.output, "output", "o", "output format: table or json")
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
 	root.AddCommand(a.statusCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.consumeCommand(), a.groupCommand(),
-		a.nodeCommand(), a.raftCommand(), a.resolveCommand(), a.eventsCommand(), a.demoCommand())
+		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.demoCommand())
+	for _, e := range a.entries() {
+		a.addEntry(root, e)
+	}
+	deriveArgs(root)
 	return root
 }
 
-// addCompletion adds cobra's completion command, which knows four shells, and
-// has it refuse others like every group does.
+// addCompletion adds cobra's completion command and makes an unknown shell a usage error.
 func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	if cmd, _, err := root.Find([]string{"completion"}); err == nil {
@@ -98,12 +101,12 @@ func Execute(ctx context.Context, root *cobra.Command) int {
 	return exitCode(err)
 }
 
-// must is for the building of the tree: an error there is a wrong program.
+// must panics if building the command tree fails, which is a programming error.
 func must(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
-// defaultWait is how long commands wait for what they asked for.
+// defaultWait is the default of --wait.
 const defaultWait = 2 * time.Minute

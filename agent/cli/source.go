@@ -13,7 +13,7 @@ import (
 
 func (a *app) sourceCommand() *cobra.Command {
 	return group("source", "Map sources to clusters",
-		a.sourceMap(), a.sourceUnmap(), a.sourceShow(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceMetadata())
+		a.sourceMap(), a.sourceUnmap(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceMetadata())
 }
 
 func (a *app) sourceMap() *cobra.Command {
@@ -26,7 +26,6 @@ func (a *app) sourceMap() *cobra.Command {
 given. Without --node-tag it is the cluster's tag, else the first tag of the agent's
 node.`,
 		Example:           "  framedb source map camera-001 --node-tag node-1 --sizes 1920x1080,608x608 --ref-count 2",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			object, err := metadata.merge(s.cmd, nil)
@@ -40,13 +39,10 @@ node.`,
 				}
 			}
 			mapping, err := s.client.CreateMapping(ctx, wire.SourceID(args[0]), m)
-			if err != nil {
-				return err
-			}
-			return s.print(mapping, func() { s.mappingTable([]wire.Mapping{mapping}) })
+			return s.result(mapping, err, func() { s.mappingTable([]wire.Mapping{mapping}) })
 		}),
 	}
-	cmd.Flags().StringVar(&tag, "node-tag", "", "the node tag on which it writes")
+	cmd.Flags().StringVar(&tag, "node-tag", "", "the node tag of the mapping")
 	cmd.Flags().StringVar(&cluster, "cluster", "", "the cluster (default: the least loaded one on the tag)")
 	metadata.add(cmd)
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
@@ -54,7 +50,8 @@ node.`,
 	return cmd
 }
 
-// tagFor is the tag of the cluster, else that of the node that is asked.
+// tagFor returns the cluster's tag or, without a cluster, the first tag of the agent's
+// node.
 func (s *session) tagFor(ctx context.Context, name wire.ClusterName) (wire.NodeTag, error) {
 	if name == "" {
 		return s.ownTag(ctx)
@@ -64,26 +61,32 @@ func (s *session) tagFor(ctx context.Context, name wire.ClusterName) (wire.NodeT
 }
 
 func (a *app) sourceUnmap() *cobra.Command {
+	return a.withMapping(&cobra.Command{
+		Use:   "unmap SOURCE",
+		Short: "Remove a source's mapping on a node tag",
+	}, func(ctx context.Context, s *session, m wire.Mapping, _ []string) error {
+		m, err := s.client.RemoveMapping(ctx, m.Source, m.NodeTag)
+		return s.result(m, err, func() {
+			fmt.Fprintf(s.out, "%s does not write to %s on %s any more\n", m.Source, m.Cluster, m.NodeTag)
+		})
+	})
+}
+
+// withMapping sets up a command whose first argument is a source. It adds --node-tag
+// and passes the chosen mapping to run.
+func (a *app) withMapping(cmd *cobra.Command, run func(context.Context, *session, wire.Mapping, []string) error) *cobra.Command {
 	var tag string
-	cmd := &cobra.Command{
-		Use:               "unmap SOURCE",
-		Short:             "Remove a source's mapping on a node tag",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeSources(nil),
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			m, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
-			if err != nil {
-				return err
-			}
-			if m, err = s.client.RemoveMapping(ctx, m.Source, m.NodeTag); err != nil {
-				return err
-			}
-			return s.print(m, func() {
-				fmt.Fprintf(s.out, "%s does not write to %s on %s any more\n", m.Source, m.Cluster, m.NodeTag)
-			})
-		}),
-	}
 	a.addTagFlag(cmd, &tag)
+	if cmd.ValidArgsFunction == nil {
+		cmd.ValidArgsFunction = a.completeSources(nil)
+	}
+	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
+		m, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, m, args)
+	})
 	return cmd
 }
 
@@ -92,7 +95,7 @@ func (a *app) addTagFlag(cmd *cobra.Command, tag *string) {
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 }
 
-// mapping is the source's mapping on the tag, or its only one.
+// mapping returns the source's mapping on the tag. Without a tag, it must have only one.
 func (s *session) mapping(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (wire.Mapping, error) {
 	routes, err := s.client.Source(ctx, source)
 	if err != nil {
@@ -106,31 +109,14 @@ func (s *session) mapping(ctx context.Context, source wire.SourceID, tag wire.No
 		tags = append(tags, r.NodeTag)
 	}
 	if tag == "" {
-		return wire.Mapping{}, usagef(s.cmd, "source %s writes on %s: say which by --node-tag", source, join(tags))
+		return wire.Mapping{}, usagef(s.cmd, "source %s writes on %s: choose one with --node-tag", source, join(tags))
 	}
 	return wire.Mapping{}, wire.Errorf(wire.CodeNotFound, "source %s has no mapping on %s, only on %s", source, tag, join(tags))
 }
 
-func (a *app) sourceShow() *cobra.Command {
-	return &cobra.Command{
-		Use:               "show SOURCE",
-		Aliases:           []string{"info"},
-		Short:             "Show where a source writes to and how to reach it",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeSources(nil),
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			routes, err := s.client.Source(ctx, wire.SourceID(args[0]))
-			if err != nil {
-				return err
-			}
-			return s.print(routes, func() { s.printRoutes(routes.Routes) })
-		}),
-	}
-}
-
-func (s *session) printRoutes(routes []wire.Route) {
+func (s *session) printRoutes(source *wire.SourceRoutes) {
 	t := newTable(s.out, "NODE TAG", "CLUSTER", "MASTER", "NODE", "SOCKET", "METADATA")
-	for _, r := range routes {
+	for _, r := range source.Routes {
 		address, master := "", wire.Instance{}
 		for _, m := range r.Members {
 			if m.Role == wire.RoleMaster {
@@ -148,7 +134,6 @@ func (a *app) sourceList() *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List sources",
-		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			sources := []wire.Source{}
 			for source, err := range s.client.Sources(ctx, prefix) {
@@ -179,26 +164,15 @@ func (s *session) mappingTable(mappings []wire.Mapping) {
 }
 
 func (a *app) sourceReassign() *cobra.Command {
-	var tag string
-	cmd := &cobra.Command{
+	return a.withMapping(&cobra.Command{
 		Use:               "reassign SOURCE CLUSTER",
 		Short:             "Make a source write to another cluster on the same node tag",
-		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.completeSources(a.completeClusters(1)),
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			m, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
-			if err != nil {
-				return err
-			}
-			update := wire.UpdateMapping{Cluster: wire.ClusterName(args[1])}
-			if m, err = s.client.UpdateMapping(ctx, m.Source, m.NodeTag, update); err != nil {
-				return err
-			}
-			return s.print(m, func() { s.mappingTable([]wire.Mapping{m}) })
-		}),
-	}
-	a.addTagFlag(cmd, &tag)
-	return cmd
+	}, func(ctx context.Context, s *session, m wire.Mapping, args []string) error {
+		update := wire.UpdateMapping{Cluster: wire.ClusterName(args[1])}
+		m, err := s.client.UpdateMapping(ctx, m.Source, m.NodeTag, update)
+		return s.result(m, err, func() { s.mappingTable([]wire.Mapping{m}) })
+	})
 }
 
 func (a *app) sourceWatch() *cobra.Command {
@@ -207,7 +181,6 @@ func (a *app) sourceWatch() *cobra.Command {
 		Short: "Follow the changes of a source's mappings until interrupted",
 		Long: `Follow the changes of a source's mappings until interrupted: first the current
 mappings, then one line for each change. With -o json each line is an event.`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			source := wire.SourceID(args[0])
@@ -229,7 +202,7 @@ func (s *session) printMapping(e wire.Event) error {
 		if s.json() {
 			return s.printLine(e, "")
 		}
-		return nil // for people the rows that follow say it all
+		return nil // the rows that follow show the new state
 	}
 	source, tag, _ := strings.Cut(e.Key, "/")
 	if e.Op == wire.OpDelete {

@@ -32,8 +32,7 @@ func (a *app) statusCommand() *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show all of FrameDB on one screen, and what is wrong with it",
-		Args:  cobra.NoArgs,
+		Short: "Show an overview of the deployment and its problems",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) (err error) {
 			var st statusReport
 			if st.Status, err = s.client.Status(ctx); err != nil {
@@ -177,8 +176,7 @@ func nodeCount(members []wire.Member) string {
 	return fmt.Sprintf("%s (%d alive, %s)", plural(len(members), "node"), alive, plural(voters, "voter"))
 }
 
-// worstFirst cuts the list to what fits on the screen, and keeps those that
-// need a look.
+// worstFirst truncates the list to statusRows and keeps the most urgent rows.
 func worstFirst[T any](all []T, urgency func(*T) int) []T {
 	if len(all) <= statusRows {
 		return all
@@ -196,7 +194,7 @@ func memberUrgency(m *wire.Member) int {
 	return slices.Index([]string{"reader", "voter", "leader", "draining", "dead"}, memberWord(m))
 }
 
-// memberWord is what is most worth knowing of a member.
+// memberWord returns a member's state if that is unusual, and its Raft role otherwise.
 func memberWord(m *wire.Member) string {
 	if state := nodeState(m.Alive, m.Draining); state != "alive" {
 		return state

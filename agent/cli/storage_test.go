@@ -103,8 +103,8 @@ func TestRemovingStorage(t *testing.T) {
 		t.Errorf("not sure: exit %d, %v", o.code, f.asked("DELETE"))
 	}
 	o := stage{api: f}.run(t, "storage", "remove", "old", "archive", "nope", "--wait", "1s", "-o", "json")
-	var gone []removedStorage
-	if err := json.Unmarshal([]byte(o.stdout), &gone); err != nil || len(gone) != 2 || gone[0].State != stateRemoved || gone[1].State != stateRemoving {
+	var gone []removed
+	if err := json.Unmarshal([]byte(o.stdout), &gone); err != nil || len(gone) != 2 || gone[0].State != "removed" || gone[1].State != "removing" {
 		t.Errorf("%s: %v", o.stdout, err)
 	}
 	if o.code == 0 || !strings.Contains(o.stderr, "archive is still being removed") || !strings.Contains(o.stderr, "nope: ") {
@@ -157,7 +157,7 @@ func TestIngestionIsSent(t *testing.T) {
 	}
 }
 
-// TestIngestionErrorsNameTheFlag that was given, not the API's field.
+// Errors name the flag, not the API's field.
 func TestIngestionErrorsNameTheFlag(t *testing.T) {
 	f := newFakeAPI(t)
 	f.on("PUT /v1/ingestions/cam-1", func(w http.ResponseWriter, r *http.Request) {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// storageFlags are what storage create and update take.
+// storageFlags are the flags that storage create and update share.
 type storageFlags struct {
 	size, parameters string
 	external         wire.ExternalStorage
@@ -40,7 +39,7 @@ func (o *storageFlags) add(cmd *cobra.Command) {
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is ready")
 }
 
-// update is what was given.
+// update converts the flags into a request.
 func (o *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err error) {
 	given := cmd.Flags().Changed
 	if given("size") {
@@ -90,9 +89,9 @@ func readParameters(cmd *cobra.Command, text string) (*wire.StorageParameters, e
 	return p, nil
 }
 
-// replicaFlags are how many servers of each kind there are.
+// replicaFlags adds the flags for the number of servers of each kind.
 func replicaFlags(cmd *cobra.Command, r *wire.StorageReplicas, absent string) {
-	cmd.Flags().IntVar(&r.PD, "pd", 0, "PD servers, which say where data is (default: "+absent+")")
+	cmd.Flags().IntVar(&r.PD, "pd", 0, "PD servers, which track where data is stored (default: "+absent+")")
 	cmd.Flags().IntVar(&r.TiKV, "tikv", 0, "TiKV servers, which keep data (default: "+absent+")")
 	cmd.Flags().IntVar(&r.TiDB, "tidb", 0, "TiDB servers, which speak MySQL's protocol (default: "+absent+")")
 }
@@ -104,14 +103,13 @@ func (a *app) storageCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create ID",
 		Short: "Create a persistent instance and wait until it is ready",
-		Long: `Create a persistent instance. TiDB holds it or, where there is none, a server that
-speaks the same protocol: ENGINE says which.
+		Long: `Create a persistent instance. It runs on TiDB or, if TiDB is not installed, on a
+server with the same protocol. The ENGINE column shows which.
 
 Without --node-tag it goes to the first tag of the agent's node. Without
 --password-file it has the deployment's password. If --wait expires, the creation
 continues and the exit code is 5.`,
 		Example: "  framedb storage create archive --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create corpus --external db.example:4000 --password-file secret",
-		Args:    cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			create := wire.CreateStorage{ID: wire.FrameDBID(args[0]), StorageSpec: wire.StorageSpec{NodeTag: wire.NodeTag(tag), Replicas: replicas}}
 			if passwordFile != "" {
@@ -153,7 +151,7 @@ func (s *session) createStorage(ctx context.Context, create wire.CreateStorage, 
 	return s.printStored(ctx, "creating", p, o.wait)
 }
 
-// printStored waits until it is what was asked for, and prints it.
+// printStored waits until the instance matches its spec, and prints it.
 func (s *session) printStored(ctx context.Context, what string, p wire.PersistentInstance, wait time.Duration) error {
 	bar := s.progress(what + " " + string(p.ID))
 	p, err := await(ctx, s.client, wire.TablePersistent, p, storageState, wait, func(p *wire.PersistentInstance) {
@@ -181,9 +179,8 @@ func (a *app) storageUpdate() *cobra.Command {
 		Use:   "update ID",
 		Short: "Change the settings of a persistent instance",
 		Long: `Change the settings of a persistent instance; omitted settings are unchanged.
-Parameters of a kind of server replace those that it had; {} takes them away.`,
+Parameters for a kind of server replace its previous ones; {} removes them.`,
 		Example:           "  framedb storage update archive --size 200Gi\n  framedb storage update archive --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			u, err := o.update(s.cmd)
@@ -191,7 +188,7 @@ Parameters of a kind of server replace those that it had; {} takes them away.`,
 				return err
 			}
 			if u == (wire.UpdateStorage{}) {
-				return usagef(s.cmd, "give what to change")
+				return usagef(s.cmd, "give at least one setting to change")
 			}
 			return s.updateStorage(ctx, "changing", args[0], u, o.wait)
 		}),
@@ -215,7 +212,6 @@ func (a *app) storageScale() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "scale ID --pd N --tikv N --tidb N",
 		Short:             "Change how many servers of each kind a persistent instance has",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			for _, f := range []struct {
@@ -232,7 +228,7 @@ func (a *app) storageScale() *cobra.Command {
 			return s.updateStorage(ctx, "scaling", args[0], wire.UpdateStorage{Replicas: &replicas}, wait)
 		}),
 	}
-	replicaFlags(cmd, &replicas, "as it is")
+	replicaFlags(cmd, &replicas, "unchanged")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is done")
 	return cmd
 }
@@ -247,7 +243,6 @@ func (a *app) storagePassword() *cobra.Command {
 		Long: `Change the password of a persistent instance to the content of a file, - for stdin,
 or to the deployment's. The previous password stops working.`,
 		Example:           "  openssl rand -hex 16 | framedb storage password archive --file -",
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if deployment == (file != "") {
@@ -264,24 +259,15 @@ or to the deployment's. The previous password stops working.`,
 		}),
 	}
 	cmd.Flags().StringVar(&file, "file", "", "a file with the password, - for stdin")
-	cmd.Flags().BoolVar(&deployment, "deployment", false, "take the deployment's password")
+	cmd.Flags().BoolVar(&deployment, "deployment", false, "use the deployment's password")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is done")
 	return cmd
 }
 
-// readPassword reads a file without its last line break. An empty password
-// would mean the deployment's: that is to be said.
+// readPassword reads a file and strips the final line break. It rejects an empty password,
+// which the API would take to mean the deployment's.
 func readPassword(cmd *cobra.Command, name string) (string, error) {
-	in := cmd.InOrStdin()
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return "", err
-		}
-		defer f.Close()
-		in = f
-	}
-	data, err := io.ReadAll(io.LimitReader(in, wire.MaxPassword+3))
+	data, err := readInput(cmd.InOrStdin(), name, wire.MaxPassword+3)
 	if err != nil {
 		return "", err
 	}

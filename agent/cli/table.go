@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -34,16 +35,14 @@ func (t *table) line(cells []string) { fmt.Fprintln(t.w, strings.Join(cells, "\t
 
 func (t *table) flush() { t.w.Flush() }
 
-// join is for cells that hold several names.
+// join formats a cell that holds several names.
 func join[T ~string](names []T) string {
-	var b strings.Builder
-	for i, n := range names {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(string(n))
-	}
-	return b.String()
+	return strings.Join(namesOf(names, func(name T) T { return name }), ",")
+}
+
+// joinSet joins the parts that are not empty.
+func joinSet(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
 }
 
 // plural is "1 source", "2 sources".
@@ -54,7 +53,7 @@ func plural(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// age is a duration as a person says it: the two largest units.
+// age formats d with its two largest units.
 func age(d time.Duration) string {
 	d = max(d, 0).Truncate(time.Second)
 	switch {
@@ -64,4 +63,21 @@ func age(d time.Duration) string {
 		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
 	}
 	return d.String()
+}
+
+// notNil makes an empty list print as [] in JSON.
+func notNil[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+// ifSet formats cell, or returns "" if v is the zero value.
+func ifSet[T comparable](v T, cell any) string {
+	var zero T
+	if v == zero {
+		return ""
+	}
+	return fmt.Sprint(cell)
 }

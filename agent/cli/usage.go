@@ -3,12 +3,32 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/framedb/framedb/client/wire"
 )
+
+// deriveArgs sets the number of arguments of each command below parent from its usage
+// line, such as "get KEY [FILE]" or "rm KEY...", unless the command sets Args itself.
+func deriveArgs(parent *cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		use, _, _ := strings.Cut(cmd.Use, " --")
+		most := strings.Count(use, " ")
+		least := most - strings.Count(use, " [")
+		if strings.HasSuffix(use, "...") {
+			most = math.MaxInt
+		}
+		if cmd.Args == nil {
+			cmd.Args = cobra.RangeArgs(least, most)
+		}
+		deriveArgs(cmd)
+	}
+}
 
 // checkArgs makes a wrong number of arguments a usage error that says what to
 // give, in every command below cmd.
@@ -30,14 +50,14 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 	_, takes, some := strings.Cut(cmd.Use, " ")
 	switch {
 	case !some:
-		return usagef(cmd, "give no argument: %q is too much", strings.Join(args, " "))
+		return usagef(cmd, "unexpected argument %q: this command takes none", strings.Join(args, " "))
 	case len(args) == 0:
 		return usagef(cmd, "give %s", takes)
 	}
 	return usagef(cmd, "give %s, not %q", takes, strings.Join(args, " "))
 }
 
-// flagError tells what a flag takes, in other words than those of the parser.
+// flagError replaces the parser's message with one that says what the flag accepts.
 func flagError(cmd *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
@@ -68,4 +88,14 @@ func quoted(value string) string {
 		return fmt.Sprintf("%q", value)
 	}
 	return value
+}
+
+// checkSizes rejects sizes that are not of the form WxH.
+func checkSizes(cmd *cobra.Command, flag string, sizes []string) error {
+	for _, size := range sizes {
+		if !wire.IsSize(size) {
+			return usagef(cmd, "--%s %s: give <width>x<height>, such as 608x608", flag, quoted(size))
+		}
+	}
+	return nil
 }

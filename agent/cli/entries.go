@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+)
+
+// entry describes a command that lists, shows or removes something and needs no flags
+// of its own.
+type entry struct {
+	group, use, aliases  string
+	short, long, example string
+	complete             completion
+	run                  action
+	// question is asked before run, with %s standing for the arguments. It adds --yes.
+	question string
+	// waits adds --wait, which removeAll reads.
+	waits bool
+}
+
+const removalHelp = `If one removal fails, the others continue. If --wait expires, the removal continues
+and the exit code is 5.`
+
+func (a *app) entries() []entry {
+	type api = *client.Client
+	return []entry{
+		{group: "backup", use: "targets", short: "List the agent's backup targets", run: listAll(api.BackupTargets, (*session).targetTable)},
+
+		{group: "cluster", use: "list", aliases: "ls", short: "List all clusters", run: listAll(api.Clusters, (*session).clusterTable)},
+		{group: "cluster", use: "info NAME", aliases: "show", short: "Show a cluster, its members and Sentinel's current view",
+			complete: a.completeClusters(1), run: clusterInfo},
+		{group: "cluster", use: "remove NAME...", aliases: "rm delete", short: "Remove clusters with their data",
+			long:     "Their sources move to the least loaded remaining cluster on the node tag.\n" + removalHelp,
+			complete: a.completeClusters(-1), question: "Remove %s with all data?", waits: true, run: removeAll(removeCluster)},
+
+		{group: "group", use: "events", short: "List failed frames, consumers that died, and groups that ended", long: groupEventsHelp, run: groupEvents},
+
+		{group: "ingestion", use: "list", aliases: "ls", short: "List the sources that have ingestion settings", run: listAll(api.Ingestions, (*session).ingestionTable)},
+		{group: "ingestion", use: "show SOURCE", short: "Show the ingestion settings of a source",
+			complete: a.offer(1, ingestionNames, nil), run: byName(api.Ingestion, oneRow((*session).ingestionTable))},
+		{group: "ingestion", use: "delete SOURCE", aliases: "rm remove", short: "Reset the ingestion settings of a source to the defaults",
+			complete: a.offer(1, ingestionNames, nil), run: byName(api.DeleteIngestion, (*session).printReset)},
+
+		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
+		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
+			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again.",
+			complete: a.offer(1, nodeNames, nil), question: "Forget node %s?", run: byName(api.RemoveNode, (*session).printForgotten)},
+
+		{group: "raft", use: "status", short: "Show the leader, the voters and this agent's log index", run: showRaft},
+		{group: "raft", use: "transfer [NODE]", short: "Transfer leadership to the given voter, or to the most up-to-date one",
+			complete: a.offer(1, nodeNames, nil), run: byName(api.TransferLeadership, (*session).printLeader)},
+
+		{use: "resolve ID", short: "Print the URL of an instance", long: "The name of a cluster stands for its master.",
+			example:  "  framedb resolve cameras-redis-node-0\n  framedb resolve cameras-redis-node-0 -o json",
+			complete: a.offer(1, instanceNames, nil), run: byName(api.Resolve, oneRow((*session).instanceTable))},
+
+		{group: "source", use: "show SOURCE", aliases: "info", short: "Show the clusters that a source writes to, with their addresses",
+			complete: a.completeSources(nil), run: byName(api.Source, (*session).printRoutes)},
+
+		{group: "storage", use: "list", aliases: "ls", short: "List all persistent instances", run: listAll(api.PersistentInstances, (*session).storageTable)},
+		{group: "storage", use: "info ID", short: "Show a persistent instance", complete: a.completeStorage(1), run: byName(api.PersistentInstance, (*session).printStorage)},
+		{group: "storage", use: "remove ID...", aliases: "rm delete", short: "Remove persistent instances with their data",
+			long:     "Data on an external server is kept.\n" + removalHelp,
+			complete: a.completeStorage(-1), question: "Remove %s with all data?", waits: true, run: removeAll(removeStorage)},
+	}
+}
+
+// addEntry adds the command of e to its group.
+func (a *app) addEntry(root *cobra.Command, e entry) {
+	cmd := &cobra.Command{Use: e.use, Aliases: strings.Fields(e.aliases), Short: e.short, Example: e.example, ValidArgsFunction: e.complete}
+	if e.long != "" {
+		cmd.Long = e.short + ".\n\n" + e.long
+	}
+	if e.waits {
+		cmd.Flags().Duration("wait", defaultWait, "how long to wait for each removal")
+	}
+	var yes bool
+	if e.question != "" {
+		cmd.Long += confirmHelp
+		cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	}
+	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
+		if e.question != "" && !yes {
+			if err := s.confirm(ctx, fmt.Sprintf(e.question, join(args))); err != nil {
+				return err
+			}
+		}
+		return e.run(ctx, s, args)
+	})
+	parent, _, err := root.Find(strings.Fields(e.group))
+	must(err)
+	parent.AddCommand(cmd)
+}
+
+// listAll returns an action that prints the result of a client method.
+func listAll[T any](call func(*client.Client, context.Context) ([]T, error), table func(*session, []T)) action {
+	return func(ctx context.Context, s *session, _ []string) error {
+		all, err := call(s.client, ctx)
+		return s.result(notNil(all), err, func() { table(s, all) })
+	}
+}
+
+// byName returns an action that passes its argument to a client method and prints the result.
+func byName[N ~string, T any](call func(*client.Client, context.Context, N) (T, error), text func(*session, *T)) action {
+	return func(ctx context.Context, s *session, args []string) error {
+		v, err := call(s.client, ctx, N(argument(args, 0, "")))
+		return s.result(v, err, func() { text(s, &v) })
+	}
+}
+
+// oneRow adapts the printer of a table to a single value.
+func oneRow[T any](table func(*session, []T)) func(*session, *T) {
+	return func(s *session, v *T) { table(s, []T{*v}) }
+}
