@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// errPin ends a connection that releases what it does not hold.
+// errPin closes a connection that releases a pin that it does not hold.
 var errPin = errors.New("no such pin")
 
 // conn is one connection of a program.
@@ -28,8 +28,8 @@ type conn struct {
 
 	pins []*frame // by the pin's number; nil if it is free
 	free []uint32 // numbers of free pins
-	// sent are the segments whose descriptors the reader has, and removed is how many
-	// segments the Store had closed when that was looked at last.
+	// sent holds the segments whose descriptors the reader has. removed is the value of
+	// Store.removed when sent was last checked.
 	sent    map[sharedmem.SegmentID]bool
 	removed uint64
 }
@@ -108,7 +108,7 @@ func (c *conn) send(packet []byte, fds []int) error {
 	return err
 }
 
-// pin gives a frame in memory a number.
+// pin assigns a pin number to a frame that is in memory.
 func (c *conn) pin(f found) uint32 {
 	if f.frame == nil {
 		return 0
@@ -147,7 +147,7 @@ func (c *conn) releaseLocked(n uint32) {
 	c.server.store.unpinLocked(f)
 }
 
-// releaseAll ends the pins of a connection that has ended.
+// releaseAll releases the pins of a closed connection.
 func (c *conn) releaseAll() {
 	s := c.server.store
 	s.mu.Lock()
@@ -159,8 +159,8 @@ func (c *conn) releaseAll() {
 	}
 }
 
-// open returns descriptors of segments that the reader needs and does not have yet,
-// and has the reply tell of those that it has and that are closed.
+// open returns descriptors for the segments that the reader needs and lacks. It also adds
+// the reader's closed segments to the reply.
 func (c *conn) open() (fds []int, err error) {
 	c.reply.Opened, c.reply.Closed = c.reply.Opened[:0], c.reply.Closed[:0]
 	wanted := c.request.Segments
@@ -177,7 +177,7 @@ func (c *conn) open() (fds []int, err error) {
 	return c.exchangeSegments(wanted)
 }
 
-// exchangeSegments compares what the reader has and wants with what there is.
+// exchangeSegments compares the reader's current and wanted segments with the arena.
 func (c *conn) exchangeSegments(wanted []sharedmem.SegmentID) (fds []int, err error) {
 	s := c.server.store
 	s.mu.Lock()

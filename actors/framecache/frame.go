@@ -6,31 +6,31 @@ import (
 	"github.com/framedb/framedb/actors/framecache/arena"
 )
 
-// frame is one value of Redis, in memory or on its way there. All but key, count, of
-// and ready is guarded by Store.mu.
+// frame is a Redis value that is cached or being read. Store.mu guards all fields except
+// key, count, of and ready.
 //
 //	being filled ─► in memory ─► dropped, still pinned ─► memory free
 //	            ├─► no room: tried again after a moment
 //	            └─► missing: dropped at once
 type frame struct {
 	key   string
-	count string // the key that has its mark, if somebody asked for that
+	count string // the key that holds its mark, if a caller asked for a mark
 	of    *session
-	ready chan struct{} // closed when it is filled, or cannot be
+	ready chan struct{} // closed when filling has succeeded or failed
 
 	pins    int
-	dropped bool // no longer found; its memory is free with the last pin
+	dropped bool // removed from the cache; releasing the last pin frees its memory
 	offered bool // a writer's copy: Redis does not report its changes
 	missing bool
 	block   arena.Block // empty if there was no room
 	size    int
 	mark    int64     // 0 if it is not known
-	expires time.Time // when it is not found any more; zero for never
+	expires time.Time // when it stops being served; zero for never
 
 	older, newer *frame // in recent
 }
 
-// serves reports whether who asks for a mark may get the frame, or wait for it.
+// serves reports whether a request for mark may use the frame, or wait for it.
 func (f *frame) serves(mark int64) bool {
 	select {
 	case <-f.ready:
@@ -42,7 +42,7 @@ func (f *frame) serves(mark int64) bool {
 
 func (f *frame) expired(now time.Time) bool { return !f.expires.IsZero() && !now.Before(f.expires) }
 
-// dropLocked has a frame not be found any more.
+// dropLocked removes a frame from the cache. Existing pins stay valid.
 func (s *Store) dropLocked(f *frame) {
 	if f.dropped {
 		return
@@ -64,9 +64,9 @@ func (s *Store) unpinLocked(f *frame) {
 	}
 }
 
-// freeLocked gives the memory of a dropped frame back with its last pin. Whoever
-// fills a frame has a pin. Once the Store is closed no memory is used again: pins
-// end with the connections of readers that may still look at it.
+// freeLocked frees the memory of a dropped frame that has no pins. A frame is pinned while
+// it is filled. After Close, memory is never reused: closing the connections releases the
+// pins of readers that may still use their views.
 func (s *Store) freeLocked(f *frame) {
 	if f.pins == 0 && f.block.Size() > 0 && !s.closed {
 		s.arena.Free(f.block)
@@ -74,9 +74,8 @@ func (s *Store) freeLocked(f *frame) {
 	}
 }
 
-// recent is the list of frames that are not pinned, in the order in which their
-// last pins ended.
-type recent struct{ ends frame } // newer is the oldest one, older the newest one
+// recent is the LRU list of unpinned frames.
+type recent struct{ ends frame } // sentinel: ends.newer is the oldest frame, ends.older the newest
 
 func (l *recent) init() { l.ends.older, l.ends.newer = &l.ends, &l.ends }
 
@@ -93,7 +92,7 @@ func (l *recent) remove(f *frame) {
 	}
 }
 
-// oldest returns the frame that nobody has looked at for the longest time, or nil.
+// oldest returns the least recently used frame, or nil.
 func (l *recent) oldest() *frame {
 	if l.ends.newer == &l.ends {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Loan is a frame that a part of the agent gave to a reader, who says when it is done
-// with it. It ends with the reader's last connection at the latest.
+// Loan is a frame that the agent has pinned on behalf of a reader. It lasts until End, or
+// until the reader's last connection closes.
 type Loan struct {
 	server *Server
 	reader *reader
@@ -16,7 +16,7 @@ type Loan struct {
 	at     sharedmem.Location
 }
 
-// Location is where the frame lies; the reader's client makes a view of it.
+// Location returns the frame's position, from which the reader's client creates a view.
 func (l *Loan) Location() sharedmem.Location { return l.at }
 
 // Start returns the first bytes of the frame, n at most.
@@ -27,10 +27,10 @@ func (l *Loan) Start(n int) []byte {
 	return s.arena.Bytes(l.frame.block)[:min(uint64(n), l.at.Length)]
 }
 
-// Lend gives frames of a cluster to the reader with this number, each for the mark that
-// it was announced with; marks may be nil. A loan is nil if the reader is to get a copy: it has no connection or too
-// many frames, the memory is full, the master cannot be reached, or the key has no such
-// frame any more.
+// Lend pins frames of a cluster for the reader with this ID. marks is nil or holds the
+// mark with which each frame was announced. A loan is nil if the reader needs a copy
+// instead: it has no connection or no quota left, the memory is full, the master is
+// unreachable, or the key no longer holds that frame.
 func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, keys []string, marks []Mark) []*Loan {
 	loans := make([]*Loan, len(keys))
 	s.mu.Lock()
@@ -63,7 +63,7 @@ func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, 
 	return loans
 }
 
-// End gives the frame back. The reader must not look at it any more.
+// End releases the frame. The reader must no longer access it.
 func (l *Loan) End() {
 	l.server.mu.Lock()
 	lent := l.reader.loans[l]

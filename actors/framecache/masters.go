@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Clusters finds masters as programs do: the store tells where a cluster's members
-// are, and its Sentinels which of them is the master. Safe for concurrent use.
+// Clusters finds masters as clients do: it takes the members from the stored state and
+// asks their Sentinels. Safe for concurrent use.
 type Clusters struct {
 	password  string
 	view      func() *state.View
@@ -27,13 +27,13 @@ type Clusters struct {
 
 var _ Masters = (*Clusters)(nil)
 
-// path is the way to one cluster, and its members as they were last told.
+// path is the client of one cluster, with the members that it was last given.
 type path struct {
 	*frames.Cluster
 	members []wire.Instance
 }
 
-// NewClusters makes it; it dials nothing. view returns the newest state.
+// NewClusters returns a Clusters without connecting. view returns the newest state.
 func NewClusters(view func() *state.View, sentinels *sentinel.Client, password string, log *slog.Logger) *Clusters {
 	return &Clusters{password: password, view: view, sentinels: sentinels, log: log, known: map[wire.ClusterName]*path{}}
 }

@@ -6,16 +6,15 @@ import (
 	"github.com/framedb/framedb/actors/framecache/arena"
 )
 
-// shrinkEvery is how often the Store looks whether it needs all of its memory, and
-// gives back a segment if not. More often follows the need more closely, and makes
-// segments anew more often, which costs 1 ms/MiB.
+// shrinkEvery is how often the Store may close an unneeded segment. A shorter interval
+// follows demand more closely but recreates segments more often, at 1 ms/MiB.
 const shrinkEvery = 10 * time.Second
 
-// allocLocked finds memory for n bytes. It drops frames that nobody is looking at,
-// the oldest first, until there is room.
+// allocLocked allocates n bytes. It evicts unpinned frames, oldest first, until there is
+// room.
 func (s *Store) allocLocked(n int) (arena.Block, bool) {
 	if s.arena.Total()-s.arena.Used() < arena.SegmentSize/2+int64(n) {
-		s.growLocked() // before it is needed: a segment takes a while
+		s.growLocked() // in advance, because creating a segment is slow
 	}
 	for {
 		if b, ok := s.arena.Alloc(n); ok {
@@ -31,7 +30,7 @@ func (s *Store) allocLocked(n int) (arena.Block, bool) {
 	}
 }
 
-// growLocked has another segment be made if the limit allows one.
+// growLocked creates another segment in the background, if the limit allows.
 func (s *Store) growLocked() {
 	if s.growing || s.closed {
 		return
@@ -48,7 +47,7 @@ func (s *Store) growLocked() {
 		s.growing = false
 		if err != nil {
 			s.arena.Forget(size)
-			s.log.Warn("no more shared memory; readers get copies", "bytes", size, "err", err)
+			s.log.Warn("cannot grow shared memory; readers get copies", "bytes", size, "err", err)
 			return
 		}
 		s.arena.Add(segment)
@@ -59,7 +58,7 @@ func (s *Store) growLocked() {
 	})
 }
 
-// shrink gives memory back until there is none.
+// shrink periodically closes unneeded segments. It returns when none is left.
 func (s *Store) shrink() {
 	next := time.NewTicker(shrinkEvery)
 	defer next.Stop()
@@ -79,14 +78,14 @@ func (s *Store) shrink() {
 	}
 }
 
-// shrinkOnce takes a segment out if the Store could have done without one since the
-// last time, and reports whether there are more.
+// shrinkOnce removes a segment if the peak use since the last call did not need it. It
+// reports whether any segments remain.
 func (s *Store) shrinkOnce() (unused *arena.Segment, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	peak := s.peak
 	s.peak = s.arena.Used()
-	// Without the segment there must be more room than has another one be made.
+	// Leave enough room that allocLocked does not grow the arena again.
 	if !s.closed && (peak == 0 || s.arena.Total()-peak > 2*arena.SegmentSize) {
 		if unused = s.arena.Remove(); unused != nil {
 			s.removed.Add(1)

@@ -2,8 +2,8 @@ package framecache
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are counters of frames that were asked for, by what became of them, and
-// of frames that were read from Redis or dropped to make room.
+// metrics count requested frames by result, and frames that enter or are evicted from the
+// cache.
 type metrics struct {
 	served, missing, full, quota, unavailable prometheus.Counter
 	filled, written, evicted                  prometheus.Counter
@@ -27,8 +27,8 @@ func (m *metrics) register(to prometheus.Registerer, s *Store) error {
 	})
 	all := []prometheus.Collector{reads, m.filled, m.written, m.evicted,
 		s.gauge("used", "Shared memory that frames take up, in bytes.", func() int64 { return s.arena.Used() }),
-		s.gauge("total", "Shared memory that the agent has taken, in bytes.", func() int64 { return s.arena.Total() }),
-		s.gauge("limit", "Shared memory that the agent may take, in bytes.", func() int64 { return s.arena.Limit() }),
+		s.gauge("total", "Shared memory that the agent has allocated, in bytes.", func() int64 { return s.arena.Total() }),
+		s.gauge("limit", "Shared memory that the agent may allocate, in bytes.", func() int64 { return s.arena.Limit() }),
 	}
 	for _, c := range all {
 		if err := to.Register(c); err != nil {

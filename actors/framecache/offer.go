@@ -43,7 +43,7 @@ func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
 	}
 	store.withdraw(ctx, reserved)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		_, err = c.readCommit() // too late to count
+		_, err = c.readCommit() // too late: the result is ignored
 	}
 	return err
 }
@@ -79,7 +79,7 @@ type reservation struct {
 	offset int64 // of the value in the writer's file
 }
 
-// reserve enters the offered values for which there is room.
+// reserve allocates frames for the offered values that fit.
 func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 	session := s.session(offer.Cluster)
 	now := time.Now() // before the other clock: a pause in between shortens the frame's life
@@ -114,7 +114,7 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 	return reserved
 }
 
-// publish shows frames that Redis has acknowledged.
+// publish makes frames visible after Redis has acknowledged them.
 func (s *Store) publish(reserved []reservation, mark int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,8 +14,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Admit decides whether a program may see frames, and whether it may also offer them.
-// The connection tells who it is; token is empty if it showed none. Errors reach the program.
+// Admit decides whether a program may read frames, and whether it may also offer them. The
+// connection identifies the peer; token is empty if it sent none. An error is sent to the
+// program.
 type Admit func(from *net.UnixConn, token string) (mayWrite bool, err error)
 
 // Server answers programs of this node on a unix socket.
@@ -27,7 +28,7 @@ type Server struct {
 
 	mu      sync.Mutex
 	conns   map[*net.UnixConn]bool // guarded by mu; nil after Close
-	readers map[uint64]*reader     // guarded by mu: by the number that they chose
+	readers map[uint64]*reader     // guarded by mu: by Hello.Reader
 }
 
 // reader is one program, with one or more connections.
@@ -37,15 +38,14 @@ type reader struct {
 	quota quota
 }
 
-// quotaShare is which part of the memory one reader may pin.
+// One reader may pin 1/quotaShare of the memory.
 const quotaShare = 4
 
-// Listen begins to listen beside the agent's API socket, whose path it is given.
-// A socket that an agent left there is replaced.
+// Listen listens on a socket next to the agent's API socket, replacing a stale one.
 func Listen(agentSocket string, store *Store, admit Admit) (*Server, error) {
 	path := sharedmem.SocketPath(agentSocket)
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
-		os.Remove(path) // if it stays, it is in use
+		os.Remove(path) // if this fails, ListenUnix reports it
 	}
 	l, err := net.ListenUnix("unixpacket", &net.UnixAddr{Name: path, Net: "unixpacket"})
 	if err != nil {

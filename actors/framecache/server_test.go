@@ -99,7 +99,7 @@ func TestProgramsThatSayTheWrongThing(t *testing.T) {
 	}
 }
 
-// TestMemoryThatIsNotNeededGoesBack, but not while a frame is in it.
+// Unneeded segments are closed, unless they hold a frame.
 func TestMemoryThatIsNotNeededGoesBack(t *testing.T) {
 	s := newStore(t)
 	grow := func() {

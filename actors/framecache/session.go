@@ -10,24 +10,25 @@ import (
 	"github.com/framedb/framedb/actors/framecache/arena"
 	"github.com/framedb/framedb/client/tracking"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
-	// pingEvery is how often a master is asked for a sign of life. Whatever was
-	// known at the last one may be served for the rest of MaxAge.
+	// pingEvery is how often a master is pinged. Frames are served for MaxAge after the last
+	// answered ping.
 	pingEvery = 100 * time.Millisecond
-	// idleAfter is how long a master is followed that nobody asks for.
+	// idleAfter is how long a master is tracked after the last request.
 	idleAfter = time.Minute
 	// masterWithin bounds the search for a master.
 	masterWithin = 5 * time.Second
-	// freshWithin bounds the wait for a master's sign of life. Longer, and the
-	// reader is better off asking it itself.
+	// freshWithin bounds the wait for a ping's answer. After that, the reader does better to
+	// read from Redis itself.
 	freshWithin = 500 * time.Millisecond
 	// keysAtOnce bounds the values that Redis has to hold for one answer.
 	keysAtOnce = 16
 )
 
-// cluster is one cluster whose master is followed, by one goroutine.
+// cluster tracks the master of one cluster, in one goroutine.
 type cluster struct {
 	store *Store
 	name  wire.ClusterName
@@ -36,19 +37,19 @@ type cluster struct {
 	asked   time.Time // guarded by Store.mu
 }
 
-// session is what is known of one master from one connection to it. With it all of
-// its frames are dropped.
+// session holds the frames read through one Tracker. They are all dropped when it ends.
 type session struct {
 	store   *Store
 	master  wire.Endpoint
 	tracker *tracking.Tracker
 
-	frames  map[string]*frame // guarded by Store.mu: those that are found
+	frames  map[string]*frame // guarded by Store.mu: frames that are not dropped
 	offered []*frame          // guarded by Store.mu: writers' frames that have yet to expire
 	ended   bool              // guarded by Store.mu
 }
 
-// session returns the session of a cluster, or nil; then one is begun.
+// session returns the session of a cluster. If there is none, it returns nil and starts
+// one in the background.
 func (s *Store) session(name wire.ClusterName) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +66,7 @@ func (s *Store) session(name wire.ClusterName) *session {
 	return c.session
 }
 
-// follow keeps a session with the cluster's master until nobody asks any more.
+// follow maintains a session with the cluster's master until the cluster is idle.
 func (c *cluster) follow() {
 	for c.wanted() {
 		err := c.serve(c.store.ctx)
@@ -75,16 +76,14 @@ func (c *cluster) follow() {
 		if c.store.ctx.Err() != nil {
 			return
 		}
-		c.store.log.Debug("frames are not shared for now", "cluster", c.name, "err", err)
-		select {
-		case <-time.After(pingEvery):
-		case <-c.store.ctx.Done():
+		c.store.log.Debug("shared memory session ended", "cluster", c.name, "err", err)
+		if !retry.Sleep(c.store.ctx, pingEvery) {
 			return
 		}
 	}
 }
 
-// wanted forgets the cluster if nobody has asked for it for a while.
+// wanted reports whether the cluster had a recent request, and forgets it otherwise.
 func (c *cluster) wanted() bool {
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
@@ -95,7 +94,7 @@ func (c *cluster) wanted() bool {
 	return false
 }
 
-// forget has the next question begin anew: there is no such cluster now.
+// forget removes a cluster that does not exist. The next request starts over.
 func (c *cluster) forget() {
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
@@ -111,7 +110,7 @@ func (c *cluster) forgetLocked() {
 // errMoved ends a session because the cluster has another master.
 var errMoved = errors.New("the cluster has another master")
 
-// serve has one session with the master, to its end.
+// serve runs one session until it ends.
 func (c *cluster) serve(ctx context.Context) error {
 	master, socket, err := c.master(ctx)
 	if err != nil {
@@ -152,7 +151,7 @@ func (c *cluster) watch(ctx context.Context, s *session) error {
 		if !c.wanted() {
 			return nil
 		}
-		// While the master is looked for there are no pings, and soon nothing is served.
+		// No pings are sent during the lookup, so a slow lookup stops frames from being served.
 		if master, _, err := c.master(ctx); err != nil {
 			return err
 		} else if master != s.master {
@@ -196,8 +195,8 @@ func (s *session) changed(keys []string) {
 	}
 }
 
-// answers reports whether frames of the session may answer a query: the asker
-// would read from the same master, and its changes are known.
+// answers reports whether the session may serve a query: the caller would read from the
+// same master, and the invalidations are up to date.
 func (s *session) answers(ctx context.Context, q query) bool {
 	if q.master != (wire.Endpoint{}) && q.master != s.master {
 		return false
@@ -232,7 +231,8 @@ func (s *session) fill(ctx context.Context, frames []*frame) {
 	}
 }
 
-// place returns the memory for a frame of which only the size is known, or nil.
+// place allocates memory for a value that is about to be read. It returns nil if the value
+// is missing or does not fit.
 func (s *Store) place(f *frame, v tracking.Value) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -248,15 +248,15 @@ func (s *Store) place(f *frame, v tracking.Value) []byte {
 	return s.arena.Bytes(block)[:v.Size]
 }
 
-// lineEnd is what follows a value on the wire. With room for it behind the value a
-// large one takes fewer system calls.
+// lineEnd is the length of the CRLF after a value. Leaving room for it saves system calls
+// for large values.
 const lineEnd = 2
 
-// fullFor is how long a frame is not tried again for which there was no room: its
-// other readers are about to ask for it, too.
+// fullFor is how long a frame that did not fit is not retried. Its other readers are about
+// to request it too.
 const fullFor = 100 * time.Millisecond
 
-// filled shows a frame to those who wait.
+// filled completes a frame and wakes its waiters.
 func (s *Store) filled(f *frame, mark int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -278,7 +278,7 @@ func (s *Store) failed(f *frame) {
 	defer s.mu.Unlock()
 	f.missing = false
 	s.dropLocked(f)
-	if f.block.Size() > 0 { // a part of it came
+	if f.block.Size() > 0 { // it was partly read
 		s.arena.Free(f.block)
 		f.block = arena.Block{}
 	}

@@ -1,6 +1,5 @@
-// Package framecache keeps frames that programs of this node read in memory that
-// all of them see: a frame is read from Redis once, and every reader gets a
-// read-only view of it instead of a copy.
+// Package framecache caches frames in shared memory for the programs of this node. A frame
+// is read from Redis once, and every reader gets a read-only view instead of a copy.
 //
 // [Store] holds the frames; [Server] hands them to other processes over a unix
 // socket (see package sharedmem for the protocol). Actors in the agent call
@@ -21,14 +20,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Masters tells where the master of a cluster is now.
+// Masters finds the current master of a cluster.
 type Masters interface {
 	// Master returns the master's endpoint, and its unix socket if that is on this
 	// node. It may block until ctx ends.
 	Master(ctx context.Context, cluster wire.ClusterName) (master wire.Endpoint, socket string, err error)
 }
 
-// Config says what a Store works with.
+// Config configures a Store.
 type Config struct {
 	// Limit bounds the shared memory, in bytes. More keeps frames longer; it counts
 	// for the agent's memory limit.
@@ -52,10 +51,10 @@ type Store struct {
 	mu        sync.Mutex
 	arena     *arena.Arena                  // guarded by mu, as all below
 	clusters  map[wire.ClusterName]*cluster // those that are followed
-	recent    recent                        // frames in memory that nobody may be reading
+	recent    recent                        // unpinned frames, which can be evicted
 	growing   bool                          // a segment is being made
 	shrinking bool                          // shrink runs
-	peak      int64                         // most bytes in use since shrink looked last
+	peak      int64                         // most bytes in use since the last shrinkOnce
 	closed    bool
 }
 
@@ -67,9 +66,9 @@ func New(cfg Config) (*Store, error) {
 	return s, s.metrics.register(cfg.Registerer, s)
 }
 
-// Close ends the connections to Redis and waits for the Store's goroutines. The
-// memory stays as it is: readers in other processes may still look at it. Close the
-// Store before its Server.
+// Close closes the connections to Redis and waits for the Store's goroutines. It leaves
+// the memory intact, because other processes may still read it. Close the Store before its
+// Server.
 func (s *Store) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -78,21 +77,21 @@ func (s *Store) Close() {
 	s.work.Wait()
 }
 
-// MaxAge is how old a frame may be that is not asked for as fresh: it was in Redis
-// at some moment that lies at most so long before the question.
+// MaxAge bounds staleness for requests that are not fresh: the frame was in Redis at most
+// this long before the request.
 const MaxAge = 600 * time.Millisecond
 
 // query asks for frames of one cluster.
 type query struct {
 	cluster wire.ClusterName
-	master  wire.Endpoint // where the asker would read them; zero for anywhere
+	master  wire.Endpoint // where the caller would read them; zero for any master
 	fresh   bool
 	keys    []string
-	marks   []Mark // nil, or one for each key: only this frame will do, however old
+	marks   []Mark // nil, or one per key: selects exactly that frame, however long it has been cached
 	quota   *quota // nil for none
 }
 
-// Mark tells which of the frames is meant that had the same key one after the other.
+// Mark distinguishes successive frames that were stored under the same key.
 type Mark struct {
 	Count string // the key of the frame's count, whose expiry is the mark
 	At    int64
@@ -105,7 +104,7 @@ func (q *query) mark(i int) Mark {
 	return q.marks[i]
 }
 
-// found is what became of a key. The frame is pinned if it is in memory.
+// found is the result for one key. The frame is pinned if it is in memory.
 type found struct {
 	status sharedmem.Status
 	frame  *frame
@@ -170,8 +169,7 @@ func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
 	return frames, missing
 }
 
-// foundLocked says what became of a frame that was claimed, and unpins it unless
-// it is in memory.
+// foundLocked returns the result for a claimed frame, and unpins it unless it is served.
 func (s *Store) foundLocked(f *frame, mark int64, q *quota) found {
 	result := found{status: sharedmem.InMemory, frame: f}
 	switch {

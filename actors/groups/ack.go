@@ -7,8 +7,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 )
 
-// End acknowledges frames, and gives others back. Those that the consumer does not
-// hold are passed over. With several clusters, one that is down is told when it is back.
+// End acknowledges the frames in ack and requeues those in nack. It ignores frames that
+// the consumer does not hold. If one of several clusters is down, it is updated when it
+// recovers.
 func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -16,7 +17,7 @@ func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
 	return c.flushLocked(ctx)
 }
 
-// endLocked forgets frames, and notes at their seats what Redis has to be told.
+// endLocked forgets the frames and records the pending Redis updates in their seats.
 func (c *Consumer) endLocked(ack, nack []string) {
 	for _, id := range ack {
 		if h, ok := c.forgetLocked(id); ok {
@@ -38,7 +39,7 @@ func (c *Consumer) forgetLocked(id string) (holding, bool) {
 	return h, ok
 }
 
-// flushLocked tells the clusters of the frames that the consumer has ended.
+// flushLocked sends the pending updates to the clusters.
 func (c *Consumer) flushLocked(ctx context.Context) error {
 	var errs []error
 	for _, s := range c.seats {
@@ -57,8 +58,8 @@ func (c *Consumer) flushLocked(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// reconcileLocked sends a seat's acknowledgements. If the seat is in doubt, all frames
-// that Redis has for the consumer, and the consumer does not hold, wait again.
+// reconcileLocked sends a seat's acknowledgements. If the seat is in doubt, it also
+// requeues the frames that Redis assigns to the consumer but the consumer does not hold.
 func (c *Consumer) reconcileLocked(ctx context.Context, s *seat) error {
 	if len(s.acks) > 0 {
 		if _, err := s.to.EndFrames(ctx, c.me, frames.Acknowledged, s.acks); err != nil {

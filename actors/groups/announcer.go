@@ -8,70 +8,67 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
-	// written is the channel on which Redis names each key that was set, where
-	// notify-keyspace-events has E and $; see Events.
+	// written is the channel of keyspace notifications for SET. It requires Events.
 	written = "__keyevent@0__:set"
-	// barrier is a channel without messages. Redis confirms a subscription to it behind all
+	// barrier is a channel without messages. Redis confirms a subscription to it after all
 	// earlier messages.
 	barrier = "framedb:barrier"
-	// gather is how long is waited for the sizes of a source's first frame, whose keys Redis
-	// names one after the other. Of later frames it is known which sizes they may have.
+	// gather is how long to collect the sizes of a source's first frame, whose keys are
+	// notified one by one. For later frames the possible sizes are known.
 	gather = 50 * time.Millisecond
 	// announceAtOnce bounds the frames of one step: about a millisecond.
 	announceAtOnce = 100
-	// heardAtOnce bounds the messages that wait to be looked at.
-	heardAtOnce = 100_000
+	// maxNotifications bounds the queue of unprocessed notifications.
+	maxNotifications = 100_000
 )
 
 // Events are the letters that notify-keyspace-events needs on a cluster whose sources
 // have groups.
 const Events = "E$"
 
-// announcer announces the frames that writers stored and did not announce: those of
-// the first FrameDB only set keys. It hears of each key that is set, and after each new
-// connection looks for what it may have missed.
+// announcer announces frames whose writers only set keys, as those of the first FrameDB
+// do. It follows keyspace notifications, and scans for missed frames after each reconnect.
 type announcer struct {
-	to      *frames.Cluster
-	sources func() Sources
-	log     *slog.Logger
-	known   Sources // those that were looked through since the connection was made
-	heard   *hearing
-	count   func(frames int) // is called with how many were announced
-	broke   time.Time        // since when announcements are interrupted; zero if they are not
+	to        *frames.Cluster
+	sources   func() Sources
+	log       *slog.Logger
+	known     Sources // the sources scanned since the connection was opened
+	assembled *assembler
+	count     func(frames int) // receives the number of announced frames
+	broke     time.Time        // since when announcements are interrupted; zero if they are not
 }
 
 func (a *announcer) run(ctx context.Context) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = lookAgain/20, lookAgain
+	pause := retry.NewBackoff(pollEvery/20, pollEvery)
 	for ctx.Err() == nil {
 		if len(a.sources()) == 0 {
 			a.broke = time.Time{}
-			rest(ctx, settleFor)
+			retry.Sleep(ctx, settleFor)
 			continue
 		}
 		begin := time.Now()
 		err := a.follow(ctx)
-		if time.Since(begin) > lookAgain {
+		if time.Since(begin) > pollEvery {
 			pause.Reset()
 		}
-		a.log.Debug("new frames are not heard of; connecting again", "err", err)
-		rest(ctx, pause.NextBackOff())
+		a.log.Debug("keyspace subscription ended; reconnecting", "err", err)
+		pause.Sleep(ctx)
 	}
 }
 
-// errBroken is returned when the subscription was lost and, at best, made again: keys may
-// have been set meanwhile.
+// errBroken is returned when the subscription was interrupted, so notifications may be
+// missing.
 var errBroken = errors.New("the subscription broke")
 
-// follow hears of new frames until the connection breaks, or no source has groups.
+// follow announces new frames until the connection breaks or no source has groups.
 func (a *announcer) follow(ctx context.Context) error {
 	rdb, err := a.to.Redis(ctx)
 	if err != nil {
@@ -82,17 +79,17 @@ func (a *announcer) follow(ctx context.Context) error {
 	if _, err := pubsub.Receive(ctx); err != nil {
 		return err
 	}
-	if _, err := tellOfKeys(ctx, rdb); err != nil {
+	if _, err := enableNotifications(ctx, rdb); err != nil {
 		return err
 	}
-	told := pubsub.ChannelWithSubscriptions(redis.WithChannelSize(heardAtOnce), redis.WithChannelHealthCheckInterval(lookAgain))
-	a.known, a.heard = nil, newHearing(func() Sources { return a.known })
-	if err := a.catchUp(ctx, pubsub, told); err != nil {
+	messages := pubsub.ChannelWithSubscriptions(redis.WithChannelSize(maxNotifications), redis.WithChannelHealthCheckInterval(pollEvery))
+	a.known, a.assembled = nil, newAssembler(func() Sources { return a.known })
+	if err := a.catchUp(ctx, pubsub, messages); err != nil {
 		return err
 	}
 	verified := time.Now()
 	defer func() { a.broke = verified }()
-	look := time.NewTicker(lookAgain)
+	look := time.NewTicker(pollEvery)
 	defer look.Stop()
 	mapped := time.NewTicker(settleFor)
 	defer mapped.Stop()
@@ -100,23 +97,23 @@ func (a *announcer) follow(ctx context.Context) error {
 	defer grown.Stop()
 	for {
 		select {
-		case m := <-told:
-			if err := a.hear(ctx, m, told); err != nil {
+		case m := <-messages:
+			if err := a.handle(ctx, m, messages); err != nil {
 				return err
 			}
 		case <-mapped.C:
-			if err := a.catchUp(ctx, pubsub, told); err != nil {
+			if err := a.catchUp(ctx, pubsub, messages); err != nil {
 				return err
 			}
 		case now := <-grown.C:
-			if err := a.announce(ctx, a.heard.announcements(a.heard.grown(now))); err != nil {
+			if err := a.announce(ctx, a.assembled.announcements(a.assembled.grown(now))); err != nil {
 				return err
 			}
 		case <-look.C:
 			if len(a.sources()) == 0 || !a.isMaster(ctx, rdb) {
 				return nil
 			}
-			if err := a.verify(ctx, rdb, pubsub, told); err != nil {
+			if err := a.verify(ctx, rdb, pubsub, messages); err != nil {
 				return err
 			}
 			verified = time.Now()
@@ -128,24 +125,24 @@ func (a *announcer) follow(ctx context.Context) error {
 
 // verify checks that messages still arrive. The Redis client does not report it when the
 // server refuses to subscribe it again.
-func (a *announcer) verify(ctx context.Context, rdb *redis.Client, pubsub *redis.PubSub, told <-chan any) error {
-	if on, err := tellOfKeys(ctx, rdb); err != nil || !on {
+func (a *announcer) verify(ctx context.Context, rdb *redis.Client, pubsub *redis.PubSub, messages <-chan any) error {
+	if on, err := enableNotifications(ctx, rdb); err != nil || !on {
 		return errors.Join(err, errSilent)
 	}
-	keys, err := drain(ctx, pubsub, told)
+	keys, err := drain(ctx, pubsub, messages)
 	if err != nil {
 		return err
 	}
-	return a.announce(ctx, a.heard.hearAll(keys))
+	return a.announce(ctx, a.assembled.addAll(keys))
 }
 
-// errSilent is returned when Redis did not name keys for a while.
-var errSilent = errors.New("somebody had switched the messages about keys off")
+// errSilent is returned when keyspace notifications were found disabled.
+var errSilent = errors.New("keyspace notifications were disabled")
 
-// tellOfKeys has Redis name each key that is set, and reports whether it did before. The
-// cluster's owner sets the same on all members, but later; and while it brings a cluster
-// in order that had no such sources a moment ago, it takes this away once more.
-func tellOfKeys(ctx context.Context, rdb *redis.Client) (told bool, err error) {
+// enableNotifications enables keyspace notifications and reports whether they were already
+// on. The cluster's owner also sets them on all members, but later, and a reconciliation
+// that began before the first source had groups disables them again.
+func enableNotifications(ctx context.Context, rdb *redis.Client) (wasOn bool, err error) {
 	const name = "notify-keyspace-events"
 	now, err := rdb.ConfigGet(ctx, name).Result()
 	if err != nil {
@@ -163,25 +160,25 @@ func (a *announcer) isMaster(ctx context.Context, rdb *redis.Client) bool {
 	return err == nil && now == rdb
 }
 
-// hear takes in what was told of until now, and announces the frames that are complete.
-func (a *announcer) hear(ctx context.Context, first any, told <-chan any) error {
+// handle processes the queued notifications and announces the complete frames.
+func (a *announcer) handle(ctx context.Context, first any, messages <-chan any) error {
 	var ready []wire.FrameKey
 	for m := first; len(ready) < announceAtOnce; {
 		message, isKey := m.(*redis.Message)
 		if !isKey {
 			return errBroken
 		}
-		if frame, ok := a.heard.hear(message.Payload, time.Now()); ok {
+		if frame, ok := a.assembled.add(message.Payload, time.Now()); ok {
 			ready = append(ready, frame)
 		}
 		select {
-		case m = <-told:
+		case m = <-messages:
 			continue
 		default:
 		}
 		break
 	}
-	return a.announce(ctx, a.heard.announcements(ready))
+	return a.announce(ctx, a.assembled.announcements(ready))
 }
 
 func (a *announcer) announce(ctx context.Context, all []frames.Announcement) error {
@@ -200,10 +197,10 @@ func (a *announcer) announce(ctx context.Context, all []frames.Announcement) err
 	return nil
 }
 
-// catchUp announces the frames of the sources that were not followed until now. A scan finds
-// only some of the frames that are written while it runs, so these are announced by their
-// messages, behind the others: that keeps the order.
-func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, told <-chan any) error {
+// catchUp announces the existing frames of newly followed sources. A scan finds only some
+// of the frames that are written while it runs. To keep the order, those are announced
+// last, from their notifications.
+func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) error {
 	before, some := a.known, false
 	a.known = a.sources()
 	isNew := func(source wire.SourceID) bool { return a.known.has(source) && !before.has(source) }
@@ -217,13 +214,13 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, told <-ch
 	if err != nil {
 		return err
 	}
-	keys, err := drain(ctx, pubsub, told)
+	keys, err := drain(ctx, pubsub, messages)
 	if err != nil {
 		return err
 	}
 	for _, f := range missed {
-		for _, size := range f.Sizes { // the first messages about a frame may have been passed over
-			a.heard.hear(f.Frame.Data(size), time.Now())
+		for _, size := range f.Sizes { // the first notifications for a frame may have been ignored
+			a.assembled.add(f.Frame.Data(size), time.Now())
 		}
 	}
 	written := map[string]bool{}
@@ -231,7 +228,7 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, told <-ch
 		written[key] = true
 	}
 	missed = slices.DeleteFunc(missed, func(f frames.Announcement) bool { return written[f.Frame.Count()] })
-	if err := a.announce(ctx, append(missed, a.heard.hearAll(keys)...)); err != nil || a.broke.IsZero() {
+	if err := a.announce(ctx, append(missed, a.assembled.addAll(keys)...)); err != nil || a.broke.IsZero() {
 		return err
 	}
 	lasted := time.Since(a.broke)
@@ -241,7 +238,7 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, told <-ch
 }
 
 // drain returns the keys of all messages that Redis has sent so far, or errBroken.
-func drain(ctx context.Context, pubsub *redis.PubSub, told <-chan any) (keys []string, err error) {
+func drain(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) (keys []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := pubsub.Subscribe(ctx, barrier); err != nil {
@@ -249,7 +246,7 @@ func drain(ctx context.Context, pubsub *redis.PubSub, told <-chan any) (keys []s
 	}
 	for {
 		select {
-		case m := <-told:
+		case m := <-messages:
 			if message, isKey := m.(*redis.Message); isKey {
 				keys = append(keys, message.Payload)
 			} else if s, ok := m.(*redis.Subscription); ok && s.Channel == barrier && s.Count == 2 {

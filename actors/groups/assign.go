@@ -19,7 +19,7 @@ type description struct {
 	PinnedBytes int64         `json:"pinned_bytes,omitempty"`
 }
 
-// maxBalances bounds how often a plan is made anew because the group changed.
+// maxBalances bounds the retries of an assignment when the group changes concurrently.
 const maxBalances = 10
 
 // balance shares the sources of a group among its consumers.
@@ -40,9 +40,9 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	return wire.Errorf(wire.CodeUnavailable, "group %q changes faster than its sources can be shared", g)
 }
 
-// assign returns the sources that get another owner. A consumer keeps what it has up
-// to its share, which is sources by consumers, rounded up; the rest goes to whoever
-// has the fewest and asked for it.
+// assign returns the sources whose owner changes. A consumer keeps its sources up to its
+// share, the number of sources per consumer rounded up. Each remaining source goes to the
+// subscribed consumer that has the fewest.
 func assign(s frames.GroupState) map[wire.SourceID]string {
 	asked := map[string][]string{}
 	for id, info := range s.Consumers {

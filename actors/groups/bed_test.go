@@ -35,7 +35,7 @@ type bed struct {
 
 func newBed(t testing.TB, sources ...wire.SourceID) *bed { return newBedOf(t, 1, sources...) }
 
-// newBedOf has a cluster of so many members.
+// newBedOf returns a bed whose cluster has the given number of members.
 func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *bed {
 	b := &bed{t: t, state: state.New(), paths: &sync.Map{}}
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
@@ -202,7 +202,7 @@ func (b *bed) check(f Frame) int {
 	return int(key.Number)
 }
 
-// await waits until the first source of a group is as ok wants it.
+// await waits until the first source of a group satisfies ok.
 func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) bool) {
 	b.t.Helper()
 	redistest.Eventually(b.t, what, func() error {

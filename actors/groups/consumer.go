@@ -14,33 +14,34 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Consumer is one consumer that is connected to this agent. Its requests come one
-// after the other; goroutines beside them follow the mappings and maintain its seats.
+// Consumer is a consumer that is connected to this agent. Its requests are sequential;
+// background goroutines follow the mappings and maintain its seats.
 type Consumer struct {
 	hub  *Hub
 	spec wire.Consume
 	me   frames.Consumer
 	log  *slog.Logger
 
-	ctx    context.Context // ends with Close
-	stop   context.CancelFunc
-	keeps  sync.WaitGroup
-	opened chan struct{} // closed when Open has succeeded
-	ready  chan struct{} // there may be frames
-	moving chan struct{} // sources may be held back after a move
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	workers sync.WaitGroup
+	opened  chan struct{} // closed when Open has succeeded
+	ready   chan struct{} // there may be frames
+	moving  chan struct{} // sources may be held back after a move
 
-	// mu is held while Redis gives or takes frames, so that what it says a consumer
-	// holds can be compared with held.
+	// mu is held during the Redis calls that deliver or finish frames, so that held can be
+	// compared with the state in Redis.
 	mu        sync.Mutex
 	seats     map[wire.ClusterName]*seat     // guarded by mu
 	tags      map[wire.SourceID]wire.NodeTag // guarded by mu, never modified: the copy of each source that is read
 	held      map[string]holding             // guarded by mu; by frame ID
 	claimed   map[string]bool                // guarded by mu: IDs of spec.Held that were not ended yet
-	later     []given                        // guarded by mu: comes alone, next time
-	restarted bool                           // guarded by mu: the next frame says so
+	later     []delivery                     // guarded by mu: redeliveries, each returned alone by a later Take
+	restarted bool                           // guarded by mu: sets Restarted on the next frame
 	late      bool                           // guarded by mu: it exceeded AckWithin and has left its group
 
 	// Used only by the goroutine that answers requests:
@@ -54,13 +55,13 @@ type holding struct {
 	since time.Time
 }
 
-// given is a frame that Redis gave, before its data is read.
-type given struct {
+// delivery is a frame that Redis has assigned to the consumer, before its data is read.
+type delivery struct {
 	frames.Delivery
 	seat *seat
 }
 
-func (g *given) id() string { return string(g.Frame.Source()) + "-" + string(g.Mark) }
+func (g *delivery) id() string { return string(g.Frame.Source()) + "-" + string(g.Mark) }
 
 // Open connects a consumer. Its group exists when it returns, and gets each frame
 // that is written from then on. If only some of its clusters can be reached, a note
@@ -90,10 +91,10 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 		notes = append(notes, fmt.Sprintf("last is %d, but keep_last is %d: the next new frame drops the earlier ones; raise keep_last", in.Last, c.spec.KeepLast))
 	}
 	close(c.opened)
-	c.keeps.Go(func() { c.followMappings(view) })
-	c.keeps.Go(c.followMoves)
+	c.workers.Go(func() { c.followMappings(view) })
+	c.workers.Go(c.followMoves)
 	if in.AckWithin > 0 {
-		c.keeps.Go(c.watchAcks)
+		c.workers.Go(c.watchAcks)
 	}
 	return c, wire.Consuming{Group: in.Group, Sources: len(f.tags), Notes: append(f.notes, notes...)}, nil
 }
@@ -140,7 +141,7 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 	return notes, nil
 }
 
-// settleFor is the least time between two looks at the mappings.
+// settleFor is the minimum interval between two reads of the mappings.
 const settleFor = 200 * time.Millisecond
 
 // followMappings adjusts the seats whenever the mappings change.
@@ -152,7 +153,7 @@ func (c *Consumer) followMappings(view *state.View) {
 		if !failed {
 			c.warn("cannot follow the sources' mappings", err)
 		}
-		if failed = err != nil; !rest(c.ctx, settleFor) {
+		if failed = err != nil; !retry.Sleep(c.ctx, settleFor) {
 			return
 		}
 	}
@@ -203,11 +204,11 @@ func (c *Consumer) all() []*seat {
 	return slices.Collect(maps.Values(c.seats))
 }
 
-// Close ends the consumer. What it holds goes to others of its group at once, or,
-// with stays, when it does not connect again within a minute.
+// Close disconnects the consumer. Its frames go to the rest of its group immediately or,
+// with stays, if it does not reconnect within a minute.
 func (c *Consumer) Close(stays bool) {
 	c.stop()
-	c.keeps.Wait()
+	c.workers.Wait()
 	c.hub.metrics.consumers.Dec()
 	var leaving sync.WaitGroup
 	for _, s := range c.all() {
@@ -219,12 +220,12 @@ func (c *Consumer) Close(stays bool) {
 			defer cancel()
 			var err error
 			if stays {
-				_, err = s.to.JoinGroup(ctx, c.joining(outlives))
+				_, err = s.to.JoinGroup(ctx, c.joining(shutdownTTL))
 			} else {
 				err = c.depart(ctx, s)
 			}
 			if err != nil {
-				c.log.Warn("the consumer's frames go to others when it expires", "within", lasts, "err", err)
+				c.log.Warn("cannot update the group on disconnect; the consumer's frames are redelivered when it expires", "within", consumerTTL, "err", err)
 			}
 		})
 	}
@@ -241,17 +242,5 @@ func signal(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
 	default:
-	}
-}
-
-// rest waits for d, and reports false if ctx ended first.
-func rest(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

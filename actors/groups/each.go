@@ -7,9 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Each gives a consumer frame after frame, count in all or 0 for no end. A frame is
-// acknowledged when f has returned without an error. Else, and when ctx ends, it goes
-// back to the group.
+// Each opens a consumer and calls f for count frames, or indefinitely if count is 0. A
+// frame is acknowledged when f returns nil. It is requeued if f fails or ctx ends.
 //
 // Errors: those of Open and Take, and f's; none when ctx has ended.
 func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error {
@@ -32,7 +31,7 @@ func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame
 	return c.End(ctx, done, nil)
 }
 
-// next hands one frame to f and returns its ID, or nothing when none came for a while.
+// next passes one frame to f and returns its ID, or nil if the wait timed out.
 func (c *Consumer) next(ctx context.Context, done []string, f func(wire.ConsumedFrame, []byte) error) ([]string, error) {
 	got, err := c.Take(ctx, Want{Frames: 1, Wait: maxWaiting, Done: done})
 	if err != nil || len(got.List) == 0 {

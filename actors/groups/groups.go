@@ -1,6 +1,5 @@
-// Package groups hands new frames to the consumers that are connected to this
-// agent, and keeps the consumer groups of the clusters that its node owns in order.
-// See DESIGN.md.
+// Package groups delivers new frames to the consumers that are connected to this agent,
+// and maintains the consumer groups of the clusters that the agent owns. See DESIGN.md.
 package groups
 
 import (
@@ -18,26 +17,25 @@ import (
 )
 
 const (
-	// lasts is how long a consumer keeps its frames after its agent died.
-	lasts = 10 * time.Second
-	// outlives is the same after an agent that ended in order, which somebody is
-	// likely to start again.
-	outlives = time.Minute
+	// consumerTTL is how long a consumer keeps its frames after its agent died.
+	consumerTTL = 10 * time.Second
+	// shutdownTTL replaces it after a clean shutdown, when the agent is likely to restart.
+	shutdownTTL = time.Minute
 	// renewal is the pause between two renewals.
-	renewal = lasts / 4
-	// lookAgain bounds the wait for frames when a message of Redis was lost.
-	lookAgain = time.Second
+	renewal = consumerTTL / 4
+	// pollEvery bounds the wait for frames if a notification was lost.
+	pollEvery = time.Second
 	// patience is how long a cluster may take to answer before it counts as down.
 	patience = 3 * time.Second
 )
 
-// Config says what a Hub works with. All fields but Memory and Registerer are required.
+// Config configures a Hub. All fields except Memory and Registerer are required.
 type Config struct {
 	Node wire.NodeName
 	View func() *state.View
-	// Path is the way to a cluster's master.
+	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
-	// Memory is what consumers on this node see frames in; nil without.
+	// Memory serves frames to consumers on this node; nil disables shared memory.
 	Memory *framecache.Server
 	Logger *slog.Logger
 	// Registerer gets the metrics; nil for none.
@@ -61,7 +59,7 @@ type Hub struct {
 	listeners map[*frames.Cluster]*listener // guarded by mu
 }
 
-// New makes a Hub; Close ends what its consumers started.
+// New returns a Hub. The caller must close it.
 func New(cfg Config) *Hub {
 	h := &Hub{cfg: cfg, patience: patience, metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
@@ -95,7 +93,7 @@ func (h *Hub) listen(to *frames.Cluster) *listener {
 	return l
 }
 
-// unlisten gives a listener back.
+// unlisten releases a listener and stops it after its last user.
 func (h *Hub) unlisten(l *listener) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +103,8 @@ func (h *Hub) unlisten(l *listener) {
 	}
 }
 
-// begin reports whether a connection may be served; then it ends with serving.Done.
+// begin registers a connection unless the Hub is closed. If it returns true, the caller
+// must call serving.Done.
 func (h *Hub) begin() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"github.com/framedb/framedb/client/frames"
 )
 
-// hubMetrics tell of the consumers that are connected to this agent.
+// hubMetrics describe the consumers that are connected to this agent.
 type hubMetrics struct {
 	consumers prometheus.Gauge
 	delivery  prometheus.Histogram
-	given     *prometheus.CounterVec
+	delivered *prometheus.CounterVec
 }
 
 func newHubMetrics(cfg Config) hubMetrics {
@@ -24,16 +24,16 @@ func newHubMetrics(cfg Config) hubMetrics {
 			Name: "framedb_consumer_delivery_seconds", Help: "Time from a frame's announcement until a consumer got it for the first time.",
 			Buckets: []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, .5, 1, 2.5, 10, 60},
 		}),
-		given: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "framedb_consumer_frames_total", Help: "Frames that consumers of this agent got: in shared memory, or as a copy.",
+		delivered: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "framedb_consumer_frames_total", Help: "Frames delivered to this agent's consumers, in shared memory or as a copy.",
 		}, []string{"by"}),
 	}
 	if cfg.Registerer == nil {
 		return m
 	}
-	for _, c := range []prometheus.Collector{m.consumers, m.delivery, m.given} {
+	for _, c := range []prometheus.Collector{m.consumers, m.delivery, m.delivered} {
 		if err := cfg.Registerer.Register(c); err != nil {
-			cfg.Logger.Warn("consumers have no metrics", "err", err)
+			cfg.Logger.Warn("cannot register consumer metrics", "err", err)
 		}
 	}
 	return m
@@ -46,7 +46,7 @@ func (m *hubMetrics) note(list []Frame) {
 		if f.Memory != nil {
 			by = "shared_memory"
 		}
-		m.given.WithLabelValues(by).Inc()
+		m.delivered.WithLabelValues(by).Inc()
 		if f.Deliveries == 1 {
 			m.delivery.Observe(max(0, time.Since(frames.Mark(f.ID[len(f.Source)+1:]).Announced()).Seconds()))
 		}

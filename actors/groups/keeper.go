@@ -10,21 +10,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// tend is the pause between two looks for consumers and groups whose time is over.
+// tend is the interval between checks for expired consumers and groups.
 const tend = 500 * time.Millisecond
 
-// reconnectWithin is how long no consumer expires after the Keeper started or the master
-// was away: its agent may have had no way to renew it.
+// reconnectWithin is the grace period after the Keeper starts or the master recovers. No
+// consumer expires during it, because its agent may have been unable to renew it.
 const reconnectWithin = 2 * renewal
 
-// Keeper keeps the groups of one cluster in order, on the node that owns it: it
-// announces frames whose writer did not, ends consumers that nobody renews, and groups
-// without a consumer. Several at once do no harm.
+// Keeper maintains the groups of one cluster, on the cluster's owner. It announces frames
+// whose writers did not, and removes expired consumers and groups without consumers.
+// Concurrent Keepers are safe.
 type Keeper struct {
 	Cluster *frames.Cluster
-	// Sources are those that are mapped to the cluster and have groups.
+	// Sources returns the sources with groups that are mapped to the cluster.
 	Sources func() Sources
 	Logger  *slog.Logger
 	// Registerer gets the metrics while Run runs; nil for none.
@@ -43,13 +44,13 @@ func (k *Keeper) Run(ctx context.Context) {
 	}()
 	if k.Registerer != nil {
 		if err := k.Registerer.Register(metrics); err != nil {
-			log.Warn("consumer groups have no metrics", "err", err)
+			log.Warn("cannot register consumer group metrics", "err", err)
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
 	census := census{cluster: k.Cluster, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
 	reached := time.Now() // since when the master answers
-	for failed, inUse := false, true; rest(ctx, tend); {
+	for failed, inUse := false, true; retry.Sleep(ctx, tend); {
 		now := k.Sources()
 		var err error
 		if len(now) > 0 {
@@ -70,7 +71,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			err = errors.Join(err, census.take(ctx, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {
-			log.Warn("consumer groups are not kept in order; it is tried again", "err", err)
+			log.Warn("cannot maintain consumer groups; retrying", "err", err)
 		}
 		failed = err != nil
 	}
@@ -86,7 +87,7 @@ func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) error 
 		if m.ID == "" {
 			break
 		}
-		log.Warn("a consumer was not heard of for too long; its frames go to others of its group", "group", m.Group, "consumer", m.ID, "frames", held)
+		log.Warn("a consumer expired; its frames are redelivered to its group", "group", m.Group, "consumer", m.ID, "frames", held)
 		if err := balance(ctx, k.Cluster, m.Group); err != nil {
 			return err
 		}
@@ -106,10 +107,10 @@ func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) error 
 	return k.relieve(ctx, log)
 }
 
-// relieveAtOnce bounds the steps by which room is made in one round.
+// relieveAtOnce bounds the Relieve calls of one round.
 const relieveAtOnce = 20
 
-// relieve drops frames that wait, before Redis has to refuse writes.
+// relieve drops waiting frames before Redis has to refuse writes.
 func (k *Keeper) relieve(ctx context.Context, log *slog.Logger) error {
 	for range relieveAtOnce {
 		r, err := k.Cluster.Relieve(ctx)

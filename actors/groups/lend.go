@@ -13,7 +13,7 @@ const formatBytes = 16
 
 // lend adds frames that the consumer can see in shared memory, and returns the others
 // with their keys.
-func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []given, keys []string) ([]given, []string) {
+func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) ([]delivery, []string) {
 	if c.spec.Memory == 0 || c.hub.cfg.Memory == nil || len(got) == 0 {
 		return got, keys
 	}
@@ -22,7 +22,7 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []given, 
 		at, _ := strconv.ParseInt(string(g.Mark), 10, 64)
 		marks[i] = framecache.Mark{Count: g.Frame.Count(), At: at}
 	}
-	var others []given
+	var others []delivery
 	var theirs []string
 	for i, loan := range c.hub.cfg.Memory.Lend(ctx, c.spec.Memory, s.to.Name(), keys, marks) {
 		if loan != nil && c.lent[got[i].id()] != nil { // delivered again while the consumer still has it

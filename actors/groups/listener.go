@@ -8,20 +8,20 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/retry"
 )
 
-// listener hears from one cluster's master which consumers may take frames. One
-// goroutine receives; it calls the functions, which must not block.
+// listener receives notifications of ready frames from one cluster's master. A single
+// goroutine receives them and runs the callbacks, which must not block.
 type listener struct {
 	to    *frames.Cluster
 	log   *slog.Logger
 	end   context.CancelFunc
 	users int // guarded by Hub.mu
-	// made counts the connections: each may lead to another master than the one before.
+	// made counts the connections. Each new one may lead to a different master.
 	made atomic.Int64
 
 	mu       sync.Mutex
@@ -33,8 +33,8 @@ func newListener(to *frames.Cluster, log *slog.Logger) *listener {
 	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(){}}
 }
 
-// subscribe has f called for each message of the channel, and after each new
-// connection: a message may have been lost then.
+// subscribe registers f for each message on the channel. f is also called after each
+// reconnect, because messages may have been lost.
 func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,17 +60,16 @@ func (l *listener) unsubscribe(ctx context.Context, s *seat) {
 	}
 }
 
-// run receives until ctx ends, from whoever is master.
+// run receives from the current master until ctx ends.
 func (l *listener) run(ctx context.Context) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = lookAgain/20, lookAgain
+	pause := retry.NewBackoff(pollEvery/20, pollEvery)
 	for ctx.Err() == nil {
 		received, err := l.receive(ctx)
 		if received {
 			pause.Reset()
 		}
-		l.log.Debug("no messages about new frames; connecting again", "err", err)
-		rest(ctx, pause.NextBackOff())
+		l.log.Debug("subscription to ready frames ended; reconnecting", "err", err)
+		pause.Sleep(ctx)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// matches reports whether one of the names and patterns is for the source.
+// matches reports whether any of the names or patterns matches the source.
 func matches(patterns []string, source wire.SourceID) bool {
 	for _, p := range patterns {
 		if p == string(source) {
@@ -22,18 +22,19 @@ func matches(patterns []string, source wire.SourceID) bool {
 	return false
 }
 
-// found is what a consumer asks for, as the mappings are now.
+// found is a consumer's sources, resolved against the current mappings.
 type found struct {
 	sources map[wire.ClusterName][]wire.SourceID
 	tags    map[wire.SourceID]wire.NodeTag
 	notes   []string
 }
 
-// find looks for the sources of a consumer, and watches what it looks at. A source stays
-// on its tag in before as long as it is mapped there: two copies would double its frames.
+// find resolves the sources of a consumer and makes v watch the rows that it reads. A
+// source keeps its tag from before while it is mapped there, because reading two copies
+// would duplicate its frames.
 //
-// Errors, which come with the other sources: ErrNotFound (a name without a mapping),
-// ErrConflict (a source that is not prepared for groups).
+// Errors, returned along with the usable sources: ErrNotFound (a name without a mapping),
+// ErrConflict (a source that cannot have groups).
 func find(v *state.View, node wire.NodeName, in *wire.Consume, before map[wire.SourceID]wire.NodeTag) (f found, first error) {
 	f = found{sources: map[wire.ClusterName][]wire.SourceID{}, tags: map[wire.SourceID]wire.NodeTag{}}
 	choose := func(source wire.SourceID) (*wire.Mapping, error) {
@@ -107,15 +108,15 @@ func (f *found) pattern(v *state.View, pattern string, choose func(wire.SourceID
 		}
 	}
 	if refused > 0 {
-		f.notes = append(f.notes, fmt.Sprintf("%d sources that match %s are left out; for one, %v", refused, pattern, why))
+		f.notes = append(f.notes, fmt.Sprintf("%d sources that match %s are skipped; for example, %v", refused, pattern, why))
 	}
 	if matched == 0 {
 		f.notes = append(f.notes, fmt.Sprintf("no source matches %s yet", pattern))
 	}
 }
 
-// nearest is the mapping on the tag, else on one that this node carries, else the
-// first one.
+// nearest returns the mapping on tag. Without a tag it prefers one on this node, then the
+// first.
 func nearest(v *state.View, node wire.NodeName, tag wire.NodeTag, source wire.SourceID) (*wire.Mapping, error) {
 	list := v.MappingsOf(source)
 	if len(list) == 0 {

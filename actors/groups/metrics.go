@@ -11,12 +11,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// observeEvery is how old the groups' metrics become.
+// observeEvery is the refresh interval of the groups' metrics.
 const observeEvery = 5 * time.Second
 
-// groupMetrics tells Prometheus what the named groups of one cluster have, as the Keeper
-// saw it last. The group of a single consumer has no metrics: its name is a new one each
-// time.
+// groupMetrics exports the Keeper's latest view of one cluster's named groups. Private
+// groups are omitted, because each has a new name.
 type groupMetrics struct {
 	lag, age, pending, pendingAge, newest, frames, redelivered *prometheus.Desc
 
@@ -42,11 +41,11 @@ func newGroupMetrics(cluster wire.ClusterName) *groupMetrics {
 			"Age of the source's newest frame, also while no group reads it.", []string{"source"}, prometheus.Labels{"cluster": string(cluster)}),
 		lag:         desc("lag_frames", "Frames that wait for the group."),
 		age:         desc("lag_seconds", "Age of the oldest frame that waits for the group."),
-		pending:     desc("pending_frames", "Frames that consumers of the group work on."),
-		pendingAge:  desc("pending_seconds", "For how long a consumer has had frames that it did not acknowledge."),
+		pending:     desc("pending_frames", "Frames that were delivered to the group and are not yet acknowledged."),
+		pendingAge:  desc("pending_seconds", "How long a consumer has held unacknowledged frames."),
 		newest:      desc("last_frame_seconds", "Age of the source's newest frame: high for a camera that went silent."),
-		frames:      desc("frames_total", "Frames that ended for the group, by outcome.", "outcome"),
-		redelivered: desc("redelivered_total", "Frames that were given to a consumer of the group again."),
+		frames:      desc("frames_total", "Frames that the group has finished, by outcome.", "outcome"),
+		redelivered: desc("redelivered_total", "Frames that were redelivered to the group."),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // finishWithin is how long a frame that is pending on a source's former cluster holds back
@@ -53,12 +54,12 @@ func (c *Consumer) followMoves() {
 		case <-c.ctx.Done():
 			return
 		}
-		for c.finishMoves() && rest(c.ctx, settleFor) {
+		for c.finishMoves() && retry.Sleep(c.ctx, settleFor) {
 		}
 	}
 }
 
-// backlog is what the group has of one source on one cluster.
+// backlog is a group's unfinished frames of one source on one cluster.
 type backlog struct {
 	frames.GroupSource
 	on     *frames.Cluster
@@ -91,7 +92,7 @@ func (c *Consumer) finishMoves() (more bool) {
 	return more
 }
 
-// visit takes a seat on a cluster to which none of the consumer's sources may be mapped.
+// visit takes a seat on a cluster, even if none of the consumer's sources is mapped to it.
 func (c *Consumer) visit(name wire.ClusterName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

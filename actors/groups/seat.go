@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,17 +24,17 @@ type seat struct {
 	uneven   chan struct{} // sources may have no owner
 
 	// Guarded by Consumer.mu:
-	wanted map[wire.SourceID]int // the sources that are mapped here, with their Join.Last; never modified
-	member bool                  // the consumer has joined
-	lapsed bool                  // the consumer has to leave; see lapse
-	down   error                 // why the last call to the cluster failed
-	acks   []frames.Mark         // acknowledged by the consumer, and not yet in Redis
-	doubt  bool                  // Redis may think that the consumer holds more than it does
-	asked  int64                 // the listener's connection when that was last compared
+	wanted  map[wire.SourceID]int // the sources that are mapped here, with their Join.Last; never modified
+	member  bool                  // the consumer has joined
+	expired bool                  // the consumer has to leave; see expireIfOverdue
+	down    error                 // why the last call to the cluster failed
+	acks    []frames.Mark         // acknowledged by the consumer, and not yet in Redis
+	doubt   bool                  // Redis may think that the consumer holds more than it does
+	asked   int64                 // listener.made at the last reconciliation
 
 	// Used only by sync:
 	joined map[wire.SourceID]int // wanted, as Redis has it; nil if that is unknown
-	born   string                // of the group
+	born   string                // identifies this incarnation of the group
 	synced int64                 // the listener's connection at the last sync
 }
 
@@ -52,7 +53,7 @@ func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
 	ctx, stop := context.WithCancel(c.ctx)
 	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
 	c.seats[name] = s
-	c.keeps.Go(func() { c.maintain(ctx, s) })
+	c.workers.Go(func() { c.maintain(ctx, s) })
 	return nil
 }
 
@@ -60,7 +61,7 @@ func (c *Consumer) removeSeatLocked(s *seat) {
 	s.stop()
 	maps.DeleteFunc(c.seats, func(_ wire.ClusterName, other *seat) bool { return other == s })
 	maps.DeleteFunc(c.held, func(_ string, h holding) bool { return h.seat == s })
-	c.later = slices.DeleteFunc(c.later, func(g given) bool { return g.seat == s })
+	c.later = slices.DeleteFunc(c.later, func(g delivery) bool { return g.seat == s })
 }
 
 // maintain is the goroutine of a seat.
@@ -96,7 +97,7 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 		if !failed {
 			c.warn("cannot renew the consumer; retrying", err)
 		}
-		if failed = err != nil; failed && rest(ctx, settleFor) {
+		if failed = err != nil; failed && retry.Sleep(ctx, settleFor) {
 			signal(s.changed)
 		}
 	}
@@ -110,8 +111,8 @@ func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.Ca
 	return ctx, func() {}
 }
 
-// failLocked notes that a call to the seat's cluster failed, and returns the error for the
-// consumer. Requests pass the seat over until a sync succeeds.
+// failLocked records a failed call to the seat's cluster and returns the error for the
+// consumer. Requests skip the seat until a sync succeeds.
 func (s *seat) failLocked(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", s.to.Name())
@@ -127,10 +128,10 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 	c.mu.Lock()
 	ctx, cancel := c.boundLocked(ctx)
 	defer cancel()
-	wanted, lapsed, late := s.wanted, s.lapsed, c.late
+	wanted, expired, late := s.wanted, s.expired, c.late
 	c.mu.Unlock()
 	var err error
-	if lapsed {
+	if expired {
 		err = c.depart(ctx, s)
 	}
 	if err == nil && !late {
@@ -155,7 +156,7 @@ func (c *Consumer) joining(d time.Duration) frames.Join {
 
 func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
 	made := s.listener.made.Load()
-	j, err := s.to.JoinGroup(ctx, c.joining(lasts))
+	j, err := s.to.JoinGroup(ctx, c.joining(consumerTTL))
 	if err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func (c *Consumer) isOpen() bool {
 // claimLocked takes over the frames that the consumer got from another agent and still works on.
 func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
 	for _, d := range held {
-		if g := (given{Delivery: d}); c.claimed[g.id()] {
+		if g := (delivery{Delivery: d}); c.claimed[g.id()] {
 			c.held[g.id()] = holding{s, d.Mark, time.Now()}
 		}
 	}
@@ -220,7 +221,7 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.Sour
 			byLast[last] = append(byLast[last], source)
 		}
 	}
-	j := c.joining(lasts)
+	j := c.joining(consumerTTL)
 	for last, sources := range byLast {
 		for some := range slices.Chunk(sources, joinAtOnce) {
 			j.Last, j.Sources = last, some
@@ -248,7 +249,7 @@ func (c *Consumer) depart(ctx context.Context, s *seat) error {
 		return err
 	}
 	c.mu.Lock()
-	s.member, s.lapsed, s.acks = false, false, nil
+	s.member, s.expired, s.acks = false, false, nil
 	c.mu.Unlock()
 	if c.spec.Group == "" {
 		return nil

@@ -16,16 +16,16 @@ const (
 	maxLine = 1 << 20
 	// maxWaiting bounds ConsumeRequest.Wait.
 	maxWaiting = 30 * time.Second
-	// helloTimeout bounds the time until a connection says what it consumes.
+	// helloTimeout bounds the wait for a connection's first line.
 	helloTimeout = 10 * time.Second
-	// slowest is the rate below which a consumer that does not read its answer is
-	// given up, in bytes a second.
+	// slowest is the minimum rate at which a consumer must read its answer, in bytes per
+	// second.
 	slowest = 1 << 20
 )
 
-// Serve speaks with a consumer over its connection, as wire.ConsumePath describes,
-// until that closes; it closes the connection. When ctx ends, because the agent does,
-// the consumer has a minute to connect to another one.
+// Serve runs the protocol of wire.ConsumePath on conn, and closes conn when it is done. If
+// ctx ends because the agent is stopping, the consumer has a minute to reconnect to any
+// agent.
 func (h *Hub) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 	defer conn.Close()
 	if !h.begin() {
@@ -64,7 +64,7 @@ func readLine(line []byte, into any) error {
 	return nil
 }
 
-// watchPeer has the kernel notice a machine that is gone.
+// watchPeer enables TCP keep-alive, to detect a peer whose machine is gone.
 func watchPeer(conn net.Conn) {
 	if inner, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = inner.NetConn()
@@ -77,7 +77,7 @@ func watchPeer(conn net.Conn) {
 // request is a line that a consumer sent.
 type request struct {
 	wire.ConsumeRequest
-	bad error // it could not be read; the consumer is served no more
+	bad error // the line is malformed; the connection will be closed
 }
 
 // converse answers requests until the connection closes or ctx ends.
@@ -85,7 +85,7 @@ func (c *Consumer) converse(ctx context.Context, conn net.Conn, lines *bufio.Sca
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	requests := make(chan request)
-	c.keeps.Go(func() {
+	c.workers.Go(func() {
 		defer close(requests)
 		for good := true; good && lines.Scan(); {
 			var r request
@@ -123,8 +123,8 @@ func (c *Consumer) converse(ctx context.Context, conn net.Conn, lines *bufio.Sca
 	}
 }
 
-// answer does what a request asks for. Its wait ends when another request comes, which
-// answer returns then, or when the consumer is gone.
+// answer handles one request. It stops waiting for frames when the consumer disconnects or
+// sends another request, which it then returns.
 func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequest, requests <-chan request) (next *request, err error) {
 	if r.Take < 0 || r.Take > wire.MaxTake {
 		err := wire.InField("take", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Take, wire.MaxTake))
@@ -176,7 +176,7 @@ func milliseconds(n int64) time.Duration {
 	return min(time.Duration(min(max(n, 0), maxWaiting.Milliseconds()))*time.Millisecond, maxWaiting)
 }
 
-// send writes an answer and the data behind it.
+// send writes an answer, followed by the data.
 func send(conn net.Conn, answer any, data net.Buffers) error {
 	line, err := json.Marshal(answer)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *served) say(line string) {
 	}
 }
 
-func (s *served) hear(into any) {
+func (s *served) add(into any) {
 	s.t.Helper()
 	line, err := s.in.ReadBytes('\n')
 	if err == nil {
@@ -57,7 +57,7 @@ func TestAConsumerThatDiesWhileItWaitsIsNoticed(t *testing.T) {
 	b := newBed(t, "cam-1")
 	s := b.connect()
 	s.say(hello)
-	s.hear(&wire.Consuming{})
+	s.add(&wire.Consuming{})
 	s.say(`{"take":1,"wait_ms":30000}`)
 	s.Close()
 	select {
@@ -73,13 +73,13 @@ func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
 	b.keep()
 	s := b.connect()
 	s.say(hello)
-	s.hear(&wire.Consuming{})
+	s.add(&wire.Consuming{})
 	ended := time.AfterFunc(20*time.Second, func() { s.Close() }) // long before the first wait
 	for range 100 {
 		s.say(`{"take":1,"wait_ms":30000}` + "\n{}")
 		for range 2 {
 			var a wire.ConsumeAnswer
-			if s.hear(&a); a.Error != nil || len(a.Frames) > 0 {
+			if s.add(&a); a.Error != nil || len(a.Frames) > 0 {
 				t.Errorf("got %+v", a)
 			}
 		}
@@ -88,7 +88,7 @@ func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
 	b.write("cam-1", 1, 1)
 	s.say(`{"take":5,"wait_ms":30000}`)
 	var a wire.ConsumeAnswer
-	s.hear(&a)
+	s.add(&a)
 	data := make([]byte, a.Frames[0].Length)
 	if _, err := io.ReadFull(s.in, data); err != nil || len(a.Frames) != 1 || !strings.HasPrefix(string(data), "large cam-1") {
 		t.Errorf("got %+v with %q, %v", a, data, err)
@@ -107,17 +107,17 @@ func TestWhatIsNoRequestIsRefused(t *testing.T) {
 		s := b.connect()
 		s.say(line)
 		var a wire.Consuming
-		if s.hear(&a); a.Error == nil || a.Error.Field != field {
+		if s.add(&a); a.Error == nil || a.Error.Field != field {
 			t.Errorf("%s: got %+v, want an error in %q", line, a, field)
 		}
 	}
 	s := b.connect()
 	s.say(hello)
-	s.hear(&wire.Consuming{})
+	s.add(&wire.Consuming{})
 	for _, line := range []string{fmt.Sprintf(`{"take":%d}`, wire.MaxTake+1), `{"take":-1}`, `nonsense`} {
 		s.say(line)
 		var a wire.ConsumeAnswer
-		if s.hear(&a); a.Error == nil {
+		if s.add(&a); a.Error == nil {
 			t.Errorf("%s: got %+v", line, a)
 		}
 	}

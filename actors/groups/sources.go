@@ -9,14 +9,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// writersFollow is how long writers may go on by a mapping that has changed: twice the time
-// for which they cache it.
+// writersFollow is how long writers may still use an outdated mapping: twice the time for
+// which they cache it.
 const writersFollow = time.Minute
 
 // Sources are the sources of a cluster that have consumer groups.
 type Sources map[wire.SourceID]Source
 
-// Source is one of them.
+// Source holds the group settings of one source.
 type Source struct {
 	history  int
 	refCount int
@@ -29,9 +29,9 @@ func (s Sources) has(source wire.SourceID) bool {
 	return ok
 }
 
-// leastCount is the count below which a frame may have been written without the groups'
-// use; 0 if all frames have it. Taking a use that is not theirs, the groups would delete the
-// frame before a program that counts down by itself has read it.
+// leastCount returns the count below which a frame may lack the groups' reference, or 0 if
+// all frames have it. If the groups released a reference that is not theirs, the frame
+// would be deleted before another program has read it.
 func (s Sources) leastCount(id wire.SourceID) int {
 	if source := s[id]; time.Since(source.enabled) < writersFollow {
 		return source.refCount
@@ -67,7 +67,7 @@ func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources
 		var metadata struct {
 			RefCount int `json:"ref_count"`
 		}
-		json.Unmarshal(m.Metadata, &metadata) // without a number no program counts down
+		json.Unmarshal(m.Metadata, &metadata) // without ref_count, only the groups hold a reference
 		s := Source{refCount: metadata.RefCount, enabled: t.sources[m.Source].enabled}
 		s.history, _ = wire.HistoryOf(m.Metadata)
 		if t.plain[m.Source] == m.CreateIndex {

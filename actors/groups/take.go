@@ -14,13 +14,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Frames are what a consumer was given, with their data.
+// Frames is the result of Take.
 type Frames struct {
 	List    []Frame
 	batches []*frames.Batch
 }
 
-// Frame is one of them. Data is valid until Release; it is nil for a frame that lies in
+// Frame is a delivered frame. Data is valid until Release, and nil if the frame is in
 // shared memory.
 type Frame struct {
 	wire.ConsumedFrame
@@ -34,7 +34,7 @@ func (f *Frames) bytes() (n int) {
 	return n
 }
 
-// Release gives the memory of the data back.
+// Release frees the frames' data.
 func (f *Frames) Release() {
 	for _, b := range f.batches {
 		b.Release()
@@ -42,17 +42,17 @@ func (f *Frames) Release() {
 	f.batches = nil
 }
 
-// Want says what a consumer takes.
+// Want holds the parameters of Take.
 type Want struct {
 	Frames int
-	// Wait is how long to wait for the first one, Linger for how long after it.
+	// Wait is how long to wait for the first frame, and Linger how long to wait for more.
 	Wait, Linger time.Duration
-	// Done are frames that the consumer acknowledges before.
+	// Done lists frames to acknowledge first.
 	Done []string
 }
 
-// Take gives the consumer frames that wait. It returns none when Wait is over or ctx
-// ends. A frame that was given to somebody before comes alone.
+// Take returns waiting frames, or none if Wait expires or ctx ends. A redelivered frame is
+// always returned alone.
 //
 // Errors: ErrTooLarge (the consumer holds too many), ErrUnavailable (none of its clusters
 // can be reached); with an error it returns no frame.
@@ -74,11 +74,11 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 	all := &Frames{}
 	until := time.NewTimer(w.Wait)
 	defer until.Stop()
-	look := time.NewTicker(lookAgain)
+	look := time.NewTicker(pollEvery)
 	defer look.Stop()
 	for {
 		had := len(all.List)
-		full, err := c.collect(c.ctx, all, w.Frames) // what was begun with Redis comes to its end
+		full, err := c.collect(c.ctx, all, w.Frames) // not ctx: a started Redis call must finish
 		switch {
 		case err != nil && len(all.List) == 0:
 			return nil, err
@@ -98,18 +98,18 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 	}
 }
 
-// maxAnswer is how many bytes of frames an answer has, beyond which no other is added.
+// maxAnswer is the size in bytes at which no more frames are added to an answer.
 const maxAnswer = 32 << 20
 
-// collect adds frames that wait now, up to n and some maxAnswer bytes in all. It reports
-// whether no other may come with them.
+// collect adds the frames that are waiting now, up to n frames and about maxAnswer bytes
+// in total. It reports whether the answer can take no more.
 func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, err error) {
 	for len(all.List) < n {
 		room := maxAnswer - all.bytes()
 		if room <= 0 {
 			return true, nil
 		}
-		some := 1 // the first one tells how large they are
+		some := 1 // the frame size is unknown until one has been read
 		if c.largest > 0 {
 			some = max(1, room/c.largest)
 		}
@@ -130,11 +130,11 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 	return false, nil
 }
 
-// ask takes up to n frames from Redis. Without first it leaves those that come alone.
-func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]given, error) {
+// ask takes up to n frames from Redis. Unless first is set, it defers redeliveries.
+func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.comeBackLocked()
+	c.rejoinLocked()
 	if len(c.seats) > 1 || len(c.later) > 0 {
 		defer c.flushLocked(ctx) // for the seats that are not asked
 	}
@@ -150,8 +150,8 @@ func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]give
 	for _, s := range c.seats {
 		seats = append(seats, s)
 	}
-	rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] }) // no cluster comes before the others
-	var got []given
+	rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] }) // for fairness among clusters
+	var got []delivery
 	var errs []error
 	for _, s := range seats {
 		if len(got) >= n {
@@ -182,11 +182,11 @@ func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]give
 	return nil, nil
 }
 
-func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]given, error) {
+func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]delivery, error) {
 	if s.down != nil && (len(c.seats) > 1 || errors.Is(s.down, wire.ErrConflict)) {
 		return nil, s.down
 	}
-	if !s.member || s.lapsed {
+	if !s.member || s.expired {
 		return nil, nil
 	}
 	ctx, cancel := c.boundLocked(ctx)
@@ -207,20 +207,20 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]g
 		return nil, s.failLocked(err)
 	}
 	s.acks = s.acks[:0]
-	got := make([]given, len(taken))
+	got := make([]delivery, len(taken))
 	for i, d := range taken {
-		got[i] = given{Delivery: d, seat: s}
+		got[i] = delivery{Delivery: d, seat: s}
 		c.held[got[i].id()] = holding{s, d.Mark, time.Now()}
 	}
 	return got, err
 }
 
-// read adds what was given with its data. A frame whose data is gone, or that has not
-// the size that is asked for, ends for the group. When Redis cannot be read, all that
-// was given waits again.
-func (c *Consumer) read(ctx context.Context, all *Frames, got []given) error {
+// read fetches the data of deliveries and adds them to all. The group skips a frame whose
+// data is gone or that lacks the requested size. If Redis fails, all deliveries are
+// requeued.
+func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error {
 	var ids []string
-	bySeat := map[*seat][]given{}
+	bySeat := map[*seat][]delivery{}
 	var order []*seat
 	for _, g := range got {
 		ids = append(ids, g.id())
@@ -238,9 +238,9 @@ func (c *Consumer) read(ctx context.Context, all *Frames, got []given) error {
 	return nil
 }
 
-func (c *Consumer) readSeat(ctx context.Context, all *Frames, s *seat, got []given) error {
+func (c *Consumer) readSeat(ctx context.Context, all *Frames, s *seat, got []delivery) error {
 	var keys []string
-	var there, without []given
+	var there, without []delivery
 	for _, g := range got {
 		size := pick(g.Sizes, c.spec.Size)
 		if size == "" {
@@ -259,8 +259,8 @@ func (c *Consumer) readSeat(ctx context.Context, all *Frames, s *seat, got []giv
 	return errors.Join(c.pass(ctx, s, frames.Lost, lost), c.pass(ctx, s, frames.WithoutSize, without))
 }
 
-// inOrder sorts frames as they were given.
-func inOrder(list []Frame, got []given) {
+// inOrder sorts frames into delivery order.
+func inOrder(list []Frame, got []delivery) {
 	at := make(map[string]int, len(got))
 	for i, g := range got {
 		at[g.id()] = i
@@ -269,7 +269,7 @@ func inOrder(list []Frame, got []given) {
 }
 
 // copy adds frames with their data, and returns those that are gone.
-func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []given, keys []string) (lost []given, err error) {
+func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) (lost []delivery, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
@@ -288,7 +288,7 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []given, 
 	return lost, nil
 }
 
-func marksOf(got []given) []frames.Marked {
+func marksOf(got []delivery) []frames.Marked {
 	marks := make([]frames.Marked, len(got))
 	for i, g := range got {
 		marks[i] = frames.Marked{Frame: g.Frame, Mark: g.Mark}
@@ -296,8 +296,8 @@ func marksOf(got []given) []frames.Marked {
 	return marks
 }
 
-// pass ends frames that the consumer does not see.
-func (c *Consumer) pass(ctx context.Context, s *seat, why frames.Outcome, got []given) error {
+// pass finishes frames without showing them to the consumer.
+func (c *Consumer) pass(ctx context.Context, s *seat, why frames.Outcome, got []delivery) error {
 	if len(got) == 0 {
 		return nil
 	}
@@ -313,8 +313,8 @@ func (c *Consumer) pass(ctx context.Context, s *seat, why frames.Outcome, got []
 	return err
 }
 
-// pick returns the size that is asked for, if the frame has it; without one the
-// largest.
+// pick returns want if the frame has that size, and "" if not. An empty want selects the
+// largest size.
 func pick(sizes []string, want string) string {
 	if want != "" {
 		if slices.Contains(sizes, want) {
@@ -342,8 +342,8 @@ func dimensions(size string) (width, height int) {
 	return width, height
 }
 
-// describe tells of a frame, whose data begins with start.
-func describe(g *given, key string, start []byte, length int) wire.ConsumedFrame {
+// describe returns the description of a frame whose data begins with start.
+func describe(g *delivery, key string, start []byte, length int) wire.ConsumedFrame {
 	_, size, _ := wire.ParseDataKey(key)
 	width, height := dimensions(size)
 	f := wire.ConsumedFrame{
@@ -356,7 +356,7 @@ func describe(g *given, key string, start []byte, length int) wire.ConsumedFrame
 	return f
 }
 
-// formatOf knows pictures by their first bytes.
+// formatOf detects a picture's format from its first bytes.
 func formatOf(data []byte) string {
 	for format, start := range map[string]string{"jpeg": "\xff\xd8\xff", "png": "\x89PNG\r\n\x1a\n", "gif": "GIF8", "bmp": "BM"} {
 		if bytes.HasPrefix(data, []byte(start)) {

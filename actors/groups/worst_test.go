@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestOneFrameThatKillsItsReaders: a decoder crashes on the fourth of eight frames, each
-// time. That one is set aside, the others and what follows are not held up.
+// A decoder always crashes on the fourth of eight frames. That frame fails without
+// blocking the others.
 func TestOneFrameThatKillsItsReaders(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
@@ -80,8 +80,8 @@ func TestOneFrameThatKillsItsReaders(t *testing.T) {
 	all(9)
 }
 
-// TestAConsumerThatDoesNotAcknowledgeInTime loses its frames and its sources, and gets
-// some again when it asks.
+// A consumer that exceeds AckWithin loses its frames and sources, and rejoins with its
+// next request.
 func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
@@ -93,7 +93,7 @@ func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
 	_, held := b.take(slow, 1)
 	in.AckWithin = 0
 	other := b.join(in)
-	numbers, ids := b.take(other, 1) // waits until the other one has lapsed
+	numbers, ids := b.take(other, 1) // waits until the slow consumer has expired
 	if numbers[0] != 1 || ids[0] != held[0] {
 		t.Errorf("got frame %v", numbers)
 	}
@@ -177,8 +177,8 @@ func TestBatchesWaitForNoCamera(t *testing.T) {
 	}
 }
 
-// A tracker that always has frames in work still hands a camera to one that joins, and gets
-// it back in order when that one is killed.
+// A tracker that always has pending frames still hands a camera to a new consumer. When
+// that one is killed, the tracker gets the camera back, with its frames in order.
 func TestABusyConsumerHandsSourcesOver(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1", "cam-2")
@@ -268,7 +268,7 @@ func TestADeadClusterHoldsUpNoOther(t *testing.T) {
 	b.want(c, 101)
 }
 
-// The number of dropped frames is reported though the frame that had it lacks the size.
+// Dropped frames are reported even if the frame that carried their count lacks the size.
 func TestNoDropIsSilent(t *testing.T) {
 	t.Parallel()
 	const source = "pread" // with the letter of a counter before it, this is "spread"

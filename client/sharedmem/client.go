@@ -14,15 +14,14 @@ const (
 	// answerWithin bounds the wait for an answer. An agent that is frozen costs a
 	// caller that long, once; a longer bound serves larger frames from slower masters.
 	answerWithin = time.Second
-	// retryAfter is how long the agent is left alone after a failure. Callers read
-	// from Redis meanwhile.
+	// retryAfter is how long the client waits to redial after a failure. Callers read from
+	// Redis meanwhile.
 	retryAfter = time.Second
-	// releaseWithin is how long a pin may wait for the next request to release it.
-	// Only the last views on a connection wait that long. Less wakes a program more
-	// often that looks at a frame now and then.
+	// releaseWithin is how long a released pin may wait to be sent with the next request. A
+	// shorter time causes more wake-ups in programs that read only occasionally.
 	releaseWithin = 500 * time.Millisecond
-	// idleAfter is after how long without a request connections are closed. Memory
-	// that the agent has given back is free only when nobody maps it any more.
+	// idleAfter is how long unused connections stay open. A segment that the agent has closed
+	// is freed only when no process maps it.
 	idleAfter = 30 * time.Second
 )
 
@@ -32,22 +31,21 @@ type Client struct {
 	reader   uint64
 	token    func() string
 	segments segments
-	work     sync.WaitGroup // tidy, when it is due
+	work     sync.WaitGroup // the scheduled call of tidy
 
 	mu     sync.Mutex
-	idle   []*conn   // guarded by mu, as all below: last used last
+	idle   []*conn   // guarded by mu, like all fields below; most recently used last
 	held   *held     // nil without Hold
 	open   int       // connections that are not closed
-	retry  time.Time // not to dial before
+	retry  time.Time // earliest time for the next dial
 	used   time.Time // when a connection was last taken
 	due    *time.Timer
 	dueAt  time.Time
 	closed bool
 }
 
-// New makes a client for the agent whose API answers on the unix socket at path.
-// It dials at the first request. token returns the API token, or nothing; it is
-// called for each connection.
+// New returns a client for the agent whose API socket is at path. It dials on the first
+// request. token is called for each connection and returns the API token or "".
 func New(path string, token func() string) *Client {
 	return &Client{
 		path: SocketPath(path), reader: rand.Uint64(), token: token,
@@ -77,18 +75,17 @@ func (c *Client) Close() {
 // View is one frame in shared memory, or the reason why there is none.
 type View struct {
 	Status Status
-	// Data is the frame if Status is InMemory. It is read-only: a write to it ends
-	// the program. It is valid until Release.
+	// Data is the frame if Status is InMemory. It is valid until Release and read-only:
+	// writing to it crashes the program.
 	Data []byte
 
 	segments *segments // nil after Release
 	segment  SegmentID
-	conn     *conn // that pins the frame; nil if the agent does so for another reason
+	conn     *conn // holds the pin; nil for a view from At
 	pin      uint32
 }
 
-// Release gives the frame back; do not touch Data after it. A second Release
-// does nothing.
+// Release releases the frame. Data must not be used afterwards. Further calls do nothing.
 func (v *View) Release() {
 	if v.segments == nil {
 		return
@@ -141,13 +138,12 @@ func (c *Client) Views(ctx context.Context, r Request, views []View) ([]View, er
 	return views, nil
 }
 
-// At makes a view of a frame whose location came another way than by Views: from a
-// part of the agent that has pinned it for this program. It stays pinned as long as
-// that part says; Release does not end the pin. The first view in a segment costs a
-// request to the agent.
+// At returns a view of a frame that the agent has already pinned for this program, such as
+// one delivered to a consumer. The agent controls that pin; Release does not affect it.
+// The first view in a segment costs a request to the agent.
 //
-// Errors: ErrNotFound (the agent has no such segment: it was started anew),
-// ErrInvalidArgument (nothing can lie there), ErrUnavailable, ctx's.
+// Errors: ErrNotFound (the agent has restarted and lacks the segment), ErrInvalidArgument
+// (the location is outside the segment), ErrUnavailable, ctx's.
 func (c *Client) At(ctx context.Context, at Location) (View, error) {
 	v, err := c.segments.view(at)
 	if !errors.Is(err, wire.ErrNotFound) {
@@ -175,7 +171,7 @@ func unavailable(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return wire.Errorf(wire.CodeUnavailable, "the agent gives no shared memory: %v", err)
+	return wire.Errorf(wire.CodeUnavailable, "shared memory is unavailable: %v", err)
 }
 
 // take returns an idle connection, or a new one.
@@ -191,7 +187,7 @@ func (c *Client) take(ctx context.Context) (*conn, error) {
 	}
 	if c.closed || now.Before(c.retry) {
 		c.mu.Unlock()
-		return nil, wire.Errorf(wire.CodeUnavailable, "the agent gave no shared memory a moment ago, or this client is closed")
+		return nil, wire.Errorf(wire.CodeUnavailable, "shared memory is unavailable: a recent attempt failed, or the client is closed")
 	}
 	c.open++
 	c.mu.Unlock()
@@ -216,8 +212,7 @@ func (c *Client) put(cn *conn) {
 	}
 }
 
-// fail gives a connection up. Those that are idle are most likely of no use
-// either.
+// fail discards a connection, and also the idle ones, which are probably broken too.
 func (c *Client) fail(cn *conn, err error) {
 	cn.giveUp()
 	if errors.Is(err, context.Canceled) || errors.Is(err, wire.ErrTooLarge) {
@@ -239,8 +234,8 @@ func (c *Client) pause() {
 	c.retry = time.Now().Add(retryAfter)
 }
 
-// closedOne unmaps the segments with the last connection: the next agent has
-// others.
+// closedOne counts a closed connection. After the last one it unmaps the segments, because
+// a restarted agent has new ones.
 func (c *Client) closedOne() {
 	c.mu.Lock()
 	c.open--
@@ -251,14 +246,14 @@ func (c *Client) closedOne() {
 	}
 }
 
-// releaseSoon has pins be released that no request takes along.
+// releaseSoon schedules the sending of released pins, in case no request follows.
 func (c *Client) releaseSoon() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wakeLocked(releaseWithin)
 }
 
-// wakeLocked has tidy run after a time, or earlier.
+// wakeLocked schedules tidy to run no later than after.
 func (c *Client) wakeLocked(after time.Duration) {
 	at := time.Now().Add(after)
 	if c.closed || c.due != nil && !at.Before(c.dueAt) {
@@ -266,7 +261,7 @@ func (c *Client) wakeLocked(after time.Duration) {
 	}
 	if c.due != nil {
 		if !c.due.Stop() {
-			return // it waits for the lock
+			return // tidy has started and waits for the lock
 		}
 		c.work.Done()
 	}
@@ -274,8 +269,8 @@ func (c *Client) wakeLocked(after time.Duration) {
 	c.due, c.dueAt = time.AfterFunc(after, c.tidy), at
 }
 
-// tidy releases what waits on idle connections, and closes those that nobody has
-// used for long.
+// tidy sends the released pins of idle connections, and closes connections after
+// idleAfter.
 func (c *Client) tidy() {
 	defer c.work.Done()
 	c.mu.Lock()

@@ -40,8 +40,8 @@ func (h *Hello) Append(b []byte) []byte {
 	return appendText(b, h.Token)
 }
 
-// Parse reads a packet. Like the other Parse methods it returns an error of
-// wire.CodeMalformed if the bytes are no such packet.
+// Parse decodes a packet. Like the other Parse methods, it returns wire.CodeMalformed for
+// invalid input.
 func (h *Hello) Parse(packet []byte) error {
 	p := parser{rest: packet}
 	p.kind(kindHello)
@@ -88,7 +88,7 @@ func (r *Request) Append(b []byte) []byte {
 	return b
 }
 
-// Parse reads a packet. It uses the memory of r's slices again.
+// Parse decodes a packet, reusing r's slices.
 func (r *Request) Parse(packet []byte) error {
 	p := parser{rest: packet}
 	p.kind(kindRequest)
@@ -134,7 +134,7 @@ func (a *Answer) Append(b []byte) []byte {
 	return b
 }
 
-// Parse reads a packet. It uses the memory of a's slices again.
+// Parse decodes a packet, reusing a's slices.
 func (a *Answer) Parse(packet []byte) error {
 	p := parser{rest: packet}
 	p.kind(kindAnswer)
@@ -208,7 +208,7 @@ func appendText(b []byte, s string) []byte {
 	return append(order.AppendUint16(b, uint16(len(s))), s...)
 }
 
-// parser takes a packet apart. After a failure it gives zeros.
+// parser decodes a packet. After a failure its methods return zero values.
 type parser struct {
 	rest   []byte
 	failed bool
@@ -271,10 +271,10 @@ func (p *parser) kind(want uint8) {
 	}
 }
 
-// end reports whether the packet was whole and nothing follows it.
+// end returns an error if the packet was invalid or has trailing bytes.
 func (p *parser) end(what string) error {
 	if p.failed || len(p.rest) > 0 {
-		return fmt.Errorf("shared memory socket: %w", wire.Errorf(wire.CodeMalformed, "this is no %s packet", what))
+		return fmt.Errorf("shared memory socket: %w", wire.Errorf(wire.CodeMalformed, "malformed %s packet", what))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// packet is what all packets can do.
+// packet is implemented by all packet types.
 type packet interface {
 	Append([]byte) []byte
 	Parse([]byte) error
@@ -19,7 +19,7 @@ type packet interface {
 
 func words() *rapid.Generator[string] { return rapid.StringN(0, 20, 60) }
 
-// packets are packets of each kind with any content.
+// packets generates random packets of each kind.
 func packets() *rapid.Generator[packet] {
 	locations := rapid.Custom(func(t *rapid.T) Location {
 		return Location{
@@ -61,7 +61,7 @@ func packets() *rapid.Generator[packet] {
 	})
 }
 
-// TestPacketsArriveAsTheyWereSent, and parts of them, or more than them, do not.
+// Packets survive a round trip; truncated or extended ones are rejected.
 func TestPacketsArriveAsTheyWereSent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := packets().Draw(t, "packet")

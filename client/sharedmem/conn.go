@@ -72,7 +72,7 @@ func (cn *conn) ask(ctx context.Context, r Request) (*Answer, error) {
 	}
 	cn.mu.Unlock()
 	if len(packet) > MaxPacket {
-		return nil, wire.Errorf(wire.CodeTooLarge, "the request has %d bytes, a packet at most %d", len(packet), MaxPacket)
+		return nil, wire.Errorf(wire.CodeTooLarge, "the request has %d bytes; the limit is %d", len(packet), MaxPacket)
 	}
 	size, fds, err := cn.exchange(ctx, packet)
 	defer closeAll(fds)
@@ -131,7 +131,7 @@ func Receive(nc *net.UnixConn, packet, control []byte) (n int, fds []int, err er
 	return n, fds, nil
 }
 
-// release notes that a view has ended.
+// release queues a pin for release with the next request.
 func (cn *conn) release(pin uint32) {
 	cn.mu.Lock()
 	cn.released = append(cn.released, pin)
@@ -152,8 +152,8 @@ func (cn *conn) hasReleased() bool {
 	return len(cn.released) > 0
 }
 
-// giveUp closes the connection as soon as no view is left: with the connection
-// the agent drops its pins, and uses their memory again.
+// giveUp closes the connection once all its views are released. Closing it earlier would
+// let the agent reuse their memory.
 func (cn *conn) giveUp() {
 	cn.mu.Lock()
 	cn.useless = true
@@ -164,8 +164,8 @@ func (cn *conn) giveUp() {
 	}
 }
 
-// closeLocked closes a connection of no use without views, and reports whether it
-// did.
+// closeLocked closes the connection if it was given up and has no views. It reports
+// whether it did.
 func (cn *conn) closeLocked() bool {
 	if !cn.useless || cn.closed || cn.pins.Load() > 0 {
 		return false

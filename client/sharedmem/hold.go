@@ -18,9 +18,9 @@ func (h *held) ask(ctx context.Context, r Request) error {
 	return err
 }
 
-// Hold connects, and returns the number by which the agent knows this client. The
-// connection stays until Close, and with it what a part of the agent pins for this
-// client. Call it once, before At.
+// Hold opens a connection that lasts until Close, and returns this client's reader ID. The
+// connection keeps alive the pins that the agent holds for this client. Call Hold once,
+// before At.
 //
 // Errors: ErrUnavailable (there is no agent, or it refuses), ctx's.
 func (c *Client) Hold(ctx context.Context) (uint64, error) {

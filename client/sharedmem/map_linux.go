@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HugePage is the size of a huge page. Segments are a multiple of it, and are
-// mapped at one, so that the kernel can map them by huge pages.
+// HugePage is the size of a huge page. The size and address of a segment are multiples of
+// it, so that the kernel can use huge pages.
 const HugePage = 2 << 20
 
 // Supported reports whether this system has what shared memory needs.
@@ -15,7 +15,7 @@ const Supported = true
 
 // Map maps a segment's file, writable or read-only. Unmap ends it.
 func Map(fd int, size uint64, writable bool) ([]byte, error) {
-	// The system chooses multiples of 4 KiB, so more is reserved than is used.
+	// mmap aligns only to 4 KiB, so reserve extra space and trim it.
 	reserved, err := unix.MmapPtr(-1, 0, nil, uintptr(size)+HugePage, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_NORESERVE)
 	if err != nil {
 		return nil, err
@@ -37,14 +37,13 @@ func Map(fd int, size uint64, writable bool) ([]byte, error) {
 	return unsafe.Slice((*byte)(at), size), nil
 }
 
-// Unmap ends a mapping that Map made. Whoever reads it afterwards ends the
-// program.
+// Unmap removes a mapping that Map created. Accessing it afterwards crashes the program.
 func Unmap(mem []byte) error {
 	return unix.MunmapPtr(unsafe.Pointer(unsafe.SliceData(mem)), uintptr(len(mem)))
 }
 
-// populate maps all pages of a segment in advance, which costs much less than a
-// page fault for each. Where the kernel cannot (before 5.14) reads do it.
+// populate maps all pages of a segment in advance, which is much cheaper than a fault for
+// each. Before Linux 5.14 it has no effect.
 func populate(mem []byte) {
 	for piece := mem; len(piece) >= HugePage; piece = piece[HugePage:] {
 		// By pieces: the garbage collector cannot stop a thread in a system call

@@ -1,6 +1,6 @@
-// Package sharedmem is how programs read the frames that the agent of their node
-// keeps in shared memory: the packets that both sides exchange ([Request],
-// [Answer]), and [Client], which sends them and maps the memory.
+// Package sharedmem lets programs read the frames that their node's agent keeps in shared
+// memory. It defines the packets ([Request], [Answer]) and a [Client] that sends them and
+// maps the memory.
 //
 // # Socket
 //
@@ -11,16 +11,14 @@
 //
 // # Memory
 //
-// Frames lie in segments: anonymous files (memfd) that the agent seals, so that
-// no reader can write to them, resize them or map them writable. An answer brings
-// the descriptors of the segments that it names for the first time on its
-// connection.
+// Frames are stored in segments: anonymous files (memfd) that the agent seals, so that
+// readers cannot write, resize or map them writable. The first answer on a connection that
+// refers to a segment carries its descriptor.
 //
 // # Pins
 //
-// Each frame of an answer is pinned for its connection: the agent does not use
-// its memory again before a later request releases the pin, or the connection
-// ends.
+// Each frame in an answer is pinned for the connection. The agent does not reuse its
+// memory until a later request releases the pin or the connection closes.
 //
 // # Writers
 //
@@ -35,8 +33,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Version is the newest version of the protocol that this package speaks. Both
-// sides use the lower one of theirs.
+// Version is the newest protocol version that this package supports. A connection uses the
+// lower of both sides' versions.
 const Version = 1
 
 // Bounds of the protocol.
@@ -52,8 +50,7 @@ const (
 	MaxOffered = 64 << 20
 )
 
-// SocketPath is where the agent whose API answers on the unix socket at path
-// answers requests for shared memory.
+// SocketPath returns the shared-memory socket of the agent whose API socket is at path.
 func SocketPath(path string) string { return path + ".shm" }
 
 // Hello is the first packet of a connection.
@@ -79,16 +76,15 @@ type Request struct {
 	// Fresh asks for frames as they are in Redis after the request was sent.
 	// Without it they may be up to MaxAge old.
 	Fresh bool
-	// Released are pins of earlier answers on this connection whose frames are not
-	// read any more.
+	// Released lists pins from earlier answers on this connection that are no longer needed.
 	Released []uint32
 	// Cluster and Master say where the client would read the keys itself. If the
 	// agent follows another master, it gives no frames.
 	Cluster wire.ClusterName
 	Master  wire.Endpoint
 	Keys    []string
-	// Segments are to be opened whether or not a key lies in them: the client
-	// heard of them another way.
+	// Segments requests the descriptors of these segments, regardless of Keys; see
+	// [Client.At].
 	Segments []SegmentID
 }
 
@@ -138,14 +134,14 @@ type Segment struct {
 	Size uint64 // in bytes
 }
 
-// Location is where a frame lies.
+// Location is the position of a frame in shared memory.
 type Location struct {
 	Segment SegmentID
 	Offset  uint64 // in bytes, from the start of the segment
 	Length  uint64 // in bytes
 }
 
-// Status says what became of a key.
+// Status is the result of looking up a key.
 type Status uint8
 
 // The statuses of a key.

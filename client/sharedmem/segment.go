@@ -40,7 +40,7 @@ func (s *segments) openOne(o Segment, fd int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if seg := s.byID[o.ID]; seg != nil {
-		seg.closed = false // another connection brought it
+		seg.closed = false // already mapped through another connection
 		return nil
 	}
 	var info unix.Stat_t
@@ -100,8 +100,7 @@ func (s *segments) close(ids []SegmentID) {
 	}
 }
 
-// closeAll closes all segments: their agent has ended, or the program has done
-// with them.
+// closeAll closes all segments, after the last connection to the agent has closed.
 func (s *segments) closeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

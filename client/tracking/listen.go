@@ -8,12 +8,12 @@ import (
 	"github.com/framedb/framedb/client/internal/resp"
 )
 
-// listen reads what Redis tells until the connection ends.
+// listen handles messages from Redis until the connection closes.
 func (t *Tracker) listen() {
 	for {
 		reply, err := t.listener.Reply(maxText)
 		if err == nil {
-			err = t.hear(reply)
+			err = t.handle(reply)
 		}
 		if err != nil {
 			t.end(fmt.Errorf("listen for changes: %w", err))
@@ -22,8 +22,8 @@ func (t *Tracker) listen() {
 	}
 }
 
-// hear takes one message: a change, or the answer to a PING.
-func (t *Tracker) hear(reply any) error {
+// handle processes one message: an invalidation or the answer to a PING.
+func (t *Tracker) handle(reply any) error {
 	message, _ := reply.([]any)
 	switch {
 	case len(message) == 2 && message[0] == "pong":
@@ -31,20 +31,20 @@ func (t *Tracker) hear(reply any) error {
 	case len(message) == 3 && message[0] == "message" && message[1] == channel:
 		return t.change(message[2])
 	}
-	return fmt.Errorf("%w: %.100v where a change is due", resp.ErrProtocol, reply)
+	return fmt.Errorf("%w: expected an invalidation, got %.100v", resp.ErrProtocol, reply)
 }
 
-func (t *Tracker) change(told any) error {
-	if told == nil { // FLUSHALL, or the server has forgotten what was read
+func (t *Tracker) change(payload any) error {
+	if payload == nil { // FLUSHALL, or the server has forgotten what was read
 		t.cfg.Changed(nil)
 		return nil
 	}
-	list, _ := told.([]any)
+	list, _ := payload.([]any)
 	keys := make([]string, 0, len(list))
 	for _, k := range list {
 		key, ok := k.(string)
 		if !ok {
-			return fmt.Errorf("%w: the key %.100v", resp.ErrProtocol, k)
+			return fmt.Errorf("%w: invalid key %.100v", resp.ErrProtocol, k)
 		}
 		keys = append(keys, key)
 	}
@@ -54,8 +54,7 @@ func (t *Tracker) change(told any) error {
 	return nil
 }
 
-// Ping asks the master for a sign of life, which moves Confirmed. It does not
-// wait for the answer.
+// Ping sends a PING without waiting. Its answer advances Confirmed.
 func (t *Tracker) Ping() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,16 +71,15 @@ func (t *Tracker) pingLocked() {
 		return
 	}
 	t.pings = append(t.pings, now)
-	// To write here while listen reads is safe: each uses fields of its own.
+	// Writing while listen reads is safe, because they use separate fields.
 	t.listener.Command("PING")
 	if err := t.listener.Flush(); err != nil {
 		t.endLocked(err)
 	}
 }
 
-// pong confirms what was known when the oldest PING was sent. A reading
-// connection that the server has closed is forgotten by it, with all that was
-// read there: then nothing is confirmed.
+// pong advances Confirmed to the time of the oldest pending PING. It fails if the server
+// has closed a reading connection, because Redis no longer tracks the keys read on it.
 func (t *Tracker) pong() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -91,7 +89,7 @@ func (t *Tracker) pong() error {
 		}
 	}
 	if len(t.pings) == 0 {
-		return fmt.Errorf("%w: an answer to no PING", resp.ErrProtocol)
+		return fmt.Errorf("%w: unexpected PONG", resp.ErrProtocol)
 	}
 	sent := t.pings[0]
 	t.pings = t.pings[1:]
@@ -118,12 +116,12 @@ func (t *Tracker) Confirmed() time.Time { return t.epoch.Add(time.Duration(t.con
 // Confirm returns when all changes that were acknowledged before the call are
 // known. Callers that come at the same time share a PING.
 //
-// Errors: that with which the tracker ended, ctx's.
+// Errors: the tracker's Err, ctx's.
 func (t *Tracker) Confirm(ctx context.Context) error {
 	w := waiter{since: time.Now(), ready: make(chan struct{})}
 	t.mu.Lock()
 	t.waiters = append(t.waiters, w)
-	if len(t.pings) == 0 { // else pong sends the next one, for all who wait by then
+	if len(t.pings) == 0 { // otherwise pong sends the next one, for all waiters together
 		t.pingLocked()
 	}
 	t.mu.Unlock()

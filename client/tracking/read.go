@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/internal/resp"
 )
 
-// stall bounds the time that a value takes.
+// stall is the timeout for reading one value.
 const stall = 5 * time.Second
 
 // reader is a connection whose reads are tracked.
@@ -19,7 +19,7 @@ type reader struct {
 	raw syscall.RawConn
 }
 
-// dial connects and sends the commands behind the password.
+// dial connects, authenticates and sends the commands.
 func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []any, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialWithin)
 	defer cancel()
@@ -111,22 +111,22 @@ func (t *Tracker) put(r *reader) {
 type Value struct {
 	// Size is its length in bytes, or -1 if there is no string under the key.
 	Size int
-	// Expires is when Redis may remove it; zero for never. It is too early by the
-	// time that the question took.
+	// Expires is when Redis may remove the value; zero for never. It is early by up to the
+	// duration of the request.
 	Expires time.Time
 }
 
-// Read is a key that is read. Mark is another one, whose expiry tells what the value
-// is: a frame's count, whose expiry is the frame's mark. "" is for none.
+// Read names a key to read. Mark optionally names the frame's count key, whose expiry time
+// (the mark) identifies the version of the value.
 type Read struct{ Key, Mark string }
 
-// Get reads keys, up to bytesAtOnce in one round trip. For each, in order, it calls place,
-// which returns the memory that the value is read into, or nil to have it passed
-// over; memory with a capacity of two bytes more than the value saves a system
-// call. Then it calls done, with the mark that the value had for certain, else 0.
+// Get reads keys, up to bytesAtOnce per round trip. For each key in order it calls place,
+// which returns the buffer for the value, or nil to skip it. Two bytes of spare capacity
+// save a system call. Get then calls done with the value's mark, or 0 if that is
+// uncertain.
 //
-// Errors: those of the connection, which end the tracker; ctx's while all
-// connections are in use. What was sent is read to its end.
+// Errors: connection errors, which stop the tracker, and ctx's while waiting for a free
+// connection. ctx does not cancel commands that were already sent.
 func (t *Tracker) Get(ctx context.Context, reads []Read, place func(i int, v Value) []byte, done func(i int, mark int64)) error {
 	r, err := t.take(ctx)
 	if err != nil {
@@ -193,7 +193,8 @@ func (r *reader) portions(reads []Read) (starts []int, err error) {
 	return starts, nil
 }
 
-// ask sends what readMarked reads. Between two equal marks the value was not replaced.
+// ask queues the commands for readMarked. If the mark is the same before and after the
+// GET, the value was not replaced.
 func (r *reader) ask(one Read) {
 	if one.Mark != "" {
 		r.Command("PEXPIRETIME", one.Mark)

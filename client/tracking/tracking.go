@@ -1,5 +1,5 @@
-// Package tracking reads values from one Redis master and hears when they change:
-// client-side caching, as Redis calls it (CLIENT TRACKING).
+// Package tracking implements Redis client-side caching (CLIENT TRACKING): it reads values
+// from one master and reports when they change.
 //
 // A [Tracker] has one connection that listens for changes and a few that read.
 // Redis remembers each key that was read, and tells the listener once when it
@@ -7,9 +7,9 @@
 //
 // # How old a value may be
 //
-// Changes that were acknowledged before a PING on the listening connection come
-// before its answer. So after the answer all changes up to the moment of the PING
-// are known: that moment is [Tracker.Confirmed].
+// On the listening connection, Redis sends the invalidations for all earlier writes before
+// it answers a PING. The answer thus proves that all changes up to the time of the PING
+// are known. That time is [Tracker.Confirmed].
 package tracking
 
 import (
@@ -29,21 +29,21 @@ import (
 const (
 	// dialWithin bounds connecting to the master.
 	dialWithin = time.Second
-	// silence is after how long without an answer a master is given up.
+	// silence is how long a PING may go unanswered before the tracker stops.
 	silence = 5 * time.Second
 	// maxReaders bounds the connections that read. Redis serves one at a time, so a
 	// few are enough to keep it busy.
 	maxReaders = 4
-	// channel is where Redis tells of changes on a connection that speaks RESP2.
+	// channel carries the invalidations on a RESP2 connection.
 	channel = "__redis__:invalidate"
-	// maxText bounds a key that Redis tells of.
+	// maxText bounds the length of an invalidated key.
 	maxText = 1 << 20
 )
 
 // errSilent ends a tracker whose server does not answer.
 var errSilent = errors.New("the master does not answer")
 
-// Config says which master is tracked and who hears of changes.
+// Config configures a Tracker.
 type Config struct {
 	Network  string // "tcp" or "unix"
 	Address  string // host:port, or the socket's path
@@ -54,8 +54,8 @@ type Config struct {
 	Changed func(keys []string)
 }
 
-// Tracker reads from one master. It ends by itself when one of its connections
-// fails: changes of what was read may go unnoticed then. Safe for concurrent use.
+// Tracker reads from one master. It stops when any of its connections fails, because it
+// could then miss invalidations. Safe for concurrent use.
 type Tracker struct {
 	cfg       Config
 	listener  *resp.Conn
@@ -95,7 +95,7 @@ func Open(ctx context.Context, cfg Config) (*Tracker, error) {
 	id, _ := replies[1].(int64)
 	if resp.Role(replies[0]) != wire.RoleMaster || id == 0 {
 		l.Close()
-		return nil, wire.Errorf(wire.CodeUnavailable, "track %s: it is no master", cfg.Address)
+		return nil, wire.Errorf(wire.CodeUnavailable, "track %s: not a master", cfg.Address)
 	}
 	l.Deadline(time.Time{})
 	t.listener, t.id = l.Conn, strconv.FormatInt(id, 10)
@@ -119,7 +119,7 @@ func (t *Tracker) Close() {
 	t.work.Wait()
 }
 
-// end closes all connections. The first reason counts.
+// end closes all connections. Only the first error is kept.
 func (t *Tracker) end(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package arena is memory that other processes can map and only read: segments of
-// anonymous memory (memfd), sealed, and an allocator over their pages.
+// Package arena allocates memory that other processes can map read-only. It consists of
+// sealed anonymous files (memfd), called segments, and a page allocator.
 package arena
 
 import (
@@ -11,22 +11,21 @@ import (
 )
 
 const (
-	// PageSize is what blocks are a multiple of, in bytes.
+	// PageSize is the unit of allocation, in bytes.
 	PageSize = 4 << 10
 	// SegmentSize is the size of a segment, in bytes; the last one may be smaller.
 	// It bounds a block. Smaller segments give memory back sooner; larger ones
 	// leave less unused at their ends.
 	SegmentSize = 64 << 20
-	// stride is the distance between the first pages of two segments. It is a page
-	// more than they have: so free runs never join across segments.
+	// stride is the distance between the first pages of two segments. It leaves a gap of one
+	// page, so that free runs never merge across segments.
 	stride = SegmentSize/PageSize + 1
 )
 
-// Arena is memory in segments. It has no lock of its own: callers use one for all
-// methods.
+// Arena is a set of segments. It is not safe for concurrent use.
 type Arena struct {
 	limit    int64
-	total    int64 // bytes in segments, and in those that are being made
+	total    int64 // bytes in segments, including planned ones
 	used     int64 // bytes in blocks
 	pages    *pages
 	segments map[uint32]*Segment // by their place
@@ -49,15 +48,15 @@ func New(limit int64) *Arena {
 	return &Arena{limit: limit, pages: newPages(), segments: map[uint32]*Segment{}}
 }
 
-// Plan returns the size of the next segment and counts it; 0 if there is no room
-// for another one. Make, which takes long, needs no lock; then Add or Forget.
+// Plan reserves the next segment and returns its size, or 0 if the limit is reached. The
+// caller then calls Make, which is slow and needs no lock, followed by Add or Forget.
 func (a *Arena) Plan() int64 {
 	size := min(SegmentSize, a.limit-a.total) &^ (sharedmem.HugePage - 1)
 	a.total += max(0, size)
 	return max(0, size)
 }
 
-// Forget takes a planned segment back that could not be made.
+// Forget cancels a Plan after Make has failed.
 func (a *Arena) Forget(size int64) { a.total -= size }
 
 // Add makes the memory of a segment available.
@@ -71,8 +70,8 @@ func (a *Arena) Add(s *Segment) {
 
 func (s *Segment) run() run { return run{s.place * stride, uint32(s.Size / PageSize)} }
 
-// Remove takes a segment out that has no blocks, and returns nil if all have some.
-// Close it.
+// Remove removes and returns an empty segment, or nil if there is none. The caller must
+// close it.
 func (a *Arena) Remove() *Segment {
 	for place, s := range a.segments {
 		if a.pages.takeAll(s.run()) {
@@ -125,7 +124,7 @@ func (a *Arena) Total() int64 { return a.total }
 // Used is the size of all blocks.
 func (a *Arena) Used() int64 { return a.used }
 
-// Segments are all segments, in no order.
+// Segments returns all segments in unspecified order.
 func (a *Arena) Segments() iter.Seq[*Segment] { return maps.Values(a.segments) }
 
 func newID() sharedmem.SegmentID { return sharedmem.SegmentID(rand.Uint64()) }

@@ -2,15 +2,15 @@ package arena
 
 import "github.com/google/btree"
 
-// run is a number of pages that follow each other.
+// run is a range of consecutive pages.
 type run struct{ first, pages uint32 }
 
-// pages hands out runs of pages: the shortest free run that is long enough, and
-// of those the first one. Runs that become free are joined with their neighbours.
+// pages is a best-fit allocator: it picks the shortest free run that is long enough, and
+// the lowest among equals. Freed runs merge with their neighbours.
 type pages struct {
 	free   *btree.BTreeG[run]
-	starts map[uint32]uint32 // of each free run, by its first page: its length
-	ends   map[uint32]uint32 // of each free run, by the page behind it: its first page
+	starts map[uint32]uint32 // first page of a free run → its length
+	ends   map[uint32]uint32 // page after a free run → its first page
 }
 
 func newPages() *pages {

@@ -13,9 +13,9 @@ import (
 // resizing it. The mapping that the agent made before stays writable.
 const seals = unix.F_SEAL_FUTURE_WRITE | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_SEAL
 
-// Make makes a segment of size bytes, a multiple of [sharedmem.HugePage]. All of
-// its pages are there when it returns: memory counts for the cgroup that touches
-// it first, which has to be the agent's.
+// Make creates a segment of size bytes, a multiple of [sharedmem.HugePage]. It faults in
+// all pages, because memory is charged to the cgroup that touches it first, and that must
+// be the agent's.
 func Make(size int64) (*Segment, error) {
 	fd, err := unix.MemfdCreate("framedb", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {
@@ -43,8 +43,8 @@ func (s *Segment) fill() error {
 	return touch(s.mem)
 }
 
-// touch has the kernel provide all pages, huge ones where it can. It goes by
-// pieces because the garbage collector waits for a thread in such a call.
+// touch faults in all pages, as huge pages if possible. It works in pieces, because the
+// garbage collector has to wait for each call.
 func touch(mem []byte) error {
 	for piece := mem; len(piece) > 0; piece = piece[sharedmem.HugePage:] {
 		huge := piece[:sharedmem.HugePage]
@@ -59,8 +59,8 @@ func touch(mem []byte) error {
 	return nil
 }
 
-// Close ends the agent's mapping and descriptor. The memory is free when readers
-// have ended theirs.
+// Close unmaps the segment and closes its descriptor. The kernel frees the memory when all
+// readers have unmapped it too.
 func (s *Segment) Close() error {
 	if s.mem != nil {
 		sharedmem.Unmap(s.mem) // fails for a wrong argument only

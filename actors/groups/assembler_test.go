@@ -8,15 +8,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A source that begins to write holds up neither itself for long nor the others, however
-// many keys are set meanwhile.
+// A new source is delayed only briefly and does not delay others, however many keys are
+// set meanwhile.
 func TestANewSourceHoldsNobodyUp(t *testing.T) {
-	h := newHearing(func() Sources { return Sources{"old": {}, "new": {}} })
+	h := newAssembler(func() Sources { return Sources{"old": {}, "new": {}} })
 	now := time.UnixMilli(1_700_000_000_000)
 	set := func(source wire.SourceID, n int) (ready int) {
 		f := frame(source, n)
 		for _, key := range []string{f.Data("8x8"), f.Count(), f.Data("4x4"), "something else"} {
-			if _, ok := h.hear(key, now); ok {
+			if _, ok := h.add(key, now); ok {
 				ready++
 			}
 		}
@@ -42,7 +42,7 @@ func TestANewSourceHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-// TestMessagesThatWereSwitchedOff: the frames of that time are found all the same.
+// Frames that were written while notifications were disabled are still found.
 func TestMessagesThatWereSwitchedOff(t *testing.T) {
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -61,12 +61,12 @@ func TestMessagesThatWereSwitchedOff(t *testing.T) {
 
 // Each frame has a new size, and its count is named first.
 func TestSizesThatKeepChanging(t *testing.T) {
-	h := newHearing(func() Sources { return Sources{"crops": {}} })
+	h := newAssembler(func() Sources { return Sources{"crops": {}} })
 	h.sizes["crops"] = []string{"0x0"}
 	for n := range 1000 {
 		f, size := frame("crops", n), fmt.Sprint(n+1, "x9")
-		h.hear(f.Count(), time.Time{})
-		_, ready := h.hear(f.Data(size), time.Time{})
+		h.add(f.Count(), time.Time{})
+		_, ready := h.add(f.Data(size), time.Time{})
 		sizes := h.announcements([]wire.FrameKey{f})[0].Sizes
 		if !ready || sizes[len(sizes)-1] != size || len(sizes) > wire.MaxIngestSizes+1 {
 			t.Fatalf("frame %d: ready %v with sizes %v", n, ready, sizes)

@@ -2,19 +2,21 @@ package groups
 
 import (
 	"time"
+
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // watchAcks enforces AckWithin until the consumer ends.
 func (c *Consumer) watchAcks() {
-	for rest(c.ctx, milliseconds(c.spec.AckWithin)/4) {
-		c.lapse()
+	for retry.Sleep(c.ctx, milliseconds(c.spec.AckWithin)/4) {
+		c.expireIfOverdue()
 	}
 }
 
-// lapse makes a consumer leave its group if it has held a frame for longer than AckWithin:
-// others get its frames and sources. Its views of shared memory stay valid, and what it
-// acknowledges later is passed over.
-func (c *Consumer) lapse() {
+// expireIfOverdue removes the consumer from its group if it has held a frame for longer
+// than AckWithin. Others get its frames and sources. Its views of shared memory stay
+// valid, and its late acknowledgements are ignored.
+func (c *Consumer) expireIfOverdue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	overdue := false
@@ -28,13 +30,13 @@ func (c *Consumer) lapse() {
 	clear(c.held)
 	c.later, c.late = nil, true
 	for _, s := range c.seats {
-		s.lapsed = true
+		s.expired = true
 		signal(s.changed)
 	}
 }
 
-// comeBackLocked makes a consumer join again that lapsed and now asks for frames.
-func (c *Consumer) comeBackLocked() {
+// rejoinLocked lets an expired consumer rejoin when it asks for frames again.
+func (c *Consumer) rejoinLocked() {
 	if !c.late {
 		return
 	}

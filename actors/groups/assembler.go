@@ -8,12 +8,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// hearing puts frames together from the keys that Redis names. A frame is there when its
-// count is: a writer sets all its keys at once.
-type hearing struct {
+// assembler derives frames from keyspace notifications. A frame is complete when its count
+// key exists, because a writer sets all its keys atomically.
+type assembler struct {
 	sources func() Sources
-	sizes   map[wire.SourceID][]string // of the source's frames, the latest last
-	counted wire.FrameKey              // the frame whose count was heard last
+	sizes   map[wire.SourceID][]string // seen for each source, most recent last
+	counted wire.FrameKey              // the frame of the most recent count key
 	young   map[wire.SourceID]*young
 }
 
@@ -23,12 +23,12 @@ type young struct {
 	frames []wire.FrameKey
 }
 
-func newHearing(sources func() Sources) *hearing {
-	return &hearing{sources: sources, sizes: map[wire.SourceID][]string{}, young: map[wire.SourceID]*young{}}
+func newAssembler(sources func() Sources) *assembler {
+	return &assembler{sources: sources, sizes: map[wire.SourceID][]string{}, young: map[wire.SourceID]*young{}}
 }
 
-// hear takes in a key, and returns the frame that can be announced now.
-func (h *hearing) hear(key string, now time.Time) (frame wire.FrameKey, ready bool) {
+// add records a key and returns the frame that can now be announced, if any.
+func (h *assembler) add(key string, now time.Time) (frame wire.FrameKey, ready bool) {
 	frame, size, isData := wire.ParseDataKey(key)
 	count, isCount := wire.ParseCountKey(key)
 	if isCount {
@@ -44,7 +44,7 @@ func (h *hearing) hear(key string, now time.Time) (frame wire.FrameKey, ready bo
 		h.young[source] = y
 	}
 	if !isCount && h.noteSize(source, size) && y == nil && frame == h.counted {
-		return frame, true // it may have been passed over for having none of the known sizes
+		return frame, true // it may have been skipped because it had none of the known sizes
 	}
 	if isCount {
 		h.counted = frame
@@ -55,11 +55,11 @@ func (h *hearing) hear(key string, now time.Time) (frame wire.FrameKey, ready bo
 	return frame, isCount && y == nil
 }
 
-// hearAll takes in keys, and returns the frames that can be announced now.
-func (h *hearing) hearAll(keys []string) []frames.Announcement {
+// addAll records keys and returns the frames that can now be announced.
+func (h *assembler) addAll(keys []string) []frames.Announcement {
 	var ready []wire.FrameKey
 	for _, key := range keys {
-		if frame, ok := h.hear(key, time.Now()); ok {
+		if frame, ok := h.add(key, time.Now()); ok {
 			ready = append(ready, frame)
 		}
 	}
@@ -67,7 +67,7 @@ func (h *hearing) hearAll(keys []string) []frames.Announcement {
 }
 
 // noteSize reports whether a size is new for the source.
-func (h *hearing) noteSize(source wire.SourceID, size string) bool {
+func (h *assembler) noteSize(source wire.SourceID, size string) bool {
 	sizes := h.sizes[source]
 	at := slices.Index(sizes, size)
 	if at >= 0 {
@@ -78,7 +78,7 @@ func (h *hearing) noteSize(source wire.SourceID, size string) bool {
 }
 
 // grown returns the first frames of sources whose sizes are known by now.
-func (h *hearing) grown(now time.Time) (ready []wire.FrameKey) {
+func (h *assembler) grown(now time.Time) (ready []wire.FrameKey) {
 	for source, y := range h.young {
 		if now.After(y.until) {
 			ready = append(ready, y.frames...)
@@ -88,7 +88,7 @@ func (h *hearing) grown(now time.Time) (ready []wire.FrameKey) {
 	return ready
 }
 
-func (h *hearing) announcements(ready []wire.FrameKey) []frames.Announcement {
+func (h *assembler) announcements(ready []wire.FrameKey) []frames.Announcement {
 	all := make([]frames.Announcement, len(ready))
 	for i, frame := range ready {
 		all[i] = frames.Announcement{Frame: frame, Sizes: h.sizes[frame.Source()], Guessed: true}
