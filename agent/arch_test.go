@@ -26,7 +26,7 @@ var layers = []struct {
 	why    string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", nil, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/textfile"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},

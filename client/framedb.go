@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // FrameDB reads and writes frames directly in Redis. It asks an agent only for the cluster
@@ -125,11 +126,11 @@ func findPassword(ctx context.Context, c *Client, cfg Config) (string, error) {
 	if path == "" {
 		return c.Credentials(ctx)
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return "", wire.InField(EnvPasswordFile, wire.Errorf(wire.CodeInvalidArgument, "%v", err))
 	}
-	return strings.TrimRight(string(b), "\r\n"), nil
+	return strings.TrimSpace(string(b)), nil
 }
 
 // findTags returns the configured node tags, or else those of the local agent. Only an

@@ -209,7 +209,7 @@ func TestThePasswordComesFromAFile(t *testing.T) {
 	p.addCluster(t, "c1", 1)
 	p.write(cam, "tag-a", "c1", "")
 	path := filepath.Join(t.TempDir(), "password")
-	for content, code := range map[string]wire.Code{redistest.Password + "\n": "", "wrong": wire.CodeForbidden} {
+	for content, code := range map[string]wire.Code{redistest.Password + "\n": "", "\ufeff" + redistest.Password + " \r\n": "", "wrong": wire.CodeForbidden} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}

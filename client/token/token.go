@@ -4,11 +4,11 @@ package token
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // File is a file that contains only a token. It is safe for concurrent use.
@@ -34,7 +34,7 @@ func Open(path string) (*File, error) {
 }
 
 func read(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return "", err
 	}

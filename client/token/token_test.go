@@ -73,7 +73,7 @@ func post(t *testing.T, c *http.Client, url string, body io.Reader) (status int,
 func TestATokenThatIsReplaced(t *testing.T) {
 	agent := &knows{token: "first"}
 	url := proctest.Serve(t, agent).URL
-	c, path := showing(t, "\nfirst\n")
+	c, path := showing(t, "\ufeff\r\nfirst\r\n")
 	if status, said := post(t, c, url, strings.NewReader("body")); status != 200 || said != "body" {
 		t.Fatalf("%d %q", status, said)
 	}

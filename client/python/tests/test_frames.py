@@ -149,6 +149,17 @@ def test_a_wrong_password_is_told_at_once(agent: Agent, source: str) -> None:
     assert "password" in str(e.value)
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_password_file_from_any_editor(
+    agent: Agent, source: str, encoding: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    password = (agent.dir / "d" / "password").read_text().strip()
+    (tmp_path / "password").write_bytes(f"{password} \r\n".encode(encoding))
+    monkeypatch.setenv("FRAMEDB_PASSWORD_FILE", str(tmp_path / "password"))
+    with framedb.connect() as db:
+        assert db.get(db.put(source, {"1x1": b"abc"})).data == b"abc"
+
+
 def test_the_application_user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     login = tmp_path / "app-password"
     login.write_text("framedb-app new\nframedb-app old\n")

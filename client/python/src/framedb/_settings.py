@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -94,23 +95,25 @@ class Settings:
         )
 
 
-def _password_file(path: str) -> str:
-    if not path:
-        return ""
+def _read_secret(variable: str, path: str) -> str:
+    """Read a file as the agent does: UTF-8, or UTF-16 with a byte-order mark."""
     try:
-        return Path(path).read_text().rstrip("\r\n")
+        data = Path(path).read_bytes()
     except OSError as e:
-        raise invalid("FRAMEDB_PASSWORD_FILE", str(e)) from e
+        raise invalid(variable, str(e)) from e
+    wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
+
+
+def _password_file(path: str) -> str:
+    return _read_secret("FRAMEDB_PASSWORD_FILE", path) if path else ""
 
 
 def read_token(path: str) -> str:
     """Return the API token that a file holds, and nothing for no file."""
     if not path:
         return ""
-    try:
-        words = Path(path).read_text().split()
-    except OSError as e:
-        raise invalid("FRAMEDB_TOKEN_FILE", str(e)) from e
+    words = _read_secret("FRAMEDB_TOKEN_FILE", path).split()
     if len(words) != 1:
         raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has {len(words)} words: it must hold the token and nothing else")
     return words[0]
