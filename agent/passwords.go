@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // passwordFiles remembers the last valid content of the password files.
@@ -33,14 +34,31 @@ func (a *agent) acceptedPasswords() redisacl.Passwords {
 	return a.passwords.last
 }
 
+// passwordFindings reports an invalid password file, or the next step of a rotation.
 func (a *agent) passwordFindings() []wire.Finding {
-	_, err := a.cfg.readPasswords()
-	if err == nil {
+	p, err := a.cfg.readPasswords()
+	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: a.node}
+	switch {
+	case err != nil:
+		f.What = fmt.Sprintf("node %s keeps its previous Redis passwords: %v", a.node, err)
+		f.Remedy = "Correct the file. The agent reads it again within seconds."
+	case len(p.Admin) == 0:
+		return nil
+	case !slices.Contains(p.Admin, a.password):
+		f.What = fmt.Sprintf("node %s still uses and accepts a Redis password that was removed from its files", a.node)
+		f.Remedy = "Restart its agent. To avoid refused logins, keep that password in former_password_file on all nodes until all agents have restarted."
+	case p.Admin[0] != a.password:
+		f.Notice = true
+		f.What = fmt.Sprintf("node %s still uses the former Redis password", a.node)
+		f.Remedy = "Restart its agent once all nodes have the new password."
+	case len(slices.Compact(p.Admin)) > 1:
+		f.Notice = true
+		f.What = fmt.Sprintf("node %s still accepts the former Redis password", a.node)
+		f.Remedy = fmt.Sprintf("Delete %s once all agents and applications use the new password.", a.cfg.FormerPasswordFile)
+	default:
 		return nil
 	}
-	return []wire.Finding{{Grade: wire.GradeWarning, Check: findings.Security, Node: a.node,
-		What:   fmt.Sprintf("node %s keeps its previous Redis passwords: %v", a.node, err),
-		Remedy: "Correct the file. The agent reads it again within seconds."}}
+	return []wire.Finding{f}
 }
 
 // readPasswords returns the passwords in the three password files. It returns none
@@ -59,7 +77,7 @@ func (c *Config) readPasswords() (p redisacl.Passwords, err error) {
 		key, path string
 		optional  bool
 	}{{"password_file", c.PasswordFile, generated}, {"former_password_file", c.FormerPasswordFile, true}} {
-		text, err := os.ReadFile(f.path)
+		text, err := textfile.Read(f.path)
 		if f.optional && errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -75,7 +93,7 @@ func (c *Config) readPasswords() (p redisacl.Passwords, err error) {
 	if c.AppPasswordFile == "" {
 		return p, nil
 	}
-	text, err := os.ReadFile(c.AppPasswordFile)
+	text, err := textfile.Read(c.AppPasswordFile)
 	if err != nil {
 		return p, wire.InField("app_password_file", asInvalid(err))
 	}

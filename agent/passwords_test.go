@@ -184,3 +184,38 @@ func TestInvalidPasswordFilesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordFilesMayHaveAByteOrderMark(t *testing.T) {
+	c := Config{
+		PasswordFile: secretFile(t, "\ufeffnew\r\n"), FormerPasswordFile: secretFile(t, "\ufeffold\r\n"),
+		AppPasswordFile: secretFile(t, "\ufeffframedb-app first\r\n"),
+	}
+	if p, err := c.readPasswords(); err != nil || !slices.Equal(append(p.Admin, p.App...), []string{"new", "old", "first"}) {
+		t.Errorf("got %q, %v", p, err)
+	}
+}
+
+func TestFindingsFollowAPasswordChange(t *testing.T) {
+	for _, tc := range []struct {
+		running, current, former, want string
+		notice                         bool
+	}{
+		{"old", "old", "old", "", false},
+		{"old", "new", "old", "still uses the former", true},
+		{"new", "new", "old", "still accepts the former", true},
+		{"new", "new", "", "", false},
+		{"old", "new", "", "removed from its files", false}, // the restart was skipped
+	} {
+		a := agent{password: tc.running, cfg: Config{PasswordFile: secretFile(t, tc.current), FormerPasswordFile: "/nonexistent"}}
+		if tc.former != "" {
+			a.cfg.FormerPasswordFile = secretFile(t, tc.former)
+		}
+		got := a.passwordFindings()
+		if tc.want == "" && len(got) == 0 {
+			continue
+		}
+		if tc.want == "" || len(got) != 1 || !strings.Contains(got[0].What, tc.want) || got[0].Notice != tc.notice {
+			t.Errorf("%+v: got %+v", tc, got)
+		}
+	}
+}

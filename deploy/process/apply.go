@@ -1,8 +1,8 @@
 package process
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -69,7 +69,8 @@ func (a *clusterApply) run(ctx context.Context) error {
 		return err
 	}
 	// A server that cannot be given the passwords must not keep others from starting.
-	return errors.Join(a.updatePasswords(ctx), a.startAndEnd(ctx))
+	passwordErr := a.updatePasswords(ctx)
+	return cmp.Or(a.startAndEnd(ctx), passwordErr)
 }
 
 // startAndEnd starts the missing servers and ends the surplus ones.

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,8 @@ func (a *clusterApply) updatePasswords(ctx context.Context) error {
 	running = slices.DeleteFunc(running, func(s server) bool { return !a.runs[s.conf()] })
 	return stampAfter(a.c.dir, a.passwords, func() error {
 		for _, step := range []passwordStep{a.addLogins, a.useOwnPassword, a.dropOtherLogins} {
-			if err := errors.Join(parallel(running, func(s server) error { return a.runStep(ctx, s, step) })...); err != nil {
+			// Report only the first error: the cluster's status has one line.
+			if err := cmp.Or(parallel(running, func(s server) error { return a.runStep(ctx, s, step) })...); err != nil {
 				return err
 			}
 		}

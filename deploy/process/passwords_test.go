@@ -84,6 +84,23 @@ func TestTheApplicationUserMayOnlyWorkWithData(t *testing.T) {
 	b.wantCode("WRONGPASS", m.Redis, "framedb-app second", "PING")
 }
 
+func TestTheFormerPasswordRecoversFromAMissedChange(t *testing.T) {
+	b := newBed(t)
+	m := b.create("alpha", slow(1))[0]
+	b.cfg.Password = "new"
+	b.cfg.Passwords = func() redisacl.Passwords { return redisacl.Passwords{App: []string{"first"}} }
+	b.open()
+	b.eventually(func() error {
+		if reason := fmt.Sprint(b.Apply(b.ctx, "alpha", slow(1))); !strings.Contains(reason, "WRONGPASS") || strings.Contains(reason, "\n") {
+			return fmt.Errorf("got %q, want one line with WRONGPASS", reason)
+		}
+		return nil
+	})
+	b.reopen(1, "new", redisacl.Passwords{Admin: []string{password}})
+	b.wantCode("", m.Redis, "new", "PING")
+	b.wantCode("", m.Sentinel, "new", "PING")
+}
+
 func TestServersReachEachOtherAfterAPasswordChange(t *testing.T) {
 	b := newBed(t, func(c *process.Config) { c.Password = "old" })
 	b.apply("alpha", slow(2))

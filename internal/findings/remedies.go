@@ -42,7 +42,8 @@ func ConnectionRemedy(err error) string {
 // and "" for any other. Reasons are stored as text.
 func RedisRemedy(reason string) string {
 	if strings.Contains(reason, "WRONGPASS") {
-		return "The agent's password_file does not hold the password that Redis runs with. Restore that password on all nodes and restart their agents."
+		return "The agent's password_file does not hold the password that Redis runs with. " +
+			"Put the new password in password_file and the old one in former_password_file on all nodes, and restart their agents."
 	}
 	return ""
 }
