@@ -18,6 +18,8 @@ type hooks struct {
 	now func() time.Time
 	// proof overrides heartbeatProof.
 	proof time.Duration
+	// meet overrides meetTimeout.
+	meet time.Duration
 }
 
 func (h *hooks) fill() {
@@ -29,6 +31,9 @@ func (h *hooks) fill() {
 	}
 	if h.now == nil {
 		h.now = time.Now
+	}
+	if h.meet == 0 {
+		h.meet = meetTimeout
 	}
 	if h.proof == 0 {
 		h.proof = heartbeatProof

@@ -56,7 +56,7 @@ func (m *membership) mayLead() error {
 		m.meeting.Lock()
 		defer m.meeting.Unlock()
 		if m.met.Load() != term {
-			m.meet(meetTimeout, m.otherVoters())
+			m.meet(m.s.cfg.hooks.meet, m.otherVoters())
 			m.met.Store(term)
 		}
 	}

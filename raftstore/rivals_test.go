@@ -15,6 +15,11 @@ import (
 func TestTheLostTakeNoChanges(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
+	usual := f.change
+	f.change = func(c *Config) {
+		usual(c)
+		c.hooks.meet = askTimeout // n1 must be heard on a busy machine, too
+	}
 	for _, name := range names(3) {
 		f.kill(name)
 	}

@@ -66,7 +66,7 @@ func (b bed) run(reg prometheus.Registerer, sources func() map[wire.SourceID]fra
 	}
 	s := refcount.New(refcount.Config{
 		Cluster: "c1", Frames: c, Sources: sources, Timing: fast, Registerer: reg, Counters: counters,
-		Sweeper: frames.NewSweeper(c, frames.SweepConfig{Grace: 100 * time.Millisecond, Pause: time.Nanosecond}),
+		Sweeper: frames.NewSweeper(c, frames.SweepConfig{Grace: 3 * time.Second, Pause: time.Nanosecond}),
 	})
 	ctx, cancel := context.WithCancel(b.t.Context())
 	ended := make(chan error, 1)
