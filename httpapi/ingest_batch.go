@@ -198,7 +198,7 @@ func (b *batch) begin(label string) error {
 func (f *batchFrame) add(data []byte, size string) {
 	switch {
 	case size != "" && !wire.IsSize(size):
-		f.bad = badSize("sizes", size)
+		f.bad = wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "%q is not a size: name the part <frame>/<width>x<height> or <frame>/auto", clip(size)))
 	case len(f.Sizes) == wire.MaxIngestSizes: // bounds the overhead of many small parts
 		f.bad = wire.InField("sizes", wire.Errorf(wire.CodeInvalidArgument, "there are too many: give at most %d", wire.MaxIngestSizes))
 	default:

@@ -150,3 +150,15 @@ func TestALargeBatch(t *testing.T) {
 		t.Errorf("%d bytes were held at once", d.most)
 	}
 }
+
+func TestMislabeledUploadsGetTheRemedy(t *testing.T) {
+	for _, c := range []struct{ body, media, remedy string }{
+		{form("a/file", picture(6, 4)), formType, "/auto"},
+		{"\x00\x00\x00\x18ftypheic", wire.ContentFrames, "its own Content-Type"},
+	} {
+		a, _ := ingestAPI(t)
+		if r := a.do("POST", "/v1/ingest/cam-1", c.body, "Content-Type", c.media); !strings.Contains(r.body, c.remedy) {
+			t.Errorf("%s lacks %q", r.body, c.remedy)
+		}
+	}
+}

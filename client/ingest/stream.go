@@ -122,7 +122,7 @@ func (d *Decoder) Next() (int, error) {
 	case h > MaxHead:
 		return 0, wire.Errorf(wire.CodeMalformed, "frame %d of the stream: its head has %d bytes, at most %d are allowed; or this is not a stream of frames", d.n, h, MaxHead)
 	case n > MaxBytes:
-		return 0, wire.Errorf(wire.CodeTooLarge, "frame %d of the stream has %d bytes: at most %d", d.n, n, MaxBytes)
+		return 0, wire.Errorf(wire.CodeTooLarge, "frame %d of the stream has %d bytes: at most %d are allowed; if this is a picture or a video, send it with its own Content-Type", d.n, n, MaxBytes)
 	}
 	d.head = append(d.head[:0], make([]byte, h)...)
 	if _, err := io.ReadFull(d.r, d.head); err != nil {
