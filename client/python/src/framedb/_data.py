@@ -18,7 +18,7 @@ from ._client import Client, path
 from ._cluster import Cluster
 from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, error_of, invalid
 from ._fork import register
-from ._frame import meta_text
+from ._frame import count_key, meta_text
 from ._http import Agent
 from ._images import dimensions, encode
 from ._memory import Master, Memory
@@ -30,7 +30,11 @@ _log = logging.getLogger("framedb")
 _ROUTE_AGE = 1.0  # seconds for which routes are cached
 _ROUTE_WAIT = 0.5  # seconds after which the last known routes are used, if no agent answers
 _NO_MEMORY_FOR = 5.0  # the agent is not asked again after a failure
-_SIZES_AGE = 3600.0
+_SIZES_AGE = 3600.0  # seconds after which a source's sizes are recorded again
+# The next three are as in the Go package client/frames.
+_SIZES_TTL = 7 * 24 * 3600
+_FRAME_SIZES_TTL = 600
+_FEW_SIZES = 8  # how many sizes of a source a decrement tries for every frame
 _GROUP_LIBRARY = "framedb_groups_"
 
 
@@ -62,7 +66,7 @@ class Data:
         self._memory: Memory | None = None
         self._no_memory_until = 0.0
         self._sharer = Sharer()
-        self._known_sizes: dict[tuple[str, str], float] = {}
+        self._known_sizes: dict[tuple[str, str], dict[str, float]] = {}  # by cluster and source
         self._prefix = ""
         self._number = 0
         register(self)
@@ -214,22 +218,22 @@ class Data:
         self, route: Route, source: str, frame: str, sizes: dict[str, bytes | memoryview], told: tuple[int, str, str]
     ) -> int:
         """Store a frame on one node tag, and return its mark there: 0 if it has none."""
-        store: list[Argument] = ["MSET", f"ref__{frame}", route.ref_count]
+        store: list[Argument] = ["MSET", count_key(frame), route.ref_count]
         for size, data in sizes.items():
             store += [f"{frame}__{size}", data]
         when, format, meta = told
         announce: list[Argument] = [frame, when, ",".join(sizes), f"{format} {meta}"]
-        learn = self._learn(route.cluster.name, source, sizes)
+        learn = self._learn(route.cluster.name, source, frame, sizes)
 
         # Look this up first, so that its failure is not mistaken for a failed write.
         function = route.cluster.run(partial(self._announcer, route.cluster)) if route.groups else ""
 
         def write(connection: Connection) -> int:
             if not function:
-                _raise_refusal(connection.pipeline([store, *learn])[:1])
+                _raise_refusal(connection.pipeline([*learn, store])[-1:])
                 return 0
             call: list[Argument] = ["FCALL", function, 0, *announce]
-            replies = connection.pipeline([["MULTI"], store, call, ["PEXPIRETIME", store[1]], ["EXEC"], *learn])[:5]
+            replies = connection.pipeline([*learn, ["MULTI"], store, call, ["PEXPIRETIME", store[1]], ["EXEC"]])[-5:]
             _raise_refusal(replies)  # the failed command's error rather than EXEC's
             stored, announced, mark = replies[-1]
             _raise_refusal([stored])
@@ -249,14 +253,18 @@ class Data:
         if values:
             self.route(source).cluster.run(lambda c: c.execute(*command), repeatable=False)
 
-    def _learn(self, cluster: str, source: str, sizes: Mapping[str, Any]) -> list[list[Argument]]:
-        """Return the commands that record which sizes belong to a reference count."""
-        now, key = time.monotonic(), f"framedb:sizes:{source}"
-        new = [s for s in sizes if now - self._known_sizes.get((cluster + key, s), -_SIZES_AGE) >= _SIZES_AGE]
-        if not new:
-            return []
-        self._known_sizes.update({(cluster + key, s): now for s in new})
-        return [["SADD", key, *new], ["EXPIRE", key, 7 * 24 * 3600]]
+    def _learn(self, cluster: str, source: str, frame: str, sizes: Mapping[str, Any]) -> list[list[Argument]]:
+        """Return the commands that record a frame's sizes. They precede the write, so a decrement finds all data."""
+        now, known = time.monotonic(), self._known_sizes.setdefault((cluster, source), {})
+        commands: list[list[Argument]] = []
+        if new := [s for s in sizes if now - known.get(s, -_SIZES_AGE) >= _SIZES_AGE]:
+            known.update(dict.fromkeys(new, now))
+            key = f"framedb:sizes:{source}"
+            commands += [["SADD", key, *new], ["EXPIRE", key, _SIZES_TTL]]
+        if len(known) > _FEW_SIZES:  # without this record, a decrement scans the keys
+            key = f"framedb:framesizes:{frame}"
+            commands += [["SADD", key, *sizes], ["EXPIRE", key, _FRAME_SIZES_TTL]]
+        return commands
 
     def _announcer(self, cluster: Cluster, connection: Connection) -> str:
         """Return the name of the Redis function that announces frames, or "" if it is not loaded.

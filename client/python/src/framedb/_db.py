@@ -12,7 +12,7 @@ from ._client import Client, path
 from ._consumer import Consumer
 from ._data import Data, encoded
 from ._errors import Error, NotFoundError, invalid
-from ._frame import FrameData, split_key
+from ._frame import FrameData, count_key, split_key
 from ._objects import Objects
 from ._settings import Settings
 
@@ -113,7 +113,7 @@ class FrameDB:
         Frames of a consumer are acknowledged by the consumer instead.
         """
         frame, source, _ = split_key(key)
-        body = {"decrements": [{"key": f"ref__{frame}", "by": uses, "sizes": []}]}
+        body = {"decrements": [{"key": count_key(frame), "by": uses, "sizes": []}]}
         (result,) = self._client.ask("POST", path("frames", source, "decr"), json_body=body).json()["results"]
         return int(result["remaining"])
 

@@ -27,6 +27,11 @@ def split_key(key: str) -> tuple[str, str, str]:
     return match["frame"], match["source"], match["size"] or ""
 
 
+def count_key(frame: str) -> str:
+    """Return the Redis key of a frame's reference count."""
+    return f"ref__{frame}"
+
+
 class FrameData:
     """The data of a frame in one size.
 
