@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
-import random
 import shutil
 import signal
 import socket
@@ -15,6 +14,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+import framedb
 
 ROOT = Path(__file__).parents[3]
 
@@ -35,13 +36,13 @@ def eventually(what: Callable[[], Any], why: str, within: float = 120.0) -> Any:
     return value
 
 
-def free_port() -> int:
-    """Return a port below those that the kernel hands out, so that it stays free while its agent is down."""
-    while True:
-        port = random.randrange(10_000, 16_000)
-        with socket.socket() as s, contextlib.suppress(OSError):
-            s.bind(("127.0.0.1", port))
-            return port
+def is_gone(db: framedb.FrameDB, key: str) -> bool:
+    """Report whether a frame cannot be read. Shared memory serves a deleted frame for a moment longer."""
+    try:
+        db.get(key)
+    except framedb.NotFoundError:
+        return True
+    return False
 
 
 class Agent:
@@ -52,7 +53,11 @@ class Agent:
         self.socket = self.dir / "d" / "agent.sock"
         self.args, self.env = args, env
         self.process: subprocess.Popen[bytes] | None = None
-        self.tcp = f"127.0.0.1:{free_port()}"  # it keeps its port when it is started again
+        # This socket keeps the port from others while the agent is down. It does not listen, so the agent can.
+        self._reserved = socket.socket()
+        self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._reserved.bind(("127.0.0.1", 0))
+        self.tcp = f"127.0.0.1:{self._reserved.getsockname()[1]}"
 
     @property
     def addr(self) -> str:
@@ -96,6 +101,7 @@ class Agent:
         if self.process and self.process.poll() is not None:
             self.start()  # only an agent that ends in order ends them
         self.end()
+        self._reserved.close()
         shutil.rmtree(self.dir)
 
     def kill_redis(self) -> None:

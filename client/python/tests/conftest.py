@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import gc
 import itertools
 import os
 import signal
@@ -34,9 +35,17 @@ def environment(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FRAMEDB_ADDR", agent.addr)
 
 
+@pytest.fixture(autouse=True)
+def garbage() -> Iterator[None]:
+    """Collect cycles between tests only. At other times a socket may be finalized before its owner, and warn."""
+    gc.disable()
+    yield
+    gc.collect()
+
+
 @pytest.fixture
 def db(environment: None) -> Iterator[framedb.FrameDB]:
-    with framedb.connect() as db:
+    with framedb.connect(retry_for=120) as db:
         yield db
 
 

@@ -49,6 +49,13 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Agent, P
         agent.remove()
 
 
+@pytest.fixture
+def patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep a stall from failing a call that is not retried."""
+    monkeypatch.setattr("framedb._client._PROBE", 60.0)
+    monkeypatch.setattr("framedb._http._CONNECT_WITHIN", 60.0)
+
+
 def test_tls_and_tokens(guarded: tuple[Agent, Path], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     agent, files = guarded
     token = tmp_path / "token"
@@ -78,6 +85,7 @@ def test_tls_and_tokens(guarded: tuple[Agent, Path], monkeypatch: pytest.MonkeyP
         framedb.connect()
 
 
+@pytest.mark.usefixtures("patient")
 def test_an_agent_of_another_authority_is_refused(guarded: tuple[Agent, Path], tmp_path: Path) -> None:
     agent, _ = guarded
     trustme.CA().cert_pem.write_to_path(str(tmp_path / "ca"))
@@ -121,6 +129,7 @@ def serving(answers: dict[str, bytes]) -> Iterator[str]:
         thread.join()
 
 
+@pytest.mark.usefixtures("patient")
 def test_agents_that_others_named_are_asked(agent: Agent) -> None:
     """What stands for the first agent names the real one, and is gone then."""
     with framedb.connect(agent.addr) as db:

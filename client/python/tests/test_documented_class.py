@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import runpy
 import subprocess
 import sys
@@ -28,20 +29,17 @@ def connection(old: FrameDB, source: str) -> object:
     return connection
 
 
-def test_the_pages_examples_run(db: framedb.FrameDB, old: FrameDB, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_pages_examples_run(db: framedb.FrameDB, old: FrameDB, monkeypatch: pytest.MonkeyPatch) -> None:
     db.map("camera-001")
     written = {f"frame:cam001:0000{n}": f"frame {n}" for n in (1, 2, 5, 6)}
     assert old.push_sync(connection(old, "camera-001"), written)[0]  # type: ignore[arg-type]
-    said: list[str] = []
-
-    def has_said(text: str) -> bool:
-        said.append(capsys.readouterr().out)
-        return text in "".join(said)
+    output = io.StringIO()  # capsys loses what a thread prints while it is read
+    monkeypatch.setattr(sys, "stdout", output)
 
     names = runpy.run_path(str(Path(__file__).with_name("documented_class.py")))
-    assert has_said("Frames: [b'frame 1', b'frame 2']\n")
+    assert "Frames: [b'frame 1', b'frame 2']\n" in output.getvalue()
     want = "Received frames ['frame:cam001:00005', 'frame:cam001:00006']:\nb'frame 5'\nb'frame 6'\n"
-    eventually(lambda: has_said(want), "nothing was called back")
+    eventually(lambda: want in output.getvalue(), "nothing was called back")
     three_and_four = ["frame:cam001:00003", "frame:cam001:00004"]
     assert old.get_frames_from("camera-001", three_and_four) == (True, [b"<binary-data-1>", b"<binary-data-2>"])
     old.set_output_serializer(names["serialize_frames"])

@@ -28,6 +28,11 @@ def running(name: str, *args: str) -> Iterator[None]:
             program.kill()
 
 
+def has_joined(db: framedb.FrameDB, group: str) -> bool:
+    """Report whether the group collects frames. It is listed a moment before it has its source."""
+    return any(g["group"] == group and g["sources"] for g in db.groups())
+
+
 def hall(person_at: int | None) -> np.ndarray:
     """Draw a hall, and a person in it."""
     picture = np.full((480, 640, 3), 200, np.uint8)
@@ -46,7 +51,7 @@ def hall(person_at: int | None) -> np.ndarray:
 def test_people_are_found_and_put_back(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     camera, people = sources(2)
     with running("find_people.py", camera, people), framedb.consume(people, keep_last=10) as found:
-        eventually(lambda: any(g["group"] == "people" for g in db.groups()), "the program does not consume")
+        eventually(lambda: has_joined(db, "people"), "the program does not consume")
         for person_at, n in ((300, 1), (None, 0)):
             db.put(camera, hall(person_at), time=1e9)
             (frame,) = found.take(timeout=60)
@@ -63,7 +68,7 @@ def test_people_are_found_and_put_back(db: framedb.FrameDB, sources: Callable[[i
 
 def test_every_frame_is_recorded(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:
     with running("recorder.py", source, str(tmp_path)):
-        eventually(lambda: any(g["group"] == "recorder" for g in db.groups()), "the program does not consume")
+        eventually(lambda: has_joined(db, "recorder"), "the program does not consume")
         for n in range(20):
             db.put(source, {"1x1": f"frame {n}".encode()})
         eventually(lambda: len(list(tmp_path.iterdir())) == 20, "frames are missing")

@@ -3,10 +3,11 @@ from __future__ import annotations
 import datetime
 import io
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
-from agents import Agent
+from agents import Agent, eventually, is_gone
 from PIL import Image
 
 import framedb
@@ -86,10 +87,30 @@ def test_programs_that_read_by_key_count_frames_down(db: framedb.FrameDB) -> Non
     assert db.ack(key) == 1
     assert bytes(db.get(key).data) == b"data"
     assert db.ack(key) == 0
+    eventually(lambda: is_gone(db, key), "the frame is still there")
     with pytest.raises(framedb.NotFoundError) as e:
         db.get(key)
     assert e.value.field == "key"
     assert list(db.frames(source)) == []
+
+
+@pytest.mark.parametrize("groups", [False, True])
+def test_a_source_with_many_sizes_records_those_of_each_frame(db: framedb.FrameDB, groups: bool) -> None:
+    source = db.map(f"crops-{groups:d}", groups=groups, ref_count=1).source
+
+    def record(command: str, key: str) -> Any:
+        return db._data.route(source).cluster.run(lambda c: c.execute(command, f"framedb:framesizes:{key}"))
+
+    few = [db.put(source, {f"{n}x1": b"x"}) for n in range(1, 9)]
+    assert not any(record("EXISTS", key) for key in few)
+    new, known = db.put(source, {"1x1": b"x", "9x1": b"x"}), db.put(source, {"2x1": b"x"})
+    assert sorted(record("SMEMBERS", new)) == [b"1x1", b"9x1"]
+    assert record("SMEMBERS", known) == [b"2x1"]
+    assert 0 < record("TTL", new) <= 600
+
+    assert db.ack(new) == 0
+    assert not record("EXISTS", new)  # the agent used it
+    assert new not in [frame.key for frame in db.frames(source)]
 
 
 def test_bad_arguments_name_the_field(db: framedb.FrameDB, source: str) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import os
 import sys
@@ -11,7 +10,7 @@ from collections.abc import Iterator
 
 import numpy as np
 import pytest
-from agents import Agent, eventually
+from agents import Agent, eventually, is_gone
 
 import framedb
 
@@ -126,12 +125,6 @@ def test_frames_that_are_read_by_key(db: framedb.FrameDB, source: str) -> None:
     assert (view == 5).all()
     assert again.data == memoryview(view).cast("B")
     db.ack(key)
-
-    def is_gone() -> bool:
-        with contextlib.suppress(framedb.NotFoundError):
-            return not db.get(key)
-        return True
-
-    eventually(is_gone, "the frame is still there")
+    eventually(lambda: is_gone(db, key), "the frame is still there")
     db.close()
     assert (view == 5).all()

@@ -116,12 +116,13 @@ class RelayHandler(socketserver.BaseRequestHandler):
             while True:
                 for end in select.select(list(ends), [], [])[0]:
                     data = end.recv(1 << 16)
+                    if not data:
+                        return
                     if end is agent and not self.server.cuts:
                         self.server.left -= len(data)
-                    if not data or self.server.left < 0:
-                        self.server.cuts += bool(data)
-                        self.server.left = 1 << 40
-                        return
+                        if self.server.left < 0:
+                            self.server.cuts += 1
+                            return
                     ends[end].sendall(data)
 
 

@@ -211,15 +211,12 @@ def test_what_nobody_uses_any_more_is_closed(source: str) -> None:
         return {name for name in found if name.startswith("socket:")}
 
     before = descriptors()
-    gc.disable()  # no cycle of references keeps a connection open
-    try:
-        db = framedb.connect()
-        db.get(db.put(source, {"1x1": b"x"}))
-        consumer = db.consume(source, last=1)
-        frame = consumer.take(timeout=60)
-        assert len(descriptors() - before) >= 3
-        del db, consumer
-        eventually(lambda: descriptors() <= before, "connections are open")
-        assert frame
-    finally:
-        gc.enable()
+    assert not gc.isenabled()  # no cycle of references keeps a connection open
+    db = framedb.connect()
+    db.get(db.put(source, {"1x1": b"x"}))
+    consumer = db.consume(source, last=1)
+    frame = consumer.take(timeout=60)
+    assert len(descriptors() - before) >= 3
+    del db, consumer
+    eventually(lambda: descriptors() <= before, "connections are open")
+    assert frame
