@@ -225,8 +225,12 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.Sour
 	for last, sources := range byLast {
 		for some := range slices.Chunk(sources, joinAtOnce) {
 			j.Last, j.Sources = last, some
-			if _, err := s.to.JoinGroup(ctx, j); err != nil {
+			joined, err := s.to.JoinGroup(ctx, j)
+			if err != nil {
 				return err
+			}
+			if joined.Born != s.born { // Redis lost the group meanwhile, which the next frame must report
+				return c.join(ctx, s, wanted)
 			}
 		}
 	}
