@@ -88,7 +88,8 @@ func dirError(path string, err error) error {
 
 // close unlocks the directory and optionally removes it.
 func (d *dataDir) close(remove bool) error {
-	err := d.lock.Close()
+	// Closing is not enough: a child process shares the lock between its fork and exec.
+	err := errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
 	if remove {
 		err = errors.Join(err, os.RemoveAll(d.path))
 	}
