@@ -179,6 +179,15 @@ func TempDir(t testing.TB) string {
 	return dir
 }
 
+// WriteFile is os.WriteFile for a file that must have no writer afterwards, such as a
+// script. A process that a parallel test forks meanwhile would keep the file open until
+// its exec, and running the script would fail with ETXTBSY.
+func WriteFile(path string, data []byte, mode os.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, data, mode)
+}
+
 // reserve binds a free port of 127.0.0.1, without listening, until the test ends. The
 // kernel then never picks it as an ephemeral port, but a server can still listen on it
 // with SO_REUSEADDR.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -47,7 +48,25 @@ func StartCluster(t testing.TB, members int, args ...string) *Cluster {
 	for _, s := range c.Sentry {
 		c.waitIntroduced(s)
 	}
+	if members > 1 {
+		c.holdFailovers()
+	}
 	return c
+}
+
+// holdFailovers keeps a stall of the machine from causing a failover. DownAfter applies
+// again once the test kills or pauses a process of the cluster.
+func (c *Cluster) holdFailovers() {
+	setDownAfter := func(d time.Duration) {
+		for _, s := range c.Sentry {
+			s.must("SENTINEL", "SET", "mymaster", "down-after-milliseconds", d.Milliseconds())
+		}
+	}
+	setDownAfter(within)
+	release := sync.OnceFunc(func() { setDownAfter(DownAfter) })
+	for _, s := range slices.Concat(c.Servers, c.Sentry) {
+		s.beforeFault = release
+	}
 }
 
 // StartSentinel starts a Sentinel that monitors master as "mymaster". With a wrong

@@ -47,7 +47,8 @@ type Server struct {
 	// Socket is the unix socket; a Sentinel has none.
 	Socket string
 
-	t testing.TB
+	t           testing.TB
+	beforeFault func()
 }
 
 // Start starts a redis-server without persistence; args are further options,
@@ -82,12 +83,13 @@ func (s *Server) run(dir, exe string, args ...string) {
 			return rdb.Ping(context.Background()).Err()
 		},
 	})
-	s.Host, s.Port = localhost, s.OnPort
+	s.Host, s.Port, s.beforeFault = localhost, s.OnPort, func() {}
 }
 
 // Kill ends the process with SIGKILL.
 func (s *Server) Kill() {
 	s.t.Helper()
+	s.beforeFault()
 	s.Process.Kill()
 	Eventually(s.t, "the killed server's port is closed", func() error {
 		conn, err := net.Dial("tcp", s.Addr())
@@ -97,6 +99,12 @@ func (s *Server) Kill() {
 		conn.Close()
 		return fmt.Errorf("%s still answers", s.Addr())
 	})
+}
+
+// Signal sends a signal to the process.
+func (s *Server) Signal(sig syscall.Signal) {
+	s.beforeFault()
+	s.Process.Signal(sig)
 }
 
 // Pause suspends the process with SIGSTOP.
