@@ -138,6 +138,17 @@ func (b *bed) memoryIsReleased() {
 	})
 }
 
+// spoolingEnds waits until frames are written directly, a moment after the spool is empty.
+func (b *bed) spoolingEnds() {
+	b.t.Helper()
+	b.eventually("frames are written directly again", func() error {
+		if st := b.service.Status(); st.Spooling != 0 || len(st.Trouble) != 0 {
+			return fmt.Errorf("%+v", st)
+		}
+		return nil
+	})
+}
+
 func (b *bed) rdb() *redis.Client { return b.client }
 
 // frame is frame n of a source, with its number as data.

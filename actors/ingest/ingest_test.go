@@ -252,6 +252,13 @@ func TestLifeInTheSpool(t *testing.T) {
 	short, long := frame(source, 1), frame(source, 2)
 	short.TTL, long.TTL = time.Millisecond, time.Hour
 	b.take(master, short, long)
+	failed := b.metric("retries_total")
+	b.eventually("the spool is read several times", func() error {
+		if n := b.metric("retries_total") - failed; n < 3 {
+			return fmt.Errorf("%v writes have failed", n)
+		}
+		return nil
+	})
 	b.redis.Servers[0].Restart()
 	b.idle()
 	if err := b.has(long, "1"); err != nil {

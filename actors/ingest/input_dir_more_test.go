@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +35,8 @@ func newWatched(t *testing.T, in Input, change func(*Config)) *watched {
 
 func (w *watched) write(name string, data []byte, flag int) {
 	w.t.Helper()
+	syscall.ForkLock.RLock() // see proctest.WriteFile
+	defer syscall.ForkLock.RUnlock()
 	f, err := os.OpenFile(filepath.Join(w.path, name), os.O_CREATE|os.O_WRONLY|flag, 0o600)
 	if err == nil {
 		_, err = f.Write(data)

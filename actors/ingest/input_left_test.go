@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // The next owner reclaims a dead agent's elements, but only after claimIdle.
@@ -112,7 +113,7 @@ func TestAFileThatStaysIsTakenOnce(t *testing.T) {
 	dir := t.TempDir()
 	done := filepath.Join(dir, "done") // no directory: nothing can be moved there
 	for name, f := range map[string]int{"done": 1, "b.frames": 2, "c.frames": 3} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(encoded(frame(source, f))), 0o600); err != nil {
+		if err := proctest.WriteFile(filepath.Join(dir, name), []byte(encoded(frame(source, f))), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -168,7 +169,7 @@ func TestAFileThatCannotBeRead(t *testing.T) {
 		}
 	}
 	for n, name := range []string{"a.frames", "b.frames"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(encoded(frame(source, n))), 0o644); err != nil {
+		if err := proctest.WriteFile(filepath.Join(dir, name), []byte(encoded(frame(source, n))), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

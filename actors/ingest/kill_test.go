@@ -123,7 +123,7 @@ func TestKilledAtAnyPoint(t *testing.T) {
 	b.stop()
 	r := &reader{b, map[string]int{}}
 	next := map[wire.SourceID]int{"cam-1": 0, "cam-2": 0, "cam-3": 0}
-	for range lives {
+	for life := 0; life < lives || life < 20*lives && next["cam-1"]+next["cam-2"]+next["cam-3"] < 3*lives; life++ {
 		said := runChild(t, childSpec{dir, b.redis.Members("c1"), next}, b.redis.Servers[0])
 		for line := range strings.Lines(said) {
 			var s string

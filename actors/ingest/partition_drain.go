@@ -83,6 +83,7 @@ func (d *drainer) run(ctx context.Context) error {
 		if ahead.Wait(); err != nil {
 			return err
 		}
+		d.partition.service.metrics.expired.Add(float64(now.expired))
 		d.ack(now.batch)
 		if ctx.Err() != nil || d.partition.pausedNow() || d.partition.service.memory.drainsShouldYield() {
 			break
@@ -108,7 +109,7 @@ func (d *drainer) read(buf []byte) drained {
 		case err != nil:
 			d.partition.reject(rec.Index, "", err)
 		case e.expired(time.Since(rec.At)):
-			d.partition.service.metrics.expired.Inc()
+			r.expired++
 		default:
 			r.entries = append(r.entries, e)
 		}

@@ -156,6 +156,7 @@ const (
 type drained struct {
 	batch   spool.Batch
 	entries []*entry
+	expired int // counted after the write, because a batch that fails is read again
 	err     error
 }
 

@@ -61,9 +61,12 @@ func TestBackPressureIsObeyed(t *testing.T) {
 			}
 			n++
 		}
-		if partitions := b.service.Lanes(); len(partitions) != 1 || !strings.Contains(partitions[0].Trouble, "bp_on") {
-			t.Errorf("nobody is told why the source waits: %+v", partitions)
-		}
+		b.eventually("the partition reports why it waits", func() error {
+			if partitions := b.service.Lanes(); len(partitions) != 1 || !strings.Contains(partitions[0].Trouble, "bp_on") {
+				return fmt.Errorf("%+v", partitions)
+			}
+			return nil
+		})
 		b.say(off)
 		b.paused(false)
 		b.idle()
@@ -88,6 +91,7 @@ func TestBackPressureIsObeyed(t *testing.T) {
 		return nil
 	})
 	b.paused(false)
+	b.spoolingEnds()
 	if r := b.take(master, frame(source, n))[0]; r.Level != master {
 		t.Errorf("%+v", r)
 	}

@@ -54,12 +54,7 @@ func TestADestinationThatIsDown(t *testing.T) {
 	if got := g.order(); !slices.Equal(got, want) {
 		t.Errorf("order %q", got)
 	}
-	b.eventually("frames are written straight again", func() error {
-		if st := b.service.Status(); st.Spooling != 0 || len(st.Trouble) != 0 {
-			return fmt.Errorf("%+v", st)
-		}
-		return nil
-	})
+	b.spoolingEnds()
 	if r := b.take(master, frame(source, 100))[0]; r.Level != master {
 		t.Errorf("%+v", r)
 	}
