@@ -30,6 +30,8 @@ func watchPlane(t *testing.T, cluster string) *plane {
 	p := &plane{end: make(chan struct{}), longest: map[string]time.Duration{}, last: map[string]time.Time{}, why: map[string]error{}}
 	for _, ip := range nodeIPs() {
 		p.last[ip] = time.Now()
+	}
+	for _, ip := range nodeIPs() {
 		p.work.Go(func() { p.follow(ip, cluster) })
 	}
 	t.Cleanup(p.stop)

@@ -130,7 +130,7 @@ func inPlace(want map[string]bool) error {
 	there := map[string]bool{}
 	for _, f := range found {
 		n, _, _ := strings.Cut(strings.TrimPrefix(f, os.Getenv("KUBELAB_RUN")+"/nodes/"), "/")
-		if name := filepath.Base(f); name != "agent.sock" {
+		if name := filepath.Base(f); !strings.HasPrefix(name, "agent.sock") { // also agent.sock.shm
 			there["node"+n+"/"+name] = true
 		}
 	}
