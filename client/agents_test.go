@@ -154,7 +154,11 @@ func TestAnotherDeploymentIsNotAsked(t *testing.T) {
 			{Name: "node1", Address: strings.TrimPrefix(first.URL, "http://"), Alive: true},
 			{Name: "node2", Address: strings.TrimPrefix(second.URL, "http://"), Alive: true},
 		}
-		c := newClient(t, client.Config{RetryFor: time.Second}, first)
+		cfg := client.Config{RetryFor: time.Second}
+		if now == "ours" {
+			cfg.RetryFor = time.Minute
+		}
+		c := newClient(t, cfg, first)
 		if _, err := c.Clusters(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client"
@@ -384,57 +385,67 @@ func TestAFullDiskOfTheAgentIsToldOfTheFrame(t *testing.T) {
 }
 
 func TestADeadFirstAddressCostsNothing(t *testing.T) {
-	t.Parallel()
-	f := newFakeAgent(t, ok(wire.PutFrame{}))
-	c := newClient(t, client.Config{Addrs: []string{deadAddr(t)}, RetryFor: -1}, f)
-	if _, err := c.WriteFrame(t.Context(), wire.NewFrameKey("s", 0, 0, 1), "8x8", "", 1, nil); err != nil {
-		t.Fatalf("the second address was not used: %v", err)
-	}
-	if addr, err := c.Addr(t.Context()); addr != f.URL || err != nil {
-		t.Errorf("stays with %s, %v", addr, err)
-	}
-	f.Close()
-	if _, err := c.Clusters(t.Context()); !errors.Is(err, wire.ErrUnavailable) {
-		t.Errorf("with all agents dead: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.add(addrA, hang).become(refused)
+		f := n.add(addrB, ok(wire.PutFrame{}))
+		c := n.client(t, client.Config{RetryFor: -1}, addrA, addrB)
+		if _, err := c.WriteFrame(t.Context(), wire.NewFrameKey("s", 0, 0, 1), "8x8", "", 1, nil); err != nil {
+			t.Fatalf("the second address was not used: %v", err)
+		}
+		if addr, err := c.Addr(t.Context()); addr != "http://"+addrB || err != nil {
+			t.Errorf("stays with %s, %v", addr, err)
+		}
+		f.become(refused)
+		if _, err := c.Clusters(t.Context()); !errors.Is(err, wire.ErrUnavailable) {
+			t.Errorf("with all agents dead: %v", err)
+		}
+	})
 }
 
 func TestAnotherAgentIsAskedWhenOneHasNoLeader(t *testing.T) {
-	t.Parallel()
-	cutOff, good := newFakeAgent(t, refuse(wire.CodeNoLeader, 0)), newFakeAgent(t, ok(wire.Cluster{}))
-	if _, err := newClient(t, client.Config{}, cutOff, good).SyncCluster(t.Context(), "a"); err != nil {
-		t.Fatal(err)
-	}
-	if cutOff.got()[0].id != good.got()[0].id {
-		t.Error("the other agent got another request ID")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		cutOff, good := n.add(addrA, refuse(wire.CodeNoLeader, 0)), n.add(addrB, ok(wire.Cluster{}))
+		if _, err := n.client(t, client.Config{}, addrA, addrB).SyncCluster(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		if cutOff.got()[0].id != good.got()[0].id {
+			t.Error("the other agent got another request ID")
+		}
+	})
 }
 
 func TestASlowAgentIsLeft(t *testing.T) {
-	t.Parallel()
-	slow, quick := newFakeAgent(t, hang), newFakeAgent(t, ok(wire.Cluster{}))
-	c := newClient(t, client.Config{Timeout: 2 * time.Second}, slow, quick)
-	if _, err := c.SyncCluster(t.Context(), "a"); err != nil {
-		t.Fatal(err)
-	}
-	if len(slow.got()) != 1 || len(quick.got()) != 1 {
-		t.Errorf("%d and %d tries", len(slow.got()), len(quick.got()))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		slow, quick := n.add(addrA, hang), n.add(addrB, ok(wire.Cluster{}))
+		c := n.client(t, client.Config{Timeout: 2 * time.Second}, addrA, addrB)
+		if _, err := c.SyncCluster(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		if len(slow.got()) != 1 || len(quick.got()) != 1 {
+			t.Errorf("%d and %d tries", len(slow.got()), len(quick.got()))
+		}
+	})
 }
 
 func TestTheAgentMayTakeAsLongAsItWasAskedTo(t *testing.T) {
-	t.Parallel()
-	waited := func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case <-time.After(4 * time.Second):
-			ok(wire.Cluster{Name: "a"})(w, r)
-		case <-r.Context().Done():
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		waited := func(w http.ResponseWriter, r *http.Request) {
+			select {
+			case <-time.After(4 * time.Second):
+				ok(wire.Cluster{Name: "a"})(w, r)
+			case <-r.Context().Done():
+			}
 		}
-	}
-	c := newClient(t, client.Config{Timeout: 2 * time.Second, RetryFor: -1}, newFakeAgent(t, waited))
-	if _, err := c.UpdateCluster(t.Context(), "a", wire.UpdateCluster{}, time.Minute); err != nil {
-		t.Error(err)
-	}
+		n.add(addrA, waited)
+		c := n.client(t, client.Config{Timeout: 2 * time.Second, RetryFor: -1}, addrA)
+		if _, err := c.UpdateCluster(t.Context(), "a", wire.UpdateCluster{}, time.Minute); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestTheCallersContextEndsACall(t *testing.T) {

@@ -29,10 +29,7 @@ func TestALoanIsTheFrameThatWasMeant(t *testing.T) {
 	}
 	program := sharedmem.New(s.socket, func() string { return "" })
 	defer program.Close()
-	reader, err := program.Hold(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	reader := s.hold(program)
 	look := func(l *framecache.Loan, letter byte) {
 		t.Helper()
 		view, err := program.At(t.Context(), l.Location())
@@ -45,19 +42,19 @@ func TestALoanIsTheFrameThatWasMeant(t *testing.T) {
 		}
 	}
 
-	write('a', first)
-	var one *framecache.Loan
-	redistest.Eventually(t, "a loan", func() error {
-		if one = lend(reader, first); one == nil {
-			return errors.New("there is none")
-		}
-		return nil
-	})
-	write('b', second)
-	two := lend(reader, second)
-	if two == nil {
-		t.Fatal("the new frame is not lent")
+	awaitLoan := func(mark int64) (loan *framecache.Loan) {
+		redistest.Eventually(t, "a loan", func() error {
+			if loan = lend(reader, mark); loan == nil {
+				return errors.New("there is none")
+			}
+			return nil
+		})
+		return loan
 	}
+	write('a', first)
+	one := awaitLoan(first)
+	write('b', second)
+	two := awaitLoan(second)
 	look(one, 'a')
 	look(two, 'b')
 	two.End()

@@ -51,11 +51,7 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 	s.plane.write(cam, "tag-a", "c1", `{"groups":true}`)
 	db, consumer := s.open(), sharedmem.New(s.socket, func() string { return "" })
 	defer consumer.Close()
-	var id, n uint64
-	redistest.Eventually(t, "a consumer's connection", func() (err error) {
-		id, err = consumer.Hold(t.Context())
-		return err
-	})
+	id, n := s.hold(consumer), uint64(0)
 	// The second frame needs a larger outbox. A writer's copy is served only briefly, so the
 	// test retries on a busy machine.
 	for _, large := range [][]byte{mib('a', 1), mib('b', 2)} {

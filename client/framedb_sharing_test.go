@@ -121,15 +121,21 @@ func (s *sharing) open() *client.FrameDB {
 	return db
 }
 
+// hold connects a program to the frame cache and returns its reader ID.
+func (s *sharing) hold(program *sharedmem.Client) (reader uint64) {
+	redistest.Eventually(s.t, "a reader's connection", func() (err error) {
+		reader, err = program.Hold(s.t.Context())
+		return err
+	})
+	return reader
+}
+
 // lender returns the agent-side interface for lending frames to a program.
 func (s *sharing) lender() func(key string) *framecache.Loan {
 	s.t.Helper()
 	program := sharedmem.New(s.socket, func() string { return "" })
 	s.t.Cleanup(program.Close)
-	reader, err := program.Hold(s.t.Context())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	reader := s.hold(program)
 	return func(key string) *framecache.Loan {
 		return s.server.Lend(s.t.Context(), reader, "c1", []string{key}, nil)[0]
 	}

@@ -36,7 +36,7 @@ func streamJob[Report any](s *Server, c *gin.Context, name wire.BackupName, work
 	defer context.AfterFunc(s.stopping, func() {
 		cancel(later(wire.CodeUnavailable, "the agent is stopping; repeat the request to resume"))
 	})()
-	out := &workStream{c: c, last: wire.BackupProgress{Name: name}}
+	out := &workStream{c: c, every: s.progressEvery, last: wire.BackupProgress{Name: name}}
 	report, err := withProgress(out, cancel, func() (Report, error) { return work(ctx, out.progress) })
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -58,6 +58,7 @@ func streamJob[Report any](s *Server, c *gin.Context, name wire.BackupName, work
 // workStream writes the response of a job.
 type workStream struct {
 	c     *gin.Context
+	every time.Duration
 	begun bool // used by one writer at a time
 
 	mu   sync.Mutex
@@ -95,7 +96,7 @@ func withProgress[Report any](w *workStream, cancel context.CancelCauseFunc, f f
 
 // report writes the progress when it changes and at each heartbeat, until done is closed.
 func (w *workStream) report(done <-chan struct{}) error {
-	tick := time.NewTicker(progressEvery)
+	tick := time.NewTicker(w.every)
 	defer tick.Stop()
 	var sent wire.BackupProgress
 	var at time.Time

@@ -53,6 +53,7 @@ func newBackedUp(t *testing.T) backedUp {
 	}
 	t.Cleanup(repo.Close)
 	a := newAPI(t, func(cfg *httpapi.Config) { cfg.Backups = oneTarget{repo} })
+	a.server.SetProgressEvery(time.Hour) // after a progress line, a failure has the status 200
 	db := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	for _, id := range []wire.FrameDBID{"disk", "other"} {
 		name, _ := database(t, db)
@@ -233,6 +234,7 @@ func TestABackupThatIsLeftGoesOn(t *testing.T) {
 	for i := range 20 {
 		a.put("disk", objects.Key(fmt.Sprintf("o%02d", i)), strings.Repeat(fmt.Sprint(i%10), 1000+i))
 	}
+	a.server.SetProgressEvery(10 * time.Millisecond)
 	base := a.tcp()
 	held := a.hold(8)
 	ctx, leave := context.WithCancel(t.Context())
@@ -256,8 +258,12 @@ func TestABackupThatIsLeftGoesOn(t *testing.T) {
 		}()
 	}
 	<-held
-	if line := <-lines; line.Progress == nil || line.Progress.Name == "" || line.Result != nil {
-		t.Errorf("while S3 hangs it tells %+v", line)
+	for running := map[wire.BackupName]bool{}; !running["one"] || !running["two"]; {
+		line := <-lines
+		if line.Progress == nil || line.Progress.Name == "" || line.Result != nil {
+			t.Fatalf("while S3 hangs it reports %+v", line)
+		}
+		running[line.Progress.Name] = true
 	}
 	a.post(backupsOfDisk, `{"target":"s3","name":"three"}`).refused(t, wire.CodeOverloaded, "")
 	leave()

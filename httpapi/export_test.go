@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"time"
 
 	"github.com/gin-gonic/gin"
 )
@@ -70,3 +71,6 @@ func (s *Server) TransferMemory() int64 {
 	defer s.transfers.mu.Unlock()
 	return maxTransferMemory - s.transfers.left
 }
+
+// SetProgressEvery changes the interval of the progress lines of backups.
+func (s *Server) SetProgressEvery(d time.Duration) { s.progressEvery = d }

@@ -159,6 +159,8 @@ type Server struct {
 	backupWork     *budget // backups, restores and verifications
 	ingestStreams  *budget // streams of frames
 
+	progressEvery time.Duration // tests change it
+
 	activities *activities // cached cluster activity
 	rates      rates
 	storage    storageUses
@@ -191,6 +193,7 @@ func New(cfg Config) (*Server, error) {
 		budget: newBudget(maxFrameBytes), answers: newBudget(maxAnswerBytes), listings: newBudget(maxListings), sweeps: newBudget(maxSweeps),
 		streams:   newBudget(min(maxStreams, int64(cfg.connections())/2)),
 		transfers: newBudget(maxTransferMemory), objectListings: newBudget(maxObjectListings), backupWork: newBudget(maxBackupWork),
+		progressEvery: progressEvery,
 		ingestStreams: newBudget(min(maxIngestStreams, int64(cfg.connections())/2)),
 		others: &http.Client{
 			Transport:     &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther},

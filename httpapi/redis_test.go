@@ -259,9 +259,7 @@ func TestListsOfFramesAreBounded(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	a.get("/v1/frames/cam").want(t, 200) // opens the data path
-	if err := c.Servers[0].Client().Do(t.Context(), "CLIENT", "PAUSE", 1500, "ALL").Err(); err != nil {
-		t.Fatal(err)
-	}
+	c.Servers[0].Pause()
 	done := make(chan answer, 2)
 	for range 2 {
 		go func() { done <- a.get("/v1/frames/cam") }()
@@ -271,6 +269,7 @@ func TestListsOfFramesAreBounded(t *testing.T) {
 	if r.refused(t, wire.CodeOverloaded, ""); r.header.Get("Retry-After") != "1" {
 		t.Error("no advice when to try again")
 	}
+	c.Servers[0].Resume()
 	for range 2 {
 		(<-done).want(t, 200)
 	}

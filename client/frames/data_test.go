@@ -189,7 +189,7 @@ func TestTooFewReplicasAreToldAndTheWriteIsThere(t *testing.T) {
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
 	pair := []frames.Pair{{Key: "k", Value: []byte("v")}}
-	if err := c.Put(t.Context(), pair, frames.PutOptions{Replicas: 1}); err != nil {
+	if err := c.Put(t.Context(), pair, frames.PutOptions{Replicas: 1, ReplicaTimeout: time.Minute}); err != nil {
 		t.Errorf("with the replica there is: %v", err)
 	}
 	err := c.Put(t.Context(), pair, frames.PutOptions{Replicas: 2, ReplicaTimeout: 50 * time.Millisecond})

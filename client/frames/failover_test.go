@@ -191,7 +191,7 @@ func TestAHungMasterIsLeftWhenSentinelSaysSo(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
-	if err := c.Put(t.Context(), []frames.Pair{{Key: "k", Value: []byte("v")}}, frames.PutOptions{Replicas: 2}); err != nil {
+	if err := c.Put(t.Context(), []frames.Pair{{Key: "k", Value: []byte("v")}}, frames.PutOptions{Replicas: 2, ReplicaTimeout: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	was := cluster.Servers[0]

@@ -190,7 +190,7 @@ func TestAFullRedisTakesNoUsesAndGivesThemBack(t *testing.T) {
 	rdb, c := single(t)
 	putFrame(t, c, 1, "5", "8x8")
 	mustTake(t, c, "t", "l", true, use(1, 3))
-	rdb.ConfigSet(t.Context(), "maxmemory", "1mb")
+	rdb.ConfigSet(t.Context(), "maxmemory", "1")
 	if _, err := c.Retain(t.Context(), "r", []frames.Use{use(1, 1)}); !errors.Is(err, wire.ErrOverloaded) {
 		t.Errorf("retain: got %v", err)
 	}

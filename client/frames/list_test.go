@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -79,7 +80,7 @@ func TestListAcrossAFailover(t *testing.T) {
 	for n := range many {
 		putFrame(t, c, n, "3", "8x8")
 	}
-	if err := c.Put(t.Context(), []frames.Pair{{Key: "last"}}, frames.PutOptions{Replicas: 1}); err != nil {
+	if err := c.Put(t.Context(), []frames.Pair{{Key: "last"}}, frames.PutOptions{Replicas: 1, ReplicaTimeout: time.Minute}); err != nil {
 		t.Fatal(err) // the replica has them all
 	}
 	cursor := ""

@@ -309,9 +309,7 @@ func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
 		mustTake(t, c, fmt.Sprint("t", n), "l", true, use(n, 2))
 	}
 	was := cluster.Master()
-	if n, err := was.Client().Wait(t.Context(), 2, 10*time.Second).Result(); err != nil || n != 2 {
-		t.Fatalf("%d replicas, %v", n, err)
-	}
+	must(t, c.Put(t.Context(), []frames.Pair{{Key: "fence"}}, frames.PutOptions{Replicas: 2, ReplicaTimeout: time.Minute}))
 	taken := make(chan error, 1)
 	go func() {
 		for n := 25; n < 50; n++ {

@@ -60,6 +60,7 @@ type machine struct {
 	sweeper *frames.Sweeper
 	now     time.Time
 	frames  int
+	tokens  int    // of queued batches
 	did     []call // with a token, for repetition
 }
 
@@ -277,7 +278,8 @@ func (m *machine) enqueue() {
 	body := map[string]any{"decrements": batch}
 	times := 1
 	if m.pick(2) == 0 { // a producer retries after a lost reply
-		body["token"] = fmt.Sprint("q", m.rdb.DBSize(m.t.Context()).Val(), "-", len(m.w.queued), "-", m.frames)
+		m.tokens++
+		body["token"] = fmt.Sprint("q", m.tokens)
 		times = 2
 	}
 	text, _ := json.Marshal(body)

@@ -24,7 +24,7 @@ func (b *bed) savedIn(dir, key string) bool {
 // A cluster that is set aside stops, and its data stays on disk.
 func TestWhatIsSetAsideIsKept(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(3))
+	members := b.create("alpha", slow(3))
 	b.do(members[0].Redis, "SET", "cam-1?0?0__1__1x1", "frame")
 	dir, err := b.SetAside(b.ctx, "alpha")
 	if err != nil || dir == "" {
@@ -40,7 +40,7 @@ func TestWhatIsSetAsideIsKept(t *testing.T) {
 		t.Error("the frame is not in the file")
 	}
 	b.open()
-	b.create("alpha", spec(1)) // its name is free, and a later start sweeps nothing
+	b.create("alpha", slow(1)) // its name is free, and a later start sweeps nothing
 	if !b.savedIn(dir, "cam-1?0?0__1__1x1") {
 		t.Error("the frame is gone after a restart")
 	}

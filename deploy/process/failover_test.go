@@ -20,7 +20,7 @@ import (
 
 func TestKilledReplicaComesBackAsReplica(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(3))
+	members := b.create("alpha", slow(3))
 	pid := b.pid(members[2].Redis)
 	b.kill("alpha", members[2].Redis)
 	if reason := b.observe("alpha")[2].Redis.Reason; !strings.Contains(reason, "killed by signal 9") {
@@ -29,7 +29,7 @@ func TestKilledReplicaComesBackAsReplica(t *testing.T) {
 	if _, err := os.Stat(fmt.Sprintf("/proc/%d", pid)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the killed process is still in the table: %v", err)
 	}
-	b.apply("alpha", spec(3))
+	b.apply("alpha", slow(3))
 	if m := b.synced("alpha", 3); m.Ordinal != 0 {
 		t.Errorf("%s is the master now", m.ID)
 	}
@@ -43,16 +43,19 @@ func TestKilledReplicaComesBackAsReplica(t *testing.T) {
 // the Sentinels had no time yet to find the replicas by themselves.
 func TestKilledMasterNeverWipesItsReplicas(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(3))
+	members := b.create("alpha", slow(3))
 	b.do(members[0].Redis, "SET", "frame", "content")
 	b.hasFrame(members)
 	b.kill("alpha", members[0].Redis)
-	b.apply("alpha", spec(3))
+	b.apply("alpha", slow(3))
 	if m := b.observe("alpha")[0]; m.Redis.Running || !strings.Contains(m.Redis.Reason, "promote") {
 		t.Fatalf("right after its death the master runs or waits for something else: %+v", m.Redis)
 	}
+	for _, m := range members {
+		b.do(m.Sentinel, "SENTINEL", "SET", "mymaster", "down-after-milliseconds", spec(3).DownAfter)
+	}
 	b.eventually(func() error {
-		b.apply("alpha", spec(3))
+		b.apply("alpha", slow(3))
 		if m := b.observe("alpha")[0]; !m.Redis.Running {
 			return errors.New(m.Redis.Reason)
 		}
@@ -124,7 +127,7 @@ func (b *bed) killEverything(name wire.ClusterName) {
 
 func TestComesBackWhenEverythingDied(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(3))
+	members := b.create("alpha", slow(3))
 	// Member 1 is master when all die, and is again afterwards.
 	b.do(members[0].Redis, "CONFIG", "SET", "replica-priority", "0")
 	b.do(members[2].Redis, "CONFIG", "SET", "replica-priority", "0")
@@ -277,14 +280,14 @@ func TestHoldsWhenNobodyKnowsTheMaster(t *testing.T) {
 
 func TestLostSentinelIsToldByTheOthers(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(3))
+	members := b.create("alpha", slow(3))
 	b.do(members[1].Redis, "CONFIG", "SET", "replica-priority", "0")
 	b.failover("alpha", 2)
 	b.kill("alpha", members[1].Sentinel)
 	if err := os.Remove(filepath.Join(b.cfg.Dir, "alpha", "1", "sentinel.conf")); err != nil {
 		t.Fatal(err)
 	}
-	b.apply("alpha", spec(3))
+	b.apply("alpha", slow(3))
 	master := b.synced("alpha", 3)
 	if got := fmt.Sprint(b.sentinelMaster(1)); !strings.Contains(got, fmt.Sprint(master.Redis.Port)) {
 		t.Errorf("the new Sentinel names %s, want port %d", got, master.Redis.Port)

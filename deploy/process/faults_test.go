@@ -31,6 +31,20 @@ func occupy(t *testing.T, p deploy.Process) net.Listener {
 	return l
 }
 
+// vacate closes a listener and waits until its port is free. A process that a parallel
+// test has just forked holds the socket until its exec.
+func (b *bed) vacate(l net.Listener) {
+	l.Close()
+	b.eventually(func() error {
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			return nil
+		}
+		conn.Close()
+		return errors.New("the port is still open")
+	})
+}
+
 func TestPortTakenMeanwhile(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(2))
@@ -46,7 +60,7 @@ func TestPortTakenMeanwhile(t *testing.T) {
 			t.Errorf("reason %q lacks %q", m.Redis.Reason, want)
 		}
 	}
-	foreign.Close()
+	b.vacate(foreign)
 	b.apply("alpha", slow(2))
 	b.synced("alpha", 2)
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -127,7 +128,13 @@ func (b *bed) processes() []int {
 			pids = append(pids, pid)
 		}
 	}
-	return pids
+	// Redis forks for a moment to write its files. Such a child is not another server.
+	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		return err != nil || slices.ContainsFunc(pids, func(parent int) bool {
+			return strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent))
+		})
+	})
 }
 
 // spec has a failover within a few seconds.

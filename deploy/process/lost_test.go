@@ -179,7 +179,7 @@ func TestRemoveEndsAllOfTheClusterAndNobodyElse(t *testing.T) {
 	conf := filepath.Join(b.cfg.Dir, "alpha", "0", "redis.conf")
 	l := occupy(t, deploy.Process{Host: b.cfg.Host})
 	second := deploy.Process{Host: b.cfg.Host, Port: l.Addr().(*net.TCPAddr).Port}
-	l.Close()
+	b.vacate(l)
 	reader := exec.CommandContext(b.ctx, "tail", conf, "-f")
 	server := exec.CommandContext(b.ctx, "redis-server", conf, "--bind", second.Host, "--port", strconv.Itoa(second.Port))
 	for _, cmd := range []*exec.Cmd{reader, server} {

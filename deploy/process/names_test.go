@@ -34,7 +34,7 @@ func TestStorageInOddDirectory(t *testing.T) {
 // TestClusterInOddDirectory: Redis and Sentinel start, and are found again.
 func TestClusterInOddDirectory(t *testing.T) {
 	b := newBed(t, inOddDirs)
-	s := spec(2)
+	s := slow(2)
 	s.Backup = true
 	members := b.create("alpha", s)
 	before := b.pids("alpha")

@@ -12,7 +12,7 @@ import (
 // has synced.
 func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
 	b := newBed(t)
-	members := b.create("alpha", spec(2))
+	members := b.create("alpha", slow(2))
 	master, replica := members[0].Redis, members[1].Redis
 	b.do(master, "SET", "frame", "kept")
 	b.kill("alpha", replica)
@@ -21,7 +21,7 @@ func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Kill(pid, syscall.SIGCONT)
-	b.apply("alpha", spec(2))
+	b.apply("alpha", slow(2))
 	if got, err := b.ask(replica, "EXISTS", "frame"); err == nil || !strings.HasPrefix(err.Error(), "MASTERDOWN") {
 		t.Errorf("without data it says of a frame: %q, %v", got, err)
 	}

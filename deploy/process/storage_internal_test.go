@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // TestTiDBConfiguration needs no TiDB.
@@ -65,7 +66,7 @@ fi
 echo "Release Version: v8.4.0"
 `
 	program := filepath.Join(t.TempDir(), "tidb-server")
-	if err := os.WriteFile(program, []byte(script), 0o700); err != nil {
+	if err := proctest.WriteFile(program, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for conf, want := range map[string]string{

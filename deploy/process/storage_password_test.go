@@ -18,8 +18,8 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 	b.put(login(seen, "first"), "k", "v")
 	pid := b.storagePID(disk)
 
-	var told atomic.Value // the password that applications have
-	told.Store("first")
+	var logins sync.RWMutex // held for reading during a login
+	told := "first"         // the password that applications have; guarded by logins
 	var connected atomic.Int64
 	stop := make(chan struct{})
 	var all sync.WaitGroup
@@ -31,8 +31,12 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 					return
 				default:
 				}
-				if _, err := login(seen, told.Load().(string)).Ask(b.ctx); err != nil {
-					t.Errorf("with the password %q: %v", told.Load(), err)
+				logins.RLock()
+				server := login(seen, told)
+				_, err := server.Ask(b.ctx)
+				logins.RUnlock()
+				if err != nil {
+					t.Errorf("with the password %q: %v", server.Password, err)
 					return
 				}
 				connected.Add(1)
@@ -52,7 +56,9 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 	more()
 	b.applyStorage(disk, storageSpec(), deploy.StoragePassword{Password: "second's 'quotes\\", Former: "first", Changing: true})
 	more()
-	told.Store("second's 'quotes\\")
+	logins.Lock()
+	told = "second's 'quotes\\"
+	logins.Unlock()
 	more()
 	b.applyStorage(disk, storageSpec(), secret("second's 'quotes\\"))
 	more()

@@ -207,7 +207,7 @@ func TestStoragePortTaken(t *testing.T) {
 	if now := b.observeStorage(disk); now.Running || !strings.Contains(now.Reason, "taken by another program") {
 		t.Errorf("it is %+v", now)
 	}
-	foreign.Close()
+	b.vacate(foreign)
 	b.applyStorage(disk, storageSpec(), secret("first"))
 	b.expect(login(seen, "first"), "k", "v")
 }

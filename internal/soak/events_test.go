@@ -50,8 +50,15 @@ func (b *bed) restartMaster(ctx context.Context) error {
 	if err := b.failover(ctx, ""); err != nil {
 		return err
 	}
-	if now, err := b.masterPID(ctx); err != nil || now == pid {
-		return fmt.Errorf("process %d is the master still, after a failover: %w", pid, err)
+	err = eventually("the client follows the failover", patience, func() error {
+		now, err := b.masterPID(ctx)
+		if now == pid {
+			return fmt.Errorf("process %d is still its master", pid)
+		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		return err
@@ -102,13 +109,14 @@ func (g *gossip) write(agent int, keys ...int) error {
 func (g *gossip) change() error {
 	old, next := g.key, g.key+1
 	for _, step := range [][]int{{old, next}, {next, old}, {next}} {
-		for i := range g.nodes {
+		for i, n := range g.nodes {
+			n.log.readKeys.Store(false)
 			if err := g.write(i, step...); err != nil {
 				return err
 			}
 		}
 		for i, n := range g.nodes {
-			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), patience, func() error { return n.hasKeys(g.files[i]) }); err != nil {
+			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), patience, n.hasKeys); err != nil {
 				return err
 			}
 		}
@@ -119,12 +127,8 @@ func (g *gossip) change() error {
 
 // hasKeys returns nil if the agent has read the file since it was written: it
 // does so every 5 s, and tells.
-func (n *node) hasKeys(file string) error {
-	info, err := os.Stat(file)
-	if err != nil {
-		return err
-	}
-	if read := n.log.keysAt.Load(); read == nil || read.Before(info.ModTime()) {
+func (n *node) hasKeys() error {
+	if !n.log.readKeys.Load() {
 		return errors.New("it has not read them yet")
 	}
 	return nil

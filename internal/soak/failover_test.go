@@ -23,13 +23,14 @@ type load struct {
 	stop context.CancelFunc
 	work sync.WaitGroup
 
-	mu    sync.Mutex
-	acked map[ingest.Level][]*frame // guarded by mu
-	errs  []error                   // guarded by mu
+	mu      sync.Mutex
+	acked   map[ingest.Level][]*frame // guarded by mu
+	reached map[ingest.Level]int      // guarded by mu; a spooled frame reaches durable, whatever was requested
+	errs    []error                   // guarded by mu
 }
 
 func newLoad(b *bed) *load {
-	l := &load{b: b, acked: map[ingest.Level][]*frame{}}
+	l := &load{b: b, acked: map[ingest.Level][]*frame{}, reached: map[ingest.Level]int{}}
 	l.ctx, l.stop = context.WithCancel(b.t.Context())
 	for i, level := range []ingest.Level{master, replicated, master, replicated} {
 		l.work.Go(func() {
@@ -64,6 +65,7 @@ func (l *load) produce(id uint64, level ingest.Level, direct bool) error {
 		for i, f := range batch {
 			f.st.Store(&standing{level: results[i].Level})
 			l.acked[level] = append(l.acked[level], f)
+			l.reached[results[i].Level]++
 		}
 		l.mu.Unlock()
 	}
@@ -88,7 +90,7 @@ func (l *load) more(level ingest.Level, n int) error {
 	count := func() int {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return len(l.acked[level])
+		return l.reached[level]
 	}
 	before := count()
 	return eventually(fmt.Sprintf("%d more frames at %s", n, level), patience, func() error {

@@ -162,8 +162,8 @@ func (n *node) redisPIDs() []int {
 type tail struct {
 	mu  sync.Mutex
 	buf []byte
-	// keysAt is when the agent last said that it has read its gossip keys.
-	keysAt atomic.Pointer[time.Time]
+	// readKeys is set when the agent logs that it has read its gossip keys.
+	readKeys atomic.Bool
 }
 
 const tailBytes = 64 << 10
@@ -172,8 +172,8 @@ func (l *tail) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range bytes.Lines(p) {
-		if now := time.Now(); bytes.Contains(line, []byte("gossip keys changed")) {
-			l.keysAt.Store(&now)
+		if bytes.Contains(line, []byte("gossip keys changed")) {
+			l.readKeys.Store(true)
 		}
 		if !bytes.Contains(line, []byte("msg=request")) {
 			l.buf = append(l.buf, line...)
