@@ -158,7 +158,8 @@ def test_without_the_password_frames_go_through_the_agent(
             db.get(key, "1x1")
         with pytest.raises(framedb.PermissionDeniedError, match="FRAMEDB_PASSWORD_FILE"):
             db.put(source, {"64x48": PICTURE, "32x24": b"small"}, time=datetime.datetime.now())
-        with db.consume(source) as frames:
+        with db.consume(source, last=1) as frames:
+            assert [f.key for f in frames.take(timeout=60)] == [key]  # an ingested frame is announced a moment later
             key = db.put(source, PICTURE, format="bgr24", time=1e9 + 0.5, meta={"street": "Straße"})
             (frame,) = frames.take(timeout=60)
             assert (frame.key, frame.time, frame.format, frame.meta) == (key, 1e9 + 0.5, "bgr24", {"street": "Straße"})
