@@ -7,6 +7,7 @@ SHELL       := /bin/bash
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.47.0
+IMAGE       ?= localhost/framedb:$(VERSION)
 PREFIX      ?= /usr
 BENCH_ARGS  ?=
 E2E_ARGS    ?=
@@ -46,6 +47,10 @@ install: build ## Install the agent as a service of systemd (root; PREFIX=/usr, 
 .PHONY: deb
 deb: build ## Build bin/framedb_VERSION_ARCH.deb
 	ARCH=$$(go env GOARCH) DEB_VERSION=$$(sed -E 's/^v([0-9])/\1/; t; s/^/0~/' <<< '$(VERSION)') go run $(NFPM) package -f deploy/package/nfpm.yaml -p deb -t bin/
+
+.PHONY: image
+image: ## Build the container image bin/image/framedb.tar, without Docker (IMAGE=HOST/NAME:TAG)
+	@deploy/image.sh $(VERSION) $(IMAGE) bin/image
 
 .PHONY: run
 run: setup build ## Set up, build, start a dev agent, run the main job, leave the agent up

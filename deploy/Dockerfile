@@ -1,4 +1,4 @@
-# The agent and the command line, a static binary on nothing.
+# The image of `make image`, for machines that have Docker but no Go.
 #   docker build -f deploy/Dockerfile --build-arg VERSION=v1.2.3 -t framedb:v1.2.3 .
 FROM golang:1.26 AS build
 WORKDIR /src
@@ -14,6 +14,6 @@ FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/ /
 ENV PATH=/usr/bin
-# The DaemonSet runs it as root, whom the kubelet makes the nodes' directories for; nothing else has to.
+# Only the DaemonSets override the user, because the kubelet creates host directories for root.
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/framedb"]

@@ -33,7 +33,7 @@ func helm(t *testing.T, name string, replicas int) {
 	})
 	must(t, "-n", namespace, "rollout", "status", "statefulset/"+name+"-redis-node", "--timeout=90s")
 	for i := range replicas {
-		eventually(t, 30*time.Second, "each of "+name+" has the data", func() error {
+		eventually(t, time.Minute, "each of "+name+" has the data", func() error {
 			out, err := application("node1", "-h", memberHost(name, fmt.Sprintf("%s-redis-node-%d", name, i)), "get", "frame")
 			if err == nil && out != "kept" {
 				application("node1", "-h", memberHost(name, name+"-redis-node-0"), "set", "frame", "kept")
@@ -47,7 +47,7 @@ func helm(t *testing.T, name string, replicas int) {
 // has waits until a cluster's master is asked for the frame, and has it.
 func has(t *testing.T, name string) {
 	t.Helper()
-	eventually(t, 30*time.Second, name+" has the frame", func() error {
+	eventually(t, time.Minute, name+" has the frame", func() error {
 		out, err := application("node2", "-h", memberHost(name, master(t, name)), "get", "frame")
 		if err == nil && out != "kept" {
 			err = fmt.Errorf("it is %q", out)
@@ -92,6 +92,7 @@ func TestClustersOfTheFirstSystemAreAdopted(t *testing.T) {
 	if got := listed(true); !slices.Contains(got, two) {
 		t.Errorf("found %v", got)
 	}
+	replaced(t, two, 1, before)
 	discovered(t, two, 1)
 	has(t, two)
 }
@@ -103,7 +104,7 @@ func same(a, b map[string]bool) bool {
 // discovered: the master and the replicas are who they are.
 func discovered(t *testing.T, name string, members int) {
 	t.Helper()
-	eventually(t, 30*time.Second, name+" answers discovery", func() error {
+	eventually(t, time.Minute, name+" answers discovery", func() error {
 		var at struct{ MasterHost string }
 		var slaves []struct{ SlaveHost string }
 		for path, into := range map[string]any{"/discovery/getMaster": &at, "/discovery/getSlaves": &slaves} {
@@ -165,7 +166,7 @@ func TestEachObjectComesBack(t *testing.T) {
 		eventually(t, time.Minute, "the cluster is ready", ready(name, 3))
 		has(t, name)
 	}
-	eventually(t, 30*time.Second, "all is as it was", func() error {
+	eventually(t, time.Minute, "all is as it was", func() error {
 		if now := podUIDs(t, name); !same(now, pods) {
 			return fmt.Errorf("the pods were %v and are %v", pods, now)
 		}

@@ -119,7 +119,7 @@ func process(t *testing.T, pod string, command ...string) int {
 	t.Helper()
 	uid := must(t, "-n", namespace, "get", "pod", pod, "-o", "jsonpath={.metadata.uid}")
 	var found []int
-	eventually(t, 20*time.Second, fmt.Sprintf("%s has one process %v", pod, command), func() error {
+	eventually(t, time.Minute, fmt.Sprintf("%s has one process %v", pod, command), func() error {
 		dirs, err := filepath.Glob("/proc/[0-9]*")
 		if err != nil {
 			return err

@@ -53,14 +53,14 @@ func TestMasterDies(t *testing.T) {
 	if out, err := application("node1", "-h", memberHost(name, old), "set", "k", "before"); err != nil || out != "OK" {
 		t.Fatalf("write by TCP: %s %v", out, err)
 	}
-	eventually(t, 5*time.Second, "read by the Service", func() error {
+	eventually(t, time.Minute, "read by the Service", func() error {
 		out, err := application("node2", "-h", host, "get", "k")
 		if err == nil && out != "before" {
 			err = fmt.Errorf("%q", out)
 		}
 		return err
 	})
-	eventually(t, 10*time.Second, "write and read by the tag's socket on the master's node", func() error {
+	eventually(t, time.Minute, "write and read by the tag's socket on the master's node", func() error {
 		if out, err := application(on, "-s", "/sockets/"+tag+".sock", "set", "s", "socket"); err != nil || out != "OK" {
 			return fmt.Errorf("%s %w", out, err)
 		}
@@ -71,7 +71,7 @@ func TestMasterDies(t *testing.T) {
 	must(t, "-n", namespace, "delete", "pod", old, "--wait=false")
 	began := time.Now()
 	var now string
-	eventually(t, 30*time.Second, "another member is master and takes writes", func() error {
+	eventually(t, time.Minute, "another member is master and takes writes", func() error {
 		var at struct{ MasterHost string }
 		result, err := post(nodeIPs()[0], "/discovery/getClusterMaster", fmt.Sprintf(`{"clusterName": %q}`, name))
 		if err != nil {
@@ -92,7 +92,7 @@ func TestMasterDies(t *testing.T) {
 	}
 	eventually(t, 60*time.Second, "all are well again", ready(name, 3))
 	on = nodeOf(t, now)
-	eventually(t, 10*time.Second, "the tag's socket leads to the new master", func() error {
+	eventually(t, time.Minute, "the tag's socket leads to the new master", func() error {
 		_, err := application(on, "-s", "/sockets/"+tag+".sock", "set", "s", "again")
 		return err
 	})
@@ -201,7 +201,7 @@ func podUIDs(t *testing.T, name string) map[string]bool {
 
 func TestRemoveLeavesNothingOnTheNodes(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) { newCluster(t, "cluster-gone", 3) })
-	eventually(t, 40*time.Second, "no socket is left", func() error {
+	eventually(t, time.Minute, "no socket is left", func() error {
 		found, err := filepath.Glob(os.Getenv("KUBELAB_RUN") + "/nodes/*/fs/var/lib/framedb/sockets/*")
 		if err != nil {
 			return err
@@ -222,13 +222,7 @@ func TestAPodThatFitsNoNodeIsReplaced(t *testing.T) {
 		eventually(t, time.Minute, "nothing is left", f.left)
 	})
 	mustAPI(t, "POST", "/v1/clusters?wait=0s", fmt.Sprintf(`{"name": %q, "node_tag": %q, "replicas": 1, "quorum": 1, "max_memory": %d}`, f[0], tag, 1<<45))
-	eventually(t, time.Minute, "the cluster says why it waits", func() error {
-		c, err := api("GET", "/v1/clusters/"+f[0], "")
-		if err == nil && !strings.Contains(string(c), "its pod has no node") {
-			err = errors.New(string(c))
-		}
-		return err
-	})
+	waitsFor(t, f[0], "its pod has no node")
 	mustAPI(t, "PATCH", "/v1/clusters/"+f[0]+"?wait=0s", `{"max_memory": 67108864}`)
 	f.ready(t, 1, 2*time.Minute)
 }

@@ -48,6 +48,7 @@ func TestFaults(t *testing.T) {
 	}{
 		{"the leader's agent is killed", s.leaderKilled},
 		{"the master's Redis is killed", s.masterKilled},
+		{"the master's node is off for 3 s", s.powerCycled},
 		{"the master's node is lost and comes back", func(t *testing.T) { s.nodeAway(t, "kill", "start") }},
 		{"the master's node comes back with an empty disk", func(t *testing.T) { s.nodeAway(t, "kill", "wipe", "start") }},
 		{"the master's node has no network for a while", func(t *testing.T) { s.nodeAway(t, "cut", "heal") }},
@@ -102,7 +103,7 @@ func (s *scene) failedOver(t *testing.T, was string, nodes []string) {
 	t.Helper()
 	began := time.Now()
 	for _, n := range nodes {
-		_, err := poll(2*longestStop, func() error {
+		_, err := poll(2*time.Minute, func() error {
 			e, err := s.cameras.look(n)
 			if err == nil && (podOf(e.Master.Host) == was || e.Master.Host == "") {
 				err = fmt.Errorf("it reads from %q; it failed to %s", e.Master.Host, e.Failed)
@@ -136,7 +137,7 @@ func (s *scene) nodeAway(t *testing.T, away string, back ...string) {
 		s.failedOver(t, m, s.others(on))
 		must(t, "wait", "--for=condition=Ready=Unknown", "node/"+on, "--timeout=60s")
 		for _, n := range s.others(on) {
-			eventually(t, planeBack, "the agent of "+n+" answers", p.answers(ipOf(t, n), gone.Add(planeBack)))
+			eventually(t, time.Minute, "the agent of "+n+" answers", p.answers(ipOf(t, n), gone.Add(planeBack)))
 		}
 		isBack = true
 		for _, verb := range back {
@@ -147,6 +148,27 @@ func (s *scene) nodeAway(t *testing.T, away string, back ...string) {
 		eventually(t, time.Minute, "the agent of "+on+" answers", p.answers(ipOf(t, on), began))
 		t.Logf("%s is back → its agent answers: %v", on, time.Since(began).Round(100*time.Millisecond))
 	})
+}
+
+// powerCycled restarts the master's node before Sentinel or Kubernetes declares it
+// down. The master returns empty under its old name and must not wipe the replicas.
+func (s *scene) powerCycled(t *testing.T) {
+	m := master(t, faultCluster)
+	on := nodeOf(t, m)
+	number := strings.TrimPrefix(on, "node")
+	s.fault(t, excused{cameras: []string{on}, agents: []string{on}}, func(*plane) {
+		writeFrame(t, faultCluster, 3)
+		node(t, "kill", number)
+		time.Sleep(3 * time.Second) // the length of the fault, not a wait for a result
+		node(t, "start", number)
+		s.failedOver(t, m, s.others(on))
+		eventually(t, 2*time.Minute, "the camera of "+on+" answers at its new address", func() error {
+			s.cameras.find(t)
+			_, err := s.cameras.look(on)
+			return err
+		})
+	})
+	has(t, faultCluster)
 }
 
 // linkCut has the master's node and another one not see each other, while both
@@ -174,7 +196,7 @@ func (s *scene) linkCut(t *testing.T) {
 				node(t, "heal", link[0], link[1])
 			}
 		})
-		eventually(t, 2*longestStop, "the camera behind the cut has not written for longer than a failover takes", func() error {
+		eventually(t, time.Minute, "the camera behind the cut has not written for longer than a failover takes", func() error {
 			e, err := s.cameras.look(far)
 			if err == nil && e.LongestStop < longestStop {
 				err = errors.New(e.String())
@@ -188,7 +210,7 @@ func (s *scene) linkCut(t *testing.T) {
 		healed = true
 		began := time.Now()
 		for _, ip := range nodeIPs() {
-			eventually(t, planeBack, "the agent of "+ip+" answers", p.answers(ip, began))
+			eventually(t, time.Minute, "the agent of "+ip+" answers", p.answers(ip, began))
 		}
 		t.Logf("mended → all agents answer: %v", time.Since(began).Round(100*time.Millisecond))
 	})

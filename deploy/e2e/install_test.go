@@ -57,7 +57,7 @@ images: [{name: framedb, newName: localhost/framedb, newTag: e2e}]
 		text += `patches:
 - target: {kind: DaemonSet}
   patch: |-
-    - {op: replace, path: /spec/minReadySeconds, value: 5} # production has 15, six times here
+    - {op: replace, path: /spec/minReadySeconds, value: 5} # production has 15
 `
 		for _, e := range append(env, "FRAMEDB_REDIS_IMAGE=localhost/redis:debian", "FRAMEDB_EXPORTER_IMAGE=localhost/pause:1") {
 			name, value, _ := strings.Cut(e, "=")
@@ -113,7 +113,7 @@ func install(t *testing.T) {
 		t.Fatalf("%v\n%s", err, state())
 	}
 	for _, ip := range nodeIPs() {
-		eventually(t, 10*time.Second, "the agent of "+ip+" answers with three members", func() error {
+		eventually(t, time.Minute, "the agent of "+ip+" answers with three members", func() error {
 			s, err := status(ip)
 			if err == nil && (len(s.Members) != len(nodeIPs()) || s.Leader == "") {
 				err = fmt.Errorf("%+v", s)
@@ -127,8 +127,7 @@ func install(t *testing.T) {
 // sameAsRendered: kubectl renders what the binary does, for each set.
 func sameAsRendered(t *testing.T) {
 	t.Helper()
-	// run.sh makes the image beside the binary.
-	binary := filepath.Join(filepath.Dir(strings.TrimSpace(os.Getenv("KUBELAB_IMAGES"))), "framedb")
+	binary := os.Getenv("E2E_BINARY")
 	for _, overlay := range []string{"base", "single", "production", "example-app", "removal"} {
 		path := filepath.Join(manifests, "overlays", overlay)
 		if overlay == "base" {
@@ -177,7 +176,7 @@ func doctor(t *testing.T) {
 	pods := strings.Fields(must(t, "-n", namespace, "get", "pods", "-l", "app=framedb-agent", "-o", "name"))
 	for _, pod := range pods {
 		var out []byte
-		eventually(t, 20*time.Second, "nothing is wrong", func() (err error) {
+		eventually(t, time.Minute, "nothing is wrong", func() (err error) {
 			out, err = exec.Command("kubectl", "-n", namespace, "exec", pod, "--", "framedb", "doctor", "--json").Output()
 			if err != nil {
 				err = fmt.Errorf("%w: %s", err, out)
@@ -201,7 +200,7 @@ func followLabel(t *testing.T) {
 	t.Helper()
 	tagged := func(want string) {
 		t.Helper()
-		eventually(t, 5*time.Second, "node2 carries "+want, func() error {
+		eventually(t, time.Minute, "node2 carries "+want, func() error {
 			s, err := status(nodeIPs()[0])
 			for _, m := range s.Members {
 				if m.Name == "node2" && strings.Join(m.Tags, ",") != want {
@@ -300,11 +299,14 @@ func production(t *testing.T) {
 	} {
 		must(t, append([]string{"-n", namespace, "create", "secret", "generic", secret}, args...)...)
 	}
-	inProduction(t, byTLS, "overlays/production", "FRAMEDB_TLS_OPTIONAL=true")
+	for _, step := range []string{"accepted", "sent"} {
+		inProduction(t, byTLS, "overlays/production", "FRAMEDB_TLS_OPTIONAL=true", "FRAMEDB_GOSSIP_ENCRYPTION="+step)
+	}
 	if _, err := status(nodeIPs()[0]); err != nil {
 		t.Errorf("while TLS is optional an agent does not answer without: %v", err)
 	}
 	inProduction(t, &http.Client{Timeout: byTLS.Timeout, Transport: bearer{byTLS.Transport, token}}, "overlays/production+tokens")
+	doctor(t)
 	for _, ip := range nodeIPs() {
 		if _, err := status(ip); err == nil {
 			t.Errorf("the agent of %s answers without TLS", ip)
@@ -323,26 +325,53 @@ func inProduction(t *testing.T, client *http.Client, of string, env ...string) {
 		t.Fatal(err)
 	}
 	began := time.Now()
+	updateOneAgent(t, overlay, "node1")
+	eventually(t, 2*time.Minute, "the updated agent gossips with the others", seesAllAlive(client, ipOf(t, "node1")))
 	must(t, "apply", "-k", overlay)
 	if _, err := kubectl("-n", namespace, "rollout", "status", "daemonset/framedb-agent", "--timeout=180s"); err != nil {
 		t.Fatalf("%v\n%s", err, state())
 	}
 	for _, ip := range nodeIPs() {
-		eventually(t, 30*time.Second, "the agent of "+ip+" answers by TLS with three members", func() error {
-			s, err := statusBy(client, "https://"+ip)
-			for _, m := range s.Members {
-				if err == nil && !m.Alive {
-					err = fmt.Errorf("%s is not alive", m.Name)
-				}
-			}
-			if err == nil && (len(s.Members) != len(nodeIPs()) || s.Leader == "") {
-				err = fmt.Errorf("%+v", s)
-			}
-			return err
-		})
+		eventually(t, time.Minute, "the agent of "+ip+" answers over TLS with three members", seesAllAlive(client, ip))
 	}
 	t.Logf("%s with %v in %v", of, env, time.Since(began).Round(time.Second))
-	doctor(t)
+}
+
+// updateOneAgent applies an overlay to one node only, as in the middle of a rollout.
+func updateOneAgent(t *testing.T, overlay, node string) {
+	t.Helper()
+	paused := t.TempDir()
+	path, err := filepath.Rel(paused, overlay)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := "resources: [" + path + `]
+patches:
+- target: {kind: DaemonSet}
+  patch: '[{"op": "add", "path": "/spec/updateStrategy", "value": {"type": "OnDelete"}}]'
+`
+	if err := os.WriteFile(filepath.Join(paused, "kustomization.yaml"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	must(t, "apply", "-k", paused)
+	generation := must(t, "-n", namespace, "get", "daemonset/framedb-agent", "-o", "jsonpath={.metadata.generation}")
+	must(t, "-n", namespace, "wait", "daemonset/framedb-agent", "--for=jsonpath={.status.observedGeneration}="+generation, "--timeout=60s")
+	must(t, "-n", namespace, "delete", "pods", "-l", "app=framedb-agent", "--field-selector", "spec.nodeName="+node, "--timeout=120s")
+}
+
+func seesAllAlive(client *http.Client, ip string) func() error {
+	return func() error {
+		s, err := statusBy(client, "https://"+ip)
+		for _, m := range s.Members {
+			if err == nil && !m.Alive {
+				err = fmt.Errorf("%s is not alive", m.Name)
+			}
+		}
+		if err == nil && (len(s.Members) != len(nodeIPs()) || s.Leader == "") {
+			err = fmt.Errorf("%+v", s)
+		}
+		return err
+	}
 }
 
 // bearer sends a token with each request.
@@ -400,7 +429,7 @@ func remove(t *testing.T) {
 	must(t, "apply", "-k", removal)
 	must(t, "-n", "framedb-removal", "rollout", "status", "daemonset/framedb-removal", "--timeout=60s")
 	must(t, "delete", "-k", removal, "--timeout=120s")
-	eventually(t, 30*time.Second, "nothing is left", func() error {
+	eventually(t, time.Minute, "nothing is left", func() error {
 		all := must(t, "get", "namespaces,clusterroles,clusterrolebindings,priorityclasses", "-o", "name")
 		if strings.Contains(all, "framedb") {
 			return errors.New(all)

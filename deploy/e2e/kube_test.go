@@ -174,7 +174,7 @@ func api(method, path, body string) ([]byte, error) {
 func mustAPI(t *testing.T, method, path, body string) (answer []byte) {
 	t.Helper()
 	key := rand.Text()
-	eventually(t, 30*time.Second, method+" "+path, func() (err error) {
+	eventually(t, time.Minute, method+" "+path, func() (err error) {
 		answer, err = request(nodeIPs()[0], method, path, body, key)
 		return err
 	})

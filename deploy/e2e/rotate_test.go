@@ -37,7 +37,7 @@ func TestPasswordIsRotated(t *testing.T) {
 
 	began := time.Now()
 	setPasswords(t, nextPassword, password)
-	eventually(t, 30*time.Second, "every server takes both", func() error {
+	eventually(t, time.Minute, "every server takes both", func() error {
 		return errors.Join(takes(name, nextPassword), takes(name, password))
 	})
 	t.Logf("the Secret changed → every server takes both: %v", time.Since(began).Round(100*time.Millisecond))

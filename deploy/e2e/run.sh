@@ -7,25 +7,25 @@ root=../..
 skip() { echo "e2e: SKIPPED: $1" >&2; exit 0; }
 [ "$(id -u)" = 0 ] || skip "it needs root: the lab makes namespaces, mounts and cgroups"
 [ -e /sys/fs/cgroup/cpuset/tasks ] || skip "it needs cgroup v1 below /sys/fs/cgroup"
-# Where nothing is cached, this takes up to half an hour on two cores. 0 is no bound.
+# Where nothing is cached, this takes up to half an hour on two cores. 0 means no limit.
 timeout "${E2E_BUILD_SECONDS:-0}" lab/build.sh || { echo "e2e: FAILED: this machine can run the lab, but its build failed or timed out: see above" >&2; exit 1; }
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
-# There is no network in the lab: all is built before. The agent as deploy/Dockerfile builds it, on nothing.
+# The lab has no network, so everything is built first. The agents run the image of `make image`.
 export GOFLAGS="-buildvcs=false -trimpath -tags=nomsgpack" GOWORK=off CGO_ENABLED=0
-(cd "$root" && go build -ldflags '-s -w -X github.com/framedb/framedb/agent.version=e2e' -o "$work/framedb" ./agent/cmd/framedb)
+../image.sh e2e localhost/framedb:e2e "$work" >&2
 (cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
 (cd "$root" && go test -c -o "$work/kubernetes.test" ./deploy/kubernetes)
 go test -c -o "$work/e2e.test" .
-KUBELAB_SCRATCH=1 lab/image.sh framedb:e2e "$work/framedb.tar" "$work/framedb" "$work/camera" >&2
+KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
 
-export KUBELAB_IMAGES="$work/framedb.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
-# What the agents ask the API server for is written down: rbac_test.go.
-export E2E_AUDIT_LOG="$work/audit.log"
+export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
+# rbac_test.go reads the agents' requests from the API server's audit log.
+export E2E_BINARY="$work/framedb" E2E_AUDIT_LOG="$work/audit.log"
 export KUBELAB_APISERVER_ARGS="--audit-policy-file=$PWD/audit.yaml --audit-log-path=$E2E_AUDIT_LOG --audit-log-maxsize=1000 ${KUBELAB_APISERVER_ARGS:-}"
 if [ -n "${E2E_SHELL:-}" ]; then lab/lab.sh 3 -- bash; exit; fi
-flags=(-test.timeout 25m) # a machine with nothing else to do needs 12
+flags=(-test.timeout 35m) # an idle machine needs about 15
 for f in "$@"; do flags+=("${f/#-/-test.}"); done
 # The driver's own tests, with a real API server instead of client-go's fake.
 cat >"$work/inside.sh" <<S

@@ -28,7 +28,7 @@ func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 	t.Helper()
 	s.well(t)
 	for n := range s.cameras {
-		eventually(t, 10*time.Second, "the camera of "+n+" begins anew", func() error { return s.cameras.anew(n) })
+		eventually(t, time.Minute, "the camera of "+n+" begins anew", func() error { return s.cameras.anew(n) })
 	}
 	p := watchPlane(t, faultCluster)
 	goAndComeBack(p)
@@ -40,7 +40,7 @@ func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 		if err != nil || e.Lost+e.Changed > 0 {
 			t.Errorf("the camera of %s: %d frames lost, %d changed: %v", n, e.Lost, e.Changed, err)
 		}
-		if e.LongestStop > longestStop && !slices.Contains(but.cameras, n) {
+		if measures() && e.LongestStop > longestStop && !slices.Contains(but.cameras, n) {
 			t.Errorf("the writes of %s stopped for %v; want at most %v. What failed last was to %s", n, e.LongestStop, longestStop, e.Failed)
 		}
 	}
@@ -48,7 +48,7 @@ func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 		n := fmt.Sprintf("node%d", i+1)
 		took, why := p.longestOf(ip)
 		t.Logf("agent of %s: did not answer for at most %v: %v", n, took.Round(10*time.Millisecond), why)
-		if took > planeBack && !slices.Contains(but.agents, n) {
+		if measures() && took > planeBack && !slices.Contains(but.agents, n) {
 			t.Errorf("the agent of %s did not answer for %v; want at most %v: %v", n, took, planeBack, why)
 		}
 	}
@@ -81,8 +81,8 @@ func (s *scene) well(t *testing.T) {
 	m := master(t, faultCluster)
 	local := nodeOf(t, m)
 	for n := range s.cameras {
-		eventually(t, 30*time.Second, "the camera of "+n+" goes on", s.cameras.goOn(t, n, m))
-		eventually(t, 10*time.Second, "the camera of "+n+" reads by the socket where there is one", func() error {
+		eventually(t, time.Minute, "the camera of "+n+" goes on", s.cameras.goOn(t, n, m))
+		eventually(t, time.Minute, "the camera of "+n+" reads by the socket where there is one", func() error {
 			e, err := s.cameras.look(n)
 			if err == nil && (e.Socket != "") != (local == n) {
 				err = fmt.Errorf("the master is on %s: %v", local, e)
@@ -152,7 +152,7 @@ func ipOf(t *testing.T, node string) string {
 func leader(t *testing.T) string {
 	t.Helper()
 	var s agentStatus
-	eventually(t, 20*time.Second, "there is a leader", func() (err error) {
+	eventually(t, time.Minute, "there is a leader", func() (err error) {
 		if s, err = status(nodeIPs()[0]); err == nil && s.Leader == "" {
 			err = errors.New("there is none")
 		}

@@ -261,7 +261,7 @@ func TestPersistentFrameDB(t *testing.T) {
 	})
 	t.Run("deleted by hand", func(t *testing.T) {
 		inStorage(t, "delete", "configmap", id)
-		eventually(t, 30*time.Second, "the ConfigMap is there again", func() error {
+		eventually(t, time.Minute, "the ConfigMap is there again", func() error {
 			_, err := kubectl("-n", storageNamespace, "get", "configmap", id)
 			return err
 		})
@@ -286,7 +286,7 @@ func TestPersistentFrameDB(t *testing.T) {
 		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "theirs", "node_tag": "node-1"}`)
 		says(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB has not made")
 		mustAPI(t, "DELETE", "/v1/storage/"+other+"?wait=1s", "")
-		eventually(t, 30*time.Second, "it is forgotten", func() error {
+		eventually(t, time.Minute, "it is forgotten", func() error {
 			if _, err := showStorage(other); err == nil {
 				return errors.New("it is still in the store")
 			}

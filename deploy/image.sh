@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# image.sh VERSION IMAGE DIR builds DIR/framedb, a static binary, and DIR/framedb.tar, a container image that holds only
+# the binary and this machine's CA certificates. It needs no container engine. GOARCH selects the architecture.
+set -euo pipefail
+die() { echo "image: $1" >&2; exit 2; }
+[ $# = 3 ] || die "usage: image.sh VERSION IMAGE DIR"
+[[ $2 =~ ^[a-z0-9.:-]+/[a-z0-9._/-]+:[A-Za-z0-9_][A-Za-z0-9_.-]*$ ]] || die "IMAGE=$2: give HOST/NAME:TAG, such as localhost/framedb:dev"
+certs=${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}
+[ -r "$certs" ] || die "cannot read $certs: install ca-certificates, or set SSL_CERT_FILE to a PEM bundle"
+mkdir -p "$3"
+out=$(cd "$3" && pwd)
+install -m 644 "$certs" "$out/ca-certificates.crt"
+cd "$(dirname "$0")/.."
+
+export GOFLAGS="-buildvcs=false -trimpath -tags=nomsgpack" GOWORK=off CGO_ENABLED=0
+GOOS=linux go build -ldflags "-s -w -X github.com/framedb/framedb/agent.version=$1" -o "$out/framedb" ./agent/cmd/framedb
+chmod 755 "$out/framedb"
+env -u GOOS -u GOARCH go -C deploy/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
+  -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' \
+  -file "src=$out/framedb,dst=/usr/bin/framedb" -file "src=$out/ca-certificates.crt,dst=/etc/ssl/certs/ca-certificates.crt"
