@@ -44,7 +44,7 @@ func helm(t *testing.T, name string, replicas int) {
 	}
 }
 
-// has waits until a cluster's master is asked for the frame, and has it.
+// has waits until the cluster's master returns the test frame.
 func has(t *testing.T, name string) {
 	t.Helper()
 	eventually(t, time.Minute, name+" has the frame", func() error {
@@ -56,8 +56,8 @@ func has(t *testing.T, name string) {
 	})
 }
 
-// TestClustersOfTheFirstSystemAreAdopted: what the store does not know is listed
-// and left alone until somebody says so; then it is one of ours, with its data.
+// A cluster that the store does not know is listed but left unchanged until a user adopts
+// it. It keeps its data.
 func TestClustersOfTheFirstSystemAreAdopted(t *testing.T) {
 	const one, two = "chart-one", "chart-two"
 	helm(t, one, 3)
@@ -101,7 +101,7 @@ func same(a, b map[string]bool) bool {
 	return fmt.Sprint(a) == fmt.Sprint(b)
 }
 
-// discovered: the master and the replicas are who they are.
+// discovered waits until discovery returns all members.
 func discovered(t *testing.T, name string, members int) {
 	t.Helper()
 	eventually(t, time.Minute, name+" answers discovery", func() error {

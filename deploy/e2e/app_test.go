@@ -76,7 +76,7 @@ func (c cameras) find(t *testing.T) {
 
 func (c cameras) look(node string) (entry, error) { return c.ask(node, "/") }
 
-// anew has a camera begin to count here.
+// anew resets a camera's counters.
 func (c cameras) anew(node string) error {
 	_, err := c.ask(node, "/?anew=true")
 	return err
@@ -92,8 +92,8 @@ func (c cameras) ask(node, path string) (e entry, err error) {
 	return e, json.NewDecoder(resp.Body).Decode(&e)
 }
 
-// goOn is content when a camera has written and read some more frames than it
-// had when this was made, and the last one from the master.
+// goOn returns a check that a camera has written and read more frames since this call, the
+// last one from the master.
 func (c cameras) goOn(t *testing.T, node, master string) func() error {
 	t.Helper()
 	before, err := c.look(node)
@@ -142,7 +142,8 @@ func process(t *testing.T, pod string, command ...string) int {
 	return found[0]
 }
 
-// is goes by the cgroup: Redis writes a title over its environment.
+// is identifies a process by its cgroup, because Redis overwrites its environment with a
+// title.
 func is(dir, uid string, command []string) bool {
 	args, err1 := os.ReadFile(filepath.Join(dir, "cmdline"))
 	groups, err2 := os.ReadFile(filepath.Join(dir, "cgroup"))

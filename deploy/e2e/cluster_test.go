@@ -172,8 +172,8 @@ func TestAllPodsDieAtOnce(t *testing.T) {
 	t.Logf("all pods deleted → ready in %v", time.Since(began).Round(100*time.Millisecond))
 }
 
-// beginsAnew waits until a cluster of three has none of its former pods, and
-// takes frames: that it is ready may have been said of those.
+// beginsAnew waits until a cluster of three has only new pods and accepts writes. Its
+// status alone may still describe the old pods.
 func beginsAnew(t *testing.T, name string, before map[string]bool) {
 	t.Helper()
 	eventually(t, 2*time.Minute, name+" begins anew", func() error {

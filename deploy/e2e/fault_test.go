@@ -29,13 +29,12 @@ const (
 	// and one more until the other replica follows it, which acknowledges. The
 	// last 2 s are for a machine of two cores that does all of this at once.
 	longestStop = downAfter + 10*time.Second
-	// planeBack is how long an agent may not do what it is asked for.
+	// planeBack is how long an agent may be unavailable.
 	planeBack = 10 * time.Second
 )
 
-// TestFaults has cameras write all the while. Whatever goes: no write stops for
-// longer than Sentinel's failover, no acknowledged frame is lost, the agents
-// are back soon, and in the end all is as it was.
+// TestFaults injects faults while cameras write. No acknowledged frame may be lost, and
+// the deployment must recover completely.
 func TestFaults(t *testing.T) {
 	newCluster(t, faultCluster, 3)
 	mustAPI(t, "PATCH", "/v1/clusters/"+faultCluster, fmt.Sprintf(`{"down_after_ms": %d}`, downAfter.Milliseconds()))
@@ -277,8 +276,7 @@ func watchBudget(t *testing.T) (end func()) {
 	}
 }
 
-// reconfigured has all members made anew, one at a time, the master last, which
-// hands over before.
+// reconfigured replaces all members one at a time. The master hands over and goes last.
 func (s *scene) reconfigured(t *testing.T) {
 	m := master(t, faultCluster)
 	was := podUIDs(t, faultCluster)

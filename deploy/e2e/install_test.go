@@ -24,7 +24,7 @@ import (
 
 const manifests = "../kustomize"
 
-// ownOverlay is what a user writes beside ours: the lab's images.
+// ownOverlay writes a user's overlay that selects the lab's images.
 func ownOverlay(t *testing.T, of string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -34,8 +34,8 @@ func ownOverlay(t *testing.T, of string) string {
 	return dir
 }
 
-// writeOverlay: env is NAME=value, of the base's agents. Behind a + stands a
-// component.
+// writeOverlay writes an overlay on top of of, which may end in +component. env holds
+// NAME=value pairs for the agents.
 func writeOverlay(dir, of string, env ...string) error {
 	here, err := os.Getwd()
 	if err != nil {
@@ -67,9 +67,8 @@ images: [{name: framedb, newName: localhost/framedb, newTag: e2e}]
 	return os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(text), 0o600)
 }
 
-// TestInstallAndRemove has what docs/kubernetes.md tells a user: one step up,
-// an application that reads frames, nothing left behind. The other tests' agents
-// make room for it, and come back.
+// TestInstallAndRemove follows docs/kubernetes.md from installation to removal. It removes
+// the other tests' agents first and restores them afterwards.
 func TestInstallAndRemove(t *testing.T) {
 	must(t, "delete", "-f", "application.yaml", "--timeout=60s") // it has the nodes' directory open
 	must(t, "delete", "-k", ownOverlay(t, "base"), "--timeout=120s")
@@ -170,7 +169,7 @@ func statusBy(client *http.Client, agent string) (s agentStatus, err error) {
 	return s, json.Unmarshal(b, &s)
 }
 
-// doctor has nothing to say of any node.
+// doctor checks that framedb doctor finds no problem on any node.
 func doctor(t *testing.T) {
 	t.Helper()
 	pods := strings.Fields(must(t, "-n", namespace, "get", "pods", "-l", "app=framedb-agent", "-o", "name"))
@@ -285,8 +284,8 @@ func rollingUpdate(t *testing.T) {
 	}
 }
 
-// production has a FrameDB that runs get TLS, encrypted gossip and tokens, as
-// docs/kubernetes.md says.
+// production enables TLS, encrypted gossip and tokens in a running deployment, in the
+// steps of docs/kubernetes.md.
 func production(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()
@@ -386,7 +385,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.RoundTripper.RoundTrip(r)
 }
 
-// makeCertificates writes tls.crt, tls.key and ca.crt, and returns who trusts
+// makeCertificates writes tls.crt, tls.key and ca.crt, and returns a client that trusts
 // them.
 func makeCertificates(t *testing.T, dir string) *http.Client {
 	t.Helper()

@@ -46,9 +46,9 @@ func TestMain(m *testing.M) {
 // API server cannot stream a list: before Kubernetes 1.34.
 const listing = "KUBE_FEATURE_WatchListClient=false"
 
-// deployAgents does what docs/kubernetes.md tells a user to do who chooses the
-// password: label the nodes, make the Secret, apply the base, wait. Env is
-// NAME=value, for the agents.
+// deployAgents follows docs/kubernetes.md with a chosen password: it labels the nodes,
+// creates the Secret, applies the base and waits. env holds NAME=value pairs for the
+// agents.
 func deployAgents(env ...string) error {
 	dir, err := os.MkdirTemp("", "e2e")
 	if err != nil {
@@ -93,7 +93,7 @@ func must(t *testing.T, args ...string) string {
 	return out
 }
 
-// state is what one wants to see of a test that failed.
+// state returns diagnostics for a failed test.
 func state() string {
 	var b strings.Builder
 	for _, args := range []string{
@@ -107,7 +107,7 @@ func state() string {
 	return b.String()
 }
 
-// eventually polls until f is content, and says what it wanted.
+// eventually polls until f returns nil, and fails the test after the deadline.
 func eventually(t *testing.T, within time.Duration, what string, f func() error) time.Duration {
 	t.Helper()
 	took, err := poll(within, f)
@@ -117,7 +117,7 @@ func eventually(t *testing.T, within time.Duration, what string, f func() error)
 	return took
 }
 
-// poll is for where state cannot be asked for.
+// poll is like eventually, but returns the error and needs no API server.
 func poll(within time.Duration, f func() error) (time.Duration, error) {
 	began := time.Now()
 	for {
@@ -140,8 +140,8 @@ func node(t *testing.T, args ...string) {
 	}
 }
 
-// request sends one to a node's agent, which may answer when a cluster is ready,
-// and waits 2 minutes for that. What has a key is done once, however often it is sent.
+// request sends a request to a node's agent, which may wait 2 minutes for a cluster. key
+// is an optional idempotency key.
 func request(ip, method, path, body, key string) ([]byte, error) {
 	req, err := http.NewRequest(method, "http://"+ip+":5000"+path, strings.NewReader(body))
 	if err != nil {
@@ -169,8 +169,8 @@ func api(method, path, body string) ([]byte, error) {
 	return request(nodeIPs()[0], method, path, body, "")
 }
 
-// mustAPI sends it until it is answered: while a leader is elected a request is
-// refused, and an answer may be lost.
+// mustAPI retries a request until it succeeds, because elections cause refusals and lost
+// replies.
 func mustAPI(t *testing.T, method, path, body string) (answer []byte) {
 	t.Helper()
 	key := rand.Text()
@@ -181,7 +181,7 @@ func mustAPI(t *testing.T, method, path, body string) (answer []byte) {
 	return answer
 }
 
-// post sends a request of the seed's to a node, and returns the result.
+// post calls a route of the first FrameDB's API and returns the result.
 func post(ip, path, body string) (json.RawMessage, error) {
 	b, err := request(ip, "POST", path, body, "")
 	if err != nil {
@@ -190,7 +190,7 @@ func post(ip, path, body string) (json.RawMessage, error) {
 	return resultOf(b)
 }
 
-// call is mustAPI for the seed's.
+// call is mustAPI for the first FrameDB's API.
 func call(t *testing.T, path, body string) json.RawMessage {
 	t.Helper()
 	result, err := resultOf(mustAPI(t, "POST", path, body))
@@ -277,7 +277,7 @@ func nodeOf(t *testing.T, pod string) string {
 	return must(t, "-n", namespace, "get", "pod", pod, "-o", "jsonpath={.spec.nodeName}")
 }
 
-// left lists everything of a cluster that there is.
+// left lists all objects of a cluster.
 func left(t *testing.T, name string) string {
 	t.Helper()
 	return must(t, "-n", namespace, "get", "all,secrets,configmaps,poddisruptionbudgets,persistentvolumeclaims", "-l", "release="+name, "-o", "name")

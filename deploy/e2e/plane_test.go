@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// plane asks each agent again and again for a seed call and a v1 write, and
-// keeps how long each did not do both. planeSource is the source that the write
-// changes.
+// plane keeps sending each agent a legacy call and a v1 write to planeSource, and records
+// its outages.
 type plane struct {
 	end  chan struct{}
 	work sync.WaitGroup
@@ -90,14 +89,14 @@ func works(ip, cluster string, n int) error {
 	return nil
 }
 
-// longestOf is the longest time that an agent did not do what it was asked for.
+// longestOf returns an agent's longest outage.
 func (p *plane) longestOf(ip string) (time.Duration, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.longest[ip], p.why[ip]
 }
 
-// answers is content when the agent did both after that time.
+// answers returns a check that both requests succeeded after the given time.
 func (p *plane) answers(ip string, after time.Time) func() error {
 	return func() error {
 		p.mu.Lock()

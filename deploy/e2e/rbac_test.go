@@ -64,8 +64,8 @@ func rightOf(namespace, verb, group, resource string) right {
 	return right(fmt.Sprintf("%s: %s %s", namespace, verb, resource))
 }
 
-// rights are the rights that a request asked for. Who applies what is not there
-// creates it.
+// rights returns the permissions that a request needed. Applying a new object also needs
+// create.
 func (a *asked) rights() []right {
 	if a.ObjectRef == nil || strings.Contains(a.Annotations["authorization.k8s.io/reason"], `"system:`) {
 		return nil // what everybody may
@@ -82,7 +82,7 @@ func (a *asked) rights() []right {
 	return all
 }
 
-// refused: also one who may patch and not create.
+// refused reports whether the request was denied, including a patch that lacked create.
 func (a *asked) refused() bool {
 	return a.Response.Code == 403 || a.Annotations["authorization.k8s.io/decision"] == "forbid"
 }
@@ -148,8 +148,7 @@ func wholeSuite() bool {
 	return flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
 }
 
-// judgeRights compares what the agents were granted with what all tests had them
-// ask for: neither may have more.
+// judgeRights checks that the agents used exactly the permissions that they were granted.
 func judgeRights() error {
 	log, err := askedByAgents()
 	if err != nil {
@@ -233,7 +232,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 	})
 }
 
-// file is a new one with this in it.
+// file writes a temporary file and returns its path.
 func file(t *testing.T, content string) string {
 	t.Helper()
 	f, err := os.CreateTemp(t.TempDir(), "*.yaml")

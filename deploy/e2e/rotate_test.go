@@ -14,9 +14,8 @@ import (
 
 const nextPassword = "e2e-next-password"
 
-// TestPasswordIsRotated does what docs/kubernetes.md tells a user: a new
-// password, the former one besides, agents and applications anew, the former one
-// away. Applications write all the while, and no write fails.
+// TestPasswordIsRotated follows docs/kubernetes.md while applications write. No write may
+// fail.
 func TestPasswordIsRotated(t *testing.T) {
 	const name = "cluster-rotate"
 	newCluster(t, name, 3)
@@ -77,7 +76,7 @@ func TestPasswordIsRotated(t *testing.T) {
 	})
 }
 
-// setPasswords writes the Secret; no former one is none.
+// setPasswords writes the Secret. An empty former password is omitted.
 func setPasswords(t *testing.T, now, former string) {
 	t.Helper()
 	value := "null"
@@ -92,12 +91,12 @@ func memberHost(cluster, pod string) string {
 	return pod + "." + cluster + "-redis-headless." + namespace + ".svc.cluster.local"
 }
 
-// takes is content when each Redis and each Sentinel lets one in by a password.
+// takes checks that every Redis and Sentinel accepts the password.
 func takes(cluster, password string) error {
 	return eachServer(cluster, func(address string) error { return login(address, password) })
 }
 
-// refuses is content when none does.
+// refuses checks that none accepts it.
 func refuses(cluster, password string) error {
 	return eachServer(cluster, func(address string) error {
 		switch err := login(address, password); {
@@ -193,7 +192,7 @@ func (w *writer) begin(t *testing.T, password string) {
 	t.Cleanup(func() { w.end() })
 }
 
-// restart is what an application's pod does that is made anew.
+// restart simulates a restart of the application's pod.
 func (w *writer) restart(password string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -223,8 +222,8 @@ func (w *writer) work() {
 	}
 }
 
-// write writes by a connection, or by a new one where there is none or shall be
-// another one, and returns it if it is good for more.
+// write writes once, reconnecting if needed, and returns the connection if it is still
+// usable.
 func (w *writer) write(c *connection) (*connection, error) {
 	w.mu.Lock()
 	password, starts := w.password, w.starts

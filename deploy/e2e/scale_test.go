@@ -78,7 +78,7 @@ func (f fleet) create(t *testing.T, on string, replicas int) {
 	})
 }
 
-// remove also those that are gone.
+// remove removes the clusters and ignores those that are already gone.
 func (f fleet) remove(t *testing.T) {
 	t.Helper()
 	f.each(t, "remove", func(name string) error {
@@ -90,8 +90,8 @@ func (f fleet) remove(t *testing.T) {
 	})
 }
 
-// left lists everything that there is of any of them: objects, pods, sockets,
-// and what the store has.
+// left returns an error that lists the clusters' remaining objects, sockets and store
+// rows.
 func (f fleet) left() error {
 	found, err := kubectl("-n", namespace, "get", "all,secrets,configmaps,poddisruptionbudgets,persistentvolumeclaims,endpointslices,controllerrevisions", "-o", "name")
 	if err != nil {
@@ -218,7 +218,7 @@ func (a *asked) kind() string {
 	return a.ObjectRef.Resource
 }
 
-// after is content from then on.
+// after returns a check that succeeds from the given time on.
 func after(then time.Time) func() error {
 	return func() error {
 		if left := time.Until(then); left > 0 {
@@ -279,7 +279,7 @@ spec:
         readinessProbe: {exec: {command: [redis-cli, ping]}, periodSeconds: 1}
 `
 
-// TestFiguresOfACluster: beside what its pods alone take.
+// TestFiguresOfACluster compares a cluster's startup with that of bare Redis pods.
 func TestFiguresOfACluster(t *testing.T) {
 	if !measures() {
 		t.Log("E2E_MEASURE is not set: no figures")

@@ -16,14 +16,15 @@ import (
 // scene is a cluster with a camera on each node, which all faults share.
 type scene struct {
 	cameras cameras
-	objects string // of the cluster, as they were made
+	objects string // the cluster's objects at the start
 }
 
-// excused are the nodes of which nothing can be asked during a fault: a camera
-// that does not reach the master, and an agent that does not reach the leader.
+// excused lists the nodes whose camera cannot reach the master, or whose agent cannot
+// reach the leader, during a fault.
 type excused struct{ cameras, agents []string }
 
-// fault has something go and come back, and then looks at what that did.
+// fault injects a fault, waits for the recovery and checks the consequences. It checks
+// durations only with E2E_MEASURE, which needs an idle machine.
 func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 	t.Helper()
 	s.well(t)
@@ -54,7 +55,7 @@ func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 	}
 }
 
-// well waits until all is as it should be: the end of each fault.
+// well waits until agents, cluster and cameras are healthy.
 func (s *scene) well(t *testing.T) {
 	t.Helper()
 	for _, ip := range nodeIPs() {
@@ -92,8 +93,8 @@ func (s *scene) well(t *testing.T) {
 	}
 }
 
-// inOrder is content with three members, of which one is master, the objects
-// that there were, and the sockets that belong to them.
+// inOrder checks that the cluster has its original objects, one master and the right
+// sockets.
 func (s *scene) inOrder(t *testing.T) error {
 	if now := left(t, faultCluster); now != s.objects {
 		return fmt.Errorf("there is\n%s\nthere was\n%s", now, s.objects)
@@ -121,7 +122,7 @@ func (s *scene) inOrder(t *testing.T) error {
 	return inPlace(want)
 }
 
-// inPlace is content when there are these sockets of the cluster and no others.
+// inPlace checks that exactly these sockets exist.
 func inPlace(want map[string]bool) error {
 	found, err := filepath.Glob(os.Getenv("KUBELAB_RUN") + "/nodes/*/fs/var/lib/framedb/sockets/*")
 	if err != nil {
@@ -167,7 +168,7 @@ func (s *scene) others(node string) []string {
 	return slices.DeleteFunc(all, func(n string) bool { return n == node })
 }
 
-// stays says that nobody became master.
+// stays checks that the master has not changed.
 func stays(t *testing.T, was string) {
 	t.Helper()
 	if now := master(t, faultCluster); now != was {

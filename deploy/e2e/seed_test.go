@@ -155,7 +155,7 @@ func removeSeedClusters(t *testing.T) {
 	}
 }
 
-// shell runs a command as it is. What curl shall do besides is in its own file.
+// shell runs a command verbatim. Further curl options come from a configuration file.
 func shell(t *testing.T, command string) map[string]any {
 	t.Helper()
 	home := t.TempDir()
@@ -178,7 +178,7 @@ func shell(t *testing.T, command string) map[string]any {
 	return answer
 }
 
-// differs says where what was got has not what is wanted.
+// differs describes where got lacks something in want.
 func differs(at string, got, want any) string {
 	switch w := want.(type) {
 	case string:

@@ -46,7 +46,7 @@ func showStorage(id string) (s storage, err error) {
 	return s, err
 }
 
-// says waits until the FrameDB is in a phase, for a reason that has this in it.
+// says waits until the FrameDB reports the phase and the reason.
 func says(t *testing.T, id, phase, reason string) (s storage) {
 	t.Helper()
 	eventually(t, 90*time.Second, fmt.Sprintf("%s is %s, %q", id, phase, reason), func() (err error) {
@@ -182,7 +182,7 @@ func (d *database) start(setup string) {
 	})
 }
 
-// leadTo has a Service lead to this machine's port, as it would to TiDB's pods.
+// leadTo points a Service to a local port in place of TiDB's pods.
 func leadTo(t *testing.T, service string, port int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "slice.yaml")

@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// Apply implements deploy.Driver: it applies the objects, unless they are as
-// they were applied last, and tells the servers that wait how to go on.
+// Apply implements deploy.Driver. It applies the objects if they have changed, and assigns
+// roles to the held servers.
 func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.ClusterSpec) error {
 	if err := spec.Validate(); err != nil {
 		return err
@@ -25,16 +25,16 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	if err != nil {
 		return err
 	}
-	give, err := d.take(ctx, name)
+	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer give()
+	defer unlock()
 	passwords, err := d.passwords.known()
 	if err != nil {
 		return err
 	}
-	k := d.remember(name)
+	k := d.cacheOf(name)
 	s, pods, err := d.see(ctx, name)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		peer = newPeer()
 		k.peer = peer
 	}
-	members := d.look(ctx, name, peer, pods)
+	members := d.queryServers(ctx, name, peer, pods)
 	design := Design{
 		Layout: d.cfg.Layout, Name: name, Spec: spec,
 		Passwords: passwords, overrides: parsed,
@@ -61,14 +61,14 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		if err := d.introduce(ctx, &design, strange); err != nil {
 			return err
 		}
-		members = d.look(ctx, name, peer, pods)
+		members = d.queryServers(ctx, name, peer, pods)
 	}
 	return errors.Join(d.release(ctx, &design, pods, members), d.replaceUnbound(ctx, &design, &s), d.replaceStuck(ctx, name, &s))
 }
 
-// keep says how many members there have to be: all that the spec asks for, and
-// one beyond that is still the master, with those before it. Where it is not
-// known who is, nobody ends.
+// keep returns the number of members to keep, and the reason for each surplus one. A
+// surplus member that is still the master stays, and so do all lower ordinals. If the
+// master is unknown, no member is removed.
 func keep(members []seen, replicas int, at func(int) wire.Endpoint) (n int, why map[int]string) {
 	var claims []deploy.Claim
 	present := replicas
@@ -86,7 +86,7 @@ func keep(members []seen, replicas int, at func(int) wire.Endpoint) (n int, why 
 	for i := replicas; i < present; i++ {
 		switch {
 		case !agreed:
-			n, why[i] = present, "is beyond the replicas, but no Sentinel could be asked whether it is the master"
+			n, why[i] = present, "is beyond the replicas, but may be the master: no Sentinel is reachable"
 		case newest.Master == at(i):
 			n, why[i] = i+1, "is beyond the replicas, but still the master: waits for a failover to a member that stays"
 		}
@@ -94,9 +94,9 @@ func keep(members []seen, replicas int, at func(int) wire.Endpoint) (n int, why 
 	return n, why
 }
 
-// applyObjects applies what differs from the last time, or was changed by
-// others.
-func (d *Driver) applyObjects(ctx context.Context, k *knowledge, s *sight, design *Design) error {
+// applyObjects applies the objects if the design has changed or another client has
+// modified them.
+func (d *Driver) applyObjects(ctx context.Context, k *clusterCache, s *clusterView, design *Design) error {
 	if s.set != nil {
 		if err := d.replaceSet(ctx, design, s.set); err != nil {
 			return err
@@ -119,7 +119,7 @@ func (d *Driver) applyObjects(ctx context.Context, k *knowledge, s *sight, desig
 	if !design.Spec.EnableMetrics {
 		err := d.cfg.Client.Services(d.cfg.Namespace).Delete(ctx, metricsName(design.Name), metav1.DeleteOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
-			return apiError("end the metrics of cluster "+string(design.Name), err)
+			return apiError("delete the metrics Service of cluster "+string(design.Name), err)
 		}
 	}
 	d.mu.Lock()
@@ -129,8 +129,8 @@ func (d *Driver) applyObjects(ctx context.Context, k *knowledge, s *sight, desig
 	return nil
 }
 
-// apply applies the objects in their order; what we own of them is forced, all
-// else stays.
+// apply applies the objects in order. It forces the fields that FrameDB manages and leaves
+// all others unchanged.
 func (d *Driver) apply(ctx context.Context, o *Objects) (map[objectKey]mark, error) {
 	marks := map[objectKey]mark{}
 	c, ns := d.cfg.Client, d.cfg.Namespace
@@ -164,7 +164,7 @@ func applyOne[T Object, L any](ctx context.Context, to Resource[T, L], object T,
 	return nil
 }
 
-// written is an object as it is applied: nobody applies a status.
+// written encodes an object for server-side apply, without its status.
 func written(o Object) ([]byte, error) {
 	b, err := json.Marshal(o)
 	var fields map[string]json.RawMessage
@@ -178,7 +178,7 @@ func written(o Object) ([]byte, error) {
 	return json.Marshal(fields)
 }
 
-// keptOf are the fields of a StatefulSet that stay as they are.
+// keptOf returns the immutable fields of a StatefulSet.
 func keptOf(set *appsv1.StatefulSet) Kept {
 	kept := Kept{Ordered: set.Spec.PodManagementPolicy == appsv1.OrderedReadyPodManagement}
 	if set.Spec.Selector != nil {
@@ -187,10 +187,10 @@ func keptOf(set *appsv1.StatefulSet) Kept {
 	return kept
 }
 
-// replaceSet deletes a StatefulSet whose volumes have to be others, which
-// Kubernetes lets nobody change, or that somebody else made: what its template
-// has and ours does not, such as another kind of probe, would stay in it. Its
-// pods stay, and are the next one's, until they are restarted one by one.
+// replaceSet deletes a StatefulSet that cannot be updated in place: its claim templates
+// differ and are immutable, or another tool created it and that tool's fields, such as a
+// probe, would remain in the template. The pods keep running, and the next StatefulSet
+// adopts them.
 func (d *Driver) replaceSet(ctx context.Context, design *Design, set *appsv1.StatefulSet) error {
 	ours := set.Labels[ownerLabel] == manager
 	if ours && design.matchesVolumes(set) {
@@ -209,8 +209,8 @@ func (d *Driver) replaceSet(ctx context.Context, design *Design, set *appsv1.Sta
 	})
 }
 
-// release tells the servers that wait how to go on. One that cannot be told
-// does not keep the others.
+// release assigns roles to the held servers and updates passwords. A failure at one server
+// does not stop the others.
 func (d *Driver) release(ctx context.Context, design *Design, pods []pod, members []seen) error {
 	name, spec, peer := design.Name, &design.Spec, design.Passwords.Peer
 	ips := map[int]string{}
@@ -221,21 +221,21 @@ func (d *Driver) release(ctx context.Context, design *Design, pods []pod, member
 	var problems []error
 	for _, o := range todo.give {
 		if err := d.servers.tell(ctx, ips[o.ordinal], peer, o, spec); err != nil {
-			problems = append(problems, wire.Errorf(wire.CodeUnavailable, "%s could not be told: %s: %v", name.Member(o.ordinal), o, err))
+			problems = append(problems, wire.Errorf(wire.CodeUnavailable, "could not assign a role to %s: %s: %v", name.Member(o.ordinal), o, err))
 			continue
 		}
-		d.log.Info("told a server how to go on", "cluster", name, "order", o)
+		d.log.Info("assigned a role to a server", "cluster", name, "order", o)
 	}
 	if spec.Replicas < guardedFrom {
 		for _, m := range members {
 			if m.redis == active {
-				problems = append(problems, wrap("let it take writes", d.servers.unguard(ctx, ips[m.ordinal], peer)))
+				problems = append(problems, wrap("allow writes without replicas", d.servers.unguard(ctx, ips[m.ordinal], peer)))
 			}
 		}
 	}
 	for _, one := range outdated(members, design.Passwords.taken()) {
 		err := d.servers.admit(ctx, ips[one.ordinal], peer, one.port, design.Passwords.taken())
-		problems = append(problems, wrap("tell "+one.String()+" the password", err))
+		problems = append(problems, wrap("update the passwords of "+one.String(), err))
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -92,7 +92,9 @@ func TestNothingIsAskedWhileAllIsWell(t *testing.T) {
 	b.run("alpha", 0, 1)
 	b.say("alpha", 0, follows(0), knows(0, 1))
 	b.say("alpha", 1, follows(0), knows(0, 1))
-	b.watchedNow("alpha", func(s sight) bool { return s.missing == "" && wellDeployed(podsOf("alpha", &s)) && len(s.pods) == 2 })
+	b.watchedNow("alpha", func(s clusterView) bool {
+		return s.missing == "" && allRunning(podsOf("alpha", &s)) && len(s.pods) == 2
+	})
 	count := b.requests()
 	for range 3 {
 		d, err := b.Observe(b.ctx, "alpha")
@@ -143,7 +145,7 @@ func TestAnObjectThatSomebodyDeletedComesBack(t *testing.T) {
 	ns, core := b.cfg.Namespace, b.api.CoreV1()
 	now := metav1.DeleteOptions{}
 	b.watching()
-	peer := b.remember("alpha").peer
+	peer := b.cacheOf("alpha").peer
 	for what, remove := range map[string]func(context.Context) error{
 		"Service alpha-redis":          func(ctx context.Context) error { return core.Services(ns).Delete(ctx, "alpha-redis", now) },
 		"Service alpha-redis-headless": func(ctx context.Context) error { return core.Services(ns).Delete(ctx, "alpha-redis-headless", now) },
@@ -184,7 +186,7 @@ func TestTheClustersPasswordIsLearntFromItsMembers(t *testing.T) {
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
 	b.say("alpha", 0, follows(0), knows(0, 1))
-	old := b.remember("alpha").peer
+	old := b.cacheOf("alpha").peer
 	b.servers.tells = old
 	if err := b.api.CoreV1().Secrets(b.cfg.Namespace).Delete(b.ctx, "alpha-redis", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
@@ -193,7 +195,7 @@ func TestTheClustersPasswordIsLearntFromItsMembers(t *testing.T) {
 	if err := other.Apply(b.ctx, "alpha", spec(1)); err != nil {
 		t.Fatal(err)
 	}
-	if got := other.remember("alpha").peer; got != old {
+	if got := other.cacheOf("alpha").peer; got != old {
 		t.Errorf("the password became %q, want %q", got, old)
 	}
 }
@@ -323,8 +325,8 @@ func TestClustersOfTheFirstFrameDBAreFound(t *testing.T) {
 	}
 }
 
-// TestAStatefulSetOfSomebodyElseIsReplaced: what its template has and ours does
-// not would stay in it otherwise. Its pods stay.
+// Without the replacement, the other tool's fields would remain in the template. The pods
+// keep running.
 func TestAStatefulSetOfSomebodyElseIsReplaced(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
@@ -363,7 +365,7 @@ func TestAStatefulSetOfSomebodyElseIsReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.fake == nil { // one that is deleted while it takes its pod takes it along
+	if b.fake == nil { // deleting a StatefulSet while it adopts its pod also deletes the pod
 		b.eventually("it has its pod", func() error {
 			p, err := b.api.CoreV1().Pods(b.cfg.Namespace).Get(b.ctx, "alpha-redis-node-0", metav1.GetOptions{})
 			if err == nil && !metav1.IsControlledBy(p, theirs) {

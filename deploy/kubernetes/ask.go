@@ -18,43 +18,42 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// askTimeout bounds one question to one server: far above what a live one takes.
+// askTimeout limits one query to one server. A healthy server needs far less.
 const askTimeout = time.Second
 
-// servers is what the driver needs of Redis and Sentinel. Addresses are those
-// of pods, which may be another cluster's by now: the server is asked as a user
-// of the cluster's own, by the password that only its servers know.
+// servers is the driver's interface to Redis and Sentinel. A pod's IP address may belong
+// to another cluster by now, so calls by address log in with the cluster's own peer
+// password.
 type servers interface {
-	// redis fills in how a Redis that runs stands.
+	// redis records the state of a running Redis in m.
 	redis(ctx context.Context, ip, peer string, m *seen) error
-	// sentinel does that for a Sentinel.
+	// sentinel records the state of a running Sentinel in m.
 	sentinel(ctx context.Context, ip, peer string, m *seen) error
-	// tell gives an order.
+	// tell assigns a role to a held server.
 	tell(ctx context.Context, ip, peer string, o order, spec *wire.ClusterSpec) error
-	// admit has a Redis, or a Sentinel, take the passwords with these hashes of
-	// applications, and no others. Who is connected stays.
+	// admit replaces the application passwords of a Redis or Sentinel. Existing connections
+	// stay open.
 	admit(ctx context.Context, ip, peer string, port int, logins redisacl.Logins) error
-	// introduce makes the cluster's own users known to a server that has none of
-	// any cluster of ours, by the deployment's password, at the member's name.
+	// introduce creates the cluster's internal users on a server that has none. It connects by
+	// host name with the deployment's password.
 	introduce(ctx context.Context, host string, port int, password, peer string) error
-	// unguard lets a master take writes that no replica gets.
+	// unguard lets a master accept writes without a replica.
 	unguard(ctx context.Context, ip, peer string) error
-	// peerPassword asks a Redis for the cluster's own password, by the
-	// deployment's, at the member's name.
+	// peerPassword reads the cluster's peer password from a Redis. It connects by host name
+	// with the deployment's password.
 	peerPassword(ctx context.Context, host, password string) (string, error)
 }
 
-// realServers asks over the network.
+// realServers implements servers over the network.
 type realServers struct{}
 
 var _ servers = realServers{}
 
-// ask has f ask the server at host:port as a user; "" is the default one.
+// ask calls f with a client for host:port. An empty user is the default user.
 func ask(ctx context.Context, host string, port int, user, password string, f func(context.Context, *redis.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	// Dialled before the client is made, which complains to the standard log
-	// of a port where nobody listens yet.
+	// Dial first, because go-redis writes refused connections to the standard log.
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return err
@@ -66,11 +65,11 @@ func ask(ctx context.Context, host string, port int, user, password string, f fu
 		Protocol:                 2,
 		DisableIdentity:          true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		ReadBufferSize:           4 << 10, // a connection asks little
+		ReadBufferSize:           4 << 10, // requests and replies are small
 		WriteBufferSize:          4 << 10,
 		PoolSize:                 1,
 		PipelinePoolSize:         -1, // there is one connection
-		MaxRetries:               -1, // the caller asks again
+		MaxRetries:               -1, // the caller retries
 		DialerRetries:            1,
 		ContextTimeoutEnabled:    true,
 	})
@@ -92,8 +91,8 @@ func (realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
 	})
 }
 
-// readInfo takes from INFO whom a Redis follows. One that is master has no
-// name of its own there: follows stays zero.
+// readInfo reads a Redis' master from INFO. A master does not report its own name, so
+// follows stays zero.
 func (m *seen) readInfo(info string) {
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
@@ -119,8 +118,8 @@ func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error
 		if m.sentinelTakes, err = redisacl.Read(ctx, rdb); err != nil {
 			return err
 		}
-		// The address is asked for by itself: in the middle of a failover
-		// SENTINEL MASTER shows the old one with the new epoch.
+		// Query the address separately: during a failover, SENTINEL MASTER shows the old address
+		// with the new epoch.
 		at, err := rdb.Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", wire.MasterName).StringSlice()
 		if errors.Is(err, redis.Nil) {
 			m.sentinel = held
@@ -137,7 +136,7 @@ func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error
 		for i := 0; i+1 < len(says); i += 2 {
 			of[says[i]] = says[i+1]
 		}
-		if knowsNobody(of) {
+		if neverConnected(of) {
 			m.sentinel = held
 			return nil
 		}
@@ -165,27 +164,26 @@ func (realServers) tell(ctx context.Context, ip, peer string, o order, spec *wir
 // neverReached is how long a Sentinel has to reach its master for the first time.
 const neverReached = 5 * time.Second
 
-// knowsNobody says of a Sentinel that it has never reached its master, nor heard
-// of a replica or of another Sentinel: it was told whom to watch, and perhaps
-// not as which user. To tell it anew loses nothing.
-func knowsNobody(master map[string]string) bool {
-	silent, err := strconv.ParseInt(master["last-ok-ping-reply"], 10, 64) // since it was told, or started, in ms
+// neverConnected reports whether a Sentinel has never reached its master, a replica or
+// another Sentinel. It may have received MONITOR without the credentials. Configuring it
+// again loses nothing.
+func neverConnected(master map[string]string) bool {
+	silent, err := strconv.ParseInt(master["last-ok-ping-reply"], 10, 64) // in ms since MONITOR or the start
 	return err == nil && silent > neverReached.Milliseconds() && master["runid"] == "" &&
 		master["num-slaves"] == "0" && master["num-other-sentinels"] == "0" && master["config-epoch"] == "0"
 }
 
-// watchMaster has a Sentinel watch a master. All is sent at once: a Sentinel that
-// looks a name up may answer MONITOR after nobody waits any more, and would go
-// without the user for ever.
+// watchMaster makes a Sentinel monitor a master. The commands are pipelined: a Sentinel
+// that resolves a name may answer MONITOR after the timeout, and would then never get the
+// credentials.
 func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wire.Endpoint, spec *wire.ClusterSpec) error {
 	p := rdb.Pipeline()
-	p.Do(ctx, "SENTINEL", "REMOVE", wire.MasterName) // mostly there is none, which is an error
+	p.Do(ctx, "SENTINEL", "REMOVE", wire.MasterName) // usually fails, because there is none
 	told := []*redis.Cmd{
 		p.Do(ctx, "SENTINEL", "MONITOR", wire.MasterName, master.Host, master.Port, spec.Quorum),
 		p.Do(ctx, "SENTINEL", "SET", wire.MasterName, "auth-user", sentinelUser, "auth-pass", peer,
 			"down-after-milliseconds", spec.DownAfter, "failover-timeout", spec.FailoverTimeout, "parallel-syncs", spec.ParallelSyncs),
-		// It knows replicas by INFO of the master, which it reads every 10 s by
-		// default.
+		// Sentinel discovers replicas from the master's INFO, by default only every 10 s.
 		p.Do(ctx, "SENTINEL", "DEBUG", "INFO-PERIOD", 1000),
 	}
 	_, _ = p.Exec(ctx) // the first error; each command has its own
@@ -223,8 +221,8 @@ func (realServers) peerPassword(ctx context.Context, host, password string) (pee
 	return peer, err
 }
 
-// look asks all servers of a cluster that run, side by side.
-func (d *Driver) look(ctx context.Context, name wire.ClusterName, peer string, pods []pod) []seen {
+// queryServers queries all running servers of a cluster concurrently.
+func (d *Driver) queryServers(ctx context.Context, name wire.ClusterName, peer string, pods []pod) []seen {
 	members := make([]seen, len(pods))
 	var asking sync.WaitGroup
 	for i, p := range pods {
@@ -232,7 +230,7 @@ func (d *Driver) look(ctx context.Context, name wire.ClusterName, peer string, p
 		m.ordinal = p.ordinal
 		if p.redis.running {
 			m.redis = silent
-			asking.Go(func() { m.redisStrange = d.asked(name, redisContainer, m, d.servers.redis(ctx, p.ip, peer, m)) })
+			asking.Go(func() { m.redisForeign = d.asked(name, redisContainer, m, d.servers.redis(ctx, p.ip, peer, m)) })
 		}
 	}
 	asking.Wait()
@@ -241,7 +239,7 @@ func (d *Driver) look(ctx context.Context, name wire.ClusterName, peer string, p
 		if p.sentinel.running {
 			m.sentinel = silent
 			asking.Go(func() {
-				m.sentinelStrange = d.asked(name, sentinelContainer, m, d.servers.sentinel(ctx, p.ip, peer, m))
+				m.sentinelForeign = d.asked(name, sentinelContainer, m, d.servers.sentinel(ctx, p.ip, peer, m))
 			})
 		}
 		if m.redis == active && m.follows.Port == 0 {
@@ -252,7 +250,7 @@ func (d *Driver) look(ctx context.Context, name wire.ClusterName, peer string, p
 	return members
 }
 
-// asked reports whether a server runs and refused us.
+// asked logs a failed query and reports whether the server rejected the login.
 func (d *Driver) asked(name wire.ClusterName, what string, m *seen, err error) (refused bool) {
 	if err != nil {
 		d.log.Debug("a server does not answer", "member", name.Member(m.ordinal), "server", what, "error", err)

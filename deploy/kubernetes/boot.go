@@ -11,54 +11,54 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// standing is how one server was seen.
-type standing int
+// serverState is the observed state of one server.
+type serverState int
 
 const (
-	absent standing = iota // its container was seen not to run
-	silent                 // it runs, and could not be asked
-	held                   // it waits to be told whom to follow, or which master to watch
-	active                 // it is master or replica, or a Sentinel that knows the master
+	absent serverState = iota // its container is not running
+	silent                    // it is running but did not respond
+	held                      // it waits for the driver to name its master
+	active                    // it is master or replica, or a Sentinel that knows the master
 )
 
-// seen is one member as its servers were just seen.
+// seen is the observed state of a member's two servers.
 type seen struct {
 	ordinal int
-	redis   standing
+	redis   serverState
 	// follows is an active Redis' master; a master names itself.
 	follows wire.Endpoint
-	// data says that a held Redis has frames, of an append-only file.
+	// data is true if a held Redis has loaded frames from its append-only file.
 	data     bool
-	sentinel standing
+	sentinel serverState
 	claim    deploy.Claim // an active Sentinel's
-	// redisTakes and sentinelTakes are the hashes of the passwords that each
-	// takes of applications, sorted; nil where it was not asked.
+	// redisTakes and sentinelTakes hold the sorted hashes of the application passwords that
+	// each server accepts, or nil if unknown.
 	redisTakes, sentinelTakes redisacl.Logins
-	// redisStrange and sentinelStrange say that it runs, and does not know the
+	// redisForeign and sentinelForeign are true if the server is running but lacks the
 	// cluster's own users.
-	redisStrange, sentinelStrange bool
+	redisForeign, sentinelForeign bool
 	// empty says that an active Redis has never received any data.
 	empty bool
 }
 
-// order is what a held server is told.
+// order assigns a role to a held server.
 type order struct {
 	ordinal int
-	// master is whom a Redis follows, or a Sentinel watches.
+	// master is the member that a Redis replicates from, or that a Sentinel monitors.
 	master   wire.Endpoint
 	sentinel bool
 	promotes bool // this Redis is the master
 }
 
-// orders is what the held servers of a cluster are told, in this order, and why
-// the others wait.
+// orders holds the role assignments in sending order, and the reasons why other servers
+// stay held.
 type orders struct {
 	give                []order
 	redisWhy, sentinels map[int]string // by ordinal
 }
 
-// decide says how held servers go on, by deploy.DecideBoot. It is pure. at is
-// where a member is.
+// decide assigns roles to the held servers with deploy.DecideBoot. It is pure. at returns
+// a member's address.
 func decide(members []seen, at func(ordinal int) wire.Endpoint) orders {
 	b := boot{members: slices.Clone(members), at: at}
 	b.out.redisWhy, b.out.sentinels = map[int]string{}, map[int]string{}
@@ -85,10 +85,9 @@ type boot struct {
 	out     orders
 }
 
-// followed stands in for the claims where no Sentinel that runs knows the
-// master: it is whom every active Redis names, the master itself and those that
-// follow it, also one that has died. One that is silent may know better, and
-// nobody is believed.
+// followed substitutes for the Sentinels' claims if no running Sentinel knows the master.
+// It returns the master that all active Redis servers name, even a dead one. It returns
+// nothing if a server is unreachable, because that server may know a newer master.
 func (b *boot) followed() []deploy.Claim {
 	var master wire.Endpoint
 	for _, m := range b.members {
@@ -108,16 +107,16 @@ func (b *boot) followed() []deploy.Claim {
 	return []deploy.Claim{{Master: master}}
 }
 
-// blank says that the cluster has nothing to lose: every server was seen, and
-// has neither frames nor a master.
+// blank reports whether the cluster has nothing to lose: no server is unreachable, has
+// frames or knows a master.
 func (b *boot) blank() bool {
 	return !slices.ContainsFunc(b.members, func(m seen) bool {
 		return m.redis == silent || m.redis == active || m.data || m.sentinel == silent || m.sentinel == active
 	})
 }
 
-// release lets those Redis go on that may, and reports whether there were any:
-// others may follow them then.
+// release assigns a role to each held Redis that may start. It reports whether there was
+// any, in which case more may be able to start.
 func (b *boot) release() bool {
 	any := false
 	for i := range b.members {
@@ -144,7 +143,7 @@ func (b *boot) release() bool {
 	return any
 }
 
-// watch has the held Sentinels watch the master.
+// watch assigns the master to the held Sentinels.
 func (b *boot) watch() {
 	claim, known := deploy.NewestMaster(b.claims)
 	if !known && b.fresh && len(b.members) > 0 && b.members[0].redis == active {
@@ -164,8 +163,8 @@ func (b *boot) watch() {
 	}
 }
 
-// peer is a member as DecideBoot sees it. One that is silent runs: what cannot
-// be asked may have the data.
+// peer converts a member for DecideBoot. An unreachable member counts as running, because
+// it may have the data.
 func (b *boot) peer(m *seen) deploy.Peer {
 	return deploy.Peer{Ordinal: m.ordinal, Endpoint: b.at(m.ordinal), Running: m.redis == active || m.redis == silent, Empty: m.empty}
 }

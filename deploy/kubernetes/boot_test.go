@@ -25,7 +25,7 @@ func follows(master int) func(*seen) {
 	return func(m *seen) { m.redis, m.follows = active, at(master) }
 }
 
-func is(redis, sentinel standing) func(*seen) {
+func is(redis, sentinel serverState) func(*seen) {
 	return func(m *seen) { m.redis, m.sentinel = redis, sentinel }
 }
 

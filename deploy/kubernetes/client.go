@@ -26,9 +26,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Client is what an agent asks the API server for. client-go's Clientset and its
-// apply configurations can do it too, and know all other kinds of Kubernetes,
-// which each agent would have in memory.
+// Client is the part of the Kubernetes API that an agent uses. client-go's Clientset would
+// load all other kinds into every agent's memory.
 type Client interface {
 	Secrets(namespace string) SecretResource
 	ConfigMaps(namespace string) ConfigMapResource
@@ -39,7 +38,7 @@ type Client interface {
 	StatefulSets(namespace string) StatefulSetResource
 	Budgets(namespace string) BudgetResource
 	Reviews() ReviewResource
-	// Kinds are those that the API server knows of a group and version.
+	// Kinds lists the resources that the API server offers in a group and version.
 	Kinds(ctx context.Context, of schema.GroupVersion) (*metav1.APIResourceList, error)
 }
 
@@ -56,8 +55,8 @@ type (
 	ReviewResource      = Creator[*authorizationv1.SelfSubjectAccessReview]
 )
 
-// Resource is a kind of object, in a namespace if it is in one: T is the kind's
-// Go type and L that of a list. All is as client-go has it.
+// Resource gives access to one kind of object, with client-go's semantics. T is the kind's
+// Go type and L is its list type.
 type Resource[T Object, L any] interface {
 	Creator[T]
 	listWatcher[L]
@@ -66,7 +65,7 @@ type Resource[T Object, L any] interface {
 	Delete(ctx context.Context, name string, opts metav1.DeleteOptions) error
 }
 
-// Object is one of any kind.
+// Object is a Kubernetes object of any kind.
 type Object interface {
 	runtime.Object
 	metav1.Object
@@ -82,16 +81,15 @@ type listWatcher[L any] interface {
 	Watch(ctx context.Context, opts metav1.ListOptions) (watch.Interface, error)
 }
 
-// What the agent may ask of the API server, in requests a second and at once.
-// client-go's 5 and 10 would let the agent of a node with many clusters wait
-// minutes after its start, when it applies each of them once.
+// The client's rate limit in requests per second, and its burst. An agent applies each of
+// its clusters at startup, which could take minutes with client-go's defaults of 5 and 10.
 const (
 	clientQPS   = 50
 	clientBurst = 100
 )
 
-// NewClient makes a client for the API server: of the pod that this runs in, or
-// of the kubeconfig file when one is named.
+// NewClient returns a client that uses the kubeconfig file, or the pod's service account
+// if the name is empty.
 //
 // Errors: ErrInvalidArgument (Field kubeconfig).
 func NewClient(kubeconfig string) (Client, error) {
@@ -130,7 +128,7 @@ type api struct {
 	core, apps, policy, authorization rest.Interface
 }
 
-// groups are those of which Client has kinds.
+// groups registers the API groups that Client uses.
 var (
 	groups = func() *runtime.Scheme {
 		s := runtime.NewScheme()
@@ -171,7 +169,7 @@ func newAPI(cfg *rest.Config) (Client, error) {
 	return a, nil
 }
 
-// typed is client-go's own client of a kind.
+// typed returns client-go's generic client for a kind.
 func typed[T interface {
 	*O
 	Object
@@ -226,9 +224,9 @@ func (a *api) Kinds(ctx context.Context, of schema.GroupVersion) (*metav1.APIRes
 	return list, a.core.Get().AbsPath("/apis", of.Group, of.Version).Do(ctx).Into(list)
 }
 
-// follow makes an informer of the objects that the options choose. What it keeps
-// of one is what slim leaves of it. The API is asked whether it can stream a
-// list: client-go's fake cannot.
+// follow returns an informer for the selected objects, which caches them as slim
+// transforms them. api reveals whether lists can be streamed; client-go's fake cannot do
+// that.
 func follow[L runtime.Object](api any, from listWatcher[L], one runtime.Object, choose metav1.ListOptions, slim cache.TransformFunc, log *slog.Logger) cache.SharedIndexInformer {
 	chosen := func(opts metav1.ListOptions) metav1.ListOptions {
 		opts.LabelSelector, opts.FieldSelector = choose.LabelSelector, choose.FieldSelector
@@ -242,10 +240,10 @@ func follow[L runtime.Object](api any, from listWatcher[L], one runtime.Object, 
 			return from.Watch(ctx, chosen(opts))
 		},
 	}, api), one, 0, cache.Indexers{})
-	// The only error of both is that it runs already.
+	// Both fail only if the informer is already running.
 	_ = informer.SetTransform(slim)
 	_ = informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) {
-		log.Warn("what Kubernetes shows may be old: a watch was cut off, will retry", "err", err)
+		log.Warn("a Kubernetes watch failed, so cached objects may be stale; will retry", "err", err)
 	})
 	return informer
 }

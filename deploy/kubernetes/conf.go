@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
-// Where things are in a pod.
+// Paths in a pod.
 const (
 	confDir   = "/etc/framedb"
 	dataDir   = "/data"
@@ -36,8 +36,8 @@ const (
 	readyKey         = "ready.sh"
 )
 
-// Users of a cluster's own, all with its peer password. A server of another
-// cluster, at an address that was ours, refuses them.
+// A cluster's internal users. They share its peer password, so another cluster's server
+// that reuses an address rejects them.
 const (
 	replicaUser  = "framedb-replica"  // a replica to its master
 	sentinelUser = "framedb-sentinel" // a Sentinel to Redis and to other Sentinels
@@ -45,24 +45,22 @@ const (
 	agentUser    = "framedb-agent"    // this driver
 )
 
-// nobody is whom each Redis follows when it starts: a port of its own pod where
-// nobody listens. Such a member is held: it has no data, gives none away (the
-// user of replicas is off, so one that asks for a copy keeps what it has) and
-// waits to be told. So a master that comes back empty can wipe nobody.
+// nobody is the master of every Redis at startup: an unused port in its own pod. Such a
+// member is held until the driver assigns its role. Its replication user is disabled, so a
+// master that restarts empty cannot wipe its replicas.
 var nobody = wire.Endpoint{Host: "127.0.0.1", Port: 1}
 
-// From how many members on a master refuses writes while no replica follows it
-// within so many seconds: one that is cut off from the others must not take
-// what the next master will not have. With two members a lost replica would
-// stop all writes.
+// With at least guardedFrom members, a master refuses writes if no replica has
+// acknowledged for guardMaxLag seconds. An isolated master must not accept writes that its
+// successor will lack. With two members, losing the replica would stop all writes.
 const (
 	guardedFrom = 3
 	guardMaxLag = 10
 )
 
-// redisConf is the same for all members; what differs is on the command line.
-// It is mounted read-only, so that nothing that Sentinel tells a Redis outlives
-// it.
+// redisConf returns the configuration that all members share; the rest is on the command
+// line. The file is mounted read-only, so a role that Sentinel assigns does not survive a
+// restart.
 func redisConf(spec *wire.ClusterSpec) string {
 	f := new(redisconf.File)
 	f.Set("bind", "*", "-::*")
@@ -99,11 +97,11 @@ func sentinelConf() string {
 	return f.String()
 }
 
-// Passwords are what a cluster's servers ask for.
+// Passwords holds the passwords of a cluster's servers.
 type Passwords struct {
 	// Deployment is the applications'; Peer is the cluster's own.
 	Deployment, Peer string
-	// Former are taken of applications besides.
+	// Former lists further passwords that applications may still use.
 	Former []string
 	// App are the passwords of wire.AppUser.
 	App []string
@@ -114,14 +112,14 @@ func (p *Passwords) taken() redisacl.Logins {
 	return redisacl.Passwords{Admin: append([]string{p.Deployment}, p.Former...), App: p.App}.Logins()
 }
 
-// user is one of a cluster's own.
+// user is one of a cluster's internal ACL users.
 type user struct {
 	name  string
 	rules []any
 }
 
-// line is what stands behind "user" in a file, or is told by ACL SETUSER. The
-// password is hashed: the line may be shown.
+// line returns the arguments of a "user" directive or of ACL SETUSER. The password is
+// hashed, so the line is safe to show.
 func (u user) line(password string) []any {
 	return append([]any{u.name, "on", "#" + redisacl.Hash(password)}, u.rules...)
 }
@@ -130,8 +128,8 @@ func (u user) line(password string) []any {
 // refuse a copy while it has none, but then replicas ask again without a pause.
 var admitReplicas = []any{"ACL", "SETUSER", replicaUser, "on"}
 
-// redisUsers are a Redis' own, sentinelUsers a Sentinel's; the driver's is the
-// last.
+// redisUsers returns the internal users of a Redis. Here and in sentinelUsers, the
+// driver's user comes last.
 func redisUsers() []user {
 	return []user{
 		{replicaUser, []any{"-@all", "+psync", "+replconf", "+ping"}},
@@ -155,7 +153,7 @@ func usersOf(port int) []user {
 	return redisUsers()
 }
 
-// sentinelRules are what Sentinel does at a Redis.
+// sentinelRules allow the commands that Sentinel sends to Redis.
 var sentinelRules = []any{"&*", "-@all", "+multi", "+slaveof", "+ping", "+exec", "+subscribe", "+config|rewrite", "+role", "+publish",
 	"+info", "+client|setname", "+client|kill", "+script|kill"}
 
@@ -193,16 +191,16 @@ func monitorAuth(p Passwords) string {
 	return f.String()
 }
 
-// sentinelID is the ID of a member's Sentinel without the ordinal. It stays the
-// same for a pod that is made anew, so that the others never count a dead one.
+// sentinelID returns the ID of a member's Sentinel, without the ordinal. A recreated pod
+// has the same ID, so the other Sentinels never count a dead one.
 func sentinelID(namespace string, c wire.ClusterName) string {
 	sum := sha256.Sum256([]byte(namespace + "/" + string(c)))
 	return hex.EncodeToString(sum[:19])
 }
 
-// startSentinel keeps what the Sentinel of this pod has learnt over a restart of
-// its container, and with backup of its pod; all else is written anew. One that
-// knows no master waits to be told.
+// startSentinel returns the Sentinel's start script. It keeps the Sentinel's state across
+// container restarts, and with backup across pod restarts, and rewrites all other
+// settings. A Sentinel that knows no master is held.
 func startSentinel(id, domain string) string {
 	return fmt.Sprintf(`#!/bin/sh
 # Starts the Sentinel of this pod.
@@ -225,11 +223,10 @@ exec redis-sentinel "$file"
 // neverSynced is the offset that Redis gives for a replica that has no data.
 const neverSynced = 1
 
-// ready says of a member that it has the data: the master, or a replica that
-// has copied all of it. One whose master died stays ready: its Sentinel is
-// reached through the same Service, just then. From then on others may copy from
-// it, and it answers readers also without its master; agents see to that as well,
-// but there need not be one.
+// ready returns the readiness script. A member is ready if it is the master or has
+// completed a sync. It stays ready when its master dies, because clients then need its
+// Sentinel, which is behind the same Service. The script also enables replication from the
+// member and reads without a master. Agents do that too, but none may be running.
 func ready() string {
 	return `#!/bin/sh
 # Exits 0 when this member has the data, and lets readers and replicas in then.

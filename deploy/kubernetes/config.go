@@ -1,7 +1,6 @@
-// Package kubernetes runs clusters as StatefulSets. The objects are pure
-// functions of a specification; who starts as master is decided here from what
-// the servers say, and told to them: no pod decides by itself. DESIGN.md tells
-// how.
+// Package kubernetes runs clusters as StatefulSets. The objects are pure functions of a
+// spec. The driver, never a pod, decides from the servers' state which member starts as
+// master. See DESIGN.md.
 package kubernetes
 
 import (
@@ -32,13 +31,13 @@ const (
 // Kubernetes choose by the image's tag.
 var PullPolicies = []string{"", "Always", "IfNotPresent", "Never"}
 
-// longestMember is how long a member's socket file name can be.
+// longestMember is the maximum length of a member's socket file name.
 const longestMember = wire.MaxClusterName + len("-redis-node-99.sock")
 
-// Layout is what the objects of all clusters have in common. Objects are a
-// function of it: agents of one deployment must have the same.
+// Layout holds the settings that all clusters share. It must be the same on all agents of
+// a deployment.
 type Layout struct {
-	// Namespace holds the objects; it is not made. Default framedb.
+	// Namespace holds the objects and must exist. The default is framedb.
 	Namespace string
 	// ClusterDomain is the DNS domain of the Kubernetes cluster; default
 	// cluster.local.
@@ -54,31 +53,30 @@ type Layout struct {
 	// PullPolicy is one of PullPolicies; PullSecrets name Secrets of Namespace.
 	PullPolicy  string
 	PullSecrets []string
-	// StorageClass and StorageSize are those of the volumes of clusters with
-	// backup; others have none. The empty class is the default one. Default
-	// size 10Gi.
+	// StorageClass and StorageSize are the defaults for the volumes of clusters with backup.
+	// An empty class selects Kubernetes' default class. The default size is 10Gi.
 	StorageClass, StorageSize string
 }
 
-// Config says how the driver runs Redis.
+// Config configures a Driver.
 type Config struct {
 	Layout
 	// Client talks to the API server; see NewClient.
 	Client Client
-	// Node is the Kubernetes node that this agent runs on. Its SocketDir is
-	// seen here under the same path.
+	// Node is the Kubernetes node of this agent. The agent must mount the node's SocketDir at
+	// the same path.
 	Node wire.NodeName
-	// Password is asked of applications by Redis and Sentinel.
+	// Password is what Redis and Sentinel require from applications.
 	Password string
-	// Shared says that it was that of the Secret PasswordSecret. Run follows the
-	// Secret then: Redis and Sentinel take what stands there, and Password.
+	// Shared is true if Password came from the Secret PasswordSecret. Run then watches the
+	// Secret, and servers accept its passwords as well as Password.
 	Shared bool
 	// Passwords returns further passwords that servers accept if Shared is false.
 	Passwords redisacl.Source
 	Logger    *slog.Logger // nil is silent
 }
 
-// complete fills what is left open and refuses what cannot work.
+// complete sets defaults and validates the configuration.
 func (c *Config) complete() error {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -92,7 +90,7 @@ func (c *Config) complete() error {
 	return c.Layout.Complete()
 }
 
-// Complete fills what is left open and refuses what cannot work.
+// Complete sets defaults and validates the layout.
 //
 // Errors: ErrInvalidArgument with the configuration key in Field.
 func (l *Layout) Complete() error {
@@ -104,13 +102,13 @@ func (l *Layout) Complete() error {
 	longest := sockets.MaxPath - 1 - longestMember
 	switch size, err := resource.ParseQuantity(l.StorageSize); {
 	case err != nil || size.Sign() <= 0:
-		return invalid("backup_storage_size", "%q is no size: give one such as %s", l.StorageSize, DefaultStorageSize)
+		return invalid("backup_storage_size", "%q is not a size: give one such as %s", l.StorageSize, DefaultStorageSize)
 	case !filepath.IsAbs(l.SocketDir):
-		return invalid("socket_dir", "%q is no absolute path: name the directory of the nodes that holds the Redis sockets", l.SocketDir)
+		return invalid("socket_dir", "%q is not an absolute path: name the directory of the nodes that holds the Redis sockets", l.SocketDir)
 	case len(l.SocketDir) > longest:
 		return invalid("socket_dir", "%s has %d bytes: unix socket paths end at %d bytes, so choose a directory of at most %d", l.SocketDir, len(l.SocketDir), sockets.MaxPath, longest)
 	case strings.ContainsAny(l.SocketDir, "\n\r:"):
-		return invalid("socket_dir", "%q is no path that Kubernetes can mount: leave out line breaks and colons", l.SocketDir)
+		return invalid("socket_dir", "%q is not a path that Kubernetes can mount: leave out line breaks and colons", l.SocketDir)
 	case !slices.Contains(PullPolicies, l.PullPolicy):
 		return invalid("image_pull_policy", "%q is unknown: give one of %v, or leave it out", l.PullPolicy, PullPolicies[1:])
 	}

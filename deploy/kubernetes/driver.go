@@ -20,7 +20,7 @@ type Driver struct {
 	links     *links
 	passwords *passwords
 
-	// ctx ends the watches, running counts them.
+	// Canceling ctx stops the watches; running waits for them.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -28,17 +28,17 @@ type Driver struct {
 	mu       sync.Mutex
 	closed   bool                               // guarded by mu
 	watching map[wire.NodeTag]*watches          // guarded by mu
-	known    map[wire.ClusterName]*knowledge    // guarded by mu
+	known    map[wire.ClusterName]*clusterCache // guarded by mu
 	turns    map[wire.ClusterName]chan struct{} // guarded by mu; each holds one token
-	serving  map[wire.NodeTag]wire.FrameDBID    // guarded by mu: whom this agent led each tag to
+	serving  map[wire.NodeTag]wire.FrameDBID    // guarded by mu; the member that this agent chose for each tag
 }
 
-// knowledge is what the driver remembers of a cluster. All of it can be had
-// anew by asking; that it is remembered saves requests.
-type knowledge struct {
+// clusterCache caches facts about a cluster to save requests. All of them can be fetched
+// again.
+type clusterCache struct {
 	tag wire.NodeTag
-	// applied is what the objects were made from that were applied last, and
-	// marks are what came of it.
+	// applied is the fingerprint of the objects that were applied last, and marks holds their
+	// resulting versions.
 	applied string
 	marks   map[objectKey]mark
 	// peer is the cluster's own password.
@@ -51,8 +51,8 @@ type knowledge struct {
 
 var _ deploy.Driver = (*Driver)(nil)
 
-// New checks the configuration. Nothing is asked of the API server before the
-// first call, and nothing is watched before Run.
+// New validates the configuration and returns a driver. It sends no request and starts no
+// watch.
 //
 // Errors: ErrInvalidArgument with the field.
 func New(cfg Config) (*Driver, error) {
@@ -62,7 +62,7 @@ func New(cfg Config) (*Driver, error) {
 	d := &Driver{
 		cfg: cfg, log: cfg.Logger, servers: realServers{},
 		watching: map[wire.NodeTag]*watches{},
-		known:    map[wire.ClusterName]*knowledge{},
+		known:    map[wire.ClusterName]*clusterCache{},
 		turns:    map[wire.ClusterName]chan struct{}{},
 		serving:  map[wire.NodeTag]wire.FrameDBID{},
 	}
@@ -71,9 +71,9 @@ func New(cfg Config) (*Driver, error) {
 	return d, nil
 }
 
-// Run keeps this node's socket directory in line with the pods of this node, and
-// follows a password that is shared, until ctx ends. Without it clusters run,
-// and no socket leads to their master.
+// Run keeps this node's socket directory in sync with its pods, and watches the shared
+// password, until ctx ends. Without Run, clusters work but no socket links to their
+// master.
 //
 // Errors: ErrInvalidArgument or ErrDiskFull (the directory cannot be made), with
 // Field socket_dir.
@@ -86,7 +86,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	return d.links.run(ctx)
 }
 
-// Close ends the watches. Pods run on.
+// Close stops the watches. Pods keep running.
 func (d *Driver) Close(context.Context) error {
 	d.mu.Lock()
 	d.closed = true
@@ -108,8 +108,8 @@ func (d *Driver) Password() string { return d.cfg.Password }
 // SocketDir is Layout.SocketDir.
 func (d *Driver) SocketDir() string { return d.cfg.SocketDir }
 
-// take waits for the cluster's turn: one call at a time works on a cluster.
-func (d *Driver) take(ctx context.Context, name wire.ClusterName) (give func(), err error) {
+// lock locks a cluster, so that one call at a time works on it.
+func (d *Driver) lock(ctx context.Context, name wire.ClusterName) (unlock func(), err error) {
 	if err := name.Validate(); err != nil {
 		return nil, err
 	}
@@ -128,14 +128,14 @@ func (d *Driver) take(ctx context.Context, name wire.ClusterName) (give func(), 
 	}
 }
 
-// remember returns what is known of a cluster; whoever has the turn may change
+// cacheOf returns a cluster's cache entry. The holder of the cluster's lock may change
 // it.
-func (d *Driver) remember(name wire.ClusterName) *knowledge {
+func (d *Driver) cacheOf(name wire.ClusterName) *clusterCache {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	k := d.known[name]
 	if k == nil {
-		k = &knowledge{marks: map[objectKey]mark{}}
+		k = &clusterCache{marks: map[objectKey]mark{}}
 		d.known[name] = k
 	}
 	return k
@@ -147,7 +147,7 @@ func (d *Driver) forget(name wire.ClusterName) {
 	delete(d.known, name)
 }
 
-func (d *Driver) marksOf(name wire.ClusterName) map[objectKey]mark { return d.remember(name).marks }
+func (d *Driver) marksOf(name wire.ClusterName) map[objectKey]mark { return d.cacheOf(name).marks }
 
 // watchesOf returns the watches that show a cluster, nil while its tag is not
 // known.
@@ -162,7 +162,7 @@ func (d *Driver) watchesOf(name wire.ClusterName) *watches {
 }
 
 // follow begins to watch the clusters on a tag.
-func (d *Driver) follow(k *knowledge, tag wire.NodeTag) {
+func (d *Driver) follow(k *clusterCache, tag wire.NodeTag) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	k.tag = tag
@@ -172,7 +172,7 @@ func (d *Driver) follow(k *knowledge, tag wire.NodeTag) {
 	}
 }
 
-// apiError gives a failed request its meaning for people.
+// apiError converts a failed request to a wire error.
 func apiError(what string, err error) error {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// fingerprint stands for what is applied.
+// fingerprint returns a hash of the objects.
 func fingerprint(o *Objects) (string, error) {
 	sum := sha256.New()
 	for _, object := range o.All() {
@@ -22,10 +22,10 @@ func fingerprint(o *Objects) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// pollEvery is between looks at something that is about to be gone.
+// pollEvery is the interval between checks for a pending deletion.
 const pollEvery = 200 * time.Millisecond
 
-// until polls until done says so, or ctx ends.
+// until polls until done returns true or an error, or ctx ends.
 func (d *Driver) until(ctx context.Context, done func(context.Context) (bool, error)) error {
 	for {
 		ok, err := done(ctx)

@@ -36,12 +36,12 @@ const kubeconfigVariable = "FRAMEDB_TEST_KUBECONFIG"
 
 const password = "deployment-secret"
 
-// bed is a driver, an API server and servers that answer as they are told.
+// bed is a driver with an API server and scripted Redis servers.
 type bed struct {
 	*Driver
 	t       *testing.T
 	ctx     context.Context
-	api     kube.Interface  // the test's own hands
+	api     kube.Interface  // the test's own client
 	client  Client          // the driver's
 	fake    *fake.Clientset // nil with a real API server
 	servers *scripted
@@ -64,8 +64,8 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// newFakeBed has client-go's fake, also where there is a real API server: for
-// what a test may not have of one, such as its nodes.
+// newFakeBed always uses client-go's fake. It is for tests that must not change a real API
+// server's objects, such as its nodes.
 func newFakeBed(t *testing.T) *bed {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -83,8 +83,8 @@ func (b *bed) fakeAPI() {
 	b.fake.PrependReactor("*", "*", b.fail)
 }
 
-// openWatch is the fake's own, and counts. The fake loses what changes between
-// a list and its watch.
+// openWatch counts the fake's watches, because the fake loses changes between a list and
+// its watch.
 func (b *bed) openWatch(a clienttesting.Action) (bool, watch.Interface, error) {
 	defer b.watches.Add(1)
 	opts := a.(clienttesting.WatchActionImpl).ListOptions
@@ -103,7 +103,7 @@ func (b *bed) watching() {
 	})
 }
 
-// driver is another one on the same API server.
+// driver returns another driver for the same API server.
 func (b *bed) driver(namespace string) *Driver {
 	b.t.Helper()
 	dir, err := os.MkdirTemp("", "fdb") // t.TempDir is too long for sockets
@@ -183,7 +183,7 @@ func (b *bed) apply(name wire.ClusterName, s wire.ClusterSpec) {
 	}
 }
 
-// pods has the members' pods run, which a real cluster's controller has made.
+// run marks the members' pods as running. With the fake, it creates them first.
 func (b *bed) run(name wire.ClusterName, ordinals ...int) {
 	b.t.Helper()
 	pods := b.api.CoreV1().Pods(b.cfg.Namespace)
@@ -230,7 +230,7 @@ func (b *bed) deletePod(name wire.ClusterName, ordinal int) {
 	}
 }
 
-// say has a member's servers answer from now on.
+// say sets the replies of a member's servers.
 func (b *bed) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
 	m := seen{ordinal: ordinal}
 	for _, f := range set {
@@ -250,7 +250,7 @@ func (b *bed) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
 
 func (b *bed) eventually(what string, f func() error) {
 	b.t.Helper()
-	deadline := time.Now().Add(time.Minute) // a right run does not wait for it
+	deadline := time.Now().Add(time.Minute) // a passing test does not wait for it
 	for {
 		err := f()
 		if err == nil {
@@ -264,7 +264,7 @@ func (b *bed) eventually(what string, f func() error) {
 }
 
 // watchedNow waits until the driver's watches show what the API server has.
-func (b *bed) watchedNow(name wire.ClusterName, ok func(sight) bool) {
+func (b *bed) watchedNow(name wire.ClusterName, ok func(clusterView) bool) {
 	b.t.Helper()
 	b.watching()
 	b.eventually("the watches show it", func() error {
@@ -275,8 +275,7 @@ func (b *bed) watchedNow(name wire.ClusterName, ok func(sight) bool) {
 	})
 }
 
-// requests counts what is asked of the fake API server from now on, but for
-// watches.
+// requests records the requests to the fake API server from now on, except for watches.
 func (b *bed) requests() (count func() []string) {
 	begin := len(b.fake.Actions())
 	return func() []string {
@@ -299,7 +298,7 @@ func (b *bed) fail(a clienttesting.Action) (bool, runtime.Object, error) {
 	return b.away.Load() && a.GetVerb() != "watch", nil, apierrors.NewServiceUnavailable("the API server is away")
 }
 
-// scripted are servers that answer as they are told.
+// scripted implements servers with preset replies.
 type scripted struct {
 	mu      sync.Mutex
 	members map[string]seen // by IP
@@ -325,7 +324,7 @@ func (s *scripted) redis(_ context.Context, ip, peer string, m *seen) error {
 		return errors.New("timeout")
 	}
 	m.redis, m.follows, m.data, m.redisTakes = is.redis, is.follows, is.data, s.takes
-	if is.redisStrange && !s.knows[fmt.Sprintf("%d:%d", m.ordinal, redisPort)] {
+	if is.redisForeign && !s.knows[fmt.Sprintf("%d:%d", m.ordinal, redisPort)] {
 		m.redis = silent
 		return refusal("WRONGPASS invalid username-password pair or user is disabled.")
 	}

@@ -11,25 +11,24 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// strangers are servers that run and do not know the users of their cluster:
-// those of a cluster that somebody else made, or of another cluster at an
-// address that was a member's.
+// strangers returns the running servers that lack their cluster's internal users. They
+// were adopted, or they belong to another cluster and reuse a member's address.
 func strangers(members []seen) []server {
 	var all []server
 	for _, m := range members {
-		if m.redisStrange {
+		if m.redisForeign {
 			all = append(all, server{m.ordinal, redisPort})
 		}
-		if m.sentinelStrange {
+		if m.sentinelForeign {
 			all = append(all, server{m.ordinal, sentinelPort})
 		}
 	}
 	return all
 }
 
-// introduce makes the cluster's own users known to what somebody else made, so
-// that it can be asked, followed by members of ours, and replaced by them one by
-// one. It is asked by name: an address alone may be another cluster's by now.
+// introduce creates the internal users on adopted servers, so that the driver can query
+// them and new members can replicate from them. It connects by host name, because an
+// address may belong to another cluster by now.
 func (d *Driver) introduce(ctx context.Context, design *Design, strange []server) error {
 	problems := make([]error, len(strange))
 	var asking sync.WaitGroup
@@ -37,18 +36,18 @@ func (d *Driver) introduce(ctx context.Context, design *Design, strange []server
 		asking.Go(func() {
 			err := d.servers.introduce(ctx, d.cfg.host(design.Name, s.ordinal), s.port, d.cfg.Password, design.Passwords.Peer)
 			if err != nil {
-				problems[i] = fmt.Errorf("%w: %s does not know FrameDB's users and takes none: %w", wire.ErrUnavailable, s, err)
+				problems[i] = fmt.Errorf("%w: %s lacks FrameDB's users, and creating them failed: %w", wire.ErrUnavailable, s, err)
 				return
 			}
-			d.log.Info("a server that somebody else started knows FrameDB now", "cluster", design.Name, "server", s)
+			d.log.Info("created FrameDB's users on an adopted server", "cluster", design.Name, "server", s)
 		})
 	}
 	asking.Wait()
 	return errors.Join(problems...)
 }
 
-// introduce: the driver's own user comes last, and says that all was done. What
-// is told here a Redis forgets when it starts anew.
+// introduce creates the driver's user last, so its presence shows that all steps
+// succeeded. The changes do not survive a restart of Redis.
 func (realServers) introduce(ctx context.Context, host string, port int, password, peer string) error {
 	return ask(ctx, host, port, "", password, func(ctx context.Context, rdb *redis.Client) error {
 		switch err := rdb.Do(ctx, "ACL", "GETUSER", agentUser).Err(); {

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// startTheirs starts a Redis, or with a master a Sentinel, as somebody else does:
-// all have the deployment's password.
+// startTheirs starts a Redis, or a Sentinel if master is set, with only the deployment's
+// password, as another tool would.
 func startTheirs(t *testing.T, master string) *realMember {
 	t.Helper()
 	m := &realMember{t: t, dir: t.TempDir(), ip: fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(250), 2+rand.N(250))}
@@ -30,8 +30,8 @@ func startTheirs(t *testing.T, master string) *realMember {
 	return m
 }
 
-// TestServersOfSomebodyElseAreIntroduced: then they can be asked, and a member of
-// ours follows them.
+// After the introduction, the driver can query the servers and a new member can replicate
+// from them.
 func TestServersOfSomebodyElseAreIntroduced(t *testing.T) {
 	servers, ctx := realServers{}, context.Background()
 	theirs := startTheirs(t, "")
@@ -78,7 +78,7 @@ func TestServersOfSomebodyElseAreIntroduced(t *testing.T) {
 	ours.eventually("it has copied", func() bool { return ours.isReady() && ours.cli("get", "frame") == "kept" })
 }
 
-// TestStrangersAreIntroducedByApply, and nothing that runs is touched.
+// The introduction restarts nothing.
 func TestStrangersAreIntroducedByApply(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
@@ -86,10 +86,10 @@ func TestStrangersAreIntroducedByApply(t *testing.T) {
 	b.run("alpha", 0, 1)
 	for i := range 2 {
 		b.say("alpha", i, func(m *seen) {
-			m.redis, m.sentinel, m.claim.Master, m.follows, m.redisStrange = active, active, at(0), at(0), i == 1
+			m.redis, m.sentinel, m.claim.Master, m.follows, m.redisForeign = active, active, at(0), at(0), i == 1
 		})
 	}
-	b.watchedNow("alpha", func(s sight) bool { return len(s.pods) == 2 && s.missing == "" })
+	b.watchedNow("alpha", func(s clusterView) bool { return len(s.pods) == 2 && s.missing == "" })
 	lost := func() bool {
 		t.Helper()
 		d, err := b.Observe(b.ctx, "alpha")

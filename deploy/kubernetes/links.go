@@ -21,17 +21,17 @@ import (
 	"github.com/framedb/framedb/deploy/sockets"
 )
 
-// linksAgain is when the directory is looked at though nothing changed: somebody
-// may have removed a link, or a link could not be made.
-const linksAgain = 15 * time.Second
+// linkInterval is the interval of periodic checks, which repair links that were removed or
+// could not be created.
+const linkInterval = 15 * time.Second
 
-// links keep the socket directory of this node: a tag's link leads to the pod
-// of this node that is marked with the tag, and sockets of pods that are gone go.
+// links maintains this node's socket directory. It links each tag to the local pod that is
+// labelled with it, and removes the sockets of deleted pods.
 type links struct {
 	dir     string
 	log     *slog.Logger
 	pods    cache.SharedIndexInformer // of this node
-	changed chan struct{}             // holds one: the pods changed
+	changed chan struct{}             // signals that the pods changed; capacity 1
 }
 
 func newLinks(cfg *Config) *links {
@@ -65,7 +65,7 @@ func (l *links) run(ctx context.Context) error {
 		l.pods.Run(ctx.Done())
 	}()
 	defer func() { <-watching }()
-	again := time.NewTicker(linksAgain)
+	again := time.NewTicker(linkInterval)
 	defer again.Stop()
 	for {
 		select {
@@ -78,13 +78,13 @@ func (l *links) run(ctx context.Context) error {
 			continue
 		}
 		if err := l.align(); err != nil {
-			l.log.Warn("the socket directory is not in order, will retry", "dir", l.dir, "err", err)
+			l.log.Warn("could not update the socket directory, will retry", "dir", l.dir, "err", err)
 		}
 	}
 }
 
-// makeSocketDir: Redis runs as another user and makes its socket there, and
-// removes no other's. What is asked of a client is the password.
+// makeSocketDir creates a sticky, world-writable directory, because Redis runs as another
+// user. Access to Redis is protected by the password.
 func makeSocketDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -92,7 +92,7 @@ func makeSocketDir(dir string) error {
 	return os.Chmod(dir, 0o777|os.ModeSticky)
 }
 
-// align makes the links that the pods ask for, and removes what is nobody's.
+// align creates the links that the pods' labels call for, and removes stale ones.
 func (l *links) align() error {
 	wanted, pods := l.wanted()
 	var problems []error
@@ -130,8 +130,8 @@ func (l *links) alignClusters() error {
 	return err
 }
 
-// wanted are the tags of the marked pods. Where several clusters serve a tag it
-// is the first by name.
+// wanted returns the member that serves each tag, and the set of local pods. If several
+// clusters serve a tag, the first by name wins.
 func (l *links) wanted() (map[wire.NodeTag]wire.FrameDBID, map[wire.FrameDBID]bool) {
 	wanted, pods := map[wire.NodeTag]wire.FrameDBID{}, map[wire.FrameDBID]bool{}
 	for _, obj := range l.pods.GetStore().List() {
@@ -161,9 +161,8 @@ func before(a, b wire.FrameDBID) bool {
 	return ca < cb
 }
 
-// sweep removes sockets of members whose pods are not on this node, which a
-// Redis that was killed leaves behind. Who listens still is left alone: what is
-// watched may be old.
+// sweep removes the sockets that killed members left on this node. It keeps sockets that
+// still accept connections, because the watch may lag.
 func (l *links) sweep(pods map[wire.FrameDBID]bool) error {
 	entries, err := os.ReadDir(l.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

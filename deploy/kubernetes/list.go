@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// List implements deploy.Driver. It also finds what somebody else made under
-// the names and labels of the first FrameDB, and reads what it can of its spec.
+// List implements deploy.Driver. It also finds clusters that another tool created with the
+// first FrameDB's names and labels, and infers their specs.
 func (d *Driver) List(ctx context.Context) ([]deploy.Found, error) {
 	sets, err := d.cfg.Client.StatefulSets(d.cfg.Namespace).List(ctx, metav1.ListOptions{LabelSelector: releaseLabel})
 	if err != nil {
@@ -35,9 +35,8 @@ func (d *Driver) List(ctx context.Context) ([]deploy.Found, error) {
 	return found, nil
 }
 
-// specOf is the spec by which a StatefulSet was last applied; where somebody
-// else made it, the one that it looks like. ok is false when that is none, such
-// as one without a node tag.
+// specOf returns the spec that was last applied to a StatefulSet, or infers one if another
+// tool created it. ok is false if the result is invalid, for example without a node tag.
 func specOf(set *appsv1.StatefulSet) (spec wire.ClusterSpec, ok bool) {
 	if said := set.Annotations[specAnnotation]; said != "" {
 		if json.Unmarshal([]byte(said), &spec) == nil && spec.Validate() == nil {

@@ -27,8 +27,7 @@ import (
 	"github.com/framedb/framedb/deploy/kustomize"
 )
 
-// rendered are the objects of an overlay as their types, fields that the types
-// do not have refused.
+// rendered decodes an overlay's objects and fails on unknown fields.
 func rendered(t *testing.T, o kustomize.Options) []runtime.Object {
 	t.Helper()
 	text, err := kustomize.Render(o)
@@ -60,7 +59,7 @@ func rendered(t *testing.T, o kustomize.Options) []runtime.Object {
 	}
 }
 
-// podMonitor is what of the Prometheus operator's is used here.
+// podMonitor holds the used fields of the Prometheus operator's PodMonitor.
 type podMonitor struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -137,8 +136,8 @@ func namespaceOf(overlay string) string {
 	return DefaultNamespace
 }
 
-// checkNamespace: all is in, or about, the one namespace, but for what
-// persistent FrameDBs are made of.
+// checkNamespace checks that an object refers only to the given namespace, unless it
+// belongs to persistent FrameDBs.
 func checkNamespace(t *testing.T, object runtime.Object, namespace string) {
 	t.Helper()
 	o := object.(metav1.Object)
@@ -176,7 +175,7 @@ func podOf(object runtime.Object) *corev1.PodSpec {
 	return nil
 }
 
-// checkPod: what holds of every pod of ours.
+// checkPod checks the rules that apply to all FrameDB pods.
 func checkPod(t *testing.T, pod *corev1.PodSpec) {
 	t.Helper()
 	if pod.SecurityContext == nil || pod.SecurityContext.SeccompProfile == nil || pod.SecurityContext.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault {

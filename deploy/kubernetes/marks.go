@@ -10,11 +10,11 @@ import (
 // objectKey names one object of the namespace.
 type objectKey struct{ kind, name string }
 
-// mark tells whether an object was changed since it was applied.
+// mark identifies a version of an object, to detect changes after it was applied.
 type mark struct {
 	uid types.UID
-	// generation counts the changes of a spec; objects without one have their
-	// resource version counted instead, which also grows with the status.
+	// generation counts changes to the spec. Objects without a generation use their resource
+	// version, which also grows with the status.
 	generation int64
 	version    uint64
 }
@@ -27,8 +27,8 @@ func markOf(o metav1.Object) mark {
 	return m
 }
 
-// newer says that m is a later state than applied. What is watched may be
-// behind, which is no change.
+// newer reports whether m is later than applied. A lagging watch does not count as a
+// change.
 func (m mark) newer(applied mark) bool {
 	if m.uid != applied.uid {
 		return true

@@ -15,12 +15,12 @@ func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.E
 	if !ok {
 		return wire.Endpoint{}, wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is not the ID of a member", master))
 	}
-	give, err := d.take(ctx, name)
+	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return wire.Endpoint{}, err
 	}
-	defer give()
-	k := d.remember(name)
+	defer unlock()
+	k := d.cacheOf(name)
 	if err := d.labelMaster(ctx, k, master); err != nil {
 		return wire.Endpoint{}, err
 	}
@@ -33,7 +33,7 @@ func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.E
 
 // labelMaster removes the label from other pods first, so that the Service never
 // selects two.
-func (d *Driver) labelMaster(ctx context.Context, k *knowledge, master wire.FrameDBID) error {
+func (d *Driver) labelMaster(ctx context.Context, k *clusterCache, master wire.FrameDBID) error {
 	for _, former := range k.labelled {
 		if former != master {
 			if err := d.label(ctx, former, masterLabel, ""); err != nil {

@@ -53,7 +53,7 @@ func TestTheMasterServiceSelectsTheMaster(t *testing.T) {
 		if got := b.selected(service.Spec.Selector); !slices.Equal(got, want) {
 			t.Fatalf("the Service selects %v, want %v", got, want)
 		}
-		b.watchedNow("alpha", func(s sight) bool { return slices.Equal(labelledMaster(podsOf("alpha", &s)), want) })
+		b.watchedNow("alpha", func(s clusterView) bool { return slices.Equal(labelledMaster(podsOf("alpha", &s)), want) })
 	}
 	want := wire.Endpoint{Host: "alpha-redis-master." + b.cfg.Namespace + ".svc.cluster.local", Port: 6379}
 	if b.fake != nil {
@@ -71,11 +71,11 @@ func TestATagLabelOfAFormerOwnerIsRemoved(t *testing.T) {
 	b.watching()
 	b.run("alpha", 0)
 	for stays, by := range []*Driver{b.driver(b.cfg.Namespace), b.Driver} {
-		b.watchedNow("alpha", func(sight) bool { return !b.isMarked(master, "nowhere") })
+		b.watchedNow("alpha", func(clusterView) bool { return !b.isMarked(master, "nowhere") })
 		if err := by.ServeTag(b.ctx, "nowhere", master); err != nil {
 			t.Fatal(err)
 		}
-		b.watchedNow("alpha", func(sight) bool { return b.isMarked(master, "nowhere") })
+		b.watchedNow("alpha", func(clusterView) bool { return b.isMarked(master, "nowhere") })
 		b.serveMaster(b.Driver, master)
 		if got := b.selected(map[string]string{servesLabel: "nowhere"}); len(got) != stays {
 			t.Fatalf("%v have the label, want %d pods", got, stays)

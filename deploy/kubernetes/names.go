@@ -14,19 +14,19 @@ const (
 	metricsPort  = 9121
 )
 
-// manager is the field manager of server-side apply: what it has set is ours,
-// everything else in the objects is somebody else's and stays.
+// manager is the field manager for server-side apply. Fields of other managers are left
+// unchanged.
 const manager = "framedb"
 
-// Labels and annotations. release, app and role are those by which the first
-// FrameDB's objects are found; tagLabel is also the label of nodes.
+// Labels and annotations. release, app and role also select the first FrameDB's objects.
+// tagLabel is also the label of nodes.
 const (
 	releaseLabel = "release"
 	appLabel     = "app"
 	roleLabel    = "role"
 	ownerLabel   = "app.kubernetes.io/managed-by"
 	tagLabel     = "framedb"
-	// servesLabel stands on the pod to which a tag's socket leads.
+	// servesLabel marks the pod to which a tag's socket links.
 	servesLabel = "framedb/serves"
 	// masterLabel has the value isMaster on the pod of a cluster's master.
 	masterLabel = "framedb/master"
@@ -46,19 +46,18 @@ func headlessName(c wire.ClusterName) string { return string(c) + "-redis-headle
 func masterName(c wire.ClusterName) string   { return string(c) + "-redis-master" }
 func metricsName(c wire.ClusterName) string  { return string(c) + "-redis-metrics" }
 
-// clusterOf takes a StatefulSet's name apart.
+// clusterOf returns the cluster that a StatefulSet's name refers to.
 func clusterOf(set string) (wire.ClusterName, bool) {
 	name, ok := strings.CutSuffix(set, setSuffix)
 	return wire.ClusterName(name), ok && wire.ClusterName(name).Validate() == nil
 }
 
-// podDomain is what stands behind a pod's name in its host name.
+// podDomain returns the DNS domain of a cluster's pods.
 func (l *Layout) podDomain(c wire.ClusterName) string {
 	return headlessName(c) + "." + l.Namespace + ".svc." + l.ClusterDomain
 }
 
-// host is the name under which everybody knows a member, whatever address its
-// pod has now.
+// host returns a member's stable DNS name.
 func (l *Layout) host(c wire.ClusterName, ordinal int) string {
 	return string(c.Member(ordinal)) + "." + l.podDomain(c)
 }
@@ -77,7 +76,7 @@ func selector(c wire.ClusterName) map[string]string {
 	return map[string]string{appLabel: "redis", releaseLabel: string(c), roleLabel: "node"}
 }
 
-// objectLabels stand on each object of a cluster.
+// objectLabels returns the labels that FrameDB sets on every object of a cluster.
 func objectLabels(c wire.ClusterName, tag wire.NodeTag) map[string]string {
 	return map[string]string{
 		appLabel: "redis", releaseLabel: string(c), tagLabel: string(tag), ownerLabel: manager,

@@ -18,16 +18,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tagAgain is when the tag is told again though nothing changed: what was told
-// may not have arrived.
-const tagAgain = 5 * time.Second
+// tagInterval is the interval at which an unchanged tag is reported again, in case a report
+// was lost.
+const tagInterval = 5 * time.Second
 
 // Node is a node of Kubernetes, whether or not an agent is on it.
 type Node struct {
 	Name wire.NodeName
-	// Labels are all of the node's; Tag is that of FrameDB.
+	// Labels holds all labels of the node.
 	Labels map[string]string
-	// Info is what the node tells of its system, such as kubeletVersion.
+	// Info describes the node's system, for example kubeletVersion.
 	Info map[string]string
 	// Address is the internal IP address, Hostname the host's own name.
 	Address, Hostname string
@@ -42,12 +42,11 @@ type Pod struct {
 	IP   string
 }
 
-// FollowTag tells the tag of this node's label, "" without one, when it begins,
-// whenever the label changes, and every few seconds: tell has to be cheap when
-// it heard so before, and is called by one goroutine. A Node that is not there
-// tells nothing. It returns when ctx ends.
+// FollowTag calls tell with this node's tag, or "" if it has none: at the start, on every
+// change and every few seconds. Calls are sequential, and repeated ones must be cheap.
+// There are no calls while the Node does not exist. FollowTag returns when ctx ends.
 func (d *Driver) FollowTag(ctx context.Context, tell func(context.Context, wire.NodeTag) error) error {
-	return d.followTag(ctx, tagAgain, tell)
+	return d.followTag(ctx, tagInterval, tell)
 }
 
 func (d *Driver) followTag(ctx context.Context, every time.Duration, tell func(context.Context, wire.NodeTag) error) error {
@@ -83,7 +82,7 @@ func (d *Driver) followTag(ctx context.Context, every time.Duration, tell func(c
 			continue
 		}
 		if err := tell(ctx, tag); err != nil && ctx.Err() == nil {
-			d.log.Warn("the node's tag could not be told, will retry", "tag", tag, "err", err)
+			d.log.Warn("could not register the node's tag, will retry", "tag", tag, "err", err)
 		}
 	}
 }
@@ -95,7 +94,7 @@ func (d *Driver) ownNode() cache.SharedIndexInformer {
 	}, slim, d.log)
 }
 
-// tagOf reads the label: what Kubernetes takes for a value is a tag, or empty.
+// tagOf reads the node's label. Every valid label value is a valid tag or empty.
 func (d *Driver) tagOf(node cache.SharedIndexInformer) (wire.NodeTag, bool) {
 	obj, found, err := node.GetStore().GetByKey(string(d.cfg.Node))
 	n, ok := obj.(*corev1.Node)
@@ -105,7 +104,7 @@ func (d *Driver) tagOf(node cache.SharedIndexInformer) (wire.NodeTag, bool) {
 	return wire.NodeTag(n.Labels[tagLabel]), true
 }
 
-// Nodes asks the API server for all nodes, by name.
+// Nodes lists all nodes, sorted by name.
 //
 // Errors: ErrUnavailable.
 func (d *Driver) Nodes(ctx context.Context) ([]Node, error) { return Nodes(ctx, d.cfg.Client) }
@@ -124,11 +123,11 @@ func Nodes(ctx context.Context, client Client) ([]Node, error) {
 	return nodes, nil
 }
 
-// LabelNode gives a node the tag, or none when it is empty, by its label.
+// LabelNode sets a node's tag label. An empty tag removes it.
 //
 // Errors: ErrNotFound, ErrInvalidArgument, ErrUnavailable.
 func (d *Driver) LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (Node, error) {
-	var value *string // null takes it away
+	var value *string // null removes the label
 	if tag != "" {
 		value = (*string)(&tag)
 	}
@@ -146,7 +145,7 @@ func (d *Driver) LabelNode(ctx context.Context, name wire.NodeName, tag wire.Nod
 	return nodeOf(n), nil
 }
 
-// PodsOn asks the API server for the members' pods on a node, by name.
+// PodsOn lists the members' pods on a node, sorted by name.
 //
 // Errors: ErrUnavailable.
 func (d *Driver) PodsOn(ctx context.Context, name wire.NodeName) ([]Pod, error) {

@@ -26,12 +26,12 @@ func (b *bed) ownNode(labels map[string]string) {
 	}
 }
 
-// heard are the tags that were told.
+// heard records the reported tags.
 type heard struct {
 	mu   sync.Mutex
 	tags []wire.NodeTag
 	fail error
-	vain int // how often it was told while fail was set
+	vain int // the number of reports while fail was set
 }
 
 func (h *heard) tell(_ context.Context, tag wire.NodeTag) error {
@@ -57,7 +57,7 @@ func (h *heard) last(b *bed, want wire.NodeTag) {
 	})
 }
 
-// follow has the tag told again so often, beside when it changes.
+// follow reports the tag on each change and at the given interval.
 func (b *bed) follow(h *heard, every time.Duration) {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(b.ctx)

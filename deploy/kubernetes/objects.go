@@ -13,30 +13,29 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Design is all that a cluster's objects are made from.
+// Design holds all inputs from which a cluster's objects are built.
 type Design struct {
 	Layout    Layout
 	Name      wire.ClusterName
 	Spec      wire.ClusterSpec
 	Passwords Passwords
-	// Members is how many pods there are to be; more than Spec.Replicas while
-	// one that leaves has to stay.
+	// Members is the number of pods. It exceeds Spec.Replicas while a surplus member cannot be
+	// removed yet.
 	Members int
-	// Kept is what cannot be changed of a StatefulSet that is there.
+	// Kept holds the immutable fields of the existing StatefulSet.
 	Kept Kept
 	// overrides is parsed from Spec.Kubernetes.
 	overrides overrides
 }
 
-// Kept are fields of a StatefulSet that Kubernetes lets nobody change; zero
-// where there is none yet.
+// Kept holds the immutable fields of a StatefulSet. It is zero if none exists yet.
 type Kept struct {
 	Selector map[string]string
-	// Ordered says that its pods start one after the other.
+	// Ordered is true if its pods start one after the other.
 	Ordered bool
 }
 
-// Objects are what makes a cluster, as they are applied: in this order.
+// Objects holds the Kubernetes objects of a cluster.
 type Objects struct {
 	Secret    *corev1.Secret
 	ConfigMap *corev1.ConfigMap
@@ -45,7 +44,7 @@ type Objects struct {
 	Set       *appsv1.StatefulSet
 }
 
-// All are the objects in the order in which they are applied.
+// All returns the objects in the order in which they are applied.
 func (o *Objects) All() []Object {
 	all := []Object{o.Secret, o.ConfigMap}
 	for _, s := range o.Services {
@@ -54,7 +53,7 @@ func (o *Objects) All() []Object {
 	return append(all, o.Budget, o.Set)
 }
 
-// Objects makes the objects. It is pure: the same design gives the same ones.
+// Objects builds the objects. It is a pure function of the design.
 func (d *Design) Objects() Objects {
 	return Objects{
 		Secret: d.secret(), ConfigMap: d.configMap(), Services: d.services(), Budget: d.budget(), Set: d.set(),
@@ -65,7 +64,7 @@ func (d *Design) labels() map[string]string {
 	return with(d.Spec.Kubernetes.Labels, objectLabels(d.Name, d.Spec.NodeTag))
 }
 
-// selector is the one that the StatefulSet keeps, or ours.
+// selector returns the existing StatefulSet's selector, or the default one.
 func (d *Design) selector() map[string]string {
 	if d.Kept.Selector != nil {
 		return d.Kept.Selector
@@ -83,8 +82,7 @@ func (d *Design) meta(name string) metav1.ObjectMeta {
 
 func (d *Design) secret() *corev1.Secret {
 	p := d.Passwords
-	// Data, not StringData, which the API server does not give back: a change of
-	// that by others would go unseen.
+	// The API server does not return StringData, so outside changes to it would go unnoticed.
 	return &corev1.Secret{
 		TypeMeta: typeMeta(corev1.SchemeGroupVersion, "Secret"), ObjectMeta: d.meta(serviceName(d.Name)),
 		Type: corev1.SecretTypeOpaque,
@@ -111,9 +109,9 @@ func (d *Design) configMap() *corev1.ConfigMap {
 	}
 }
 
-// services: the headless one gives each pod its name, from the moment that it
-// has an address. The master Service follows the label alone, because readiness
-// lags by a probe period. The others lead to the pods that are ready.
+// services returns the Services. The headless one gives each pod a DNS name as soon as it
+// has an address. The master Service follows the label alone, because readiness lags by a
+// probe period. The others select the ready pods.
 func (d *Design) services() []*corev1.Service {
 	redis := []corev1.ServicePort{port("redis", redisPort), port("redis-sentinel", sentinelPort)}
 	headless := d.service(headlessName(d.Name), redis...)
@@ -137,12 +135,11 @@ func (d *Design) service(name string, ports ...corev1.ServicePort) *corev1.Servi
 func port(name string, number int32) corev1.ServicePort {
 	return corev1.ServicePort{
 		Name: name, Port: number, Protocol: corev1.ProtocolTCP,
-		TargetPort: intstr.FromInt32(number), // containers that somebody else made have other names for it
+		TargetPort: intstr.FromInt32(number), // adopted containers use other port names
 	}
 }
 
-// budget lets one member at a time be moved away, and none while another has
-// not copied everything yet.
+// budget allows one eviction at a time, and none while a member is still syncing.
 func (d *Design) budget() *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta: typeMeta(policyv1.SchemeGroupVersion, "PodDisruptionBudget"), ObjectMeta: d.meta(setName(d.Name)),
@@ -153,7 +150,7 @@ func (d *Design) budget() *policyv1.PodDisruptionBudget {
 	}
 }
 
-// specJSON is what List reads.
+// specJSON encodes the spec for the annotation that List reads.
 func specJSON(spec wire.ClusterSpec) string {
 	b, err := json.Marshal(spec)
 	if err != nil {

@@ -27,7 +27,7 @@ func design(t *testing.T, change func(*Design)) *Design {
 	return d
 }
 
-// A change of the template restarts every Redis there is, so it is to be seen.
+// A change to the template restarts every Redis, so it must show up in a golden file.
 func TestObjectsAreTheseAndNoOthers(t *testing.T) {
 	for file, change := range map[string]func(*Design){
 		"testdata/alpha.json": nil,
@@ -68,7 +68,7 @@ func TestObjectsAreTheseAndNoOthers(t *testing.T) {
 	}
 }
 
-// What servers can be told while they run must not make their pods anew.
+// Settings that can change at run time must not replace pods.
 func TestWhatRestartsMembers(t *testing.T) {
 	template := func(change func(*Design)) any { return design(t, change).Objects().Set.Spec.Template }
 	for what, c := range map[string]struct {
@@ -94,7 +94,7 @@ func TestWhatRestartsMembers(t *testing.T) {
 	}
 }
 
-// A bound that nobody asked for reserves nothing, so that pods still fit.
+// A default memory limit reserves nothing, so that pods still fit.
 func TestADefaultBoundReservesNothing(t *testing.T) {
 	request := func(change func(*Design)) int64 {
 		return design(t, change).Objects().Set.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().Value()

@@ -31,37 +31,37 @@ type pod struct {
 
 type container struct {
 	running bool
-	why     string // it does not run
+	why     string // why it is not running
 }
 
-// Observe implements deploy.Driver. As long as all is well it asks nothing of
-// the API server. What is watched may be old, so that nothing is called gone
-// before the API server has said so itself.
+// Observe implements deploy.Driver. It sends no request to the API server while the
+// cluster is healthy. Watches may lag, so it confirms with the API server before it
+// reports anything as gone.
 func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Deployment, error) {
-	give, err := d.take(ctx, name)
+	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return deploy.Deployment{}, err
 	}
-	defer give()
-	k := d.remember(name)
+	defer unlock()
+	k := d.cacheOf(name)
 	s, pods, err := d.see(ctx, name)
 	if err != nil {
 		return deploy.Deployment{}, err
 	}
 	k.labelled = labelledMaster(pods)
-	// The Secret is what Remove deletes last.
+	// Remove deletes the Secret last.
 	peer, err := d.peerOf(ctx, k, name, &s, pods)
 	if err != nil || s.set == nil && len(pods) == 0 && s.secret == nil {
 		return deploy.Deployment{}, err
 	}
-	members := d.look(ctx, name, peer, pods)
+	members := d.queryServers(ctx, name, peer, pods)
 	todo := decide(members, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
 	if strange := strangers(members); len(strange) > 0 && s.missing == "" {
-		s.missing = strange[0].String() + " does not know the users of its cluster"
+		s.missing = strange[0].String() + " lacks its cluster's internal users"
 	}
 	if passwords, err := d.passwords.known(); err == nil && s.missing == "" {
 		if late := outdated(members, passwords.taken()); len(late) > 0 {
-			s.missing = late[0].String() + " takes other passwords than it is to"
+			s.missing = late[0].String() + " has outdated passwords"
 		}
 	}
 	out := deploy.Deployment{Exists: true, FilesLost: s.missing != "" || s.set == nil}
@@ -74,41 +74,40 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	return out, ctx.Err()
 }
 
-// see looks at what is watched, and asks the API server if that is not all
-// well.
-func (d *Driver) see(ctx context.Context, name wire.ClusterName) (sight, []pod, error) {
+// see reads the watch cache, and queries the API server if a member is not running.
+func (d *Driver) see(ctx context.Context, name wire.ClusterName) (clusterView, []pod, error) {
 	if s, ok := d.watched(name); ok {
-		if pods := podsOf(name, &s); wellDeployed(pods) {
+		if pods := podsOf(name, &s); allRunning(pods) {
 			return s, pods, nil
 		}
 	}
 	s, err := d.ask(ctx, name)
 	if err != nil {
-		return sight{}, nil, err
+		return clusterView{}, nil, err
 	}
 	return s, podsOf(name, &s), nil
 }
 
-func wellDeployed(pods []pod) bool {
+func allRunning(pods []pod) bool {
 	return !slices.ContainsFunc(pods, func(p pod) bool { return !p.redis.running || !p.sentinel.running || p.ip == "" })
 }
 
-// ask asks the API server. What is missing is seen by the watches alone: to put
-// it back changes nothing that runs.
-func (d *Driver) ask(ctx context.Context, name wire.ClusterName) (sight, error) {
-	k := d.remember(name)
-	var s sight
+// ask queries the API server for the StatefulSet and the pods. Other missing objects are
+// detected from the cache alone, because applying them again is harmless.
+func (d *Driver) ask(ctx context.Context, name wire.ClusterName) (clusterView, error) {
+	k := d.cacheOf(name)
+	var s clusterView
 	set, err := d.cfg.Client.StatefulSets(d.cfg.Namespace).Get(ctx, setName(name), metav1.GetOptions{})
 	switch {
 	case err == nil:
 		s.set = set
 		d.follow(k, wire.NodeTag(set.Labels[tagLabel]))
 	case !apierrors.IsNotFound(err):
-		return sight{}, apiError("look at cluster "+string(name), err)
+		return clusterView{}, apiError("get cluster "+string(name), err)
 	}
 	list, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, ofCluster(name))
 	if err != nil {
-		return sight{}, apiError("look at the pods of cluster "+string(name), err)
+		return clusterView{}, apiError("list the pods of cluster "+string(name), err)
 	}
 	for i := range list.Items {
 		s.pods = append(s.pods, &list.Items[i])
@@ -125,9 +124,9 @@ func ofCluster(name wire.ClusterName) metav1.ListOptions {
 	return metav1.ListOptions{LabelSelector: releaseLabel + "=" + string(name) + "," + appLabel + "=redis"}
 }
 
-// podsOf are the members, by ordinal: those that the StatefulSet is to have, and
-// those beyond that are still there.
-func podsOf(name wire.ClusterName, s *sight) []pod {
+// podsOf returns the members by ordinal: those that the StatefulSet should have, and
+// surplus pods that still exist.
+func podsOf(name wire.ClusterName, s *clusterView) []pod {
 	n := 0
 	if s.set != nil {
 		n = replicasOf(s.set)
@@ -195,44 +194,45 @@ func readContainer(c corev1.ContainerStatus) container {
 	case c.State.Running != nil:
 		return container{running: true}
 	case c.State.Waiting != nil:
-		return container{why: fmt.Sprintf("its container waits: %s %s", c.State.Waiting.Reason, c.State.Waiting.Message)}
+		return container{why: fmt.Sprintf("its container is waiting: %s %s", c.State.Waiting.Reason, c.State.Waiting.Message)}
 	case c.State.Terminated != nil:
-		return container{why: fmt.Sprintf("its container ended with %d: %s", c.State.Terminated.ExitCode, c.State.Terminated.Reason)}
+		return container{why: fmt.Sprintf("its container exited with code %d: %s", c.State.Terminated.ExitCode, c.State.Terminated.Reason)}
 	}
 	return container{why: "its container was not started yet"}
 }
 
-// member is what the actors see.
-func (d *Driver) member(name wire.ClusterName, s *sight, k *knowledge, p pod, says seen, todo *orders) deploy.Member {
+// member converts an observation to a deploy.Member.
+func (d *Driver) member(name wire.ClusterName, s *clusterView, k *clusterCache, p pod, says seen, todo *orders) deploy.Member {
 	host := d.cfg.host(name, p.ordinal)
 	m := deploy.Member{
 		ID: p.name, Ordinal: p.ordinal, Node: p.node,
 		Redis:    deploy.Process{Host: host, Port: redisPort},
 		Sentinel: deploy.Process{Host: host, Port: sentinelPort},
 	}
-	m.Redis.Running, m.Redis.Reason = standsFor(says.redis, p.redis.why, todo.redisWhy[p.ordinal])
-	m.Sentinel.Running, m.Sentinel.Reason = standsFor(says.sentinel, p.sentinel.why, todo.sentinels[p.ordinal])
+	m.Redis.Running, m.Redis.Reason = runState(says.redis, p.redis.why, todo.redisWhy[p.ordinal])
+	m.Sentinel.Running, m.Sentinel.Reason = runState(says.sentinel, p.sentinel.why, todo.sentinels[p.ordinal])
 	if m.Redis.Running {
 		m.Redis.Socket = sockets.Path(d.cfg.SocketDir, p.name)
 		m.Redis.Reason = k.stays[p.ordinal]
-		d.miss(&m, s, p)
+		d.markRestart(&m, s, p)
 	}
 	return m
 }
 
-// standsFor: a server that waits does not run yet, whatever its process does.
-func standsFor(s standing, why, waits string) (running bool, reason string) {
+// runState reports whether a server is running, and why not. A held server counts as not
+// running.
+func runState(s serverState, why, waits string) (running bool, reason string) {
 	switch s {
 	case absent:
 		return false, cmp.Or(why, "it does not run")
 	case held:
-		return false, cmp.Or(waits, "waits to be told whom to follow")
+		return false, cmp.Or(waits, "waits for the agent to assign its role")
 	}
 	return true, ""
 }
 
-// miss says what a member that runs has only after a restart.
-func (d *Driver) miss(m *deploy.Member, s *sight, p pod) {
+// markRestart marks a running member that needs a restart.
+func (d *Driver) markRestart(m *deploy.Member, s *clusterView, p pod) {
 	if p.node == d.cfg.Node {
 		if _, err := os.Lstat(m.Redis.Socket); os.IsNotExist(err) {
 			m.Redis.Socket, m.Redis.NeedsRestart = "", true
@@ -241,6 +241,6 @@ func (d *Driver) miss(m *deploy.Member, s *sight, p pod) {
 	}
 	if s.superseded(p) {
 		m.Redis.NeedsRestart = true
-		m.Redis.Reason = "its pod was made by an earlier specification"
+		m.Redis.Reason = "its pod has an outdated specification"
 	}
 }

@@ -217,10 +217,10 @@ func TestTheTagsSocketFollowsTheMark(t *testing.T) {
 			t.Errorf("marked %q, want %q", got, member)
 		}
 		if member != "" {
-			b.watchedNow("alpha", func(sight) bool { return b.isMarked(member, "nowhere") })
+			b.watchedNow("alpha", func(clusterView) bool { return b.isMarked(member, "nowhere") })
 		}
 	}
-	// What another agent marked stays: only who led the tag takes it away.
+	// An agent removes only the label that it set itself.
 	if err := b.ServeTag(b.ctx, "nowhere", "alpha-redis-node-0"); err != nil {
 		t.Fatal(err)
 	}
@@ -293,18 +293,18 @@ func TestSocketsOfPodsThatAreGoneGo(t *testing.T) {
 
 func TestPodsOfAnEarlierSpecificationNeedARestart(t *testing.T) {
 	b := newBed(t)
-	s := sight{set: setNamed(t, b, "alpha")}
+	s := clusterView{set: setNamed(t, b, "alpha")}
 	s.set.Generation, s.set.Status.ObservedGeneration, s.set.Status.UpdateRevision = 2, 2, "new"
 	for revision, want := range map[string]bool{"old": true, "new": false, "": false} {
 		m := deploy.Member{}
-		b.miss(&m, &s, pod{revision: revision, node: "elsewhere"})
+		b.markRestart(&m, &s, pod{revision: revision, node: "elsewhere"})
 		if m.Redis.NeedsRestart != want {
 			t.Errorf("revision %q: needs a restart: %v", revision, m.Redis.NeedsRestart)
 		}
 	}
 	s.set.Status.ObservedGeneration = 1
 	m := deploy.Member{}
-	if b.miss(&m, &s, pod{revision: "old", node: "elsewhere"}); m.Redis.NeedsRestart {
+	if b.markRestart(&m, &s, pod{revision: "old", node: "elsewhere"}); m.Redis.NeedsRestart {
 		t.Error("the revision is not that of this specification yet")
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
-// PasswordSecret is the Secret in which agents that are told no password file
-// share the deployment's password, under PasswordKey. While there is another one
-// under FormerPasswordKey, Redis and Sentinel take both.
+// PasswordSecret is the Secret in which agents without a password file share the
+// deployment's password, under PasswordKey. Redis and Sentinel also accept the password
+// under FormerPasswordKey, if there is one.
 const (
 	PasswordSecret    = "framedb-password"
 	PasswordKey       = "password"
@@ -26,12 +26,11 @@ const (
 	AppPasswordKey = "app-password"
 )
 
-// SharedPassword returns the deployment's password, and the former one if it is
-// taken still. Of the agents that start together and find no Secret one makes
-// it: of the password that it kept, or else of a new one.
+// SharedPassword returns the deployment's password, and the former one if it is still
+// accepted. If the Secret does not exist, one agent creates it from kept, or from a random
+// password if kept is empty.
 //
-// Errors: ErrUnavailable, ErrInvalidArgument (the Secret has no such key, or one
-// that Redis cannot have).
+// Errors: ErrUnavailable, ErrInvalidArgument (the password is missing or invalid).
 func SharedPassword(ctx context.Context, client Client, namespace, kept string) (password, former string, err error) {
 	got, err := client.Secrets(namespace).Get(ctx, PasswordSecret, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

@@ -10,10 +10,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// peerOf is the cluster's own password: that of its Secret; if the Secret is
-// gone the one that is remembered, or that a member which runs tells. Empty when
-// there is none.
-func (d *Driver) peerOf(ctx context.Context, k *knowledge, name wire.ClusterName, s *sight, pods []pod) (string, error) {
+// peerOf returns the cluster's peer password from its Secret, or else from the cache or a
+// running member. It returns "" if there is none.
+func (d *Driver) peerOf(ctx context.Context, k *clusterCache, name wire.ClusterName, s *clusterView, pods []pod) (string, error) {
 	if s.secret == nil {
 		secret, err := d.cfg.Client.Secrets(d.cfg.Namespace).Get(ctx, serviceName(name), metav1.GetOptions{})
 		switch {
@@ -38,7 +37,7 @@ func (d *Driver) peerOf(ctx context.Context, k *knowledge, name wire.ClusterName
 		// By name: an address alone may be another cluster's by now.
 		peer, err := d.servers.peerPassword(ctx, d.cfg.host(name, p.ordinal), d.cfg.Password)
 		if err != nil {
-			d.log.Debug("a member does not tell the cluster's password", "member", p.name, "error", err)
+			d.log.Debug("could not read the peer password from a member", "member", p.name, "error", err)
 		}
 		k.peer = peer
 	}

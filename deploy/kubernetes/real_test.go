@@ -253,8 +253,8 @@ func TestASentinelWaitsToBeToldAndKeepsWhatItLearnt(t *testing.T) {
 	}
 }
 
-// TestASentinelThatWasHalfToldIsToldAgain: it took MONITOR when whoever sent it
-// waited no more, and has no user to log in to its master with.
+// The Sentinel received MONITOR after the sender timed out, so it has no credentials for
+// its master.
 func TestASentinelThatWasHalfToldIsToldAgain(t *testing.T) {
 	m := startMember(t, "alpha")
 	servers, ctx, s := realServers{}, context.Background(), spec(1)

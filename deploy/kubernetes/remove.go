@@ -10,14 +10,14 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// Remove implements deploy.Driver. It returns when no pod is left. The
-// StatefulSet goes first, or it would make pods anew.
+// Remove implements deploy.Driver. It returns when no pod is left. It deletes the
+// StatefulSet first, which would otherwise recreate the pods.
 func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
-	give, err := d.take(ctx, name)
+	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer give()
+	defer unlock()
 	ns, api := d.cfg.Namespace, d.cfg.Client
 	background := metav1.DeletePropagationBackground
 	opts := metav1.DeleteOptions{PropagationPolicy: &background}
@@ -46,13 +46,13 @@ func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 	return nil
 }
 
-// ended reports whether no pod of the cluster is left. Volumes go with the
-// StatefulSet, unless they are of an earlier one.
+// ended reports whether the cluster's pods and volumes are gone. Once the pods are, it
+// deletes the volumes that an earlier StatefulSet left behind.
 func (d *Driver) ended(ctx context.Context, name wire.ClusterName) (bool, error) {
 	own := ofCluster(name)
 	pods, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, own)
 	if err != nil {
-		return false, apiError("look at the pods of cluster "+string(name), err)
+		return false, apiError("list the pods of cluster "+string(name), err)
 	}
 	left := 0
 	for _, p := range pods.Items {
@@ -65,7 +65,7 @@ func (d *Driver) ended(ctx context.Context, name wire.ClusterName) (bool, error)
 	}
 	claims, err := d.cfg.Client.Claims(d.cfg.Namespace).List(ctx, own)
 	if err != nil {
-		return false, apiError("look at the volumes of cluster "+string(name), err)
+		return false, apiError("list the volumes of cluster "+string(name), err)
 	}
 	for _, c := range claims.Items {
 		err := d.cfg.Client.Claims(d.cfg.Namespace).Delete(ctx, c.Name, metav1.DeleteOptions{})
@@ -76,28 +76,28 @@ func (d *Driver) ended(ctx context.Context, name wire.ClusterName) (bool, error)
 	return len(claims.Items) == 0, nil
 }
 
-// Restart implements deploy.Driver. It returns when the pod is told to end;
-// Kubernetes makes it anew, and the next Apply tells its Redis whom to follow.
+// Restart implements deploy.Driver. It returns once the pod's deletion is requested.
+// Kubernetes recreates the pod, and the next Apply assigns its role.
 func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	name, ordinal, ok := id.SplitMember()
 	if !ok {
-		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is no member's ID", id))
+		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is not the ID of a member", id))
 	}
-	give, err := d.take(ctx, name)
+	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer give()
+	defer unlock()
 	s, err := d.ask(ctx, name)
 	if err != nil {
 		return err
 	}
 	pods := podsOf(name, &s)
-	peer, err := d.peerOf(ctx, d.remember(name), name, &s, pods)
+	peer, err := d.peerOf(ctx, d.cacheOf(name), name, &s, pods)
 	if err != nil {
 		return err
 	}
-	members := d.look(ctx, name, peer, pods)
+	members := d.queryServers(ctx, name, peer, pods)
 	if err := mayRestart(id, ordinal, members, func(i int) wire.Endpoint { return d.cfg.redis(name, i) }); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	return nil
 }
 
-// mayRestart: only what others can do without.
+// mayRestart allows a restart only for a replica whose master is running.
 func mayRestart(id wire.FrameDBID, ordinal int, members []seen, at func(int) wire.Endpoint) error {
 	var claims []deploy.Claim
 	there := false

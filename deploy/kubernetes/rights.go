@@ -12,26 +12,26 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Right is what an agent asks of the API server of one kind of object.
+// Right is an RBAC permission that an agent needs for one kind of object.
 type Right struct {
 	In              Scope
 	Group, Resource string
 	Verbs           []string
-	// Why says for what, and so what does not work without it.
+	// Why names the features that depend on it.
 	Why string
 }
 
-// Scope is where the objects of a Right are.
+// Scope is the namespace in which a Right applies.
 type Scope int
 
 const (
 	OwnNamespace     Scope = iota // where the agents and the clusters are
 	StorageNamespace              // where persistent FrameDBs are
-	NoNamespace                   // objects that are in none
+	NoNamespace                   // cluster-scoped objects
 )
 
-// Rights are all that an agent needs. Server-side apply is patch, and create
-// where there is nothing yet.
+// Rights returns all permissions that an agent needs. Server-side apply needs patch, and
+// create for new objects.
 func Rights() []Right {
 	manage := []string{"list", "watch", "create", "patch", "delete"}
 	read := append([]string{"get"}, manage...)
@@ -40,7 +40,7 @@ func Rights() []Right {
 		{OwnNamespace, "", "secrets", read, "passwords of the deployment and of each cluster"},
 		{OwnNamespace, "", "configmaps", manage, "configuration of clusters"},
 		{OwnNamespace, "", "services", manage, "names and addresses of clusters"},
-		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "volumes of clusters with backup go with them"},
+		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of backup volumes"},
 		{OwnNamespace, "apps", "statefulsets", read, "members of clusters"},
 		{OwnNamespace, "policy", "poddisruptionbudgets", manage, "drains take one member at a time"},
 		{NoNamespace, "", "nodes", []string{"list", "watch", "patch"}, "node tags are a label; /nodes/labelFramedbNode sets it"},
@@ -49,12 +49,11 @@ func Rights() []Right {
 		at := k.resource()
 		all = append(all, Right{StorageNamespace, at.Group, at.Resource, read, "persistent FrameDBs"})
 	}
-	return append(all, Right{StorageNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "volumes of persistent FrameDBs go with them"})
+	return append(all, Right{StorageNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of the volumes of persistent FrameDBs"})
 }
 
-// Refused asks the API server which of the rights the client's own user does
-// not have, one sentence each. The namespaces are the agents' and that of
-// persistent FrameDBs.
+// Refused returns one sentence for each permission that the client lacks. own is the
+// agents' namespace, and storage is that of persistent FrameDBs.
 //
 // Errors: ErrUnavailable.
 func Refused(ctx context.Context, client Client, own, storage string) ([]string, error) {
@@ -90,7 +89,7 @@ func (r *Right) refused(ctx context.Context, client Client, namespace string) (v
 		}}
 		answer, err := client.Reviews().Create(ctx, review, metav1.CreateOptions{})
 		if err != nil {
-			return nil, apiError("ask for rights on "+r.name(), err)
+			return nil, apiError("check the permissions for "+r.name(), err)
 		}
 		if !answer.Status.Allowed {
 			verbs = append(verbs, verb)
@@ -99,8 +98,7 @@ func (r *Right) refused(ctx context.Context, client Client, namespace string) (v
 	return verbs, nil
 }
 
-// OperatorMissing says what the API server lacks of TiDB Operator v2; empty when
-// all is there.
+// OperatorMissing names a missing resource of TiDB Operator v2, or returns "".
 //
 // Errors: ErrUnavailable, ctx's.
 func OperatorMissing(ctx context.Context, client Client) (string, error) {

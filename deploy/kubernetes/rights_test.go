@@ -18,8 +18,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// asked finds in the sources of this package what is asked of which kind by
-// Client: "secrets get".
+// asked finds the Client calls in this package's sources, such as "secrets get".
 func asked(t *testing.T) []string {
 	t.Helper()
 	verbs := map[string][]string{

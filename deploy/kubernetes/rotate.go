@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// passwords are what servers are to take of applications: what stands in the
-// Secret now, and always what this agent itself gives, until it starts anew.
+// passwords tracks the application passwords that servers must accept: those in the
+// Secret, and the one that this agent uses until it restarts.
 type passwords struct {
 	own       string
 	files     redisacl.Source
@@ -26,8 +26,8 @@ type passwords struct {
 	secret    cache.SharedIndexInformer // nil: the password is not shared
 
 	mu   sync.Mutex
-	last Passwords // guarded by mu; what the Secret said when it last had a password
-	told string    // guarded by mu; the trouble that was logged
+	last Passwords // guarded by mu; the last valid content of the Secret
+	told string    // guarded by mu; the last logged problem
 }
 
 func newPasswords(cfg *Config) *passwords {
@@ -47,11 +47,11 @@ func (p *passwords) run(ctx context.Context) {
 	}
 }
 
-// known returns the passwords, without a cluster's own. A Secret that is gone, or
-// that has none, changes nothing.
+// known returns the passwords, except for the peer password. If the Secret is missing or
+// invalid, its last valid content applies.
 //
-// Errors: ErrUnavailable (the Secret was not read yet: what it says besides this
-// agent's own must not be refused meanwhile).
+// Errors: ErrUnavailable until the Secret has been read, so that no password in it is
+// revoked by mistake.
 func (p *passwords) known() (Passwords, error) {
 	if p.secret == nil {
 		all := p.files.Including(p.own)
@@ -76,7 +76,7 @@ func (p *passwords) known() (Passwords, error) {
 	return p.last, nil
 }
 
-// besides are those that are taken beside the one.
+// besides returns the passwords that are accepted in addition to password.
 func (p *passwords) besides(password, former string) []string {
 	return slices.DeleteFunc([]string{former, p.own}, func(s string) bool { return s == "" || s == password })
 }
@@ -88,12 +88,12 @@ func (p *passwords) tell(err error) {
 		now = err.Error()
 	}
 	if now != "" && now != p.told {
-		p.log.Warn("the password stays as it is", "err", err)
+		p.log.Warn("the Secret is invalid; keeping the current password", "err", err)
 	}
 	p.told = now
 }
 
-// server is one of a member's two.
+// server identifies a member's Redis or Sentinel.
 type server struct {
 	ordinal, port int
 }
@@ -106,8 +106,8 @@ func (s server) String() string {
 	return fmt.Sprintf("%s of member %d", what, s.ordinal)
 }
 
-// outdated are the servers that take other passwords of applications than they
-// are to. One that was not asked is none.
+// outdated returns the servers whose application passwords differ from the wanted ones. It
+// skips servers that did not respond.
 func outdated(members []seen, taken redisacl.Logins) []server {
 	var late []server
 	for _, m := range members {

@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 )
 
-// sharing has the bed's driver follow the Secret, which says this.
+// sharing creates the Secret and makes the driver watch it.
 func (b *bed) sharing(data map[string]string) {
 	b.t.Helper()
 	b.share(data)
@@ -41,7 +41,7 @@ func (b *bed) sharing(data map[string]string) {
 	b.open(1)
 }
 
-// open waits until so many watches are: the fake loses what changes before.
+// open waits until n watches are open, because the fake loses earlier changes.
 func (b *bed) open(n int32) {
 	b.t.Helper()
 	b.eventually("the watches are open", func() error {
@@ -69,7 +69,7 @@ func (b *bed) share(data map[string]string) {
 	}
 }
 
-// knows waits until the driver has servers take these.
+// knows waits until the driver accepts exactly these passwords.
 func (b *bed) knows(want ...string) {
 	b.t.Helper()
 	b.eventually("the passwords are "+strings.Join(want, ", "), func() error {
@@ -81,8 +81,8 @@ func (b *bed) knows(want ...string) {
 	})
 }
 
-// TestThePasswordIsRotated: both are taken while there is a former one, and what
-// this agent itself gives is taken until it starts anew.
+// The former password stays valid while it is in the Secret, and the agent's own until the
+// agent restarts.
 func TestThePasswordIsRotated(t *testing.T) {
 	b := newBed(t)
 	b.sharing(map[string]string{PasswordKey: password})
@@ -106,7 +106,7 @@ func TestThePasswordIsRotated(t *testing.T) {
 		return d.FilesLost
 	}
 	takes(password)
-	b.watchedNow("alpha", func(s sight) bool { return len(s.pods) == 1 && s.missing == "" })
+	b.watchedNow("alpha", func(s clusterView) bool { return len(s.pods) == 1 && s.missing == "" })
 	if late() {
 		t.Error("nothing is to be told")
 	}
@@ -127,7 +127,7 @@ func TestThePasswordIsRotated(t *testing.T) {
 		t.Errorf("%v: %s", err, secret.Data[redisAuthKey])
 	}
 	takes("new", password)
-	b.watchedNow("alpha", func(s sight) bool { return s.missing == "" })
+	b.watchedNow("alpha", func(s clusterView) bool { return s.missing == "" })
 	if late() {
 		t.Error("they were told, and are told again")
 	}
@@ -160,8 +160,7 @@ func TestThePasswordIsRotated(t *testing.T) {
 	b.knows("new") // a Secret that is gone changes nothing
 }
 
-// TestServersTakeANewPasswordWhileTheyRun: who is connected stays, whoever comes
-// gives one of those that are taken.
+// Existing connections stay open, and new ones need an accepted password.
 func TestServersTakeANewPasswordWhileTheyRun(t *testing.T) {
 	m := startMember(t, "alpha")
 	servers, ctx := realServers{}, context.Background()

@@ -23,18 +23,16 @@ const (
 	socketVolume = "sockets"
 )
 
-// redisUser is the user and the group that the servers run as; the Redis images
-// have no other claim on it.
+// redisUser is the user and group ID of the servers. The Redis images use it for nothing
+// else.
 const redisUser = 999
 
-// endGrace is what a server has to end, in seconds: more than Redis'
-// shutdown-timeout.
+// endGrace is the termination grace period in seconds. It exceeds Redis' shutdown-timeout.
 const endGrace = 15
 
-// set is the StatefulSet. Its template holds only what a pod has to be made anew
-// for: what Redis and Sentinel can be told while they run is in the ConfigMap,
-// where a change restarts nobody. OnDelete: the driver restarts members, when
-// it is safe.
+// set returns the StatefulSet. Its template holds only settings that require a new pod.
+// Settings that can change at run time are in the ConfigMap, where a change restarts
+// nothing. The update strategy is OnDelete, so that members restart only when it is safe.
 func (d *Design) set() *appsv1.StatefulSet {
 	policy := appsv1.ParallelPodManagement
 	if d.Kept.Ordered {
@@ -74,9 +72,9 @@ func (d *Design) pod() corev1.PodSpec {
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: new(int64(endGrace)),
-		// A Sentinel stands still while it looks a name up. Where a query is lost, as
-		// when a node is, it does so for 5 s by default, and one that stood still for
-		// 2 s trusts nothing for 30 s more (TILT): no failover meanwhile.
+		// Sentinel blocks while it resolves a name. A lost query, as when a node fails, blocks it
+		// for 5 s by default. After blocking for 2 s it enters TILT mode and prevents failovers
+		// for 30 s.
 		DNSConfig: &corev1.PodDNSConfig{Options: []corev1.PodDNSConfigOption{
 			{Name: "timeout", Value: new("1")}, {Name: "attempts", Value: new("2")},
 		}},
@@ -85,8 +83,7 @@ func (d *Design) pod() corev1.PodSpec {
 			RunAsUser:    new(int64(redisUser)), RunAsGroup: new(int64(redisUser)), FSGroup: new(int64(redisUser)),
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		},
-		// Apart from each other where the tag is on several nodes, and together
-		// where it is on one.
+		// Spread the members if several nodes have the tag, but allow them to share a node.
 		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{
 			MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
 			LabelSelector: &metav1.LabelSelector{MatchLabels: d.selector()},
@@ -150,8 +147,8 @@ func (d *Design) redisContainer() corev1.Container {
 	c.Ports = []corev1.ContainerPort{containerPort("redis", redisPort)}
 	c.VolumeMounts = []corev1.VolumeMount{mount(dataVolume, dataDir, false), mount(confVolume, confDir, true), mount(socketVolume, socketDir, false)}
 	c.Resources = d.redisResources()
-	// A full copy may take as long as it likes: what has not begun is not
-	// killed, and what has begun is killed only when it does not answer.
+	// A full sync may take long, so the startup probe allows a day. After that, Redis is
+	// killed only if it stops responding.
 	c.StartupProbe = probe(2, 43200, "sh", confDir+"/"+readyKey)
 	c.ReadinessProbe = probe(10, 2, "sh", confDir+"/"+readyKey)
 	c.LivenessProbe = probe(30, 3, "redis-cli", "ping") // any answer will do
@@ -179,7 +176,7 @@ func (d *Design) metricsContainer() corev1.Container {
 		corev1.EnvVar{Name: "REDIS_PASSWORD", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
 			LocalObjectReference: corev1.LocalObjectReference{Name: serviceName(d.Name)}, Key: peerKey,
 		}}},
-		// CONFIG would tell the passwords.
+		// CONFIG would reveal the passwords.
 		corev1.EnvVar{Name: "REDIS_EXPORTER_CONFIG_COMMAND", Value: "-"})
 	c.Ports = []corev1.ContainerPort{containerPort("metrics", metricsPort)}
 	c.Resources = requests("10m", 32<<20)

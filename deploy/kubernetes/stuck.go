@@ -13,7 +13,7 @@ import (
 // replaceStuck deletes pods of an earlier template in which no server runs, such as
 // those with a wrong image or too large for every node. Nothing else would replace
 // them: the StatefulSet updates on delete, and only running members are restarted.
-func (d *Driver) replaceStuck(ctx context.Context, name wire.ClusterName, s *sight) error {
+func (d *Driver) replaceStuck(ctx context.Context, name wire.ClusterName, s *clusterView) error {
 	var problems []error
 	for _, it := range s.pods {
 		var p pod
@@ -34,7 +34,7 @@ func (d *Driver) replaceStuck(ctx context.Context, name wire.ClusterName, s *sig
 }
 
 // superseded reports whether a pod is known to come from an earlier template.
-func (s *sight) superseded(p pod) bool {
+func (s *clusterView) superseded(p pod) bool {
 	set := s.set
 	return set != nil && p.revision != "" && set.Status.ObservedGeneration == set.Generation &&
 		set.Status.UpdateRevision != "" && p.revision != set.Status.UpdateRevision

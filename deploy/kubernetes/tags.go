@@ -13,19 +13,18 @@ import (
 	"github.com/framedb/framedb/deploy/sockets"
 )
 
-// ServeTag implements deploy.Driver. It marks the member's pod by a label; the
-// agent of the node that the pod is on makes the link, because the node is
-// seldom this one. A tag that is led to nobody is taken from the member that
-// this agent led it to: with several nodes on a tag, others may lead it as well.
+// ServeTag implements deploy.Driver. It labels the member's pod, and the agent on the
+// pod's node creates the link. An empty member removes only the label that this agent set,
+// because agents on other nodes may serve the same tag.
 func (d *Driver) ServeTag(ctx context.Context, tag wire.NodeTag, member wire.FrameDBID) error {
 	if err := sockets.CheckTag(d.cfg.SocketDir, tag); err != nil {
 		return err
 	}
 	cluster, _, ok := member.SplitMember()
 	if member != "" && !ok {
-		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is no member's ID", member))
+		return wire.InField("framedb_id", wire.Errorf(wire.CodeInvalidArgument, "%q is not the ID of a member", member))
 	}
-	before := d.led(tag)
+	before := d.servedBy(tag)
 	if before != "" && before != member {
 		if err := d.label(ctx, before, servesLabel, ""); err != nil {
 			return err
@@ -53,13 +52,13 @@ func (d *Driver) ServeTag(ctx context.Context, tag wire.NodeTag, member wire.Fra
 	return nil
 }
 
-func (d *Driver) led(tag wire.NodeTag) wire.FrameDBID {
+func (d *Driver) servedBy(tag wire.NodeTag) wire.FrameDBID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.serving[tag]
 }
 
-// marked are the pods of a cluster that are marked with the tag, as watched.
+// marked returns the cached pods of a cluster that are labelled as serving the tag.
 func (d *Driver) marked(cluster wire.ClusterName, tag wire.NodeTag) []*corev1.Pod {
 	var all []*corev1.Pod
 	if w := d.watchesOf(cluster); w != nil {
@@ -86,7 +85,7 @@ func (d *Driver) isMarked(member wire.FrameDBID, tag wire.NodeTag) bool {
 // dropStaleTag removes the tag's label from the pods of a cluster that does not
 // serve the tag. A former owner, or this agent before a restart, may have left it.
 func (d *Driver) dropStaleTag(ctx context.Context, cluster wire.ClusterName, tag wire.NodeTag) error {
-	if serving, _, _ := d.led(tag).SplitMember(); serving == cluster {
+	if serving, _, _ := d.servedBy(tag).SplitMember(); serving == cluster {
 		return nil
 	}
 	for _, p := range d.marked(cluster, tag) {

@@ -20,31 +20,31 @@ const (
 	DefaultTiDBVersion      = "v8.5.2"
 )
 
-// TiDBLayout is what the objects of all persistent FrameDBs have in common.
-// Objects are a function of it: agents of one deployment must have the same.
+// TiDBLayout holds the settings that all persistent FrameDBs share. It must be the same on
+// all agents of a deployment.
 type TiDBLayout struct {
-	// Namespace holds the objects; it is not made. Default framedb-storage.
+	// Namespace holds the objects and must exist. The default is framedb-storage.
 	Namespace string
 	// ClusterDomain is the DNS domain of the Kubernetes cluster; default
 	// cluster.local.
 	ClusterDomain string
-	// Version of PD, TiKV and TiDB. One that runs gets a newer one server by
-	// server, and never an older one, which TiDB cannot do. Default v8.5.2.
+	// Version is the version of PD, TiKV and TiDB. A running database is upgraded one server
+	// at a time, and never downgraded, which TiDB does not support. The default is v8.5.2.
 	Version string
-	// StorageClass is that of the volumes; the empty one is the default one.
+	// StorageClass is the class of the volumes; empty selects the default class.
 	StorageClass string
 	// PullSecrets name Secrets of Namespace.
 	PullSecrets []string
 }
 
-// TiDBConfig says how the driver runs persistent FrameDBs.
+// TiDBConfig configures a TiDB driver.
 type TiDBConfig struct {
 	TiDBLayout
 	// Client and Dynamic talk to the API server; see NewClient.
 	Client  Client
 	Dynamic dynamic.Interface
-	// Password is the deployment's, for those without one of their own. Former
-	// is the one that they may have still; empty where there is none.
+	// Password is the deployment's password, used for databases without their own. Former is
+	// the previous one, if they may still have it.
 	Password, Former string
 	Logger           *slog.Logger // nil is silent
 }
@@ -55,36 +55,34 @@ type TiDB struct {
 	log       *slog.Logger
 	databases databases
 	operator  operator
-	// patience bounds the wait for the operator to end what is removed.
+	// patience limits the wait for the operator to finish a removal.
 	patience time.Duration
 
-	// ctx ends the watches, running counts them.
+	// Canceling ctx stops the watches; running waits for them.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	mu       sync.Mutex
-	closed   bool                              // guarded by mu
-	watching map[wire.NodeTag]*tidbWatches     // guarded by mu
-	known    map[wire.FrameDBID]*tidbKnowledge // guarded by mu
+	closed   bool                          // guarded by mu
+	watching map[wire.NodeTag]*tidbWatches // guarded by mu
+	known    map[wire.FrameDBID]*tidbCache // guarded by mu
 }
 
-// tidbKnowledge is what the driver remembers of a persistent FrameDB; it saves
-// requests.
-type tidbKnowledge struct {
-	turn chan struct{} // holds one token while somebody works on it
-	// The rest belongs to who has the turn.
+// tidbCache caches facts about a persistent FrameDB to save requests.
+type tidbCache struct {
+	turn chan struct{} // a lock: holds one token during a call
+	// The remaining fields are guarded by turn.
 	tag wire.NodeTag
-	// applied stands for the objects that were applied last, and marks are what
-	// came of it.
+	// applied is the fingerprint of the objects that were applied last, and marks holds their
+	// resulting versions.
 	applied string
 	marks   map[kind]mark
 }
 
 var _ deploy.StorageDriver = (*TiDB)(nil)
 
-// NewTiDB checks the configuration. Nothing is asked of the API server before
-// the first call.
+// NewTiDB validates the configuration and returns a driver. It sends no request.
 //
 // Errors: ErrInvalidArgument with the field.
 func NewTiDB(cfg TiDBConfig) (*TiDB, error) {
@@ -100,17 +98,17 @@ func NewTiDB(cfg TiDBConfig) (*TiDB, error) {
 	t := &TiDB{
 		cfg: cfg, log: cfg.Logger, databases: realDatabases{}, patience: removePatience,
 		watching: map[wire.NodeTag]*tidbWatches{},
-		known:    map[wire.FrameDBID]*tidbKnowledge{},
+		known:    map[wire.FrameDBID]*tidbCache{},
 	}
 	t.operator.api = cfg.Client
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil
 }
 
-// tidbVersion is what TiDB Operator takes.
+// tidbVersion matches the versions that TiDB Operator accepts.
 var tidbVersion = regexp.MustCompile(`^v?(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z.-]+)?$`)
 
-// Complete fills what is left open and refuses what cannot work.
+// Complete sets defaults and validates the layout.
 //
 // Errors: ErrInvalidArgument with the configuration key in Field.
 func (l *TiDBLayout) Complete() error {
@@ -121,12 +119,12 @@ func (l *TiDBLayout) Complete() error {
 		return wire.InField("storage_namespace", err)
 	}
 	if !tidbVersion.MatchString(l.Version) {
-		return invalid("tidb_version", "%q is no version: give one such as %s", l.Version, DefaultTiDBVersion)
+		return invalid("tidb_version", "%q is not a version: give one such as %s", l.Version, DefaultTiDBVersion)
 	}
 	return nil
 }
 
-// Close ends the watches. Databases run on.
+// Close stops the watches. Databases keep running.
 func (t *TiDB) Close(context.Context) error {
 	t.mu.Lock()
 	t.closed = true
@@ -139,16 +137,15 @@ func (t *TiDB) Close(context.Context) error {
 // StorageNodeBound is false: the agent of any node can work on any of them.
 func (t *TiDB) StorageNodeBound() bool { return false }
 
-// take waits for the turn on a persistent FrameDB: one call at a time works on
-// it.
-func (t *TiDB) take(ctx context.Context, id wire.FrameDBID) (k *tidbKnowledge, give func(), err error) {
+// lock locks a persistent FrameDB, so that one call at a time works on it.
+func (t *TiDB) lock(ctx context.Context, id wire.FrameDBID) (k *tidbCache, unlock func(), err error) {
 	if err := id.Validate(); err != nil {
 		return nil, nil, wire.InField("framedb_id", err)
 	}
 	t.mu.Lock()
 	k = t.known[id]
 	if k == nil {
-		k = &tidbKnowledge{turn: make(chan struct{}, 1)}
+		k = &tidbCache{turn: make(chan struct{}, 1)}
 		t.known[id] = k
 	}
 	t.mu.Unlock()

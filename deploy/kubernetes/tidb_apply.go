@@ -17,22 +17,21 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// ApplyStorage implements deploy.StorageDriver. Objects are applied unless they
-// are as they were applied last; then TiDB is told the password, if it answers.
-// Data that was there once is never made anew: it would be empty, and nobody
-// would notice.
+// ApplyStorage implements deploy.StorageDriver. It applies the objects if they have
+// changed, and sets the password if TiDB responds. It never recreates deleted data,
+// because an empty database would go unnoticed.
 func (t *TiDB) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.StorageSpec, password deploy.StoragePassword) error {
 	if err := spec.Validate(); err != nil {
 		return err
 	}
 	if spec.External != nil {
-		return invalid("external", "an external server is none that runs here")
+		return invalid("external", "this driver does not deploy external servers")
 	}
-	k, give, err := t.take(ctx, id)
+	k, unlock, err := t.lock(ctx, id)
 	if err != nil {
 		return err
 	}
-	defer give()
+	defer unlock()
 	if err := checkName(id); err != nil {
 		return err
 	}
@@ -43,19 +42,18 @@ func (t *TiDB) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.St
 	design := TiDBDesign{
 		Layout: t.cfg.TiDBLayout, ID: id, Spec: spec, Password: cmp.Or(password.Password, t.cfg.Password),
 	}
-	s, err := t.bringAbout(ctx, k, &design)
+	s, err := t.reconcile(ctx, k, &design)
 	if err != nil {
 		return err
 	}
 	if number(s.objects[kindTiDB], "status", "readyReplicas") == 0 {
-		return nil // it is told when it answers
+		return nil // a later call sets the password
 	}
 	return t.setPassword(ctx, id, password)
 }
 
-// bringAbout applies the objects, if anything differs, and returns what was
-// there before.
-func (t *TiDB) bringAbout(ctx context.Context, k *tidbKnowledge, design *TiDBDesign) (tidbSight, error) {
+// reconcile applies the objects if anything differs, and returns their previous state.
+func (t *TiDB) reconcile(ctx context.Context, k *tidbCache, design *TiDBDesign) (tidbView, error) {
 	if s, ok := t.watched(k, design.ID); ok && len(s.objects) == len(tidbKinds) && s.missing == "" {
 		_, print, err := design.with(&s)
 		if err != nil || print == k.applied {
@@ -82,8 +80,8 @@ func (t *TiDB) bringAbout(ctx context.Context, k *tidbKnowledge, design *TiDBDes
 	return s, nil
 }
 
-// with makes the objects for what is there, and what stands for them.
-func (d *TiDBDesign) with(s *tidbSight) (objects []*unstructured.Unstructured, print string, err error) {
+// with builds the objects for the observed versions, and their fingerprint.
+func (d *TiDBDesign) with(s *tidbView) (objects []*unstructured.Unstructured, print string, err error) {
 	d.Versions = map[kind]string{}
 	for _, k := range groupKinds {
 		d.Versions[k] = text(s.objects[k], "spec", "template", "spec", "version")
@@ -99,27 +97,27 @@ func (d *TiDBDesign) with(s *tidbSight) (objects []*unstructured.Unstructured, p
 	return objects, hex.EncodeToString(sum[:]), nil
 }
 
-// mayApply refuses what would take over, lose or hide something.
-func (s *tidbSight) mayApply(d *TiDBDesign, foreign []kind) error {
+// mayApply refuses to take over foreign objects, hide a loss of data or shrink volumes.
+func (s *tidbView) mayApply(d *TiDBDesign, foreign []kind) error {
 	if len(foreign) > 0 {
 		return wire.InField("framedb_id", wire.Errorf(wire.CodeConflict,
-			"there is a %s %s in namespace %s that FrameDB has not made: remove it, or choose another ID", foreign[0], d.ID, d.Layout.Namespace))
+			"there is a %s %s in namespace %s that FrameDB did not create: remove it, or choose another ID", foreign[0], d.ID, d.Layout.Namespace))
 	}
 	for _, k := range tidbKinds {
 		if o := s.objects[k]; o != nil && o.GetDeletionTimestamp() != nil {
 			return wire.Errorf(wire.CodeUnavailable, "its %s is being deleted by somebody else, and its data with it", k)
 		}
 	}
-	if s.objects[kindService] != nil { // all was there
+	if s.objects[kindService] != nil { // all objects existed once
 		for _, k := range []kind{kindCluster, kindPD, kindTiKV} {
 			if s.objects[k] == nil {
 				return wire.Errorf(wire.CodeUnavailable,
-					"its data is gone: somebody has deleted its %s; remove the FrameDB and create it anew, from a backup if there is one", k)
+					"its data is gone: somebody has deleted its %s; remove the FrameDB and create it again, from a backup if there is one", k)
 			}
 		}
 	}
 	if has := volumeSize(s.objects[kindTiKV]); smaller(d.Spec.StorageSize, has) {
-		return invalid("storage_size", "volumes can grow only: they have %s", has)
+		return invalid("storage_size", "volumes cannot shrink: their size is %s", has)
 	}
 	return nil
 }
@@ -138,9 +136,10 @@ func volumeSize(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// applyAll applies the objects in their order; what we own of them is forced,
-// all else stays. One that was exchanged meanwhile is refused by the API server.
-func (t *TiDB) applyAll(ctx context.Context, s *tidbSight, objects []*unstructured.Unstructured) (map[kind]mark, error) {
+// applyAll applies the objects in order. It forces the fields that FrameDB manages and
+// leaves all others unchanged. The API server rejects an object that was replaced in the
+// meantime.
+func (t *TiDB) applyAll(ctx context.Context, s *tidbView, objects []*unstructured.Unstructured) (map[kind]mark, error) {
 	marks := map[kind]mark{}
 	for i, k := range tidbKinds {
 		o := objects[i].DeepCopy()
@@ -157,15 +156,15 @@ func (t *TiDB) applyAll(ctx context.Context, s *tidbSight, objects []*unstructur
 	return marks, nil
 }
 
-// storageError gives a failed request its meaning for people.
+// storageError converts a failed request to a wire error.
 func (t *TiDB) storageError(what string, err error) error {
 	var status apierrors.APIStatus
 	switch {
 	case !apierrors.IsNotFound(err):
 		return apiError(what, err)
 	case errors.As(err, &status) && status.Status().Details != nil && status.Status().Details.Kind == "namespaces":
-		return wire.Errorf(wire.CodeUnavailable, "%s: namespace %s is not there: make it by kubectl create namespace %[2]s", what, t.cfg.Namespace)
+		return wire.Errorf(wire.CodeUnavailable, "%s: namespace %s does not exist: run kubectl create namespace %[2]s", what, t.cfg.Namespace)
 	}
-	t.operator.forget() // its kinds were taken away
+	t.operator.forget() // its CRDs were removed
 	return apiError(what, err)
 }

@@ -364,7 +364,7 @@ func TestRemoveWaitsForTheOperator(t *testing.T) {
 		b.theirs("disk", kindCluster, content{"metadata": content{"name": "disk", "finalizers": append([]any{}, all...)}})
 	}
 	finalizers("pingcap.com/finalizer")
-	if err := b.RemoveStorage(b.ctx, "disk"); !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "does it run?") {
+	if err := b.RemoveStorage(b.ctx, "disk"); !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "check that TiDB Operator is running") {
 		t.Fatalf("while the operator works: %v", err)
 	}
 	if got := b.kinds("disk"); !slices.Equal(got, []kind{kindSecret, kindConfigMap, kindCluster, kindService}) {

@@ -72,7 +72,7 @@ func newTiDBBed(t *testing.T) *tidbBed {
 	}
 	b.TiDB = b.driver(namespace)
 	if b.fake != nil { // it loses what changes between a list and its watch
-		b.follow(&tidbKnowledge{}, "nowhere")
+		b.follow(&tidbCache{}, "nowhere")
 		b.watching()
 	}
 	return b

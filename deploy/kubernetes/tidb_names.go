@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// kind is a kind of object that a persistent FrameDB is made of, each under
-// the FrameDB's ID.
+// kind is a kind of object in a persistent FrameDB. Each object is named after the
+// FrameDB's ID.
 type kind string
 
 const (
@@ -22,17 +22,17 @@ const (
 	kindService   kind = "Service"
 )
 
-// tidbKinds are all of them in the order in which they are applied. The Service
-// comes last: where it is, all others have been.
+// tidbKinds lists the kinds in the order in which they are applied. The Service comes
+// last, so its presence shows that all others were created.
 var tidbKinds = []kind{kindSecret, kindConfigMap, kindCluster, kindPD, kindTiKV, kindTiDB, kindService}
 
 // groupKinds are the servers.
 var groupKinds = []kind{kindPD, kindTiKV, kindTiDB}
 
-// servers is how people call a group's servers.
+// servers returns the name of a group's servers in messages.
 func (k kind) servers() string { return strings.TrimSuffix(string(k), "Group") }
 
-// component is how the operator calls them.
+// component returns the operator's name for them.
 func (k kind) component() string { return strings.ToLower(k.servers()) }
 
 // operators reports whether the kind is TiDB Operator's.
@@ -54,7 +54,7 @@ var (
 	claimResource = schema.GroupVersionResource{Version: "v1", Resource: "persistentvolumeclaims"}
 )
 
-// Names by which TiDB Operator marks what it makes.
+// Labels and names that TiDB Operator sets on its objects.
 const (
 	operatorsLabel     = "pingcap.com/managed-by"
 	operatorsName      = "tidb-operator"
@@ -63,19 +63,18 @@ const (
 	sqlPortName        = "mysql-client"
 )
 
-// storageLabel stands with the FrameDB's ID on each of its objects, pods and
-// volumes.
+// storageLabel holds the FrameDB's ID on each of its objects, pods and volumes.
 const storageLabel = "framedb/storage"
 
 // sqlPort is where applications reach TiDB.
 const sqlPort = 4000
 
-// maxTiDBName is TiDB Operator's bound of a Cluster's name.
+// maxTiDBName is TiDB Operator's length limit for a Cluster's name.
 const maxTiDBName = 37
 
-// checkName refuses an ID that Kubernetes cannot have.
+// checkName refuses an ID that is not a valid name for the objects.
 func checkName(id wire.FrameDBID) error {
-	const remedy = "choose another ID: Kubernetes and TiDB Operator make names of it"
+	const remedy = "choose another ID: Kubernetes and TiDB Operator derive names from it"
 	switch {
 	case len(id) > maxTiDBName:
 		return invalid("framedb_id", "%q has %d characters, at most %d are possible here; %s", id, len(id), maxTiDBName, remedy)

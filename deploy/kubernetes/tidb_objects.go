@@ -13,21 +13,21 @@ import (
 	"github.com/framedb/framedb/deploy/tidbconf"
 )
 
-// TiDBDesign is all that a persistent FrameDB's objects are made from.
+// TiDBDesign holds all inputs from which a persistent FrameDB's objects are built.
 type TiDBDesign struct {
 	Layout   TiDBLayout
 	ID       wire.FrameDBID
 	Spec     wire.StorageSpec
 	Password string
-	// Versions are those of the groups that are there, by kind.
+	// Versions holds the version of each existing group.
 	Versions map[kind]string
 }
 
 // pdStorage is the size of each PD's volume: it holds no frames.
 const pdStorage = "10Gi"
 
-// Settings that are not the user's: TiDB Operator refuses them, or they would
-// take promises back. By kind of server as a specification names it.
+// Reserved settings of each kind of server. TiDB Operator refuses them, or they would
+// break FrameDB's guarantees.
 var (
 	pdOwn = []string{
 		"name", "data-dir", "client-urls", "peer-urls", "advertise-client-urls", "advertise-peer-urls", "initial-cluster",
@@ -44,8 +44,8 @@ var (
 	}
 )
 
-// Objects makes the objects, in the order of tidbKinds. It is pure: the same
-// design gives the same ones.
+// Objects builds the objects in the order of tidbKinds. It is a pure function of the
+// design.
 //
 // Errors: ErrInvalidArgument with the Field of the parameter.
 func (d *TiDBDesign) Objects() ([]*unstructured.Unstructured, error) {
@@ -84,7 +84,7 @@ func (d *TiDBDesign) object(k kind, body content) *unstructured.Unstructured {
 	return o
 }
 
-// secret is for applications, which can mount it; nobody here reads it.
+// secret returns the Secret that applications can mount. The driver never reads it.
 func (d *TiDBDesign) secret() *unstructured.Unstructured {
 	data := content{}
 	for key, value := range map[string]string{
@@ -96,9 +96,9 @@ func (d *TiDBDesign) secret() *unstructured.Unstructured {
 	return d.object(kindSecret, content{"type": "Opaque", "data": data})
 }
 
-// configMap has what TiDB executes when it first starts, before it lets anyone
-// in: otherwise its root would have no password until somebody sets it. There
-// is no password in it but what is derived from one.
+// configMap holds the SQL that TiDB runs at its first start, before it accepts
+// connections. Without it, root would have no password for a while. It contains only a
+// hash of the password.
 func (d *TiDBDesign) configMap() *unstructured.Unstructured {
 	return d.object(kindConfigMap, content{"data": content{
 		"bootstrap-sql": sqlstore.Setup(wire.EngineTiDB, wire.DefaultStorageUser, wire.DefaultDatabase, sqlstore.Passwords{Password: d.Password}),
@@ -109,8 +109,8 @@ func (d *TiDBDesign) cluster() *unstructured.Unstructured {
 	return d.object(kindCluster, content{"spec": content{"bootstrapSQL": content{"name": string(d.ID)}}})
 }
 
-// group is one kind of server. Storage is the size of each one's volume, empty
-// for those without.
+// group returns the group of one kind of server. storage is the size of each server's
+// volume, or empty for none.
 func (d *TiDBDesign) group(k kind, replicas int, conf tidbconf.Settings, storage string) *unstructured.Unstructured {
 	marked := content{"labels": content{storageLabel: string(d.ID)}}
 	overlay := content{"pod": content{"metadata": marked, "spec": d.placement(k)}}
@@ -132,8 +132,8 @@ func (d *TiDBDesign) group(k kind, replicas int, conf tidbconf.Settings, storage
 	}})
 }
 
-// placement: on the tag's nodes, apart from each other where there are several;
-// and what their images are pulled by.
+// placement returns the pod settings that select the tag's nodes, spread the pods and name
+// the pull secrets.
 func (d *TiDBDesign) placement(k kind) content {
 	pod := content{
 		"nodeSelector": content{tagLabel: string(d.Spec.NodeTag)},
@@ -166,7 +166,7 @@ func (d *TiDBDesign) service() *unstructured.Unstructured {
 	}})
 }
 
-// version is the configured one, or a newer one that runs.
+// version returns the configured version, or the running one if that is newer.
 func (d *TiDBDesign) version(k kind) string {
 	runs := d.Versions[k]
 	old, err := version.ParseSemantic(runs)

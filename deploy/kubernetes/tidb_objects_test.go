@@ -24,7 +24,7 @@ func tidbDesign(t *testing.T, change func(*TiDBDesign)) *TiDBDesign {
 	return d
 }
 
-// A change of a template restarts every database there is, so it is to be seen.
+// A change to a template restarts every database, so it must show up in a golden file.
 func TestPersistentObjectsAreTheseAndNoOthers(t *testing.T) {
 	for file, change := range map[string]func(*TiDBDesign){
 		"testdata/disk.json": nil,

@@ -14,14 +14,14 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// ObserveStorage implements deploy.StorageDriver. Once its tag is watched it
-// asks nothing of the API server.
+// ObserveStorage implements deploy.StorageDriver. Once the tag is watched, it sends no
+// request to the API server.
 func (t *TiDB) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.Storage, error) {
-	k, give, err := t.take(ctx, id)
+	k, unlock, err := t.lock(ctx, id)
 	if err != nil {
 		return deploy.Storage{}, err
 	}
-	defer give()
+	defer unlock()
 	s, err := t.see(ctx, k, id)
 	if err != nil {
 		return deploy.Storage{}, err
@@ -32,19 +32,19 @@ func (t *TiDB) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.St
 	return s.storage(t.cfg.sqlHost(id)), nil
 }
 
-// see looks at what is watched, and asks the API server as long as nothing is.
-func (t *TiDB) see(ctx context.Context, k *tidbKnowledge, id wire.FrameDBID) (tidbSight, error) {
+// see reads the watch cache, or queries the API server until the cache is ready.
+func (t *TiDB) see(ctx context.Context, k *tidbCache, id wire.FrameDBID) (tidbView, error) {
 	if s, ok := t.watched(k, id); ok {
 		return s, nil
 	}
 	if checkName(id) != nil {
-		return tidbSight{}, nil // nothing can have that name
+		return tidbView{}, nil // nothing can have that name
 	}
 	switch err := t.operator.check(ctx); {
 	case errors.Is(err, wire.ErrOperatorMissing):
-		return tidbSight{}, nil // there is nothing, then
+		return tidbView{}, nil // no object can exist without the operator
 	case err != nil:
-		return tidbSight{}, err
+		return tidbView{}, err
 	}
 	s, _, err := t.ask(ctx, id)
 	if cluster := s.objects[kindCluster]; err == nil && cluster != nil {
@@ -53,16 +53,16 @@ func (t *TiDB) see(ctx context.Context, k *tidbKnowledge, id wire.FrameDBID) (ti
 	return s, err
 }
 
-// ask asks the API server for each of the objects. Foreign are those under its
-// ID that FrameDB has not made.
-func (t *TiDB) ask(ctx context.Context, id wire.FrameDBID) (s tidbSight, foreign []kind, err error) {
+// ask fetches each object from the API server. foreign lists objects with this name that
+// FrameDB did not create.
+func (t *TiDB) ask(ctx context.Context, id wire.FrameDBID) (s tidbView, foreign []kind, err error) {
 	s.objects = map[kind]*unstructured.Unstructured{}
 	for _, k := range tidbKinds {
 		o, err := t.cfg.Dynamic.Resource(k.resource()).Namespace(t.cfg.Namespace).Get(ctx, string(id), metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
 		case err != nil:
-			return tidbSight{}, nil, apiError(fmt.Sprintf("look at the %s of persistent FrameDB %s", k, id), err)
+			return tidbView{}, nil, apiError(fmt.Sprintf("get the %s of persistent FrameDB %s", k, id), err)
 		case ours(o, id):
 			s.objects[k] = o
 		default:
@@ -72,8 +72,8 @@ func (t *TiDB) ask(ctx context.Context, id wire.FrameDBID) (s tidbSight, foreign
 	return s, foreign, nil
 }
 
-// storage is what the objects say.
-func (s *tidbSight) storage(host string) deploy.Storage {
+// storage converts the objects to a deploy.Storage.
+func (s *tidbView) storage(host string) deploy.Storage {
 	if len(s.objects) == 0 {
 		return deploy.Storage{}
 	}
@@ -92,8 +92,8 @@ func (s *tidbSight) storage(host string) deploy.Storage {
 	return out
 }
 
-// reason says in one sentence why it is not all well.
-func (s *tidbSight) reason() string {
+// reason explains in one sentence why the database is not ready.
+func (s *tidbView) reason() string {
 	for _, k := range tidbKinds {
 		switch o := s.objects[k]; {
 		case o == nil:
@@ -119,24 +119,24 @@ func (s *tidbSight) reason() string {
 	return ""
 }
 
-// groupReason says why a group is not as it is to be.
+// groupReason explains why a group is not ready.
 func groupReason(k kind, o *unstructured.Unstructured) string {
 	wanted, ready := number(o, "spec", "replicas"), number(o, "status", "readyReplicas")
 	if int64(number(o, "status", "observedGeneration")) < o.GetGeneration() {
-		return fmt.Sprintf("TiDB Operator has not looked at its %s yet: does it run?", k)
+		return fmt.Sprintf("TiDB Operator has not looked at its %s yet: check that the operator is running", k)
 	}
-	if no, why := refuted(o, "Ready"); no || ready < wanted {
+	if no, why := conditionFailed(o, "Ready"); no || ready < wanted {
 		return fmt.Sprintf("%d of %d %s servers are ready%s", ready, wanted, k.servers(), why)
 	}
-	if no, why := refuted(o, "Synced"); no {
+	if no, why := conditionFailed(o, "Synced"); no {
 		return fmt.Sprintf("its %s servers are being changed, %d of %d are done%s", k.servers(), number(o, "status", "updatedReplicas"), wanted, why)
 	}
 	return ""
 }
 
-// refuted reports whether the object says that a condition does not hold, and
+// conditionFailed reports whether the object says that a condition does not hold, and
 // why.
-func refuted(o *unstructured.Unstructured, condition string) (no bool, why string) {
+func conditionFailed(o *unstructured.Unstructured, condition string) (no bool, why string) {
 	all, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
 	for _, c := range all {
 		c, ok := c.(content)
@@ -151,7 +151,7 @@ func refuted(o *unstructured.Unstructured, condition string) (no bool, why strin
 	return false, ""
 }
 
-// number and text are a field of an object, zero where there is none.
+// number and text return a field of an object, or zero if it is absent.
 func number(o *unstructured.Unstructured, path ...string) int {
 	if o == nil {
 		return 0

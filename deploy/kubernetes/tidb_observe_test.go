@@ -20,7 +20,7 @@ func seenAs(t *testing.T, change func(map[kind]*unstructured.Unstructured)) depl
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := tidbSight{objects: map[kind]*unstructured.Unstructured{}}
+	s := tidbView{objects: map[kind]*unstructured.Unstructured{}}
 	for i, k := range tidbKinds {
 		s.objects[k] = objects[i]
 	}
@@ -46,7 +46,7 @@ func TestStatusOfAllThatIsWell(t *testing.T) {
 	if got != want {
 		t.Errorf("%+v, want\n%+v", got, want)
 	}
-	if got := (&tidbSight{}).storage("x"); got != (deploy.Storage{}) {
+	if got := (&tidbView{}).storage("x"); got != (deploy.Storage{}) {
 		t.Errorf("of nothing: %+v", got)
 	}
 }

@@ -10,23 +10,22 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// operatorRecheck is how long nobody asks again for an operator that was not
-// there.
+// operatorRecheck is how long the absence of the operator is cached.
 const operatorRecheck = 10 * time.Second
 
-// operator knows whether the cluster has TiDB Operator v2's kinds. That it has
-// is asked once.
+// operator caches whether the CRDs of TiDB Operator v2 are installed. A positive result
+// does not expire.
 type operator struct {
 	api Client
 
-	// mu is held during the question, so that all who wait ask once.
+	// mu is held during the request, so that concurrent callers share it.
 	mu      sync.Mutex
 	there   bool      // guarded by mu
-	askedAt time.Time // guarded by mu: when it was not there; zero for never
-	missing error     // guarded by mu: what was missing then
+	askedAt time.Time // guarded by mu; time of the last negative result
+	missing error     // guarded by mu; that result
 }
 
-// check asks whether the operator's kinds are there.
+// check returns nil if the operator's CRDs are installed.
 //
 // Errors: ErrOperatorMissing, ErrUnavailable, ctx's.
 func (o *operator) check(ctx context.Context) error {
@@ -54,7 +53,7 @@ func (o *operator) check(ctx context.Context) error {
 		if k.operators() && !has[string(k)] {
 			o.askedAt = time.Now()
 			o.missing = wire.Errorf(wire.CodeOperatorMissing,
-				"this Kubernetes cluster has no %s of %s: install TiDB Operator v2, or name a server that is there as an external one", k, operatorAPI)
+				"this Kubernetes cluster has no %s of %s: install TiDB Operator v2, or register an existing server as external", k, operatorAPI)
 			return o.missing
 		}
 	}
@@ -62,7 +61,7 @@ func (o *operator) check(ctx context.Context) error {
 	return nil
 }
 
-// forget has the next check ask again.
+// forget clears the cached result.
 func (o *operator) forget() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

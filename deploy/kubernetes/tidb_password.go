@@ -17,12 +17,11 @@ import (
 // sqlTimeout bounds the work on one password.
 const sqlTimeout = 10 * time.Second
 
-// databases are TiDB servers as they are asked.
+// databases is the driver's interface to TiDB servers.
 type databases interface {
-	// ask logs in by a password. Errors: ErrForbidden, ErrUnavailable.
+	// ask logs in with a password. Errors: ErrForbidden, ErrUnavailable.
 	ask(ctx context.Context, address, password string) error
-	// set logs in by a password and has the server take another one. Errors: as
-	// ask.
+	// set logs in with a password and changes it. It returns the same errors as ask.
 	set(ctx context.Context, address, password, to string) error
 }
 
@@ -41,11 +40,9 @@ func asRoot(address, password string) sqlstore.Server {
 	return sqlstore.Server{Address: address, User: wire.DefaultStorageUser, Password: password}
 }
 
-// setPassword sees to it that a server that answers takes the password that it
-// is to take. Next to former ones it tries none, as TiDB has it when it did
-// not execute what it was to execute at its first start. A server that cannot
-// be asked is left for later: whoever then finds that it refuses the password
-// calls Apply again.
+// setPassword makes a server accept the wanted password. It logs in with the former
+// passwords, and then with none, in case the bootstrap SQL did not run. An unreachable
+// server is skipped: the caller applies again once it finds the password rejected.
 func (t *TiDB) setPassword(ctx context.Context, id wire.FrameDBID, password deploy.StoragePassword) error {
 	ctx, cancel := context.WithTimeout(ctx, sqlTimeout)
 	defer cancel()
@@ -54,7 +51,7 @@ func (t *TiDB) setPassword(ctx context.Context, id wire.FrameDBID, password depl
 	err := t.databases.ask(ctx, address, to)
 	if !errors.Is(err, wire.ErrForbidden) {
 		if err != nil {
-			t.log.Debug("a database cannot be asked yet", "framedb_id", id, "err", err)
+			t.log.Debug("a database is not reachable yet", "framedb_id", id, "err", err)
 		}
 		return nil
 	}
@@ -69,12 +66,12 @@ func (t *TiDB) setPassword(ctx context.Context, id wire.FrameDBID, password depl
 	for _, login := range logins {
 		err = t.databases.set(ctx, address, login, to)
 		if err == nil {
-			t.log.Info("a database has its password", "framedb_id", id)
+			t.log.Info("set the password of a database", "framedb_id", id)
 			return nil
 		}
 		if !errors.Is(err, wire.ErrForbidden) {
 			return err
 		}
 	}
-	return wire.Errorf(wire.CodeForbidden, "the database takes neither the password nor the former one: set the one that it has")
+	return wire.Errorf(wire.CodeForbidden, "the database rejects both the new and the former password: give FrameDB its current password")
 }

@@ -19,17 +19,17 @@ const (
 	removePollEvery = time.Second
 )
 
-// RemoveStorage implements deploy.StorageDriver. The Cluster goes first: only
-// then the operator ends TiKV without moving its data elsewhere. What FrameDB
-// has not made stays, whatever its name.
+// RemoveStorage implements deploy.StorageDriver. It deletes the Cluster first, so that the
+// operator stops TiKV without moving its data. It never deletes objects that FrameDB did
+// not create.
 //
 // Errors: also ErrUnavailable (the operator is not done; to be called again).
 func (t *TiDB) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
-	k, give, err := t.take(ctx, id)
+	k, unlock, err := t.lock(ctx, id)
 	if err != nil {
 		return err
 	}
-	defer give()
+	defer unlock()
 	s, _, err := t.ask(ctx, id)
 	if err != nil {
 		return err
@@ -49,7 +49,7 @@ func (t *TiDB) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 
 // end deletes the objects of these kinds that were seen, and waits until they
 // are gone.
-func (t *TiDB) end(ctx context.Context, id wire.FrameDBID, s *tidbSight, kinds ...kind) error {
+func (t *TiDB) end(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds ...kind) error {
 	for _, k := range kinds {
 		if o := s.objects[k]; o != nil && o.GetDeletionTimestamp() == nil {
 			if err := t.delete(ctx, id, k, o.GetUID()); err != nil {
@@ -72,7 +72,7 @@ func (t *TiDB) delete(ctx context.Context, id wire.FrameDBID, k kind, uid types.
 }
 
 // ended waits until the objects are gone.
-func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbSight, kinds []kind) error {
+func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds []kind) error {
 	patience := time.NewTimer(t.patience)
 	defer patience.Stop()
 	for _, k := range kinds {
@@ -82,12 +82,12 @@ func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbSight, kinds
 				break
 			}
 			if err != nil {
-				return apiError(fmt.Sprintf("look whether the %s of persistent FrameDB %s is gone", k, id), err)
+				return apiError(fmt.Sprintf("check whether the %s of persistent FrameDB %s is gone", k, id), err)
 			}
 			select {
 			case <-time.After(removePollEvery):
 			case <-patience.C:
-				return wire.Errorf(wire.CodeUnavailable, "its %s is not gone yet: TiDB Operator ends its servers; does it run?", k)
+				return wire.Errorf(wire.CodeUnavailable, "its %s is not gone yet: check that TiDB Operator is running, which stops its servers", k)
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -101,7 +101,7 @@ func (t *TiDB) removeVolumes(ctx context.Context, id wire.FrameDBID) error {
 	claims := t.cfg.Dynamic.Resource(claimResource).Namespace(t.cfg.Namespace)
 	list, err := claims.List(ctx, metav1.ListOptions{LabelSelector: storageLabel + "=" + string(id)})
 	if err != nil {
-		return apiError("look at the volumes of persistent FrameDB "+string(id), err)
+		return apiError("list the volumes of persistent FrameDB "+string(id), err)
 	}
 	for i := range list.Items {
 		name := list.Items[i].GetName()

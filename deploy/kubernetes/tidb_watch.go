@@ -11,14 +11,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tidbWatches follow the objects of the persistent FrameDBs on one node tag.
-// They begin with the first one of the tag that is worked on.
+// tidbWatches holds the informers for the persistent FrameDBs on one node tag. They start
+// when the tag's first one is used.
 type tidbWatches map[kind]cache.SharedIndexInformer
 
-// follow begins to watch the persistent FrameDBs on a tag. Whoever calls it
-// knows that the operator is there: watches of what does not exist would ask
-// for it again and again.
-func (t *TiDB) follow(k *tidbKnowledge, tag wire.NodeTag) {
+// follow starts to watch the persistent FrameDBs on a tag. The operator must be installed,
+// because a watch of an unknown kind retries forever.
+func (t *TiDB) follow(k *tidbCache, tag wire.NodeTag) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k.tag = tag
@@ -36,8 +35,8 @@ func (t *TiDB) follow(k *tidbKnowledge, tag wire.NodeTag) {
 	t.watching[tag] = &w
 }
 
-// slimTiDB drops what nobody here reads: secrets first. It leaves the object
-// alone, which may be somebody else's.
+// slimTiDB drops unused fields, above all secret data. It does not modify the object,
+// which may be shared.
 func slimTiDB(obj any) (any, error) {
 	o, ok := obj.(*unstructured.Unstructured)
 	if !ok {
@@ -54,27 +53,27 @@ func slimTiDB(obj any) (any, error) {
 	return slim, nil
 }
 
-// tidbSight is what the API server shows of a persistent FrameDB.
-type tidbSight struct {
+// tidbView holds a persistent FrameDB's objects as the API server reported them.
+type tidbView struct {
 	objects map[kind]*unstructured.Unstructured
-	// missing names an object that is gone or was changed by somebody else
-	// since it was applied; only what is watched tells.
+	// missing describes an object that was deleted or modified since it was applied, according
+	// to the watches.
 	missing string
 	watched bool
 }
 
-// watched returns what is known without asking, if its tag is watched.
-func (t *TiDB) watched(k *tidbKnowledge, id wire.FrameDBID) (tidbSight, bool) {
+// watched returns the cached objects, if their tag is watched.
+func (t *TiDB) watched(k *tidbCache, id wire.FrameDBID) (tidbView, bool) {
 	t.mu.Lock()
 	w := t.watching[k.tag]
 	t.mu.Unlock()
 	if w == nil || k.tag == "" {
-		return tidbSight{}, false
+		return tidbView{}, false
 	}
-	s := tidbSight{objects: map[kind]*unstructured.Unstructured{}, watched: true}
+	s := tidbView{objects: map[kind]*unstructured.Unstructured{}, watched: true}
 	for kind, informer := range *w {
 		if !informer.HasSynced() {
-			return tidbSight{}, false
+			return tidbView{}, false
 		}
 		if o := get[unstructured.Unstructured](informer, t.cfg.Namespace, string(id)); o != nil && ours(o, id) {
 			s.objects[kind] = o
@@ -84,8 +83,8 @@ func (t *TiDB) watched(k *tidbKnowledge, id wire.FrameDBID) (tidbSight, bool) {
 	return s, true
 }
 
-// missing compares what is watched with what was applied last.
-func (k *tidbKnowledge) missing(s *tidbSight) string {
+// missing compares the cached objects with those applied last.
+func (k *tidbCache) missing(s *tidbView) string {
 	for _, kind := range tidbKinds {
 		applied, ok := k.marks[kind]
 		if !ok {
@@ -101,8 +100,8 @@ func (k *tidbKnowledge) missing(s *tidbSight) string {
 	return ""
 }
 
-// ours reports whether FrameDB has made an object for this FrameDB. Whoever
-// takes the label away takes the object out of its hands.
+// ours reports whether FrameDB manages an object for this ID. Removing the labels ends
+// that.
 func ours(o *unstructured.Unstructured, id wire.FrameDBID) bool {
 	l := o.GetLabels()
 	return l[ownerLabel] == manager && l[storageLabel] == string(id)

@@ -55,7 +55,7 @@ func (d *Design) matchesVolumes(set *appsv1.StatefulSet) bool {
 // replaceUnbound deletes outdated claims that never got a volume, and the pods that
 // wait for them, so that a corrected class or size takes effect. The StatefulSet
 // recreates both.
-func (d *Driver) replaceUnbound(ctx context.Context, design *Design, s *sight) error {
+func (d *Driver) replaceUnbound(ctx context.Context, design *Design, s *clusterView) error {
 	waiting := slices.DeleteFunc(slices.Clone(s.pods), func(p *corev1.Pod) bool { return whyUnscheduled(p) == "" })
 	if !design.Spec.Backup || len(waiting) == 0 {
 		return nil

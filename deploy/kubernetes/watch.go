@@ -15,10 +15,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// watches follow the objects of the clusters on one node tag. All of them are
-// selected by labels, in one namespace: what an agent sees and pays for is what
-// the nodes of its tags run. They begin with the first cluster of the tag that
-// is asked for.
+// watches holds the informers for the clusters on one node tag. They select by label in
+// one namespace, so an agent caches only the objects of its own tags. They start when the
+// tag's first cluster is used.
 type watches struct {
 	sets, pods, secrets, maps, services, budgets cache.SharedIndexInformer
 }
@@ -55,9 +54,8 @@ func (w *watches) synced() bool {
 	return true
 }
 
-// slim drops what nobody here reads and what takes most of the memory. It
-// leaves the object alone, which may be somebody else's: with client-go's fake
-// it is.
+// slim drops large unused fields to save memory. It does not modify the object, which
+// client-go's fake shares.
 func slim(obj any) (any, error) {
 	switch o := obj.(type) {
 	case *corev1.ConfigMap:
@@ -92,27 +90,26 @@ func get[T any](informer cache.SharedIndexInformer, namespace, name string) *T {
 	return found
 }
 
-// sight is what the API server shows of a cluster.
-type sight struct {
+// clusterView holds a cluster's objects as the API server reported them.
+type clusterView struct {
 	set    *appsv1.StatefulSet // nil: none
 	secret *corev1.Secret      // nil: none, or not looked for
 	pods   []*corev1.Pod
-	// missing names an object that is gone or was changed by somebody else
-	// since it was applied; only what is watched tells.
+	// missing describes an object that was deleted or modified since it was applied, according
+	// to the watches.
 	missing string
 }
 
-// watched returns what is known without asking, if the cluster's tag is
-// watched.
-func (d *Driver) watched(name wire.ClusterName) (sight, bool) {
+// watched returns the cluster's cached objects, if its tag is watched.
+func (d *Driver) watched(name wire.ClusterName) (clusterView, bool) {
 	w := d.watchesOf(name)
 	if w == nil || !w.synced() {
-		return sight{}, false
+		return clusterView{}, false
 	}
 	ns := d.cfg.Namespace
-	s := sight{set: get[appsv1.StatefulSet](w.sets, ns, setName(name))}
+	s := clusterView{set: get[appsv1.StatefulSet](w.sets, ns, setName(name))}
 	if s.set == nil {
-		return sight{}, false
+		return clusterView{}, false
 	}
 	s.secret = get[corev1.Secret](w.secrets, ns, serviceName(name))
 	for _, obj := range w.pods.GetStore().List() {
@@ -124,7 +121,7 @@ func (d *Driver) watched(name wire.ClusterName) (sight, bool) {
 	return s, true
 }
 
-// missing compares what is watched with what was applied last.
+// missing compares the cached objects with those applied last.
 func (d *Driver) missing(w *watches, name wire.ClusterName) string {
 	for key, applied := range d.marksOf(name) {
 		var now metav1.Object

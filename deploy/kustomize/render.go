@@ -1,5 +1,5 @@
-// Package kustomize holds the manifests of FrameDB on Kubernetes, and renders
-// them as kubectl apply -k does: by kustomize's own library.
+// Package kustomize holds FrameDB's Kubernetes manifests and renders them with the
+// kustomize library, as kubectl apply -k does.
 package kustomize
 
 import (
@@ -22,17 +22,17 @@ import (
 //go:embed base components overlays
 var manifests embed.FS
 
-// Base is what every overlay but the application's and the removal begins with.
+// Base names the manifests on which all overlays except example-app and removal build.
 const Base = "base"
 
-// Image stands in the manifests where the user's own goes.
+// Image is the placeholder for the user's image in the manifests.
 const Image = "framedb:dev"
 
-// Options say what is rendered; empty ones leave the manifests as they are.
+// Options selects what to render. Empty fields leave the manifests unchanged.
 type Options struct {
 	// Overlay is one of Overlays; default: Base.
 	Overlay string
-	// Components are of Components, each added to the overlay.
+	// Components lists the components to add to the overlay.
 	Components []string
 	// Image is used in place of Image: name[:tag][@digest].
 	Image string
@@ -40,10 +40,10 @@ type Options struct {
 	Namespace string
 }
 
-// Overlays are the sets that there are, Base first.
+// Overlays returns the names of the overlays, with Base first.
 func Overlays() []string { return append([]string{Base}, folders("overlays")...) }
 
-// Components are what can be added to one.
+// Components returns the names of the components.
 func Components() []string { return folders("components") }
 
 func folders(in string) []string {
@@ -79,8 +79,7 @@ func Render(o Options) ([]byte, error) {
 	return objects.AsYaml()
 }
 
-// root is where in memory the kustomization is that asks for the overlay, as a
-// user would write it beside ours.
+// root is the in-memory directory of the kustomization that refers to the overlay.
 const root = "/framedb/own"
 
 func (o *Options) kustomization() (types.Kustomization, error) {
@@ -101,7 +100,7 @@ func (o *Options) kustomization() (types.Kustomization, error) {
 	}
 	if o.Namespace != "" {
 		if err := wire.FrameDBID(o.Namespace).Validate(); err != nil { // a DNS label, too
-			return k, wire.InField("namespace", wire.Errorf(wire.CodeInvalidArgument, "%q is no namespace: give lower-case letters, digits and '-'", o.Namespace))
+			return k, wire.InField("namespace", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid namespace: give lower-case letters, digits and '-'", o.Namespace))
 		}
 	}
 	if o.Image != "" {
@@ -126,7 +125,7 @@ func parseImage(s string) (types.Image, error) {
 	name, _, _ := strings.Cut(Image, ":")
 	m := imageRef.FindStringSubmatch(s)
 	if m == nil {
-		return types.Image{}, wire.InField("image", wire.Errorf(wire.CodeInvalidArgument, "%q is no image: give name[:tag][@sha256:digest]", s))
+		return types.Image{}, wire.InField("image", wire.Errorf(wire.CodeInvalidArgument, "%q is not an image reference: give name[:tag][@sha256:digest]", s))
 	}
 	image := types.Image{Name: name, NewName: m[1], NewTag: m[2], Digest: m[3]}
 	if image.NewTag == "" && image.Digest == "" {
@@ -135,8 +134,8 @@ func parseImage(s string) (types.Image, error) {
 	return image, nil
 }
 
-// ownNamespace is where the manifests name the agents' namespace. Kustomize's
-// own way to change it would move persistent FrameDBs, which are in another one.
+// ownNamespace matches the agents' namespace in the manifests. Kustomize's namespace field
+// would also move the storage namespace.
 var ownNamespace = regexp.MustCompile(`(?m)^( *namespace: )framedb(-removal)?$`)
 
 // load puts the manifests and k into memory.

@@ -1,4 +1,4 @@
-# What every FrameDB on Kubernetes has.
+# The objects that every deployment needs.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

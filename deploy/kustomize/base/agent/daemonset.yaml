@@ -21,14 +21,14 @@ spec:
       serviceAccountName: framedb
       priorityClassName: framedb-agent
       enableServiceLinks: false
-      # An agent is found at port 5000 of its node, and keeps its address when its pod is made anew.
+      # An agent is found at port 5000 of its node, and keeps its address when its pod is recreated.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
-      terminationGracePeriodSeconds: 15 # it ends within 9 s
+      terminationGracePeriodSeconds: 15 # the agent stops within 9 s
       tolerations:
       - operator: Exists
       securityContext:
-        # The kubelet makes the nodes' directories for root. Who makes them for another user can run the agent as that one.
+        # The kubelet creates host directories for root. To run the agent as another user, create them for that user first.
         runAsUser: 0
         runAsGroup: 0
         seccompProfile:
@@ -55,7 +55,7 @@ spec:
               fieldPath: status.hostIP
         - name: FRAMEDB_JOIN
           value: framedb-agents.$(FRAMEDB_NAMESPACE).svc:5002
-        # So many agents found FrameDB, once. There must be as many nodes.
+        # The number of agents that bootstrap the deployment. There must be at least as many nodes.
         - name: FRAMEDB_EXPECT
           value: "3"
         # Beside Redis' sockets, so that an application needs one directory of the node. It keeps its mode over a reboot:

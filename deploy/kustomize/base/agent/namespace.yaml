@@ -3,5 +3,5 @@ kind: Namespace
 metadata:
   name: framedb
   labels:
-    # The agents are on the nodes' network and, like Redis, have directories of the nodes.
+    # The agents use the host network and, like Redis, mount host directories.
     pod-security.kubernetes.io/enforce: privileged

@@ -1,5 +1,5 @@
-# Who reaches the members of clusters, and at what. Agents come from the nodes' addresses, which no selector names, and
-# applications from anywhere. No policy holds for the agents themselves: they are on the nodes' network.
+# Limits the ports at which cluster members are reachable. Agents come from the nodes' addresses, which no selector names, and
+# applications from anywhere. No policy applies to the agents, because they use the host network.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

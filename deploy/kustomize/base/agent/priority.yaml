@@ -1,4 +1,4 @@
-# Agents are the last to go when a node is full, but for what the node itself needs.
+# On a full node, agents are evicted last, apart from system pods.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:

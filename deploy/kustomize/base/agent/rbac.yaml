@@ -1,4 +1,4 @@
-# What an agent may ask of the API server: deploy/kubernetes/rights.go says why for each, and a test compares both.
+# The agents' permissions. deploy/kubernetes/rights.go gives the reason for each, and a test compares both.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,4 +1,4 @@
-# The REST API: of any agent by this name, of one node's at port 5000 of that node.
+# The REST API of any agent. To reach a particular agent, use port 5000 of its node.
 apiVersion: v1
 kind: Service
 metadata:

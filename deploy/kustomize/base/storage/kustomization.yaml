@@ -1,4 +1,4 @@
-# Where persistent FrameDBs are, which TiDB Operator makes of what the agents ask for.
+# The namespace in which TiDB Operator runs persistent FrameDBs.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb-storage

@@ -50,7 +50,7 @@ spec:
           capabilities:
             drop: [ALL]
         volumeMounts:
-        # At the nodes' own path: the agent tells applications that of each socket.
+        # Mount it at the host's path, because the agent reports host paths for sockets.
         - name: sockets
           mountPath: /var/lib/framedb/sockets
           readOnly: true

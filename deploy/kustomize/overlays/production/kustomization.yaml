@@ -9,8 +9,8 @@ patches:
   target:
     kind: DaemonSet
     name: framedb-agent
-# The node's own address and no other. At the end, because a variable knows those before it
-# alone, and what is merged comes first.
+# Listen only on the node's address. This is appended, because a variable can refer only to
+# earlier ones, and merged variables come first.
 - target:
     kind: DaemonSet
     name: framedb-agent

@@ -1,4 +1,4 @@
-# What a removed FrameDB left on the disks of the nodes goes: apply it when the FrameDB is deleted, and delete it when all
+# Deletes FrameDB's files from the nodes. Apply it after you have deleted the deployment, and delete it when all
 # its pods run. docs/kubernetes.md
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -1,4 +1,4 @@
-# One node, such as a laptop's. Before a second node comes, take the base: this agent founds a FrameDB by itself.
+# One node, such as a laptop's. Apply the base before you add a node, or its agent starts a separate deployment.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
