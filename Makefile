@@ -1,4 +1,4 @@
-# FrameDB. `make help` lists what there is.
+# FrameDB. `make help` lists the targets.
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -21,7 +21,7 @@ QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/rou
 	agent/doctor client/certs client/ingest/... client/internal/... client/token \
 	deploy deploy/external deploy/kustomize deploy/redisconf deploy/tidbconf internal/findings internal/textfile raftstore/peer raftstore/state
 
-# Of gin: nobody sends msgpack, and its codec is a tenth of the binary.
+# Omit gin's msgpack codec, which is unused and makes up a tenth of the binary.
 export GOFLAGS := -buildvcs=false -tags=nomsgpack
 
 .PHONY: help

@@ -25,7 +25,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Store is what the actors need of raftstore.Store.
+// Store is the part of raftstore.Store that the actors use.
 type Store interface {
 	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
 	View() *state.View

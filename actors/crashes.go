@@ -88,7 +88,7 @@ func (r crashReporter) restarted(child *actor.PID) {
 // Kinds of actors.
 const (
 	instanceActor = "instance" // of a cluster
-	storageActor  = "storage"  // of a persistent FrameDB
+	storageActor  = "storage"  // of a persistent instance
 	childActor    = "child"
 )
 

@@ -157,7 +157,7 @@ func (f *faulty) ServeMaster(context.Context, wire.FrameDBID) (wire.Endpoint, er
 
 var _ deploy.StorageDriver = (*faulty)(nil)
 
-// disk is the key under which a persistent FrameDB is kept among the clusters.
+// disk is the key under which a persistent instance is kept among the clusters.
 func disk(id wire.FrameDBID) wire.ClusterName { return wire.ClusterName("disk/" + id) }
 
 func (f *faulty) StorageNodeBound() bool { return true }

@@ -14,7 +14,7 @@ import (
 // Errors: ErrNotFound (no such cluster), ErrInvalidArgument (no such member),
 // ErrConflict (there is one member, the member is not in sync, or the master is
 // being changed already), ErrUnavailable (the Sentinels do not agree on a master,
-// or the cluster is another node's, which is named), ctx's.
+// or the cluster is another node's, which is named), ctx.Err().
 func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err

@@ -22,7 +22,7 @@ type Ownership struct {
 	Grace time.Duration
 }
 
-// DefaultOwnership is what an agent uses.
+// DefaultOwnership returns the ownership settings that agents use.
 func DefaultOwnership() Ownership {
 	return Ownership{Lease: 5 * time.Second, Step: 10 * time.Second, Grace: 30 * time.Second}
 }

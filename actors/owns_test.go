@@ -99,7 +99,7 @@ func TestServing(t *testing.T) {
 		for _, i := range (bindings{}).items(v.Clusters(), nil) {
 			items[i.Item] = i
 		}
-		// A persistent FrameDB serves no tag, whatever its name.
+		// A persistent instance serves no tag, whatever its name.
 		items[state.Item{Storage: "a"}] = item{Item: state.Item{Storage: "a"}, tag: "a", phase: wire.PhaseReady}
 		want := map[wire.NodeTag]wire.ClusterName{"a": c.want, "b": ""}
 		if got := serving(v, items, []wire.NodeTag{"a", "b"}); !maps.Equal(got, want) {

@@ -46,7 +46,7 @@ func (r *records) open(name wire.ClusterName) *instance.Record {
 	return rec
 }
 
-// openStorage returns the record of a persistent FrameDB, a new one if there is
+// openStorage returns the record of a persistent instance, a new one if there is
 // none.
 func (r *records) openStorage(id wire.FrameDBID) *storage.Record {
 	r.mu.Lock()
@@ -67,7 +67,7 @@ func (r *records) dropStorage(id wire.FrameDBID, rec *storage.Record) {
 	}
 }
 
-// getStorage returns the record of a persistent FrameDB that this node works on.
+// getStorage returns the record of a persistent instance that this node owns.
 func (r *records) getStorage(id wire.FrameDBID) (*storage.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

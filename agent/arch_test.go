@@ -17,9 +17,8 @@ const module = "github.com/framedb/framedb/"
 // anywhere may be imported by every package, because it imports none of ours.
 const anywhere = "internal/retry"
 
-// layers says what of FrameDB a folder (and those below it) may import; the
-// first folder that matches counts. A folder may always import itself and
-// what is below it.
+// layers lists the FrameDB packages that each directory tree may import. The first match
+// applies. A directory may always import itself and its subdirectories.
 var layers = []struct {
 	folder string
 	may    []string
@@ -45,8 +44,8 @@ var layers = []struct {
 	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/findings", "internal/textfile", "raftstore"}, "the composition root"},
 }
 
-// keepers are the only folders that may import a library, with the reason. Test
-// support may import each.
+// keepers restricts libraries to the directories that may import them. Test support
+// packages are exempt.
 var keepers = []struct{ library, folder, why string }{
 	{"github.com/asynkron/protoactor-go", "actors", "supervision is decided in one place"},
 	{"github.com/hashicorp/raft", "raftstore", "what is replicated is decided in one place"},
@@ -122,8 +121,8 @@ func TestEachFolderHasOnePackageComment(t *testing.T) {
 	}
 }
 
-// sources parses every Go file of the module, by its path from the root; folders
-// that are modules of their own are none of it.
+// sources parses the module's Go files and returns them by relative path. It skips nested
+// modules.
 func sources(t *testing.T, mode parser.Mode) map[string]*ast.File {
 	t.Helper()
 	const root = ".."

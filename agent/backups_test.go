@@ -82,8 +82,8 @@ func targetAt(s3 *s3test.Server, endpoint string) backup.Target {
 	}
 }
 
-// TestOneBackupOfEachInstant: two agents that both believe that they own a
-// FrameDB make one backup of each instant, and keep what the plan keeps.
+// Two agents that both believe they own an instance make only one backup per scheduled
+// time, and apply the retention limit.
 func TestOneBackupOfEachInstant(t *testing.T) {
 	t.Parallel()
 	s3 := s3test.Start(t)
@@ -138,8 +138,8 @@ func TestOneBackupOfEachInstant(t *testing.T) {
 	}
 }
 
-// lastLine asks for what takes long. It calls heard at each line, and gives the
-// last one.
+// lastLine sends a long-running request, calls heard for each response line, and returns
+// the last line.
 func (p *proc) lastLine(path, body string, heard func(map[string]any)) (map[string]any, error) {
 	p.t.Helper()
 	res, err := p.http().Post("http://"+p.addr+path, "application/json", strings.NewReader(body))
@@ -161,8 +161,8 @@ func (p *proc) lastLine(path, body string, heard func(map[string]any)) (map[stri
 	return line, lines.Err()
 }
 
-// TestAgentKilledInABackup, which then is completed and restored into another
-// FrameDB; and what is planned is made, once.
+// A backup that is interrupted by killing the agent can be completed and restored into
+// another instance. A scheduled backup runs exactly once.
 func TestAgentKilledInABackup(t *testing.T) {
 	t.Parallel()
 	s3 := s3test.Start(t)
@@ -202,7 +202,7 @@ func TestAgentKilledInABackup(t *testing.T) {
 		case <-left:
 			return false
 		default:
-			io.Copy(io.Discard, r.Body) // else nobody sees that the agent is gone
+			io.Copy(io.Discard, r.Body) // the server notices a disconnect only after reading the body
 			<-r.Context().Done()
 			return true
 		}
@@ -244,8 +244,7 @@ func TestAgentKilledInABackup(t *testing.T) {
 	p.planned(t, "disk")
 }
 
-// planned waits until there is a planned backup, and sees to it that there is
-// one.
+// planned waits for a scheduled backup and checks that there is only one.
 func (p *proc) planned(t *testing.T, id string) {
 	t.Helper()
 	eventually(t, func() error {

@@ -141,7 +141,7 @@ type Config struct {
 	ExporterImage string `koanf:"exporter_image"`
 	// ImagePullPolicy is Always, IfNotPresent or Never; default: Kubernetes
 	// chooses by the image's tag. ImagePullSecrets name Secrets of Namespace, and
-	// of StorageNamespace for persistent FrameDBs.
+	// of StorageNamespace for persistent instances.
 	ImagePullPolicy  string   `koanf:"image_pull_policy"`
 	ImagePullSecrets []string `koanf:"image_pull_secret"`
 	// BackupStorageClass and BackupStorageSize configure the volumes of clusters with backup.

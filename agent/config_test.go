@@ -188,7 +188,7 @@ func TestCheckPrintsWhatAStartWouldChoose(t *testing.T) {
 	}
 }
 
-// An agent that is alone listens on loopback, whatever it is called by.
+// A standalone agent listens on loopback, regardless of the address it advertises.
 func TestWhatIsAnnounced(t *testing.T) {
 	for bind, want := range map[string]string{"127.0.0.1:0": "127.0.0.1:0", "10.0.0.7:5001": "10.0.0.7:0", ":5001": "10.0.0.7:0", "0.0.0.0:5001": "10.0.0.7:0"} {
 		if c := (Config{Advertise: "10.0.0.7"}); c.announced(bind) != want {
@@ -197,7 +197,7 @@ func TestWhatIsAnnounced(t *testing.T) {
 	}
 }
 
-// TestThePackagesConfiguration is what an administrator begins with.
+// TestThePackagesConfiguration loads the configuration file that the package installs.
 func TestThePackagesConfiguration(t *testing.T) {
 	file, err := os.ReadFile("../deploy/package/agent.yaml")
 	if err != nil {

@@ -63,7 +63,7 @@ func TestHomeIsWhereAShellHasIt(t *testing.T) {
 	}
 }
 
-// TestATagThatClustersGoByStays through an upgrade.
+// An upgrade does not change a node tag that clusters use.
 func TestATagThatClustersGoByStays(t *testing.T) {
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_NODE_TAG=8"}

@@ -53,9 +53,9 @@ func (p *pipeline) consumeByLink(in client.Consume) (c *client.Consumer, link st
 	return (&pipeline{proc: p.proc, db: db}).consume(p.t.Context(), in), link
 }
 
-// The agent is killed while a consumer works on eight frames, and the consumer has no agent
-// until it has expired. Another one gets the frames; their bytes stay as they are, and no
-// count goes down twice.
+// The agent is killed while a consumer holds eight frames, and the consumer expires before
+// it can reconnect. Another consumer gets the frames. Their bytes do not change, and no
+// count is decremented twice.
 func TestSoakAConsumerLosesItsAgentForLong(t *testing.T) {
 	t.Parallel()
 	delay := soaktest.Times(t, "agent back to frames at another consumer")

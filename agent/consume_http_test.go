@@ -17,8 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestFramesOverPlainHTTP: a program without any client gets each frame once, with all
-// that is known of it.
+// A plain HTTP client gets each frame once, with all its metadata.
 func TestFramesOverPlainHTTP(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
@@ -49,7 +48,7 @@ func TestFramesOverPlainHTTP(t *testing.T) {
 	check(res.Header, res.Body, 2)
 	res.Body.Close()
 
-	// A group that exists gets what is written before anybody reads.
+	// An existing group collects frames before a consumer connects.
 	p.consume(t.Context(), client.Consume{Group: "web", KeepLast: 10}).Close()
 	p.n++
 	taken := time.Now().Add(-time.Minute).Truncate(time.Millisecond)

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestConsumersShareTheNodesMemory: the agent reads a frame from Redis once for all
-// groups, and what a consumer looks at stays as it is, also after the agent was killed.
+// The agent reads a frame from Redis once for all groups. A consumer's view of it stays
+// valid even after the agent is killed.
 func TestConsumersShareTheNodesMemory(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
@@ -48,7 +48,7 @@ func TestConsumersShareTheNodesMemory(t *testing.T) {
 		filled, _ = strconv.Atoi(metric(t, p.proc, "framedb_shared_memory_filled_total"))
 		return served, filled
 	}
-	eventually(t, func() error { // the first frames are copied: memory has to be made
+	eventually(t, func() error { // frames are copied until shared memory is allocated
 		servedBefore, filledBefore := both()
 		for range 9 {
 			both()

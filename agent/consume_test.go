@@ -65,7 +65,7 @@ func (p *pipeline) consume(ctx context.Context, in client.Consume) *client.Consu
 	return c
 }
 
-// wantBatch takes frames and compares their data, which has their numbers.
+// wantBatch takes a batch and checks the frame numbers in its data.
 func wantBatch(t *testing.T, c *client.Consumer, numbers ...int) []*client.Frame {
 	t.Helper()
 	var all []*client.Frame
@@ -86,8 +86,8 @@ func wantBatch(t *testing.T, c *client.Consumer, numbers ...int) []*client.Frame
 	return all
 }
 
-// An agent that is killed and comes back soon takes nothing from its consumers: what they
-// had they acknowledge at the new one, and nobody else gets it.
+// Consumers keep their frames if a killed agent restarts quickly. They acknowledge them to
+// the new process, and no frame is redelivered.
 func TestSoakConsumersOutliveTheirAgent(t *testing.T) {
 	t.Parallel()
 	soaktest.Repeat(t, consumersOutliveTheirAgent)
@@ -110,7 +110,7 @@ func consumersOutliveTheirAgent(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p.term() // in order this time
+	p.term() // a clean shutdown this time
 	p.up()
 	recorder.Close()
 	p.write(2)
@@ -136,7 +136,7 @@ func consumersOutliveTheirAgent(t *testing.T) {
 	})
 }
 
-// What a loop did not come to the end of goes to another consumer.
+// Breaking out of the loop releases the current frame to another consumer.
 func TestABrokenLoopGivesItsFrameBack(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestWhatTheAgentKeeps: its own files, wherever a link to them is, and nobody
-// else's.
+// The agent recognizes its own files, even through symbolic links, and no others.
 func TestWhatTheAgentKeeps(t *testing.T) {
 	t.Parallel()
 	d := &dataDir{path: t.TempDir()}

@@ -51,7 +51,7 @@ func TestDiskFullAtTheDataDirectory(t *testing.T) {
 		filler := fmt.Sprintf("/proc/%d/root%s/filler", p.cmd.Process.Pid, p.dir)
 		fillDisk(t, filler)
 		eventually(t, func() error {
-			// The log has space of its own, which these fill, though they are refused.
+			// These requests are refused, but still fill the log's preallocated space.
 			status, answer := p.call(http.MethodPost, "/v1/sources/s/mappings", fmt.Sprintf(`{"node_tag": "t", "cluster": "none", "metadata": {"x": %q}}`, strings.Repeat("x", 60<<10)))
 			if status != http.StatusInsufficientStorage || answer["code"] != "disk_full" || !strings.Contains(fmt.Sprint(answer["message"]), "free space") {
 				return fmt.Errorf("%d %v", status, answer)
@@ -93,7 +93,7 @@ func fillDisk(t *testing.T, path string) {
 	}
 }
 
-// degraded is what the agent says is wrong.
+// degraded returns the problems in the agent's status.
 func (p *proc) degraded() string {
 	_, answer := p.call(http.MethodGet, "/v1/status", "")
 	return fmt.Sprint(answer["degraded"])

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/agent/doctor"
 )
 
-// runDoctor is `framedb doctor` of the agent at addr.
+// runDoctor runs `framedb doctor` against the agent at addr.
 func runDoctor(t *testing.T, addr string, args ...string) (string, error) {
 	t.Helper()
 	root := cli.NewRoot("test")
@@ -26,7 +26,7 @@ func runDoctor(t *testing.T, addr string, args ...string) (string, error) {
 
 func TestDoctorOfADevAgent(t *testing.T) {
 	p := newProc(t)
-	// Beside Redis' sockets, as on Kubernetes, whose directory is not there yet.
+	// As on Kubernetes, the socket is in the Redis socket directory, which does not exist yet.
 	p.up("--socket", filepath.Join(p.dir, "sockets", "agent.sock"))
 	out, err := runDoctor(t, "http://"+p.addr, "--json")
 	if err != nil {

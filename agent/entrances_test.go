@@ -21,12 +21,12 @@ import (
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 )
 
-// sample is what people have, and the frames that it is.
+// sample is a realistic input and the frames expected from it.
 type sample struct {
 	name, media string
 	data        []byte
-	sizes       []string // of the whole pictures, in order
-	failure     bool     // something else in it is no frame
+	sizes       []string // sizes of the intact pictures, in order
+	failure     bool     // part of the input is not a valid frame
 }
 
 func samples() []sample {
@@ -58,17 +58,17 @@ func samples() []sample {
 	}
 }
 
-// entrance brings a sample to a source, and reports whether something failed.
+// entrance is one way to ingest a sample into a source.
 type entrance struct {
 	name string
-	one  bool // it takes one picture, and refuses several as a whole
-	// bring returns nil when all was taken. Where it is not known yet, settled says
-	// it later.
+	one  bool // accepts a single picture and rejects input with several
+	// bring returns nil if all input was accepted. For asynchronous inputs, settled reports
+	// the result later.
 	bring   func(source wire.SourceID, s sample) error
 	settled func(source wire.SourceID, s sample) (done bool, err error)
 }
 
-// TestEveryEntranceGivesTheSame brings each sample through each entrance.
+// TestEveryEntranceGivesTheSame ingests each sample in every supported way.
 func TestEveryEntranceGivesTheSame(t *testing.T) {
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_INGEST_MEMORY_BYTES=16777216"}
@@ -138,8 +138,8 @@ func TestEveryEntranceGivesTheSame(t *testing.T) {
 	})
 }
 
-// storedSizes are those of the frames of a source, in their order. Their data have
-// to be what came.
+// storedSizes returns the sizes of a source's frames in order, and checks their data
+// against the sample.
 func storedSizes(t *testing.T, rdb *redis.Client, source wire.SourceID, s sample) (sizes []string) {
 	t.Helper()
 	keys := rdb.Keys(t.Context(), string(source)+"\\?*").Val()
@@ -225,7 +225,7 @@ func entrances(t *testing.T, p *proc, c *client.Client, rdb *redis.Client) []ent
 	return append(all, fetched(t, c, rdb)...)
 }
 
-// fetched are the entrances that the agent looks at by itself.
+// fetched returns the inputs from which the agent pulls frames.
 func fetched(t *testing.T, c *client.Client, rdb *redis.Client) []entrance {
 	in := t.TempDir()
 	set := func(ctx context.Context, source wire.SourceID, spec wire.IngestionSpec) {

@@ -85,8 +85,8 @@ func TestKillingTheAgentInTheMiddle(t *testing.T) {
 	}
 }
 
-// killDuring sends a request and kills the agent a moment later, whatever
-// becomes of the answer.
+// killDuring sends a request and kills the agent shortly afterwards. It ignores the
+// response.
 func (p *proc) killDuring(after time.Duration, path, body string) {
 	p.t.Helper()
 	done := make(chan struct{})
@@ -102,7 +102,7 @@ func (p *proc) killDuring(after time.Duration, path, body string) {
 	<-done
 }
 
-// agree waits until what runs is what the store says.
+// agree waits until the running processes match the store.
 func (p *proc) agree(t *testing.T, during string, after time.Duration) {
 	t.Helper()
 	eventually(t, func() error {
@@ -125,8 +125,8 @@ func (p *proc) agree(t *testing.T, during string, after time.Duration) {
 	})
 }
 
-// TestKillingTheMasterUnderLoad writes with WAIT 1 while the master is killed:
-// what was acknowledged is there afterwards, the mapping and the socket follow.
+// TestKillingTheMasterUnderLoad writes with WAIT 1 while the master is killed.
+// Acknowledged writes survive, and the mapping and the socket move to the new master.
 func TestKillingTheMasterUnderLoad(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -263,7 +263,7 @@ func TestStartAndStopOrder(t *testing.T) {
 	}
 }
 
-// parts are the parts that the log names under a message, in order.
+// parts returns the components that were logged with msg, in order.
 func (p *proc) parts(msg string) []string {
 	var parts []string
 	for line := range bytes.Lines([]byte(p.log.String())) {
@@ -287,8 +287,7 @@ func TestADevAgentThatOthersReachWarns(t *testing.T) {
 	}
 }
 
-// TestATemporaryAgentLeavesNothing is `framedb agent --dev` with no directory
-// of its own.
+// TestATemporaryAgentLeavesNothing runs `framedb agent --dev` without a data directory.
 func TestATemporaryAgentLeavesNothing(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)

@@ -22,8 +22,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// fleet is many agents in one process: real stores on disk, real gossip and
-// membership with their default times, and networks in memory.
+// fleet runs many agents in one process on in-memory networks. They use real stores on
+// disk, and real gossip with default timing.
 type fleet struct {
 	gossip *memnet.Network
 	raft   *memnet.Network
@@ -38,7 +38,7 @@ type simulated struct {
 	sent   atomic.Int64 // bytes of Raft and calls
 }
 
-// fleetSeeds are the agents that the others join; as many found the cluster.
+// fleetSeeds is the number of agents that bootstrap the deployment. The others join them.
 const fleetSeeds = 5
 
 func startFleet(t testing.TB, size int) *fleet {
@@ -46,13 +46,13 @@ func startFleet(t testing.TB, size int) *fleet {
 	t.Cleanup(f.stop)
 	for i := range size {
 		name := fmt.Sprintf("node-%04d", i+1)
-		// What the agent's goroutines use is told apart by this label.
+		// The label attributes profile samples to this agent.
 		pprof.Do(context.Background(), pprof.Labels(agentLabel, name), func(context.Context) { f.start(t, wire.NodeName(name)) })
 	}
 	return f
 }
 
-// agentLabel is the label of profiles that names the agent.
+// agentLabel is the pprof label that holds the agent's name.
 const agentLabel = "agent"
 
 // start adds an agent.
@@ -131,7 +131,7 @@ func (f *fleet) leader() *simulated {
 	return f.agents[0]
 }
 
-// counted counts what is written to the connections of one agent.
+// counted counts the bytes written to one agent's connections.
 type counted struct {
 	peer.Network
 	sent *atomic.Int64
@@ -174,8 +174,7 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// TestManyAgentsConverge: an agent that joins last is in and ready, and what
-// one acknowledged is everywhere.
+// The last agent to join becomes ready, and an acknowledged change reaches all agents.
 func TestManyAgentsConverge(t *testing.T) {
 	f := startFleet(t, 20)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -193,10 +192,9 @@ func TestManyAgentsConverge(t *testing.T) {
 	}
 }
 
-// TestAgentsConvergeOnABadNetwork: gossip loses, doubles and delays its packets
-// from the first one on, and two of seven agents are cut off for longer than it
-// takes to believe them dead. What the others acknowledge meanwhile is everywhere
-// in the end, and there is one cluster.
+// Gossip packets are dropped, duplicated and delayed from the start. Two of seven agents
+// are cut off long enough to be declared dead. In the end all agents form one deployment
+// and have every acknowledged change.
 func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	const size = 7
 	f := &fleet{gossip: memnet.New(), raft: memnet.New()}
@@ -260,10 +258,9 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	}
 }
 
-// BenchmarkFleet starts 300 agents at once and looks at what it costs to keep
-// them: the leader's bytes, and its processor time, Raft, calls and gossip, told
-// apart from that of all by a CPU profile. What the profile cannot tell, such as
-// garbage collection, is shared out by what it can.
+// BenchmarkFleet starts 300 agents at once and measures the idle leader's traffic and CPU
+// time (Raft, calls and gossip). A CPU profile separates the leader's time from the total.
+// Unlabeled time, such as garbage collection, is divided proportionally.
 //
 //	go test -run '^$' -bench Fleet -benchtime 1x ./agent
 func BenchmarkFleet(b *testing.B) {
@@ -287,10 +284,10 @@ func BenchmarkFleet(b *testing.B) {
 	}
 }
 
-// keep measures ten quiet seconds.
+// keep measures the idle fleet for ten seconds.
 func (f *fleet) keep(b *testing.B) {
 	const quiet = 10 * time.Second
-	time.Sleep(5 * time.Second) // what joining left to do
+	time.Sleep(5 * time.Second) // let the work caused by joining finish
 	path := filepath.Join(b.TempDir(), "cpu")
 	profile, err := os.Create(path)
 	if err != nil {
@@ -317,7 +314,7 @@ func (f *fleet) keep(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// shareOf is the agent's part of the time in a profile that is any agent's.
+// shareOf returns the agent's fraction of the labeled CPU time in a profile.
 func shareOf(b *testing.B, profile, agent string) float64 {
 	out, err := exec.Command("go", "tool", "pprof", "-raw", profile).Output()
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/framedb/framedb/cluster"
 )
 
-// encrypted is the environment of an agent at a step of gossip encryption.
+// encrypted returns a function that builds an agent's environment for a gossip encryption
+// mode.
 func encrypted(t *testing.T) func(cluster.Encryption) []string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "keys")
@@ -27,8 +28,8 @@ func encrypted(t *testing.T) func(cluster.Encryption) []string {
 	}
 }
 
-// frames writes n keys to the cluster c, and returns its owner and how many of
-// them there are from then on.
+// frames writes n keys to cluster c. It returns the cluster's owner and a function that
+// counts the remaining keys.
 func (s *three) frames(n int) (owner int, left func() int64) {
 	s.t.Helper()
 	s.procs[0].post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
@@ -51,7 +52,7 @@ func (s *three) frames(n int) (owner int, left func() int64) {
 	return owner, func() int64 { return rdb.Exists(s.t.Context(), keys...).Val() }
 }
 
-// status waits until an agent's status says something.
+// status waits until an agent's status contains the given text.
 func (s *three) status(i int, what string) {
 	s.t.Helper()
 	eventually(s.t, func() error {
@@ -62,9 +63,9 @@ func (s *three) status(i int, what string) {
 	})
 }
 
-// TestGossipEncryptionIsSwitchedOn goes through the steps agent by agent, and
-// then makes the mistake of leaving one out: gossip is split, and the agent that
-// it misses keeps its cluster with all frames, since Raft reaches it.
+// TestGossipEncryptionIsSwitchedOn enables encryption step by step, one agent at a time.
+// It then skips a step, which splits gossip. The isolated agent keeps its cluster and
+// frames because Raft still reaches it.
 func TestGossipEncryptionIsSwitchedOn(t *testing.T) {
 	t.Parallel()
 	s, step := newThree(t), encrypted(t)

@@ -23,7 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// childEnv makes the test binary an agent: its flags stand in the arguments.
+// childEnv makes the test binary run as an agent, with its arguments as flags.
 const childEnv = "FRAMEDB_TEST_AGENT"
 
 func TestMain(m *testing.M) {
@@ -65,15 +65,14 @@ func child() int {
 	return 0
 }
 
-// proc is an agent in a process of its own, with real Redis below it.
+// proc is an agent in a child process that runs real Redis servers.
 type proc struct {
 	t   *testing.T
 	dir string
 	// host is the address that it and its Redis listen on.
 	host string
 	env  []string
-	// within is what runs the agent, such as "ip netns exec x"; it must not
-	// fork.
+	// within is a command prefix, such as "ip netns exec x". It must not fork.
 	within []string
 	cmd    *exec.Cmd
 	attr   *syscall.SysProcAttr
@@ -82,8 +81,8 @@ type proc struct {
 	ready  <-chan string
 }
 
-// newProc prepares an agent on a short fresh directory. At the end of the test
-// everything that ran below it is ended.
+// newProc prepares an agent in a new directory with a short path. All its processes are
+// stopped when the test ends.
 func newProc(t *testing.T) *proc {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fdb")
@@ -153,7 +152,7 @@ func (p *proc) awaitReady() {
 	}
 }
 
-// fails runs an agent that must end by itself, and returns what it said.
+// fails runs an agent that is expected to fail, and returns its output.
 func (p *proc) fails(args ...string) string {
 	p.t.Helper()
 	p.start(args...)
@@ -245,7 +244,8 @@ func (p *proc) call(method, path, body string) (int, map[string]any) {
 	return res.StatusCode, answer
 }
 
-// http reaches the agent over its socket: its network may be another one.
+// http returns a client for the agent's unix socket, which works across network
+// namespaces.
 func (p *proc) http() *http.Client {
 	if len(p.within) == 0 {
 		return http.DefaultClient
@@ -258,7 +258,7 @@ func (p *proc) http() *http.Client {
 	}}
 }
 
-// post is a call of one of the first FrameDB's endpoints that must succeed.
+// post calls a compatibility endpoint and requires success.
 func (p *proc) post(path, body string) any {
 	p.t.Helper()
 	status, answer := p.call(http.MethodPost, path, body)
@@ -268,8 +268,7 @@ func (p *proc) post(path, body string) any {
 	return answer["result"]
 }
 
-// eventually polls until f returns nil, for two minutes: a right run does not
-// wait for their end.
+// eventually polls until f returns nil. It fails the test after two minutes.
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
 	const within = 2 * time.Minute
@@ -306,7 +305,7 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-// without is what was logged, less the lines that hold word.
+// without returns the log without the lines that contain word.
 func (b *lockedBuffer) without(word string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(b.String()) {
@@ -317,7 +316,7 @@ func (b *lockedBuffer) without(word string) string {
 	return kept.String()
 }
 
-// password is the one that the agent made.
+// password returns the password that the agent generated.
 func (p *proc) password() string {
 	p.t.Helper()
 	b, err := os.ReadFile(filepath.Join(p.dir, "password"))

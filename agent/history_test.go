@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// historyClients work on historyKeys mappings; fewer contend more.
+	// historyClients share historyKeys mappings. Fewer keys cause more contention.
 	historyClients, historyKeys = 8, 6
 	// historyPace is how often a client begins an operation, historyPatience how
 	// long it waits for one answer.
@@ -33,8 +33,8 @@ const (
 	historyLoad = 100
 )
 
-// history is what clients did to a few mappings, each time through any one
-// agent and once, and what they were told.
+// history records client operations on a few mappings, and their results. Each operation
+// goes to one arbitrary agent and is not retried.
 type history struct {
 	t      *testing.T
 	agents []*proc
@@ -53,7 +53,7 @@ type visit struct {
 	writes     bool
 }
 
-// cells are mappings as sequential objects: the state of each is the last value.
+// cells models each mapping as a register that holds the last value written.
 var cells = porcupine.Model{
 	Init: func() any { return 0 },
 	Partition: func(all []porcupine.Operation) [][]porcupine.Operation {
@@ -72,7 +72,7 @@ var cells = porcupine.Model{
 	},
 }
 
-// record has clients at work until finish.
+// record starts clients that run until finish is called.
 func record(t *testing.T, w *writers, agents []*proc, prefix string) *history {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -102,7 +102,7 @@ func (h *history) work(ctx context.Context, n int) {
 			continue
 		}
 		if o.Output, o.Return = value, int64(time.Since(h.start)); !known {
-			o.Return = math.MaxInt64 // it may be done at any time from here on
+			o.Return = math.MaxInt64 // it may take effect at any later time
 		}
 		h.mu.Lock()
 		h.ops = append(h.ops, o)
@@ -110,8 +110,8 @@ func (h *history) work(ctx context.Context, n int) {
 	}
 }
 
-// ask reports the value that was read, whether it is known what became of the
-// operation, and whether it was done.
+// ask runs an operation. It returns the value read, whether the outcome is known, and
+// whether the operation took effect.
 func (h *history) ask(at *proc, v visit) (value int, known, done bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), historyPatience)
 	defer cancel()
@@ -209,7 +209,7 @@ type follower struct {
 // lastSource ends the watches. It sorts last, so it also comes last after a reset.
 const lastSource = "z-end"
 
-// follow watches from now on; the agents are asked in their order.
+// follow starts a watch that tries the agents in order.
 func follow(t *testing.T, agents []*proc) *follower {
 	t.Helper()
 	var addrs []string
@@ -236,8 +236,8 @@ func follow(t *testing.T, agents []*proc) *follower {
 	return f
 }
 
-// take reports whether e is the last one. Each change names the row that was
-// before it, so one that is missed or comes twice does not follow on what was.
+// take applies e and reports whether it is the last event. Each change includes the
+// previous row, which reveals missed and duplicate events.
 func (f *follower) take(e wire.Event) (last bool) {
 	if e.Op == wire.OpReset {
 		clear(f.rows)
@@ -252,7 +252,7 @@ func (f *follower) take(e wire.Event) (last bool) {
 	return strings.HasPrefix(e.Key, lastSource+"/")
 }
 
-// check waits for the end, and compares what was seen with what there is.
+// check waits for the last event and compares the watched mappings with all.
 func (f *follower) check(t *testing.T, all map[string]bool) {
 	t.Helper()
 	select {

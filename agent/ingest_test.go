@@ -25,7 +25,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// shot is a JPEG that no other number gives.
+// shot returns a JPEG that is unique to n.
 func shot(n int) []byte {
 	img := image.NewGray(image.Rect(0, 0, 16+n, 16))
 	var b bytes.Buffer
@@ -35,7 +35,7 @@ func shot(n int) []byte {
 	return b.Bytes()
 }
 
-// withCamera has cluster c, to which cam-1 writes.
+// withCamera starts an agent with source cam-1 mapped to cluster c.
 func withCamera(t *testing.T) *proc {
 	t.Helper()
 	p := newProc(t)
@@ -70,7 +70,7 @@ func (p *proc) send(media string, body []byte) string {
 	return string(text)
 }
 
-// stored waits until cam-1 has as many frames, and returns the data of each.
+// stored waits until cam-1 has n frames, and returns their data.
 func (p *proc) stored(n int) map[string]string {
 	p.t.Helper()
 	var page wire.FramePage
@@ -101,7 +101,7 @@ func (p *proc) stored(n int) map[string]string {
 	return data
 }
 
-// countDown ends all frames: nothing may be left.
+// countDown decrements all frames and checks that no keys remain.
 func (p *proc) countDown(frames map[string]string) {
 	p.t.Helper()
 	for part := range slices.Chunk(slices.Collect(maps.Keys(frames)), 1000) {
@@ -124,7 +124,7 @@ func (p *proc) redis() *redis.Client {
 	return rdb
 }
 
-// TestFramesComeInByEveryWay, are read back, and are gone when counted down.
+// Frames from every input can be read back, and are deleted when their count reaches zero.
 func TestFramesComeInByEveryWay(t *testing.T) {
 	t.Parallel()
 	p := withCamera(t)
@@ -177,7 +177,7 @@ func TestFramesComeInByEveryWay(t *testing.T) {
 		}
 		return nil
 	})
-	// What cannot be fetched is told of, and not only logged.
+	// An unreadable input is reported to the user, not only logged.
 	p.change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q}}`, node, filepath.Join(p.dir, "nowhere")))
 	api := p.client()
 	eventually(t, func() error {
@@ -208,7 +208,7 @@ func (p *proc) status() map[string]any {
 	return status
 }
 
-// dashboardIsDrawn: each metric that deploy/grafana draws is told.
+// dashboardIsDrawn checks that the agent exports every metric that deploy/grafana uses.
 func (p *proc) dashboardIsDrawn() {
 	p.t.Helper()
 	text, err := os.ReadFile("../deploy/grafana/framedb.json")
@@ -234,7 +234,7 @@ func (p *proc) dashboardIsDrawn() {
 		for _, target := range panel.Targets {
 			for _, metric := range name.FindAllString(target.Expr, -1) {
 				base := strings.TrimSuffix(metric, "_bucket")
-				// A counter with labels is told of when it counts for the first time.
+				// A counter with labels appears only after its first increment.
 				if !bytes.Contains(told, []byte("\n"+metric)) && !bytes.Contains(told, []byte("# TYPE "+base+" ")) && !lateMetrics[metric] {
 					p.t.Errorf("panel %q draws %s, which the agent does not tell", panel.Title, metric)
 				}
@@ -257,8 +257,7 @@ func (p *proc) metrics() string {
 	return string(text)
 }
 
-// lateMetrics are told when something went wrong, a retention was kept, or a group
-// consumed, for the first time.
+// lateMetrics appear only after the first failure, retention run or consumed frame.
 var lateMetrics = map[string]bool{
 	"framedb_ingest_failed_frames_total": true, "framedb_ingest_refused_total": true, "framedb_refcount_failures_total": true,
 	"framedb_refcount_retention_frames_total": true, "framedb_refcount_retention_bytes_total": true,
@@ -268,8 +267,7 @@ var lateMetrics = map[string]bool{
 	"framedb_group_lag_frames": true, "framedb_group_pending_frames": true, // see consume_test.go
 }
 
-// TestKilledWhileFramesComeIn: what was acknowledged as durable is there
-// afterwards, once.
+// Frames that were acknowledged as durable are stored exactly once after a crash.
 func TestKilledWhileFramesComeIn(t *testing.T) {
 	t.Parallel()
 	p := withCamera(t)
@@ -314,7 +312,7 @@ func TestKilledWhileFramesComeIn(t *testing.T) {
 	}
 	data := p.stored(frames)
 	seen := map[string]bool{}
-	for _, d := range data { // not by name: a retry is stored as the first try was called
+	for _, d := range data { // compare by data: a retry keeps the name of the first attempt
 		seen[d] = true
 	}
 	if len(seen) != frames {

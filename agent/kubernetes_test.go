@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/deploy/kustomize"
 )
 
-// TestTheManifestsConfigureAnAgent: what an overlay puts into the environment is
-// what this agent knows, and together it is valid.
+// Each overlay sets only environment variables that the agent knows, and they form a valid
+// configuration.
 func TestTheManifestsConfigureAnAgent(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {
@@ -88,7 +88,7 @@ func environOf(t *testing.T, overlay string, fields map[string]string) (environ 
 			if path := v.ValueFrom.FieldRef.FieldPath; path != "" {
 				value = fields[path]
 			}
-			for name, is := range known { // of those before it alone
+			for name, is := range known { // only earlier variables are expanded
 				value = strings.ReplaceAll(value, "$("+name+")", is)
 			}
 			known[v.Name] = value
@@ -172,7 +172,7 @@ func TestClean(t *testing.T) {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("it is there: %v", err)
 	}
-	// Of a node where Redis' pods ran, and no agent.
+	// This is the directory of a node that has run Redis pods but no agent.
 	if err := os.MkdirAll(filepath.Join(dir, "sockets"), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestTheSeedsCalls sends the bodies of the user's own curl commands as they
-// are written there.
+// TestTheSeedsCalls sends the request bodies of the first FrameDB's curl examples
+// verbatim.
 func TestTheSeedsCalls(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -142,7 +142,7 @@ func TestAProgramOfTheFirstFrameDB(t *testing.T) {
 	}
 
 	p.post("/routing/updateMetadata", `{"sourceId": "camera-001", "nodeTag": "node-1", "metadata": {"ref_count": 3}}`)
-	for { // of the mapping itself it may hear, too: that is told meanwhile
+	for { // the announcement of the initial mapping may arrive first
 		msg, err := updates.ReceiveMessage(ctx)
 		if err != nil {
 			t.Fatal(err)

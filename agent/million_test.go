@@ -24,9 +24,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// BenchmarkMillionLookups asks a whole agent over its unix socket where a
-// source writes to, with a thousand mappings and with a million, and starts it
-// again with them.
+// BenchmarkMillionLookups measures mapping lookups over an agent's unix socket, with a
+// thousand and with a million mappings. It then restarts the agent with that state.
 //
 //	go test -run '^$' -bench MillionLookups -benchtime 1x -timeout 20m ./agent
 func BenchmarkMillionLookups(b *testing.B) {
@@ -106,7 +105,8 @@ func (a *agent) mapMany(b *testing.B, from, to int) {
 
 func camera(i int) wire.SourceID { return wire.SourceID(fmt.Sprintf("camera-%07d", i)) }
 
-// lookupP99 is in microseconds, one request at a time on one connection.
+// lookupP99 returns the 99th percentile, in microseconds, of sequential lookups on one
+// connection.
 func (a *agent) lookupP99(b *testing.B, of int) float64 {
 	conn, err := net.Dial("unix", filepath.Join(a.cfg.DataDir, "agent.sock"))
 	if err != nil {

@@ -17,15 +17,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// lab is a network of our own: a namespace with a bridge, and one more for
-// each agent, joined to it by a pair of virtual devices.
+// lab is a private network. One namespace holds a bridge, and each agent's namespace is
+// connected to it by a veth pair.
 type lab struct {
 	t    *testing.T
 	name string
 	size int
 }
 
-// newLab needs root: without, the test ends with a message.
+// newLab creates the network. It requires root, and otherwise ends the test with a
+// message.
 func newLab(t *testing.T, size int) *lab {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -78,7 +79,7 @@ func (l *lab) cut(i int, off bool) {
 	l.ip("-n %s link set port%d %s", l.name, i, to)
 }
 
-// mute keeps an agent from sending to the others: it hears them still.
+// mute blocks an agent's outgoing traffic. The agent can still receive.
 func (l *lab) mute(i int, off bool) {
 	do := "del"
 	if off {
@@ -113,18 +114,18 @@ func (l *lab) start(p *proc, i int) {
 		"--expect", fmt.Sprint(l.size), "--node-name", fmt.Sprint("node-", i), "--node-tag", fmt.Sprint("node-", i))
 }
 
-// socket is how the test reaches an agent, whatever becomes of its network.
+// socket returns the agent's unix address, which network faults do not affect.
 func (p *proc) socket() string { return "unix://" + p.dir + "/agent.sock" }
 
-// TestFiveAgentsInNamespaces has real agents on a real network, and each of them
-// meet three faults while it leads: what was acknowledged stays, once, reads are
-// linearizable, and watches miss nothing.
+// TestFiveAgentsInNamespaces runs real agents on a real network and injects three faults
+// into each while it is the leader. Acknowledged changes are applied exactly once, reads
+// are linearizable, and watches miss nothing.
 func TestFiveAgentsInNamespaces(t *testing.T) {
 	l := newLab(t, 5)
 	agents := l.agents()
 	w := newWriters(t, agents[1:])
 	defer w.stop()
-	watches := []*follower{follow(t, agents[2:4]), follow(t, agents[3:5])} // each of theirs is killed
+	watches := []*follower{follow(t, agents[2:4]), follow(t, agents[3:5])} // each of their agents gets killed
 
 	faults := []struct {
 		name       string
@@ -227,7 +228,7 @@ func (w *writers) sees(more int, when string) {
 	})
 }
 
-// lead has an agent lead.
+// lead makes an agent the leader.
 func (w *writers) lead(a *proc, i int) {
 	w.t.Helper()
 	name := wire.NodeName(fmt.Sprint("node-", i))
@@ -245,8 +246,8 @@ func (w *writers) stop() {
 	w.done.Wait()
 }
 
-// check sees to it that an agent has everything that was acknowledged, and
-// returns the keys of all mappings.
+// check verifies that an agent has all acknowledged changes, and returns the keys of all
+// mappings.
 func (w *writers) check(a *proc) (all map[string]bool) {
 	w.t.Helper()
 	for _, err := range w.wrong {

@@ -18,13 +18,12 @@ import (
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 )
 
-// agentKills is in the middle of how many puts, of how many deletes and of how
-// many copies the agent is killed.
+// agentKills is how often the agent is killed during each kind of operation: put, delete
+// and copy.
 const agentKills = 8
 
-// TestAgentKilledUnderObjects kills the agent in the middle of puts, deletes and
-// copies over REST: what was acknowledged is there, nothing is half there, and
-// no part is left.
+// TestAgentKilledUnderObjects kills the agent during puts, deletes and copies over REST.
+// Acknowledged changes survive, and no partial objects or orphaned parts remain.
 func TestAgentKilledUnderObjects(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -45,7 +44,7 @@ func TestAgentKilledUnderObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backend.Close()
-	pair.Stores[0] = objects.New(backend) // agents alone sweep over REST
+	pair.Stores[0] = objects.New(backend) // a REST client cannot sweep
 	db, err := sql.Open("mysql", server.DSN())
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +53,7 @@ func TestAgentKilledUnderObjects(t *testing.T) {
 	ledger.End(pair, objecttest.SQL{DB: db})
 }
 
-// killWhile kills the agent at a random point of what the writers do.
+// killWhile kills the agent at a random time while the writers run.
 func (p *proc) killWhile(pair objecttest.Pair, ledger *objecttest.Ledger) {
 	p.t.Helper()
 	var stop atomic.Bool
@@ -67,7 +66,7 @@ func (p *proc) killWhile(pair objecttest.Pair, ledger *objecttest.Ledger) {
 	stop.Store(true)
 }
 
-// objects are those of "disk" and "mem" over REST, once the agent reaches them.
+// objects returns REST stores for "disk" and "mem" once the agent can reach both.
 func (p *proc) objects() objecttest.Pair {
 	p.t.Helper()
 	var pair objecttest.Pair

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/cluster"
 )
 
-// TestAllKeep: an addition waits for every registered agent, those that are gone
-// included.
+// A new field is used only when all registered agents support it, including those that are
+// down.
 func TestAllKeep(t *testing.T) {
 	member := func(name wire.NodeName, fields int) cluster.Member {
 		return cluster.Member{Name: name, Meta: cluster.Meta{Fields: fields}}
@@ -39,8 +39,7 @@ func TestAllKeep(t *testing.T) {
 	}
 }
 
-// TestMemoryIsRegistered: an agent tells its node's memory, and a cluster gets
-// its bound by that.
+// An agent registers its node's memory, which determines a cluster's default memory limit.
 func TestMemoryIsRegistered(t *testing.T) {
 	p := newProc(t)
 	p.up()
@@ -59,7 +58,8 @@ func TestMemoryIsRegistered(t *testing.T) {
 	}
 }
 
-// TestAllRegisterTheirMemory, also those that came before others were seen.
+// All agents register their memory, including those that started before they saw the
+// others.
 func TestAllRegisterTheirMemory(t *testing.T) {
 	s := newThree(t)
 	s.up(0, 1, 2)

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// says waits until `framedb doctor` of an agent finds something wrong that holds
-// all the words.
+// says waits until `framedb doctor` reports a problem that contains all the words.
 func (p *proc) says(addr string, words ...string) {
 	p.t.Helper()
 	eventually(p.t, func() error {

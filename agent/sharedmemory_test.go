@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestFramesInSharedMemory: a program looks at frames that it wrote, also after the
-// agent was killed and started again.
+// A program reads its frames from shared memory, even after the agent is killed and
+// restarted.
 func TestFramesInSharedMemory(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -57,7 +57,7 @@ func TestFramesInSharedMemory(t *testing.T) {
 	eventually(t, func() error { return look(1) })
 }
 
-// TestAnAgentWithoutSharedMemory starts and answers as one from before.
+// Without shared memory, an agent still starts and responds like an older version.
 func TestAnAgentWithoutSharedMemory(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)

@@ -18,9 +18,10 @@ import (
 	"github.com/framedb/framedb/client/objects/sqlstore"
 )
 
-// What runs here is MariaDB: no test of TiDB.
+// These tests run MariaDB. They do not cover TiDB.
 
-// disk is what the agent says of a persistent FrameDB; nil when there is none.
+// disk returns the agent's description of a persistent instance, or nil if it does not
+// exist.
 func (p *proc) disk(id string) map[string]any {
 	p.t.Helper()
 	status, answer := p.call(http.MethodGet, "/v1/storage/"+id, "")
@@ -40,7 +41,7 @@ func (p *proc) change(method, path, body string) {
 	}
 }
 
-// diskReady waits until it is, in its newest generation, and logs in.
+// diskReady waits until the instance's latest generation is ready, and logs in.
 func (p *proc) diskReady(id, password string) sqlstore.Server {
 	p.t.Helper()
 	var server sqlstore.Server
@@ -94,7 +95,7 @@ func expectObject(t *testing.T, s sqlstore.Server, key objects.Key) {
 	})
 }
 
-// diskGone waits until nothing is left of it.
+// diskGone waits until the instance is completely removed.
 func (p *proc) diskGone(id string) {
 	p.t.Helper()
 	eventually(p.t, func() error {
@@ -109,8 +110,7 @@ func (p *proc) diskGone(id string) {
 	}
 }
 
-// TestPersistentFrameDB: what is on disk outlives the agent, its database and a
-// change of the password.
+// Stored objects survive crashes of the agent and the database, and a password change.
 func TestPersistentFrameDB(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -158,7 +158,7 @@ func TestPersistentFrameDB(t *testing.T) {
 	}
 }
 
-// TestExternalFrameDBIsLeftAlone: its server was there before and stays.
+// An external server keeps running when its instance is removed.
 func TestExternalFrameDBIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -197,8 +197,8 @@ func TestExternalFrameDBIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestAgentKilledInTheMiddle of a create and of a remove; what is there agrees
-// with the store in the end.
+// The agent is killed during a create and during a remove. The deployed state eventually
+// matches the store.
 func TestAgentKilledInTheMiddle(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
@@ -221,12 +221,12 @@ func TestAgentKilledInTheMiddle(t *testing.T) {
 	}
 }
 
-// TestPersistentFrameDBOnAFullDisk says so, and can be removed.
+// A persistent instance on a full disk reports the problem and can be removed.
 func TestPersistentFrameDBOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.attr = isolated()
-	p.env = []string{tmpfsEnv + "=48m"} // a database has 100 MB to begin with
+	p.env = []string{tmpfsEnv + "=48m"} // an empty database needs 100 MB
 	p.up()
 	p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
 	eventually(t, func() error {

@@ -27,7 +27,7 @@ func newThree(t *testing.T) *three {
 	return s
 }
 
-// start starts one of them, with more in its environment.
+// start starts agent i with additional environment variables.
 func (s *three) start(i int, env ...string) {
 	s.t.Helper()
 	p := s.procs[i]
@@ -41,7 +41,7 @@ func (s *three) start(i int, env ...string) {
 	p.start(args...)
 }
 
-// up starts some of them at once and waits until they are ready.
+// up starts the given agents concurrently and waits until they are ready.
 func (s *three) up(which ...int) {
 	s.t.Helper()
 	for _, i := range which {
@@ -52,7 +52,7 @@ func (s *three) up(which ...int) {
 	}
 }
 
-// label gives n1 another label, through one of them.
+// label changes n1's label through the given agent.
 func (s *three) label(through int, label string) {
 	s.t.Helper()
 	eventually(s.t, func() error {
@@ -63,7 +63,7 @@ func (s *three) label(through int, label string) {
 	})
 }
 
-// has waits until some of them say that n1 has the label.
+// has waits until the given agents report that n1 has the label.
 func (s *three) has(label string, which ...int) {
 	s.t.Helper()
 	for _, i := range which {
@@ -77,8 +77,8 @@ func (s *three) has(label string, which ...int) {
 	}
 }
 
-// TestAllMoveAndMostAreLost is what an operator may have to go through: all
-// agents restart at other addresses, then two of three lose their disks.
+// TestAllMoveAndMostAreLost covers two recovery scenarios: all agents restart at new
+// addresses, and then two of three lose their disks.
 func TestAllMoveAndMostAreLost(t *testing.T) {
 	t.Parallel()
 	s := newThree(t)
@@ -100,7 +100,7 @@ func TestAllMoveAndMostAreLost(t *testing.T) {
 		}
 	}
 	n1 := s.procs[0]
-	eventually(t, func() error { // the same label: what is asked for now may be in n1's log all the same
+	eventually(t, func() error { // use the same label, because a failed request may still enter n1's log
 		status, answer := n1.call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "moved"}`)
 		if status != 503 || answer["code"] != string(wire.CodeNoLeader) {
 			return fmt.Errorf("one of three says %d %v", status, answer)

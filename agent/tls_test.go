@@ -18,11 +18,10 @@ import (
 	"github.com/framedb/framedb/internal/testkit/certstest"
 )
 
-// secured are three agents that come to speak TLS.
+// secured is a deployment of three agents that migrates to TLS.
 type secured struct{ *three }
 
-// takes waits until a change is taken by the agent at the address, and by no
-// other.
+// takes waits until the agent at addr accepts a change. It tries no other agent.
 func (s secured) takes(addr, ca, label string) {
 	s.t.Helper()
 	c, err := client.New(client.Config{Addrs: []string{addr}, AddrsOnly: true, CAFile: ca, RetryFor: -1})
@@ -38,8 +37,8 @@ func (s secured) takes(addr, ca, label string) {
 	})
 }
 
-// TestAgentsGetTLSOneAfterTheOther: FrameDB stays one, and takes changes, while
-// its agents change over. Then nobody is answered without.
+// The deployment stays connected and accepts changes while its agents migrate to TLS.
+// Afterwards they refuse plaintext.
 func TestAgentsGetTLSOneAfterTheOther(t *testing.T) {
 	t.Parallel()
 	authority := certstest.New(t)
@@ -76,7 +75,8 @@ func TestAgentsGetTLSOneAfterTheOther(t *testing.T) {
 	s.learns(ca)
 }
 
-// learns: a client that came by the socket goes on by TLS with the others.
+// learns checks that a client that started on the unix socket uses TLS for the other
+// agents.
 func (s secured) learns(ca string) {
 	s.t.Helper()
 	p := s.procs[2]
@@ -94,7 +94,7 @@ func (s secured) learns(ca string) {
 	}
 }
 
-// synchronizes has one agent ask the others.
+// synchronizes makes one agent call the others.
 func (s secured) synchronizes(ca string) {
 	s.t.Helper()
 	dial, err := certs.DialTLS(ca, time.Minute, slog.New(slog.DiscardHandler))
@@ -156,7 +156,7 @@ func (s secured) trust(ca string) *certs.Certs {
 	return c
 }
 
-// introduces says to Raft's port what an agent does, and returns the answer.
+// introduces sends an agent's preface to the Raft port and returns the response.
 func (s secured) introduces(n *certs.Network, raft string) string {
 	s.t.Helper()
 	conn, err := n.Dial(s.t.Context(), raft)

@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestAnAgentThatAsksForTokens: programs and the command line work with one, and
-// it is replaced while they and the agent run.
+// Programs and the command line authenticate with a token, which is rotated without a
+// restart.
 func TestAnAgentThatAsksForTokens(t *testing.T) {
 	const former, next = "former-0123456789", "another-0123456789"
 	dir := t.TempDir()

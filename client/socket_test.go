@@ -28,7 +28,7 @@ func TestABodyInMemoryIsSentAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // what is missing shows
+		body, _ := io.ReadAll(r.Body) // a short read fails the test later
 		w.Write(body)
 	})}
 	go server.Serve(l)

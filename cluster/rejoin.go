@@ -15,8 +15,8 @@ const (
 	// rejoinPause is the delay between announcements of a new address.
 	rejoinPause = 500 * time.Millisecond
 	// rejoinQuick is the number of attempts at rejoinPause. Even the largest deployment
-	// declares an agent dead within about two minutes. After that, another live agent must
-	// have this name, and attempts slow down to rejoinSlow.
+	// declares an agent dead within about two minutes. If the conflict lasts longer, another
+	// live agent has the same name, and attempts slow down to rejoinSlow.
 	rejoinQuick = 300
 	rejoinSlow  = 30 * time.Second
 	// rejoinAsked is how many members each attempt contacts. Gossip reaches the rest.

@@ -25,14 +25,14 @@ type Driver interface {
 	// does not wait for replicas to sync.
 	//
 	// Errors: ErrInvalidArgument (name or spec breaks a rule), ErrDiskFull,
-	// ErrUnavailable (a process did not start; the others were tried), ctx's.
+	// ErrUnavailable (a process did not start; the others were tried), ctx.Err().
 	Apply(ctx context.Context, name wire.ClusterName, spec wire.ClusterSpec) error
 	// Restart stops the member's Redis and starts it as a replica of the master. The caller
 	// must ensure that the other members have the data.
 	//
 	// Errors: ErrConflict (it is the master), ErrUnavailable (the master is unknown or not
 	// running, or Redis did not start again), ErrNotFound, ErrInvalidArgument (not a member's
-	// ID), ErrDiskFull, ctx's.
+	// ID), ErrDiskFull, ctx.Err().
 	Restart(ctx context.Context, member wire.FrameDBID) error
 	// Remove stops a cluster and deletes its data. It succeeds if the cluster does not exist.
 	Remove(ctx context.Context, name wire.ClusterName) error
@@ -51,7 +51,7 @@ type Driver interface {
 	// place, even together with an error; otherwise the zero Endpoint.
 	//
 	// Errors: ErrInvalidArgument (not a member's ID), ErrNotFound, ErrConflict
-	// (another file has the socket's name), ErrUnavailable, ErrDiskFull, ctx's.
+	// (another file has the socket's name), ErrUnavailable, ErrDiskFull, ctx.Err().
 	ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.Endpoint, error)
 	// NodeBound reports whether clusters are tied to this machine, so that the driver of
 	// another node can neither observe nor stop them.

@@ -19,7 +19,7 @@ type StorageDriver interface {
 	//
 	// Errors: ErrInvalidArgument (the driver does not support the part of the spec in Field),
 	// ErrConflict (a foreign object has the instance's name), ErrDiskFull, ErrUnavailable,
-	// ErrOperatorMissing (TiDB Operator v2 is not installed), ctx's.
+	// ErrOperatorMissing (TiDB Operator v2 is not installed), ctx.Err().
 	ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.StorageSpec, password StoragePassword) error
 	// RemoveStorage stops an instance and deletes its data. It succeeds if the instance does
 	// not exist.
@@ -33,7 +33,7 @@ type StorageDriver interface {
 // deployment's.
 type StoragePassword struct {
 	Password string
-	// Former is the one that the database may still have, if Changing.
+	// Former is the previous password. While Changing is true, the database may still use it.
 	Former   string
 	Changing bool
 }
@@ -54,9 +54,9 @@ type Storage struct {
 	// Wanted and Ready count the servers of each kind.
 	Wanted wire.StorageReplicas
 	Ready  wire.StorageReplicas
-	// NeedsApply says that something differs from what was last applied: a
-	// server that died, a file or an object that is gone.
+	// NeedsApply is true if the instance has changed since the last ApplyStorage, for example
+	// because a server died or a file or Kubernetes object was deleted.
 	NeedsApply bool
-	// Reason says in one sentence why it is not ready; empty when all is well.
+	// Reason explains in one sentence why the instance is not ready. It is empty otherwise.
 	Reason string
 }

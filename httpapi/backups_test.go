@@ -33,7 +33,7 @@ func (o oneTarget) Repository(name wire.BackupTargetName) (*backup.Repository, e
 	return o.repo, nil
 }
 
-// backedUp is an API with the persistent FrameDBs disk and other on a MariaDB,
+// backedUp is an API with the persistent instances disk and other on a MariaDB,
 // and a real S3 server behind a proxy.
 type backedUp struct {
 	*api

@@ -22,7 +22,7 @@ import (
 
 const nodeFindingsPath = "/v1/findings/node"
 
-// nodeReport is what only the answering agent can know.
+// nodeReport holds information that only the responding agent has.
 type nodeReport struct {
 	Findings []wire.Finding `json:"findings"`
 	// PasswordCheck differs between agents with different Redis passwords.

@@ -98,7 +98,7 @@ func parametersOf(raw json.RawMessage) (*wire.StorageParameters, error) {
 	return &wire.StorageParameters{PD: kinds["pd"], TiKV: kinds["tikv"], TiDB: kinds["tidb"]}, nil
 }
 
-// storageInfo describes a persistent FrameDB.
+// storageInfo describes a persistent instance.
 type storageInfo struct {
 	ID          wire.FrameDBID          `json:"framedb_id"`
 	Node        wire.NodeName           `json:"node_id"` // empty unless it runs on a single node

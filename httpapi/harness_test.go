@@ -314,7 +314,7 @@ func newAPI(t testing.TB, change ...func(*httpapi.Config)) *api {
 }
 
 // populate makes clusters alpha and beta on node-1, sources cam-1 and cam-2
-// that write to them, an ingestion of cam-1, and the persistent FrameDB disk-1.
+// that write to them, an ingestion of cam-1, and the persistent instance disk-1.
 func (a *api) populate() *api {
 	a.t.Helper()
 	for _, name := range []wire.ClusterName{"alpha", "beta"} {

@@ -1,6 +1,6 @@
-// Package httpapi serves FrameDB's REST API with gin: the first FrameDB's
-// endpoints, the v1 resources, events, metrics and the OpenAPI document, on TCP
-// and on the agent's unix socket.
+// Package httpapi serves FrameDB's REST API on TCP and on the agent's unix socket. The API
+// consists of the v1 resources, events, metrics, the OpenAPI document, and endpoints that
+// are compatible with the first version of FrameDB.
 package httpapi
 
 import (
@@ -31,14 +31,14 @@ const (
 	maxHeaderBytes = 64 << 10
 )
 
-// Store is what the handlers need of raftstore.Store.
+// Store is the part of raftstore.Store that the handlers use.
 type Store interface {
 	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
 	View() *state.View
 	Deployment() string
 	Subscribe(index uint64, tables ...wire.Table) *state.Subscription
-	// CatchUp returns once View contains everything that was acknowledged by
-	// any agent before.
+	// CatchUp waits until View contains all changes that any agent acknowledged before the
+	// call.
 	CatchUp(ctx context.Context) error
 	// Staleness returns the time since the last contact with the leader.
 	Staleness() time.Duration
@@ -54,7 +54,7 @@ type Raft interface {
 	Forget(ctx context.Context, name wire.NodeName) error
 }
 
-// Synchronizer is what the handlers need of actors.Actors.
+// Synchronizer is the part of actors.Actors that the handlers use.
 type Synchronizer interface {
 	Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error)
 	SynchronizeCluster(ctx context.Context, name wire.ClusterName) error
@@ -167,7 +167,7 @@ type Server struct {
 	pictures   pictures
 
 	others *http.Client                // to other agents
-	origin *http.CrossOriginProtection // of checkBrowser
+	origin *http.CrossOriginProtection // used by checkBrowser
 	// stopping is canceled when Shutdown begins, which ends streams and blocking requests.
 	stopping context.Context
 	stop     context.CancelFunc

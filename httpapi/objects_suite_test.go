@@ -40,7 +40,7 @@ func database(t testing.TB, s *mysqltest.Server) (name string, db *sql.DB) {
 	return cfg.DBName, db
 }
 
-// persistent adds a persistent FrameDB that a real server holds, as its owner
+// persistent adds a persistent instance that a real server holds, as its owner
 // would report it.
 func (a *api) persistent(id wire.FrameDBID, s *mysqltest.Server, database string) {
 	a.t.Helper()

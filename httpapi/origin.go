@@ -59,8 +59,8 @@ func hostname(host string) string {
 	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 }
 
-// checkDeployment rejects a request for another deployment, whose agent previously had
-// this address.
+// checkDeployment rejects a request that is meant for another deployment. That happens
+// when this agent reuses the address of one of that deployment's agents.
 func (s *Server) checkDeployment(r *http.Request) error {
 	meant := r.Header.Get(wire.HeaderDeployment)
 	if meant == "" {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"image"
 	"image/draw"
-	_ "image/gif" // formats that a picture is made of
+	_ "image/gif" // register the GIF and PNG decoders
 	"image/jpeg"
 	_ "image/png"
 	"net/http"
@@ -47,7 +47,7 @@ func (p pictures) make(ctx context.Context, data []byte, width int) (picture []b
 		most /= 4
 	}
 	switch {
-	case err != nil && len(data) <= smallPicture || err == nil && config.Width <= width: // such as WebP
+	case err != nil && len(data) <= smallPicture || err == nil && config.Width <= width: // WebP, for example, has no decoder here
 		return data, kind, nil
 	case err != nil:
 		return nil, "", noPicture(err.Error())

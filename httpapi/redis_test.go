@@ -37,8 +37,8 @@ func masterIs(ep wire.Endpoint) string {
 	return success(fmt.Sprintf(`{"masterHost":"%s","masterPort":%d}`, ep.Host, ep.Port))
 }
 
-// The seed's discovery endpoints tell what Sentinel says now, also in the
-// second after a failover.
+// The compatibility discovery endpoints return Sentinel's current view, even right after a
+// failover.
 func TestDiscoveryFollowsSentinel(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 2)

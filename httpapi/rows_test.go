@@ -36,8 +36,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// A reader who does not read costs a piece of the answer, not a copy of all
-// rows.
+// A stalled client ties up one chunk of the response, not a copy of all rows.
 func TestSlowReadersCostAPiece(t *testing.T) {
 	const readers = 10
 	for path, begins := range map[string]string{"/v1/events": "event: reset", "/v1/events?table=mappings": "event: reset", "/v1/sources?limit=10000": "HTTP/1.1 200 "} {

@@ -38,8 +38,8 @@ func TestV1Storage(t *testing.T) {
 	}
 }
 
-// When the wait ends first the answer is a success that says creating, and
-// waits end when the work is done.
+// If the wait times out, the request succeeds with phase creating. Otherwise it returns
+// when the work is done.
 func TestStorageGoesOn(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Consumers is what the handlers need of groups.Hub.
+// Consumers is the part of groups.Hub that the handlers use.
 type Consumers interface {
 	// Serve runs the consumer protocol until conn closes or ctx ends. It closes conn.
 	Serve(ctx context.Context, conn net.Conn, in *bufio.Reader)

@@ -40,7 +40,7 @@ func TestV1Clusters(t *testing.T) {
 	}
 }
 
-// When the wait ends first the answer is a success that says creating.
+// If the wait times out, the request succeeds with phase creating.
 func TestCreatingGoesOn(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
@@ -248,7 +248,7 @@ func TestReadiness(t *testing.T) {
 	a.get("/healthz").want(t, 200)
 }
 
-// A half-replayed log shows what was changed or removed later.
+// A partly replayed log would expose stale rows.
 func TestTheStoreIsNotShownBeforeTheAgentIsReady(t *testing.T) {
 	why := error(wire.Errorf(wire.CodeUnavailable, "the log is not replayed yet"))
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Ready = func() error { return why } })

@@ -180,8 +180,7 @@ type tap struct {
 	broken  []string                 // guarded by mu
 }
 
-// position is where an entry is in a log. In Raft it says what all entries
-// before it are, too.
+// position identifies a log entry. In Raft it also determines all preceding entries.
 type position struct{ index, term uint64 }
 
 type entry struct {

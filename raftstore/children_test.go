@@ -60,8 +60,8 @@ func runChild(t *testing.T, child, dir string) string {
 	return string(out)
 }
 
-// childWriter writes from several goroutines and says each source once it was
-// acknowledged, until it is killed.
+// childWriter writes from several goroutines until it is killed, and prints each
+// acknowledged source.
 func childWriter(dir string) error {
 	ctx := context.Background()
 	s, err := Open(testConfig(dir))
@@ -85,7 +85,7 @@ func childWriter(dir string) error {
 					failed <- err
 					return
 				}
-				fmt.Println(source) // one write(2) a line: what was said counts
+				fmt.Println(source) // one write(2) per line, so every printed line is complete
 			}
 		}()
 	}

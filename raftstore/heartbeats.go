@@ -19,7 +19,7 @@ type heartbeats struct {
 	raft     *raft.Raft
 	observer *raft.Observer
 	heard    chan raft.Observation
-	working  sync.WaitGroup // follow
+	working  sync.WaitGroup // waits for the follow goroutine
 	proof    time.Duration  // heartbeatProof
 
 	mu    sync.Mutex

@@ -158,7 +158,7 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 		"the leader is replaced": func(c *chaos) { c.replace(c.leader()) },
 		"a follower is replaced": func(c *chaos) { c.replace(c.followers()[0]) },
 		"clocks jump": func(c *chaos) {
-			c.messages.set(messageFaults{dropAnswer: 0.1}) // what is retried is remembered nevertheless
+			c.messages.set(messageFaults{dropAnswer: 0.1}) // retries are still deduplicated
 			for i, n := range c.all() {
 				n.skew.Store(int64([]time.Duration{time.Hour, -time.Hour, 24 * time.Hour}[i%3]))
 				c.pass(time.Second)

@@ -62,7 +62,7 @@ func unheard(f *fleet, network *hosts, suffix string) {
 	}
 }
 
-// TestRecoverTellsAllNewAddresses: nobody finds anybody at the old ones.
+// Recovery sets all addresses when no agent is reachable at its old one.
 func TestRecoverTellsAllNewAddresses(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)

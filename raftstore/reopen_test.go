@@ -103,7 +103,7 @@ func (m *model) restart(t *rapid.T) {
 	m.start(t, m.dir())
 }
 
-// crash goes on with what is in the files at this moment, as after a kill -9.
+// crash reopens the store from the current file contents, as after kill -9.
 func (m *model) crash(t *rapid.T) {
 	from := m.dir()
 	m.life++

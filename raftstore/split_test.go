@@ -9,9 +9,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestHeartbeatsCountForMoreThanGossip: gossip calls an agent dead whose Raft
-// goes on, as it does while agents have different keys. It stays alive, keeps its
-// vote and cannot be forgotten, until it is dead indeed.
+// Gossip declares an agent dead while Raft still reaches it, as happens with mismatched
+// keys. The agent counts as alive, keeps its vote and cannot be forgotten until it really
+// stops.
 func TestHeartbeatsCountForMoreThanGossip(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 4)

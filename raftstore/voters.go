@@ -28,7 +28,7 @@ const (
 	handOver changeKind = "hand over to" // make it the leader
 )
 
-// change is what the leader does next.
+// change is the leader's next membership change.
 type change struct {
 	Do   changeKind
 	Name wire.NodeName

@@ -69,7 +69,7 @@ func TestTheNextChangeOfVoters(t *testing.T) {
 		{"aL+ bV+ cVx d+", "promote d"},
 		{"aL+ bV+ cVx dV+", "demote c"},
 		{"aL+ bV+ cx dV+", ""},
-		{"aL+ bV+ cVx", ""}, // nobody can take its place, and two survive no more
+		{"aL+ bV+ cVx", ""}, // there is no replacement, and two voters would tolerate no more failures
 		{"aL+ bV+ cV+ dV+ eVx", ""},
 		{"aL+ bV+ cV+ dV+ eVx f+", "promote f"},
 		{"aL+ bV+ cV+ dV+ eVx fV+", "demote e"},

@@ -40,7 +40,7 @@ func NewClusters(view func() *state.View, sentinels *sentinel.Client, password s
 
 // Master implements Masters.
 //
-// Errors: ErrNotFound (there is no such cluster), ErrUnavailable, ctx's.
+// Errors: ErrNotFound (there is no such cluster), ErrUnavailable, ctx.Err().
 func (c *Clusters) Master(ctx context.Context, name wire.ClusterName) (wire.Endpoint, string, error) {
 	p, err := c.to(name)
 	if err != nil {

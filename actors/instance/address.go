@@ -79,7 +79,7 @@ func (w *worker) redirect(ctx context.Context, in *Input, master wire.Endpoint) 
 	}
 }
 
-// anyStopped reports whether the Redis of some member does not run.
+// anyStopped reports whether any member's Redis is stopped.
 func (o *Observation) anyStopped() bool {
 	return slices.ContainsFunc(o.Members, func(m Member) bool { return !m.Redis.Running })
 }
@@ -93,8 +93,9 @@ func (w *worker) reportAddress(s *wire.ClusterStatus) {
 	}
 }
 
-// dropWriters only logs a failure: the cluster is healthy either way, and the
-// replica may have been restarted earlier in this round.
+// dropWriters carries out a DropWriters action. It only logs a failure, because the
+// cluster is healthy either way and the replica may have been restarted earlier in this
+// round.
 func (w *worker) dropWriters(ctx context.Context, a DropWriters) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -14,7 +14,7 @@ type handoverRequest struct {
 //
 // Errors: ErrConflict (there is one member, the member is not in sync, or
 // another request is under way), ErrInvalidArgument (no such member),
-// ErrUnavailable (the Sentinels do not agree on a master), that of Close.
+// ErrUnavailable (the Sentinels do not agree on a master), the error passed to Close.
 func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
 	asks := &handoverRequest{Handover{To: to}, make(chan error, 1)}
 	r.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Store is what an instance reads and reports to.
+// Store is the part of the replicated store that a cluster's actor uses.
 type Store interface {
 	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
 	View() *state.View
@@ -40,7 +40,7 @@ type Lease interface {
 	// ctx or when a renewal fails. After Hold returns, the store's View contains every write
 	// acknowledged before the call.
 	//
-	// Errors: the store's, if it cannot confirm the lease; ctx's.
+	// Errors: the store's, if it cannot confirm the lease; ctx.Err().
 	Hold(ctx context.Context) (held context.Context, release func(), err error)
 	// Stands reports whether the lease is valid now.
 	Stands() bool
@@ -108,7 +108,7 @@ type Timing struct {
 	Goodbye time.Duration
 }
 
-// DefaultTiming is what an agent uses.
+// DefaultTiming returns the timing that agents use.
 func DefaultTiming() Timing {
 	return Timing{
 		Ready: 5 * time.Second, Unready: time.Second, Acted: 200 * time.Millisecond,

@@ -11,14 +11,15 @@ import (
 type Origin struct {
 	RunID  string
 	Uptime time.Duration // in whole seconds
-	// ReplID names the history. FormerReplID is the history that a promoted replica continues.
+	// ReplID is the Redis replication ID. FormerReplID is the ID that a promoted replica had
+	// before its promotion.
 	ReplID, FormerReplID string
 }
 
-// DataLoss says that a cluster without backup started again with no data.
+// DataLoss records that a cluster without backup restarted empty.
 type DataLoss struct {
 	At time.Time
-	// Keys is how many the master had when it was last seen; -1 if that is unknown.
+	// Keys is the master's last observed key count, or -1 if unknown.
 	Keys int64
 }
 
@@ -27,7 +28,7 @@ type DataLoss struct {
 type lossDetector struct {
 	master    Info      // as last seen
 	holders   []string  // run IDs of that master and its replicas
-	downSince time.Time // when no member ran, before any master was seen
+	downSince time.Time // when all members were found stopped, if no master had been seen yet
 	last      DataLoss
 }
 

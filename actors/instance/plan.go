@@ -40,7 +40,7 @@ type Input struct {
 	Seen     Observation
 }
 
-// Past is what this agent did to the cluster earlier.
+// Past records this agent's earlier actions on the cluster.
 type Past struct {
 	// Applied is the generation that the driver last applied.
 	Applied    uint64

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Store is what a dispatcher follows.
+// Store is the part of the replicated store that Dispatch watches.
 type Store interface {
 	View() *state.View
 	Subscribe(index uint64, tables ...wire.Table) *state.Subscription

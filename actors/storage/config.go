@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Store is what the actor reads and reports to.
+// Store is the part of the replicated store that the actor uses.
 type Store interface {
 	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
 	View() *state.View

@@ -40,7 +40,7 @@ type Input struct {
 	Backup BackupState
 }
 
-// Observation is what was seen in one round.
+// Observation is the state observed in one round.
 type Observation struct {
 	// Err is set if the observation failed.
 	Err error
@@ -113,7 +113,7 @@ func (Prepare) String() string { return "prepare its database" }
 func (BackUp) String() string  { return "back it up" }
 func (Purge) String() string   { return "remove it" }
 
-// Plan is what to do, and what to report.
+// Plan holds the actions to take and the status to report.
 type Plan struct {
 	Actions []Action
 	Report  wire.StorageStatus

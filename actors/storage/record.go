@@ -21,7 +21,7 @@ type backup struct {
 	ended   *backupEnd // until it has been reported
 }
 
-// NewRecord makes the record of one persistent FrameDB.
+// NewRecord makes the record of one persistent instance.
 func NewRecord(turn round.Turn) *Record { return &Record{Record: round.NewRecord(turn)} }
 
 // beginBackup marks a backup as running. It returns false if one is already running.

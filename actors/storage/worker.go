@@ -31,7 +31,7 @@ type worker struct {
 	now func() time.Time
 }
 
-// round observes, plans and acts once. Its caller holds the turn.
+// round observes, plans and acts once. The caller must hold the instance's round.Turn.
 func (w *worker) round(ctx context.Context) round.Outcome {
 	held, release, err := w.cfg.Lease.Hold(ctx)
 	if err != nil {
@@ -86,8 +86,8 @@ func (w *worker) owned(view *state.View) (*wire.PersistentInstance, state.Secret
 	return row, secret, true
 }
 
-// mayAct is checked before each step. As in actors/instance, the order of the checks
-// matters.
+// mayAct returns an error if this node may no longer change the instance. It runs before
+// each step. The order of the checks matters; see mayAct in actors/instance.
 func (w *worker) mayAct(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -68,7 +68,7 @@ func newFakeAPI(t *testing.T) *fakeAPI {
 
 func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	r.Body = io.NopCloser(bytes.NewReader(body)) // for who answers
+	r.Body = io.NopCloser(bytes.NewReader(body)) // the handler reads it again
 	f.mu.Lock()
 	if r.URL.Path != "/healthz" {
 		f.calls = append(f.calls, strings.TrimSpace(r.Method+" "+r.URL.RequestURI()+" "+string(body)))

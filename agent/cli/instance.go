@@ -12,7 +12,7 @@ func (s *session) instanceTable(instances []wire.Resolved) {
 	for _, i := range instances {
 		role := i.Role
 		if i.Kind != wire.KindMemory {
-			role = "" // it has no replicas
+			role = "" // only Redis members have a role
 		}
 		t.row(i.ID, engineCell(&i), role, i.Health, i.URL, i.Socket, i.Node, i.Reason)
 	}

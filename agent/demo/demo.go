@@ -75,7 +75,7 @@ func invalid(field, format string, args ...any) error {
 
 // Run runs the demo. A failed check is not an error; see Report.Err.
 //
-// Errors: ErrInvalidArgument, ErrConflict (the source is already in use), ctx's, and
+// Errors: ErrInvalidArgument, ErrConflict (the source is already in use), ctx.Err(), and
 // failures of the cluster, the data path or a child process. Run deletes its frames even
 // after an error.
 func Run(ctx context.Context, cfg client.Config, o Options) (_ Report, err error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// scene is what a fake agent has, and what was changed there.
+// scene holds a fake agent's state and records changes to it.
 type scene struct {
 	cluster *wire.Cluster // nil: there is none yet
 	created wire.Phase    // of a cluster that is created

@@ -32,7 +32,8 @@ type Finding struct {
 // Check names the subject of a finding.
 type Check string
 
-// The checks that also report success. Findings of the agent can have other topics.
+// These checks appear in the report even when they pass. Findings that come from the agent
+// can have other Check values.
 const (
 	CheckAgent    Check = "agent"    // an agent responds and is ready
 	CheckMembers  Check = "members"  // all agents are alive
@@ -46,8 +47,8 @@ const (
 	CheckGroups   Check = "groups"   // consumer groups have consumers, and none hangs
 	CheckTLS      Check = "tls"      // the agent's certificate is good, if it has one
 	CheckRights   Check = "rbac"     // the API server lets the agent do its work
-	CheckOperator Check = "crd"      // TiDB Operator is there, if it is needed
-	CheckFailover Check = "failover" // names the safe command, which Sentinel's refusal cannot
+	CheckOperator Check = "crd"      // TiDB Operator is installed, if it is needed
+	CheckFailover Check = "failover" // points to the safe failover command, since Sentinel's NOPERM error does not
 	CheckFrameDBs Check = "framedbs" // nothing is degraded
 )
 
@@ -69,7 +70,7 @@ type Config struct {
 // Examine gathers facts about the deployment and evaluates them. Every request has a
 // timeout, so an unreachable agent costs a few seconds.
 //
-// Errors: ErrInvalidArgument (Addrs), ctx's.
+// Errors: ErrInvalidArgument (Addrs), ctx.Err().
 func Examine(ctx context.Context, cfg Config) ([]Finding, error) {
 	c, err := client.New(client.Config{Addrs: cfg.Addrs, RetryFor: -1, Logger: cfg.Logger})
 	if err != nil {

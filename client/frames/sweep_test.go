@@ -47,7 +47,7 @@ func TestASweepEndsWhatIsLeftOverAfterTheGraceTime(t *testing.T) {
 	putFrame(t, c, 2, "0", "8x8", "4x4")  // an old client counted it down and died
 	putFrame(t, c, 3, "5")                // evicted data
 	putFrame(t, c, 4, "many")             // not an integer, so it is left alone
-	putFrame(t, c, 5, "-1")               // DECR of what was not there
+	putFrame(t, c, 5, "-1")               // DECR of a missing key
 	put(t, c, key(6).Data("8x8"), "data") // its count is gone
 	putFrame(t, c, 7, "0", "8x8")         // will change within the grace time
 	foreign := []string{"ref__a", "x__1__8x8", "ref__a__b?1?1__1", "a__b?1?1__1__8x8", "cam?x?1__1__8x8", "cam?1?1__01__8x8",
@@ -337,7 +337,7 @@ func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
 		}
 	}
 	for n := range 50 {
-		wantCount(t, rdb, n, "10") // each use that was added was given back
+		wantCount(t, rdb, n, "10") // every added reference was released
 	}
 	for n := range 25 { // and the tokens are still known
 		got := mustTake(t, c, fmt.Sprint("t", n), "l", true, use(n, 2))

@@ -315,8 +315,8 @@ func (m *machine) drain() {
 	m.w.deleteNames()
 }
 
-// settleAll settles what is in a queue: twice, since a stream without its group
-// looks empty once.
+// settleAll processes a queue twice, because a stream without its consumer group appears
+// empty the first time.
 func settleAll(ctx context.Context, c *frames.Cluster, q frames.Queue) error {
 	for empty := 0; empty < 2; {
 		entries, err := c.Waiting(ctx, q, 2)

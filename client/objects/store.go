@@ -67,7 +67,7 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	return s.backend.Put(ctx, key, newSource(r, opts), opts)
 }
 
-// GetOptions says what is read.
+// GetOptions configures a read.
 type GetOptions struct {
 	// Range is a part of the object; nil for all.
 	Range *Range

@@ -28,7 +28,7 @@ var (
 // client there.
 //
 // Errors: ErrNoGoodReplica, ErrInProgress, ErrUnavailable (none answers),
-// ctx's. After ErrUnavailable a failover may still have begun.
+// ctx.Err(). After ErrUnavailable a failover may still have begun.
 func (c *Client) Failover(ctx context.Context, sentinels []wire.Endpoint) error {
 	last := error(wire.Errorf(wire.CodeUnavailable, "no Sentinel is known"))
 	for _, r := range c.inOrderOfAnswer(ctx, sentinels) {
@@ -61,7 +61,7 @@ func (c *Client) inOrderOfAnswer(ctx context.Context, sentinels []wire.Endpoint)
 // "quorum" or "down-after-milliseconds"; each Sentinel has its own.
 //
 // Errors: ErrInvalidArgument (it knows no such setting or value), ErrUnavailable,
-// ctx's.
+// ctx.Err().
 func (c *Client) Set(ctx context.Context, one wire.Endpoint, options map[string]string) error {
 	if len(options) == 0 {
 		return nil
@@ -77,7 +77,7 @@ func (c *Client) Set(ctx context.Context, one wire.Endpoint, options map[string]
 // that Sentinel restarts. With the default of ten seconds it chooses a master by stale
 // offsets and misses new replicas.
 //
-// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx's.
+// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx.Err().
 func (c *Client) SetInfoPeriod(ctx context.Context, one wire.Endpoint, period time.Duration) error {
 	return c.command(ctx, one, "DEBUG", "INFO-PERIOD", strconv.FormatInt(period.Milliseconds(), 10))
 }
@@ -86,7 +86,7 @@ func (c *Client) SetInfoPeriod(ctx context.Context, one wire.Endpoint, period ti
 // cannot fail over meanwhile, so reset one Sentinel at a time and only while the master is
 // healthy.
 //
-// Errors: ErrUnavailable, ctx's.
+// Errors: ErrUnavailable, ctx.Err().
 func (c *Client) Reset(ctx context.Context, one wire.Endpoint) error {
 	return c.command(ctx, one, "RESET", wire.MasterName)
 }

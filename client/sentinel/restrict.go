@@ -43,7 +43,7 @@ func permissionOf(reply any) Permission {
 // prevents accidents, not attacks: such clients can change the ACL as well.
 // Automatic failovers are not affected.
 //
-// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx's.
+// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx.Err().
 func (c *Client) SetFailoverPermission(ctx context.Context, one wire.Endpoint, p Permission) error {
 	rule := "+" + failoverCommand
 	if p == Denied {

@@ -63,7 +63,7 @@ func (c *Client) Close() error {
 // the Sentinels disagree.
 //
 // Errors: ErrUnavailable (no Sentinel answers, or the master that they name
-// does not confirm it), ctx's.
+// does not confirm it), ctx.Err().
 func (c *Client) Master(ctx context.Context, sentinels []wire.Endpoint) (wire.Endpoint, error) {
 	r, err := c.resolve(ctx, sentinels, false)
 	return r.Master, err
@@ -136,7 +136,7 @@ func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) 
 
 // Role returns the role of a Redis server.
 //
-// Errors: ErrUnavailable, ctx's.
+// Errors: ErrUnavailable, ctx.Err().
 func (c *Client) Role(ctx context.Context, server wire.Endpoint) (wire.Role, error) {
 	cn, done, err := c.conns.hold(server)
 	if err != nil {

@@ -89,7 +89,7 @@ func TestNoSentinelMeansUnavailable(t *testing.T) {
 func TestASentinelThatNamesAReplicaIsNotBelieved(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
-	// With a wrong password it cannot find out, nor tell the others.
+	// The wrong password keeps this Sentinel from correcting its view or spreading it.
 	liar := redistest.StartSentinel(t, cluster.Servers[1].Endpoint, 1, "wrong", "sentinel config-epoch mymaster 1000")
 	c := newClient(t)
 	if r := c.Ask(t.Context(), []wire.Endpoint{liar.Endpoint})[0]; r.Master != cluster.Servers[1].Endpoint || r.Epoch != 1000 {
@@ -109,7 +109,7 @@ func TestASentinelThatNamesAReplicaIsNotBelieved(t *testing.T) {
 func TestNewestEpochWinsOverAFormerMasterThatIsUp(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
-	former := redistest.Start(t) // says ROLE master, and is nobody's any more
+	former := redistest.Start(t) // reports ROLE master, but no longer belongs to the cluster
 	behind := redistest.StartSentinel(t, former.Endpoint, 1, redistest.Password)
 	cluster.Failover()
 	c := newClient(t)

@@ -101,7 +101,7 @@ func (v *View) Release() {
 // has at most MaxKeys keys; its Released is not used.
 //
 // Errors: ErrUnavailable (there is no agent, it refuses, or it does not answer in
-// time), ErrTooLarge (the keys are too long for one packet), ctx's.
+// time), ErrTooLarge (the keys are too long for one packet), ctx.Err().
 func (c *Client) Views(ctx context.Context, r Request, views []View) ([]View, error) {
 	cn, err := c.take(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func (c *Client) Views(ctx context.Context, r Request, views []View) ([]View, er
 // The first view in a segment costs a request to the agent.
 //
 // Errors: ErrNotFound (the agent has restarted and lacks the segment), ErrInvalidArgument
-// (the location is outside the segment), ErrUnavailable, ctx's.
+// (the location is outside the segment), ErrUnavailable, ctx.Err().
 func (c *Client) At(ctx context.Context, at Location) (View, error) {
 	v, err := c.segments.view(at)
 	if !errors.Is(err, wire.ErrNotFound) {

@@ -22,7 +22,7 @@ func (h *held) ask(ctx context.Context, r Request) error {
 // connection keeps alive the pins that the agent holds for this client. Call Hold once,
 // before At.
 //
-// Errors: ErrUnavailable (there is no agent, or it refuses), ctx's.
+// Errors: ErrUnavailable (there is no agent, or it refuses), ctx.Err().
 func (c *Client) Hold(ctx context.Context) (uint64, error) {
 	cn, err := c.take(ctx)
 	if err != nil {

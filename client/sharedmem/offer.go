@@ -20,7 +20,7 @@ type Offered struct{ conn *conn }
 // master. It does not wait for the agent, which copies them while the caller writes
 // to Redis. Call Commit afterwards, whether or not the write succeeded.
 //
-// Errors: ErrTooLarge (more than MaxKeys or MaxOffered), ErrUnavailable, ctx's.
+// Errors: ErrTooLarge (more than MaxKeys or MaxOffered), ErrUnavailable, ctx.Err().
 func (c *Client) Offer(ctx context.Context, cluster wire.ClusterName, master wire.Endpoint, keys []string, values [][]byte) (Offered, error) {
 	offer, total := Offer{Cluster: cluster, Master: master}, 0
 	for i, key := range keys {

@@ -116,7 +116,7 @@ func (t *Tracker) Confirmed() time.Time { return t.epoch.Add(time.Duration(t.con
 // Confirm returns when all changes that were acknowledged before the call are
 // known. Callers that come at the same time share a PING.
 //
-// Errors: the tracker's Err, ctx's.
+// Errors: the tracker's Err, ctx.Err().
 func (t *Tracker) Confirm(ctx context.Context) error {
 	w := waiter{since: time.Now(), ready: make(chan struct{})}
 	t.mu.Lock()

@@ -107,7 +107,7 @@ func (t *Tracker) put(r *reader) {
 	<-t.slots
 }
 
-// Value is what is known of a value before its bytes are read.
+// Value describes a value before its bytes are read.
 type Value struct {
 	// Size is its length in bytes, or -1 if there is no string under the key.
 	Size int
@@ -125,7 +125,7 @@ type Read struct{ Key, Mark string }
 // save a system call. Get then calls done with the value's mark, or 0 if that is
 // uncertain.
 //
-// Errors: connection errors, which stop the tracker, and ctx's while waiting for a free
+// Errors: connection errors, which stop the tracker, and ctx.Err() while waiting for a free
 // connection. ctx does not cancel commands that were already sent.
 func (t *Tracker) Get(ctx context.Context, reads []Read, place func(i int, v Value) []byte, done func(i int, mark int64)) error {
 	r, err := t.take(ctx)

@@ -69,7 +69,7 @@ type Tracker struct {
 	mu      sync.Mutex
 	err     error            // guarded by mu: why it ended
 	readers map[*reader]bool // guarded by mu: all that are open
-	idle    []*reader        // guarded by mu: those of them that nobody uses
+	idle    []*reader        // guarded by mu: readers that are not in use
 	pings   []time.Time      // guarded by mu: sent and not answered
 	waiters []waiter         // guarded by mu
 }
@@ -82,7 +82,7 @@ type waiter struct {
 
 // Open connects to a master and begins to listen.
 //
-// Errors: ErrUnavailable (it cannot be reached, or is no master), ctx's.
+// Errors: ErrUnavailable (it cannot be reached, or is no master), ctx.Err().
 func Open(ctx context.Context, cfg Config) (*Tracker, error) {
 	t := &Tracker{
 		cfg: cfg, epoch: time.Now(), slots: make(chan struct{}, maxReaders), done: make(chan struct{}),

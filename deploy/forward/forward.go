@@ -78,7 +78,7 @@ func forward(ctx context.Context, client *net.TCPConn, masters *tracker) {
 	var requests sync.WaitGroup
 	requests.Go(func() {
 		_ = relay(server, client)
-		_ = server.CloseWrite() // Redis sends what it owes and closes its side
+		_ = server.CloseWrite() // Redis sends its pending replies and closes its side
 	})
 	_ = relay(client, server) // the client learns of an error by the disconnect
 	disconnect()

@@ -28,7 +28,7 @@ type Config struct {
 	Sentinels []wire.Endpoint `json:"sentinels"`
 }
 
-// master is a member for as long as it is the master.
+// master represents one member's period as the master.
 type master struct {
 	wire.Endpoint
 	current context.Context // ends when it is replaced, or the forwarder stops
@@ -42,7 +42,7 @@ type tracker struct {
 	clients  atomic.Int64 // open connections
 	requests chan chan *master
 
-	// These belong to run.
+	// Only the run goroutine accesses these fields.
 	cfg    Config
 	client *sentinel.Client
 	last   *master
@@ -94,7 +94,7 @@ func (t *tracker) run(ctx context.Context) {
 	}
 }
 
-// pending takes the requests that wait, so that one lookup answers them all.
+// pending collects the waiting requests, so that one lookup answers them all.
 func (t *tracker) pending() (all []chan *master) {
 	for {
 		select {

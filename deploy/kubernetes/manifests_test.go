@@ -137,7 +137,7 @@ func namespaceOf(overlay string) string {
 }
 
 // checkNamespace checks that an object refers only to the given namespace, unless it
-// belongs to persistent FrameDBs.
+// belongs to persistent instances.
 func checkNamespace(t *testing.T, object runtime.Object, namespace string) {
 	t.Helper()
 	o := object.(metav1.Object)

@@ -26,7 +26,7 @@ type Scope int
 
 const (
 	OwnNamespace     Scope = iota // where the agents and the clusters are
-	StorageNamespace              // where persistent FrameDBs are
+	StorageNamespace              // where persistent instances are
 	NoNamespace                   // cluster-scoped objects
 )
 
@@ -53,7 +53,7 @@ func Rights() []Right {
 }
 
 // Refused returns one sentence for each permission that the client lacks. own is the
-// agents' namespace, and storage is that of persistent FrameDBs.
+// agents' namespace, and storage is that of persistent instances.
 //
 // Errors: ErrUnavailable.
 func Refused(ctx context.Context, client Client, own, storage string) ([]string, error) {
@@ -100,7 +100,7 @@ func (r *Right) refused(ctx context.Context, client Client, namespace string) (v
 
 // OperatorMissing names a missing resource of TiDB Operator v2, or returns "".
 //
-// Errors: ErrUnavailable, ctx's.
+// Errors: ErrUnavailable, ctx.Err().
 func OperatorMissing(ctx context.Context, client Client) (string, error) {
 	err := (&operator{api: client}).check(ctx)
 	if errors.Is(err, wire.ErrOperatorMissing) {

@@ -20,7 +20,7 @@ const (
 	DefaultTiDBVersion      = "v8.5.2"
 )
 
-// TiDBLayout holds the settings that all persistent FrameDBs share. It must be the same on
+// TiDBLayout holds the settings that all persistent instances share. It must be the same on
 // all agents of a deployment.
 type TiDBLayout struct {
 	// Namespace holds the objects and must exist. The default is framedb-storage.
@@ -49,7 +49,7 @@ type TiDBConfig struct {
 	Logger           *slog.Logger // nil is silent
 }
 
-// TiDB runs persistent FrameDBs through TiDB Operator v2.
+// TiDB runs persistent instances through TiDB Operator v2.
 type TiDB struct {
 	cfg       TiDBConfig
 	log       *slog.Logger
@@ -69,7 +69,7 @@ type TiDB struct {
 	known    map[wire.FrameDBID]*tidbCache // guarded by mu
 }
 
-// tidbCache caches facts about a persistent FrameDB to save requests.
+// tidbCache caches facts about a persistent instance to save requests.
 type tidbCache struct {
 	turn chan struct{} // a lock: holds one token during a call
 	// The remaining fields are guarded by turn.
@@ -137,7 +137,7 @@ func (t *TiDB) Close(context.Context) error {
 // StorageNodeBound is false: the agent of any node can work on any of them.
 func (t *TiDB) StorageNodeBound() bool { return false }
 
-// lock locks a persistent FrameDB, so that one call at a time works on it.
+// lock locks a persistent instance, so that one call at a time works on it.
 func (t *TiDB) lock(ctx context.Context, id wire.FrameDBID) (k *tidbCache, unlock func(), err error) {
 	if err := id.Validate(); err != nil {
 		return nil, nil, wire.InField("framedb_id", err)

@@ -325,8 +325,7 @@ func (b *tidbBed) watching() {
 	})
 }
 
-// requests tells what was asked of the fake API server from now on, but for
-// watches.
+// requests starts recording requests to the fake API server, except watches.
 func (b *tidbBed) requests() func() []string {
 	begin, asked := len(b.fake.Actions()), len(b.api.(*fake.Clientset).Actions())
 	return func() (all []string) {

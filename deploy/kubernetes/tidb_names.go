@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// kind is a kind of object in a persistent FrameDB. Each object is named after the
-// FrameDB's ID.
+// kind is a kind of object in a persistent instance. Each object is named after the
+// instance's ID.
 type kind string
 
 const (
@@ -63,7 +63,7 @@ const (
 	sqlPortName        = "mysql-client"
 )
 
-// storageLabel holds the FrameDB's ID on each of its objects, pods and volumes.
+// storageLabel holds the instance's ID on each of its objects, pods and volumes.
 const storageLabel = "framedb/storage"
 
 // sqlPort is where applications reach TiDB.

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/deploy/tidbconf"
 )
 
-// TiDBDesign holds all inputs from which a persistent FrameDB's objects are built.
+// TiDBDesign holds all inputs from which a persistent instance's objects are built.
 type TiDBDesign struct {
 	Layout   TiDBLayout
 	ID       wire.FrameDBID

@@ -13,7 +13,8 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// seenAs is a FrameDB of 3 PD, 3 TiKV and 2 TiDB of which all is well.
+// seenAs builds a healthy instance with 3 PD, 3 TiKV and 2 TiDB servers, and applies
+// change to it.
 func seenAs(t *testing.T, change func(map[kind]*unstructured.Unstructured)) deploy.Storage {
 	t.Helper()
 	objects, err := tidbDesign(t, nil).Objects()

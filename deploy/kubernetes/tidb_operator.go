@@ -27,7 +27,7 @@ type operator struct {
 
 // check returns nil if the operator's CRDs are installed.
 //
-// Errors: ErrOperatorMissing, ErrUnavailable, ctx's.
+// Errors: ErrOperatorMissing, ErrUnavailable, ctx.Err().
 func (o *operator) check(ctx context.Context) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

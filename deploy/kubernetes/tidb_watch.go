@@ -11,11 +11,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tidbWatches holds the informers for the persistent FrameDBs on one node tag. They start
+// tidbWatches holds the informers for the persistent instances on one node tag. They start
 // when the tag's first one is used.
 type tidbWatches map[kind]cache.SharedIndexInformer
 
-// follow starts to watch the persistent FrameDBs on a tag. The operator must be installed,
+// follow starts to watch the persistent instances on a tag. The operator must be installed,
 // because a watch of an unknown kind retries forever.
 func (t *TiDB) follow(k *tidbCache, tag wire.NodeTag) {
 	t.mu.Lock()
@@ -53,7 +53,7 @@ func slimTiDB(obj any) (any, error) {
 	return slim, nil
 }
 
-// tidbView holds a persistent FrameDB's objects as the API server reported them.
+// tidbView holds a persistent instance's objects as the API server reported them.
 type tidbView struct {
 	objects map[kind]*unstructured.Unstructured
 	// missing describes an object that was deleted or modified since it was applied, according

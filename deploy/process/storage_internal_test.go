@@ -131,7 +131,7 @@ func TestWhichDatabase(t *testing.T) {
 	}
 }
 
-// TestTiDBByTiUP: the one that tiup installed last is taken, after one in PATH.
+// A tidb-server in PATH is preferred. Otherwise the one that tiup installed last is used.
 func TestTiDBByTiUP(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)

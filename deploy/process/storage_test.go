@@ -20,8 +20,8 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 )
 
-// What runs here is MariaDB, but for TestStorageTiDB: these are tests of the
-// driver and of the MySQL protocol, not of TiDB.
+// Except for TestStorageTiDB, these tests run MariaDB. They cover the driver and the MySQL
+// protocol, not TiDB.
 
 const disk = wire.FrameDBID("disk-1")
 

@@ -13,7 +13,7 @@ const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, ma
 const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).flatMap((m) => m.tags))].sort();
 const majority = (replicas) => Math.floor(replicas / 2) + 1;
 
-// act is ask() for a change after which the open view is read again.
+// act calls ask() and refreshes the open view after the change.
 const act = (question) => ask({ ...question, async done(values) { await question.done(values); pollNow(); } });
 
 // withStatus fetches the current status before the dialog opens.
@@ -79,7 +79,7 @@ export const unmapSource = (s) => act({
 	success: () => { location.hash = '#/sources'; return `${s.source_id} is unmapped.`; },
 });
 
-// firstSteps are the commands from an empty FrameDB to the first picture.
+// firstSteps are the commands that take an empty deployment to its first picture.
 export const firstSteps = (tag, withCluster) => [
 	withCluster && `framedb cluster create cameras --node-tag ${tag}`,
 	`framedb source map camera-001 --node-tag ${tag} --groups`,

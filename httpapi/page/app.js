@@ -82,7 +82,7 @@ async function begin(quietly, failed = 0) {
 	show(quietly);
 }
 
-// who shows which agent answers, and whose token it was asked with.
+// who shows the responding agent and the name of the token in use.
 function who() {
 	const { role, name, tokens, node } = session;
 	$('who').replaceChildren(...flat(role ? [state(gone ? 'wrong' : 'ok', node), tokens && button(`${name}, ${role}`, forget, { kind: 'quiet', label: `Your token ${name} has the role ${role}. Use another one` })] : []));
@@ -102,7 +102,7 @@ function unreachable(e, failed) {
 	if (!refused) setTimeout(() => begin(true, failed), backoff(failed));
 }
 
-// Nobody awaits what a click starts. Its failure is shown here; an abort only means that the view was closed.
+// Click handlers are not awaited, so their failures are shown here. An abort only means that the view was closed.
 addEventListener('unhandledrejection', (e) => {
 	if (e.reason instanceof Failure) say(e.reason.message);
 	else if (e.reason?.name !== 'AbortError') return;

@@ -7,8 +7,8 @@ export function button(text, onclick, { kind = '', sign, needs, label, ...more }
 	return h('button', { type: 'button', class: `button ${kind}`, onclick, disabled: barred, title: barred ? `This needs a token with the role ${needs}.` : null, 'aria-label': label, ...more }, sign && icon(sign), text);
 }
 
-// ask shows what is going to happen, with the command that does the same, and does it after a click. `done` gets the values
-// of the fields; when it fails the reason is shown and the question stays.
+// ask opens a confirmation dialog that shows an action and its equivalent command. On confirmation it calls `done` with the
+// field values. If that fails, the dialog stays open and shows the error.
 export function ask({ title, text, fields = [], line, confirm, danger, retype, done, success }) {
 	if (document.querySelector('dialog[open]')) return; // a double click
 	const values = () => Object.fromEntries(new FormData(form));

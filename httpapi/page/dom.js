@@ -20,8 +20,8 @@ export const flat = (kids) => [kids].flat(9).filter((kid) => kid != null && kid 
 export const $ = (id) => document.getElementById(id);
 export const current = (el, is) => (is ? el.setAttribute('aria-current', 'true') : el.removeAttribute('aria-current'));
 
-// swap replaces what is in an element, if that changed since the last time, and keeps the focus on the control with the
-// same label. The text `like` says what the element shows.
+// swap replaces an element's content if it has changed, and keeps the focus on the control with the
+// same label. The string `like` identifies the content for that comparison.
 const shown = new WeakMap();
 export function swap(el, like, make) {
 	if (shown.get(el) === like) return;

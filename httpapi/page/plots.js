@@ -1,4 +1,4 @@
-// Rates of the last minutes as lines. Pointing at one reads a value.
+// Line charts of recent rates. Hovering shows the value at that time.
 import { h } from './dom.js';
 import { rate, time } from './words.js';
 

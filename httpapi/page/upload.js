@@ -4,8 +4,8 @@ import { address, errorBody, Failure, objectPath, retry, session } from './api.j
 import { button } from './ask.js';
 import { bytes } from './words.js';
 
-// upload stores files one after another below a prefix, and calls stored() when it has done so. What failed stays in the
-// list with its reason. An object is replaced only after a click.
+// upload stores files sequentially under a prefix and then calls stored(). Failed files stay in the
+// list with their errors. Replacing an object requires confirmation.
 export async function upload(id, prefix, files, queue, stored) {
 	const rows = files.map((file) => {
 		const row = h('div', h('span', file.name), h('progress', { max: 1, value: 0, 'aria-label': `Upload of ${file.name}` }), h('span.n', bytes(file.size)));

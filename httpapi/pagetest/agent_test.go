@@ -55,7 +55,7 @@ type node struct {
 	t testing.TB
 	*proctest.Process
 	host  string
-	token string // for what the test does by itself
+	token string // for the test's direct requests
 }
 
 // start runs an agent on a loopback address of its own, until the end of the test. Redis ends with it.
@@ -151,7 +151,7 @@ func (n *node) send(source string, frames int) {
 	}
 }
 
-// film sends frames of a source, again and again until the test ends.
+// film sends frames to a source continuously until the test ends.
 func (n *node) film(source string) {
 	n.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -164,7 +164,7 @@ func (n *node) film(source string) {
 			select {
 			case <-next.C:
 				if r, err := http.Post(n.url()+"v1/ingest/"+source, "image/jpeg", strings.NewReader(picture(i))); err == nil {
-					r.Body.Close() // an agent that is away loses this frame
+					r.Body.Close() // the frame is lost if the agent is down
 				}
 			case <-ctx.Done():
 				return
@@ -188,7 +188,7 @@ func picture(i int) string {
 	}
 	var b bytes.Buffer
 	if err := jpeg.Encode(&b, img, nil); err != nil {
-		panic(err) // a buffer takes everything
+		panic(err) // writing to a buffer cannot fail
 	}
 	return b.String()
 }

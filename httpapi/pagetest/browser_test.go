@@ -31,7 +31,7 @@ type browser struct {
 	mu       sync.Mutex
 	last     int                   // number of the last call
 	waiting  map[int]chan response // guarded by mu
-	problems []string              // guarded by mu: errors that the browser told
+	problems []string              // guarded by mu: errors that the browser reported
 }
 
 type response struct {
@@ -62,7 +62,7 @@ func open(t testing.TB, width, height int, flags ...string) *browser {
 		"--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-proxy-server", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
 	args = append(args, flags...)
 	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox") // Chromium does not start as root with it
+		args = append(args, "--no-sandbox") // the sandbox does not work as root
 	}
 	toBrowser, ours := pipe(t)
 	theirs, fromBrowser := pipe(t)

@@ -1,3 +1,3 @@
-// Package pagetest opens the agent's page in Chromium, as people do, against a real
-// agent with real Redis below it. It has only tests.
+// Package pagetest tests the agent's web page in Chromium, against a real agent and real
+// Redis servers. It has only tests.
 package pagetest

@@ -14,7 +14,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// With API tokens the page asks for one. What its role may not do cannot be clicked.
+// The page prompts for an API token if one is required. Actions that the token's role
+// forbids cannot be clicked.
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	const reads, rules = "a-token-that-only-reads", "a-token-that-may-do-all"
@@ -52,7 +53,8 @@ func TestTokens(t *testing.T) {
 	b.shows("h1", "This FrameDB asks for a token")
 }
 
-// When the agent goes away the page says so, keeps what it has, and comes back by itself.
+// When the agent is unreachable, the page reports it, keeps its data and reconnects
+// automatically.
 func TestTheAgentGoesAway(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -70,8 +72,8 @@ func TestTheAgentGoesAway(t *testing.T) {
 	b.until("it is back", "document.querySelector('#lost').innerText === ''")
 }
 
-// Of a thousand sources only those in view are asked for. One whose frames no browser can
-// show says why.
+// With a thousand sources, the page requests only the visible ones. If a source's frames
+// cannot be displayed, it shows the reason.
 func TestAThousandSources(t *testing.T) {
 	t.Parallel()
 	n := start(t)
@@ -92,7 +94,7 @@ func TestAThousandSources(t *testing.T) {
 	b.shoot("many")
 }
 
-// asked is how many sources each request for some of them was about.
+// asked evaluates to the number of sources in each filtered request.
 const asked = `performance.getEntriesByType('resource').map((r) => r.name.split('source=').length - 1).filter((n) => n > 0)`
 
 // mapMany maps sources cam-0000 and so on, several at a time.

@@ -141,7 +141,7 @@ func (b *browser) press(key string) {
 	}
 }
 
-// shoot keeps a picture of the page in the directory that FRAMEDB_TEST_SHOTS names, if it does.
+// shoot saves a screenshot in the directory FRAMEDB_TEST_SHOTS, if that is set.
 func (b *browser) shoot(name string) {
 	b.t.Helper()
 	dir := os.Getenv("FRAMEDB_TEST_SHOTS")

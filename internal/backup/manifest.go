@@ -187,7 +187,7 @@ func (w *bodyWriter) flushLocked(ctx context.Context) error {
 // entries calls f for each object of a backup. It returns nil only if the whole body is
 // intact.
 //
-// Errors: ErrCorrupt; f's own.
+// Errors: ErrCorrupt, or the error that f returns.
 func (p place) entries(ctx context.Context, h head, f func(Entry) error) error {
 	var n, size int64
 	for _, part := range h.Body {

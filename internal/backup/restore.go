@@ -114,7 +114,7 @@ func (x *restoreRun) measure(ctx context.Context) error {
 	return nil
 }
 
-// outcome is what became of an object.
+// outcome is the result of restoring one object.
 type outcome int
 
 const (

@@ -23,7 +23,7 @@ const (
 	Disk     = "disk"     // a data directory runs out of space
 	TLS      = "tls"      // a certificate expires
 	Security = "security" // tokens, secret files and passwords
-	FrameDBs = "framedbs" // a cluster or persistent FrameDB is unhealthy
+	FrameDBs = "framedbs" // a cluster or persistent instance is unhealthy
 	Frames   = "frames"   // a cluster has lost its frames
 	Ingest   = "ingest"   // frames cannot be fetched or stored
 	Sources  = "sources"  // a source is silent
@@ -57,8 +57,8 @@ func Merge(lists ...[]wire.Finding) []wire.Finding {
 	return all
 }
 
-// Degraded returns the findings as wire.Status.Degraded has them. It omits differing
-// versions, which earlier command lines add by themselves.
+// Degraded formats the findings for wire.Status.Degraded. It omits version mismatches,
+// which older command-line clients add themselves.
 func Degraded(list []wire.Finding) []string {
 	all := []string{}
 	for _, f := range list {

@@ -20,8 +20,8 @@ func OfStatus(s *wire.Status, own []string) []wire.Finding {
 	return append(OfOwner(s.Node, own), list...)
 }
 
-// OfOwner adds subjects and remedies to sentences about what a node owns. They begin
-// with "cluster NAME: " or "persistent FrameDB ID: ".
+// OfOwner converts an owner's problem reports to findings with subjects and remedies. Each
+// sentence begins with "cluster NAME: " or "persistent FrameDB ID: ".
 func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 	var list []wire.Finding
 	for _, what := range sentences {

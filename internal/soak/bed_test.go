@@ -20,8 +20,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The sources: frames of cam-1 come by no queue, those of cam-2 also by a list,
-// those of cam-3 also by a stream. Frames of anon have no keys of their own.
+// The sources. cam-1 uses no queue, cam-2 also uses a list, and cam-3 also uses a stream.
+// Frames of anon are sent without keys.
 const (
 	cam1 wire.SourceID = "cam-1"
 	cam2 wire.SourceID = "cam-2"
@@ -39,7 +39,7 @@ const (
 	decrStream  = "framedb:decr:stream"
 )
 
-// patience bounds whatever must come to an end: this may be a busy machine.
+// patience limits every wait. It is generous because the machine may be busy.
 const patience = 2 * time.Minute
 
 // bed is an agent with one cluster of three members, and a client of each kind. A
@@ -52,19 +52,19 @@ type bed struct {
 	cluster *frames.Cluster
 	name    wire.NodeName
 
-	// era is how often the master was killed, life how often the agent was, twice
-	// each time: before and after.
+	// era counts kills of the master, and life kills of the agent. Each is incremented both
+	// before and after a kill.
 	era, life atomic.Int64
 	stats     stats
-	checks    uint64 // worlds that were begun
+	checks    uint64 // number of worlds started
 }
 
-// stats are what a run has done.
+// stats counts the events of a run.
 type stats struct {
 	steps, frames, retries             atomic.Int64
 	agents, masters, replicas, clients atomic.Int64 // killed
 	drains                             atomic.Int64 // agents killed while the spool was in use
-	lost                               atomic.Int64 // by a failover or with the agent, as their level allows
+	lost                               atomic.Int64 // frames lost in a failover or agent crash, as their level permits
 	maybe                              atomic.Int64 // calls that were never repeated
 	planned, restarts, full, keys      atomic.Int64 // failovers, restarts of the master, times it was full, changes of gossip keys
 }
@@ -101,7 +101,7 @@ func newBed(t *testing.T) *bed {
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 3, Quorum: 2}
 	_, err = b.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, patience)
 	must(err)
-	// It comes when the cluster has its owner.
+	// Start the second agent only after the cluster has an owner.
 	other := newNode(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1], "FRAMEDB_NODE_NAME=zz-other", "FRAMEDB_EXPECT=0",
 		"FRAMEDB_JOIN="+net.JoinHostPort(b.host, gossipPort), "FRAMEDB_PASSWORD_FILE="+filepath.Join(b.dir, "password"))
 	g.nodes = []*node{b.node, other}
@@ -123,7 +123,7 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// open makes clients as a program does that starts.
+// open creates new clients.
 func (b *bed) open() (*client.Client, *client.FrameDB, error) {
 	db, err := client.Open(b.t.Context(), client.Config{Addrs: []string{"unix://" + b.socket()}, AddrsOnly: true, RetryFor: patience})
 	if err != nil {
@@ -132,8 +132,8 @@ func (b *bed) open() (*client.Client, *client.FrameDB, error) {
 	return db.Client(), db, nil
 }
 
-// teach has the cluster know all sizes, as it does of a source whose frames went
-// through an agent once.
+// teach registers all sizes with the cluster, as happens when an agent first ingests a
+// source's frames.
 func (b *bed) teach(ctx context.Context) error {
 	for _, s := range sources {
 		f := ingest.Frame{Key: wire.NewFrameKey(s, 0, 0, 0)}
@@ -157,7 +157,7 @@ func (b *bed) teach(ctx context.Context) error {
 	return b.fence(ctx)
 }
 
-// fence returns when all that was written so far is on every member.
+// fence waits until all earlier writes have reached every member.
 func (b *bed) fence(ctx context.Context) error {
 	return eventually("all members have everything", patience, func() error {
 		return b.cluster.Put(ctx, []frames.Pair{{Key: "fence", Value: []byte("x")}}, frames.PutOptions{Replicas: 2, ReplicaTimeout: 5 * time.Second})
@@ -186,8 +186,7 @@ func (b *bed) ready(ctx context.Context) error {
 	})
 }
 
-// quiet returns when nothing is on its way any more: in the agent, in queues, or
-// held by leases, which lapse now.
+// quiet expires all leases and waits until no work is pending in the agent or in queues.
 func (b *bed) quiet(ctx context.Context) error {
 	return eventually("nothing is on its way", patience, func() error {
 		st, err := b.api.IngestStatus(ctx, "")
@@ -290,8 +289,7 @@ func (b *bed) killAgent() error {
 	return b.up()
 }
 
-// killMaster kills the master's process. What was written and is not on a
-// replica is lost with it.
+// killMaster kills the master's process. Unreplicated writes are lost.
 func (b *bed) killMaster(ctx context.Context) error {
 	pid, err := b.masterPID(ctx)
 	if err != nil {
@@ -302,7 +300,7 @@ func (b *bed) killMaster(ctx context.Context) error {
 	return syscall.Kill(pid, syscall.SIGKILL)
 }
 
-// killReplica kills one that is not the master.
+// killReplica kills a replica's process.
 func (b *bed) killReplica(ctx context.Context) error {
 	master, err := b.masterPID(ctx)
 	if err != nil {

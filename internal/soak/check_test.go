@@ -12,13 +12,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// found is what Redis has of one frame.
+// found holds the values that Redis stores for one frame.
 type found struct {
 	count string // "" when there is none
 	data  map[string][]byte
 }
 
-// snapshot is all that Redis has of frames.
+// snapshot reads all frames from Redis.
 func (b *bed) snapshot(ctx context.Context) (map[wire.FrameKey]*found, error) {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
@@ -52,7 +52,7 @@ func (b *bed) snapshot(ctx context.Context) (map[wire.FrameKey]*found, error) {
 	return all, nil
 }
 
-// whole returns what is wrong with a frame that is there.
+// whole returns an error if a stored frame is incomplete or corrupt.
 func (f *frame) whole(got *found) error {
 	if got.count == "" || len(got.data) != len(f.sizes) {
 		return fmt.Errorf("VIOLATION: %s is there in half: count %q, %d of %d sizes", f, got.count, len(got.data), len(f.sizes))
@@ -65,13 +65,13 @@ func (f *frame) whole(got *found) error {
 	return nil
 }
 
-// world is what all workers together know after a round.
+// world is the combined model of all workers after a round.
 type world struct {
 	*bed
 	workers []*worker
-	counts  map[*frame]int64 // the sum of the shares of each
+	counts  map[*frame]int64 // sum of each frame's shares
 	byKey   map[wire.FrameKey]*frame
-	unsure  map[wire.FrameKey]bool // nobody knows what became of the call
+	unsure  map[wire.FrameKey]bool // the call's outcome is unknown
 	spent   map[wire.FrameKey]bool
 	slots   map[wire.FrameKey]*frame
 }
@@ -110,8 +110,8 @@ func newWorld(b *bed, workers []*worker) *world {
 	return w
 }
 
-// standing looks, after deaths and before anything is repeated, for what must be
-// there in spite of them; nothing may be there in half or with other bytes.
+// standing runs after the faults and before any retry. It checks that all guaranteed
+// frames survived, and that no frame is partial or corrupt.
 func (w *world) standing(got map[wire.FrameKey]*found, eraChanged bool) error {
 	now := w.now()
 	var wrong []error
@@ -142,8 +142,7 @@ func (w *world) standing(got map[wire.FrameKey]*found, eraChanged bool) error {
 	return errors.Join(append(wrong, w.unnamed(got, now, false))...)
 }
 
-// anyVersion reports whether what is there is one of the versions that were
-// written, whole.
+// anyVersion reports whether got is a complete copy of any version that was written.
 func (f *frame) anyVersion(got *found) bool {
 	for v := range f.version {
 		old := &frame{key: f.key, source: f.source, sizes: f.sizes, version: v}
@@ -154,8 +153,8 @@ func (f *frame) anyVersion(got *found) bool {
 	return f.whole(got) == nil
 }
 
-// unnamed looks for frames that have no keys of their own: each is there once.
-// All says that none may be lost.
+// unnamed checks that frames sent without keys are not duplicated. If all is true, none
+// may be missing.
 func (w *world) unnamed(got map[wire.FrameKey]*found, now moment, all bool) error {
 	times := map[string]int{}
 	for k, there := range got {
@@ -196,8 +195,8 @@ func (w *world) unnamed(got map[wire.FrameKey]*found, now moment, all bool) erro
 	return errors.Join(wrong...)
 }
 
-// exact compares all that is there with the model. Before a sweep there may be
-// more of frames that were spent by old clients.
+// exact compares Redis with the model. Until a sweep, it tolerates leftovers of frames
+// that old clients decremented to zero.
 func (w *world) exact(got map[wire.FrameKey]*found, swept bool) error {
 	var wrong []error
 	for f, n := range w.counts {
@@ -231,8 +230,8 @@ func (w *world) exact(got map[wire.FrameKey]*found, swept bool) error {
 	return errors.Join(append(wrong, w.unnamed(got, w.now(), true))...)
 }
 
-// resolve sees what became of calls that were cut off and never repeated: done
-// or not, as a whole.
+// resolve determines the outcome of interrupted calls that were never retried. Each must
+// have been applied completely or not at all.
 func (w *world) resolve(got map[wire.FrameKey]*found, eraChanged bool) error {
 	for _, one := range w.workers {
 		for _, m := range one.maybes {

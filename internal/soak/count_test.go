@@ -14,15 +14,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// change is what a batch does to the counts.
+// change is the operation that a batch applies to reference counts.
 type change int
 
 const (
 	decr    change = iota
-	retain         // adds uses
-	claim          // has a lease hold uses of the worker's, which it or its lapse counts down
-	add            // has a lease hold uses beside, which come and go
-	putBack        // counts down what a lease holds
+	retain         // adds references
+	claim          // moves the worker's references to a lease, until release or expiry
+	add            // adds temporary references under a lease
+	putBack        // releases references of a lease
 )
 
 // counted is a batch with a token.
@@ -35,13 +35,13 @@ type counted struct {
 	ttl    time.Duration
 	batch  []wire.Decrement
 	holds  []*hold
-	alone  bool // all uses of all of its frames are the worker's, and they are there
+	alone  bool // all frames exist, and the worker holds all their references
 
 	applied []bool
 	said    string
 }
 
-// newCounted is a batch over some holds; by says how much of each.
+// newCounted builds a batch for holds. by returns the amount for each.
 func (w *worker) newCounted(r *rand.Rand, what change, v via, holds []*hold, by func(*hold) int64) *record {
 	w.tokens++
 	c := &counted{
@@ -59,7 +59,7 @@ func (w *worker) newCounted(r *rand.Rand, what change, v via, holds []*hold, by 
 	return &record{count: c}
 }
 
-// effect is what one decrement, use or claim does to the worker's share.
+// effect returns how entry i changes the worker's share.
 func (c *counted) effect(i int) (n, extra int64) {
 	switch c.what {
 	case decr, claim:
@@ -70,7 +70,7 @@ func (c *counted) effect(i int) (n, extra int64) {
 	return 0, 0
 }
 
-// once sends the batch one time and takes in what it did.
+// once sends the batch once and updates the model.
 func (c *counted) once(ctx context.Context, w *worker, rec *record, when moment) error {
 	missing, left, gone, err := c.deliver(ctx, w)
 	if err != nil {
@@ -104,14 +104,14 @@ func (c *counted) String() string {
 	return fmt.Sprintf("%d via %d token %s lease %q of %v", c.what, c.via, c.token, c.lease, c.batch)
 }
 
-// judge looks at what the first answer said of one frame.
+// judge checks the first response for frame i.
 func (c *counted) judge(i int, missing bool, left, gone []int64, when moment) error {
 	h := c.holds[i]
 	n, extra := c.effect(i)
 	least := h.n + n + h.extra + extra // others may have more
 	switch {
 	case missing && c.what == putBack && c.ttl < 20*time.Second:
-		return nil // it lapsed
+		return nil // the lease expired
 	case missing && h.f.visible(when):
 		return fmt.Errorf("VIOLATION: %s says that %s is missing, of which %d are left", c, h.f, h.n+h.extra)
 	case missing || left == nil || c.what == putBack:
@@ -124,7 +124,8 @@ func (c *counted) judge(i int, missing bool, left, gone []int64, when moment) er
 	return nil
 }
 
-// deliver returns which were missing, and, if it was told, what is left of each.
+// deliver sends the batch. It returns which frames were missing and, if available, the
+// remaining counts.
 func (c *counted) deliver(ctx context.Context, w *worker) (missing []bool, left, gone []int64, err error) {
 	if c.via == viaList || c.via == viaStream {
 		return make([]bool, len(c.batch)), nil, nil, c.push(ctx, w)
@@ -193,12 +194,12 @@ func (c *counted) push(ctx context.Context, w *worker) error {
 	return transient(rdb.XAdd(ctx, &redis.XAddArgs{Stream: decrStream, Values: []any{"batch", text, "token", string(c.token)}}).Err())
 }
 
-// decrement counts some frames down.
+// decrement decrements the counts of some frames.
 func (w *worker) decrement(r *rand.Rand) error {
 	v := []via{viaAgent, viaRedis, viaList, viaStream}[r.IntN(4)]
 	var good func(*hold) bool
 	if v == viaList || v == viaStream {
-		good = func(h *hold) bool { return h.f.stays() } // nobody says what became of it
+		good = func(h *hold) bool { return h.f.stays() } // a queue returns no result
 	} else if w.crashes {
 		good = w.own
 	}
@@ -210,8 +211,8 @@ func (w *worker) decrement(r *rand.Rand) error {
 	return w.change(r, rec)
 }
 
-// change sends a batch; when it is never known whether it was done, its frames
-// are left alone until that is seen.
+// change sends a batch. If the outcome is unknown, its frames are not used until it is
+// resolved.
 func (w *worker) change(r *rand.Rand, rec *record) error {
 	sent, err := w.send(r, rec)
 	if err != nil || sent {
@@ -227,7 +228,7 @@ func (w *worker) change(r *rand.Rand, rec *record) error {
 	return nil
 }
 
-// retain adds uses for a consumer that comes late.
+// retain adds references for a late consumer.
 func (w *worker) retain(r *rand.Rand) error {
 	w.crashes = false
 	holds := w.some(r, 1+r.IntN(4), nil)
@@ -238,7 +239,7 @@ func (w *worker) retain(r *rand.Rand) error {
 	return w.change(r, rec)
 }
 
-// lease has a lease hold uses; then the consumer puts some back, gives it up, or
+// lease puts references under a lease. The consumer then releases some or all of them, or
 // dies.
 func (w *worker) lease(r *rand.Rand) error {
 	holds := w.some(r, 1+r.IntN(4), w.own)
@@ -271,8 +272,8 @@ func (w *worker) lease(r *rand.Rand) error {
 	return nil
 }
 
-// actOld is a client of the first FrameDB: it counts down by itself, and unlinks,
-// leaves that to others, or dies in between. Or it is a Redis that evicts.
+// actOld simulates an eviction or a client of the first FrameDB. That client decrements
+// directly in Redis, and then unlinks the keys, leaves that to others, or dies first.
 func (w *worker) actOld(r *rand.Rand) error {
 	holds := w.some(r, 1, func(h *hold) bool { return w.own(h) && h.n == h.f.count && h.extra == 0 && h.f.visible(w.bed.now()) })
 	if len(holds) == 0 {
@@ -285,7 +286,7 @@ func (w *worker) actOld(r *rand.Rand) error {
 	err := w.spend(ctx, r, f)
 	s.sure = err == nil
 	w.spent = append(w.spent, s)
-	return nil // what it could not do is seen afterwards
+	return nil // the outcome is checked after the round
 }
 
 func (w *worker) spend(ctx context.Context, r *rand.Rand, f *frame) error {

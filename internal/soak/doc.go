@@ -1,6 +1,6 @@
-// Package soak proves FrameDB as a whole: a real agent over real Redis and
-// Sentinel processes, with producers, readers, decrementers, consumers with
-// leases, old clients and sweeps at work at once while agent, Redis and clients
-// are killed. What is then there is compared with a model of what was
-// acknowledged. It has only tests; see DESIGN.md.
+// Package soak tests FrameDB as a whole, with real agent, Redis and Sentinel processes.
+// Producers, readers, consumers with leases, old clients, decrements and sweeps run
+// concurrently while the agent, Redis and clients are killed. The stored data is then
+// compared with a model of the acknowledged operations. The package has only tests; see
+// DESIGN.md.
 package soak

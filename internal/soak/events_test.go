@@ -14,11 +14,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// What operators do while programs work, and a Redis that is full. Nothing that
-// was acknowledged may be lost by any of it: none of these begins an era.
+// This file simulates operator actions and a full Redis. These events must not lose
+// acknowledged writes, so they do not increment bed.era.
 
-// failover changes the master in the planned way; to is empty for any other
-// member. It is asked for until it is done, as members may be down or syncing.
+// failover performs a planned failover. If to is empty, any replica may be chosen. It
+// retries until it succeeds, because members may be down or syncing.
 func (b *bed) failover(ctx context.Context, to wire.FrameDBID) error {
 	return eventually("a planned failover to "+string(to), patience, func() error {
 		before, err := b.api.Cluster(ctx, "c")
@@ -36,8 +36,8 @@ func (b *bed) failover(ctx context.Context, to wire.FrameDBID) error {
 	})
 }
 
-// restartMaster has the master restart, and be master again at the same address:
-// it hands over, ends, comes back as a replica, and gets the lead again.
+// restartMaster fails over, restarts the former master as a replica, and promotes it again
+// at the same address.
 func (b *bed) restartMaster(ctx context.Context) error {
 	row, err := b.api.Cluster(ctx, "c")
 	if err != nil {
@@ -67,8 +67,7 @@ func (b *bed) restartMaster(ctx context.Context) error {
 	return b.failover(ctx, row.Status.Master)
 }
 
-// fill has the master refuse what needs memory for a while, as one that is full
-// does.
+// fill makes the master refuse writes for a while, as if its memory were full.
 func (b *bed) fill(ctx context.Context, while time.Duration) error {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
@@ -86,15 +85,14 @@ func (b *bed) fill(ctx context.Context, while time.Duration) error {
 	return rdb.ConfigSet(ctx, "maxmemory", before["maxmemory"]).Err()
 }
 
-// gossip is the encryption of two agents, whose keys change while they run.
+// gossip rotates the gossip keys of two running agents.
 type gossip struct {
-	files []string // of the agents
+	files []string // key file of each agent
 	nodes []*node
-	key   int // the one that encrypts
+	key   int // current encryption key
 }
 
-// write gives an agent keys, the first one to encrypt with. It replaces the file
-// whole.
+// write replaces an agent's key file. The first key is used for encryption.
 func (g *gossip) write(agent int, keys ...int) error {
 	var text strings.Builder
 	for _, key := range keys {
@@ -104,8 +102,8 @@ func (g *gossip) write(agent int, keys ...int) error {
 	return errors.Join(os.WriteFile(file+".new", []byte(text.String()), 0o600), os.Rename(file+".new", file))
 }
 
-// change goes from one key to the next, agent by agent, as the documentation has
-// it. Each step waits until the agent has read its file.
+// change rotates to the next key by the documented procedure, one agent at a time. Each
+// step waits until the agent has read its file.
 func (g *gossip) change() error {
 	old, next := g.key, g.key+1
 	for _, step := range [][]int{{old, next}, {next, old}, {next}} {
@@ -125,8 +123,8 @@ func (g *gossip) change() error {
 	return nil
 }
 
-// hasKeys returns nil if the agent has read the file since it was written: it
-// does so every 5 s, and tells.
+// hasKeys returns nil if the agent has logged that it read the new key file. The agent
+// checks the file every 5 s.
 func (n *node) hasKeys() error {
 	if !n.log.readKeys.Load() {
 		return errors.New("it has not read them yet")
@@ -134,8 +132,8 @@ func (n *node) hasKeys() error {
 	return nil
 }
 
-// together returns nil when both agents see each other, and the cluster is where
-// it was: nobody took it over.
+// together returns nil if both agents see each other and the cluster's owner has not
+// changed.
 func (b *bed) together(ctx context.Context) error {
 	err := eventually("both agents are alive", patience, func() error {
 		status, err := b.api.Status(ctx)

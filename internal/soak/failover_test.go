@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// load is producers, through the agent and straight to Redis, at master and at
-// replicated:1.
+// load runs producers that write through the agent and directly to Redis, at the levels
+// master and replicated:1.
 type load struct {
 	b    *bed
 	ctx  context.Context
@@ -85,7 +85,7 @@ func (l *load) store(ctx context.Context, fs []ingest.Frame, level ingest.Level,
 	return results, err
 }
 
-// more waits until so many more frames are acknowledged at a level.
+// more waits until n more frames are acknowledged at a level.
 func (l *load) more(level ingest.Level, n int) error {
 	count := func() int {
 		l.mu.Lock()
@@ -101,8 +101,8 @@ func (l *load) more(level ingest.Level, n int) error {
 	})
 }
 
-// pauseReplicas cuts all members but the master off; the function that is
-// returned has them go on, with what they had received.
+// pauseReplicas disconnects and pauses all replicas. The returned function resumes them
+// with the data they had received.
 func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
 	master, err := b.masterPID(ctx)
 	if err != nil {
@@ -123,8 +123,8 @@ func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
 	}, err
 }
 
-// TestTheMasterDiesUnderIngest: what a replica has is there afterwards. What only
-// the master had is missing: all of a frame, and readers are told.
+// Replicated frames survive the master's death. Unreplicated frames are lost completely,
+// and reads report them as missing.
 func TestTheMasterDiesUnderIngest(t *testing.T) {
 	b := newBed(t)
 	ctx := t.Context()
@@ -141,7 +141,7 @@ func TestTheMasterDiesUnderIngest(t *testing.T) {
 	must(b.killMaster(ctx))
 	must(l.more(replicated, 200))
 	must(b.ready(ctx))
-	// Now the replicas hear nothing, so what the master takes is lost for sure.
+	// The replicas receive nothing from here on, so further writes are certain to be lost.
 	resume, err := b.pauseReplicas(ctx)
 	if err == nil {
 		err = l.more(master, 40)
@@ -172,13 +172,13 @@ func TestTheMasterDiesUnderIngest(t *testing.T) {
 	if lost[replicated] > 0 {
 		t.Errorf("%d of %d frames that a replica had are lost", lost[replicated], len(l.acked[replicated]))
 	}
-	if lost[master] < 20 { // some of the 40 were on their way before
+	if lost[master] < 20 { // some of the 40 were sent before the pause
 		t.Errorf("%d of %d frames that only the master had are lost: this test shows nothing", lost[master], len(l.acked[master]))
 	}
 	t.Logf("%d frames replicated, none lost; %d at master, %d lost", len(l.acked[replicated]), len(l.acked[master]), lost[master])
 }
 
-// missing returns nil if readers are told that a frame is missing.
+// missing returns nil if reads report the frame as missing.
 func (b *bed) missing(ctx context.Context, f *frame) error {
 	batch, err := b.db.GetFramesFrom(ctx, f.source, []string{f.key.Data(f.sizes[0])})
 	if err != nil {

@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// fault is what dies while the workers work.
+// fault is a kind of disruption that is injected while the workers run.
 type fault int
 
 const (
 	nothing      fault = iota
 	agentOnce          // the agent is killed
-	agentThrice        // again and again
+	agentThrice        // the agent is killed repeatedly
 	agentInDrain       // the master hangs, so that frames go to disk; the agent is killed while they are drained
-	agentInSpool       // the agent is killed while they go to disk
+	agentInSpool       // the agent is killed while frames are spooled
 	oneReplica
 	theMaster
 	masterAndAgent
 	plannedFailover
-	masterRestarts // and is master again at the same address
+	masterRestarts // the master returns at the same address
 	fullMemory
-	gossipKeys // change, agent by agent
-	kinds      // how many there are
+	gossipKeys // the keys are rotated, one agent at a time
+	kinds      // number of fault kinds
 )
 
-// faults are drawn from here, as often as they stand here: what takes the
-// cluster some seconds is rare.
+// faults is the list from which faults are drawn. Repeated entries are more likely, so
+// that slow faults stay rare.
 var faults = []fault{
 	nothing, agentOnce, agentOnce, agentThrice, agentThrice, agentInDrain, agentInDrain, agentInDrain, agentInSpool, agentInSpool,
 	oneReplica, theMaster, theMaster, masterAndAgent,
@@ -43,7 +43,7 @@ type progress struct {
 	over        chan struct{} // closed when the workers have ended
 }
 
-// reach waits until so many of 256 parts of the steps are done.
+// reach waits until part/256 of the steps are done.
 func (p *progress) reach(part int64) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -56,7 +56,7 @@ func (p *progress) reach(part int64) {
 	}
 }
 
-// strike does the damage. Afterwards the agent runs.
+// strike injects a fault. The agent is running when it returns.
 func (b *bed) strike(ctx context.Context, r *rand.Rand, what fault, p *progress) error {
 	p.reach(r.Int64N(128))
 	moment := func(most int) { <-time.After(time.Duration(r.IntN(most)) * time.Microsecond) }
@@ -102,8 +102,8 @@ func (b *bed) strike(ctx context.Context, r *rand.Rand, what fault, p *progress)
 	return nil
 }
 
-// strikeSpool has the master hang until frames wait on disk, or for at most so
-// long, and kills the agent then, or while they are drained.
+// strikeSpool suspends the master until frames are spooled or a time limit passes. It
+// kills the agent at that point or, if inDrain is true, while the spool drains.
 func (b *bed) strikeSpool(ctx context.Context, r *rand.Rand, inDrain bool, most time.Duration) error {
 	pid, err := b.masterPID(ctx)
 	if err != nil {

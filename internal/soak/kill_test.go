@@ -15,11 +15,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// lives are how often TestTheAgentDiesAtAnyPoint kills the agent.
+// lives is how often TestTheAgentDiesAtAnyPoint kills the agent.
 const lives = 24
 
-// camera sends frames of one source in order, each with the next version of one
-// key. A reader of that key sees versions grow, or the order was lost.
+// camera writes successive versions of one key. If order is preserved, a reader never sees
+// the version decrease.
 type camera struct {
 	b      *bed
 	source wire.SourceID

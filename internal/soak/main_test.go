@@ -14,10 +14,10 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 )
 
-// soakEnv is for how long TestTheWholeSystem goes on ("1h"); see `make soak`.
+// soakEnv sets how long TestTheWholeSystem runs, such as "1h"; see `make soak`.
 const soakEnv = "FRAMEDB_TEST_SOAK"
 
-// What the test suite does.
+// Parameters of the short run in the regular test suite.
 const (
 	leastSteps  = 5_000
 	leastDeaths = 8 // of the agent
@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 		os.Exit(child())
 	}
 	logging.Disable()
-	// Flags of the command line win. A smaller example says little here, where
-	// timing decides.
+	// Command-line flags override these defaults. Shrinking is of little use, because failures
+	// depend on timing.
 	for name, value := range map[string]string{"rapid.checks": "2", "rapid.shrinktime": "1s", "rapid.nofailfile": "true"} {
 		if err := flag.Set(name, value); err != nil {
 			panic(err)
@@ -39,10 +39,10 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// TestTheWholeSystem does what programs do in any order, kills agent, Redis and
-// clients meanwhile, has the master replaced, restarted and full and gossip's keys
-// changed, and compares what is there with what was acknowledged. -rapid.seed
-// repeats the plan of a run that failed.
+// TestTheWholeSystem runs random client operations and compares the stored data with the
+// acknowledged results. Meanwhile it kills the agent, Redis and clients, replaces,
+// restarts and fills the master, and rotates gossip keys. Use -rapid.seed to repeat the
+// plan of a failed run.
 func TestTheWholeSystem(t *testing.T) {
 	b := newBed(t)
 	m := &machine{bed: b}
@@ -56,7 +56,7 @@ func TestTheWholeSystem(t *testing.T) {
 	t.Log(&b.stats)
 }
 
-// soak goes on for as long as text says, and tells of it each minute.
+// soak runs for the duration given in text and reports progress every minute.
 func (m *machine) soak(t *testing.T, text string) {
 	long, err := time.ParseDuration(text)
 	if err != nil {
@@ -66,7 +66,7 @@ func (m *machine) soak(t *testing.T, text string) {
 	tell := func() {
 		violations := 0
 		if t.Failed() {
-			violations = 1 // the first one ends it
+			violations = 1 // the run stops at the first violation
 		}
 		fmt.Printf("%v: %s; %d violations\n", time.Since(start).Round(time.Second), &m.bed.stats, violations)
 	}

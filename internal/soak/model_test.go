@@ -22,30 +22,30 @@ var (
 	durable    = ingest.Level{Promise: ingest.Durable}
 )
 
-// frame is what the model knows of one frame. Its uses are shared out among the
-// workers, each of which changes its own share alone: so whatever the order in
-// which Redis does what they ask, the count is the sum of the shares.
+// frame models one frame. Its references are divided among the workers, and each worker
+// changes only its own share. The count is therefore the sum of the shares, in whatever
+// order Redis runs the commands.
 type frame struct {
-	key     wire.FrameKey // zero: it has no key of its own, and is found by its bytes
+	key     wire.FrameKey // zero if sent without a key; the data then identifies the frame
 	source  wire.SourceID
 	id      wire.RequestID
 	sizes   []string
-	version int // of a key that is written again and again
+	version int // for keys that are overwritten
 	count   int64
-	owner   *worker // who has all of its uses; nil: several may
+	owner   *worker // holds all references; nil if they may be shared
 
 	asked ingest.Level
 	st    atomic.Pointer[standing]
 }
 
-// standing is what is known of a frame that was taken.
+// standing records the guarantees for an acknowledged frame.
 type standing struct {
-	when   moment // it was sent at
+	when   moment // when it was sent
 	level  ingest.Level
-	fenced bool // it is on all members: nothing can take it back
+	fenced bool // replicated to all members, so it cannot be lost
 }
 
-// moment is what had died so far.
+// moment is a snapshot of the kill counters bed.era and bed.life.
 type moment struct{ era, life int64 }
 
 func (b *bed) now() moment { return moment{b.era.Load(), b.life.Load()} }
@@ -77,12 +77,12 @@ func (f *frame) wire() ingest.Frame {
 	return out
 }
 
-// certain reports whether the frame must be there now, as long as it has uses.
+// certain reports whether the frame must exist now, provided that it has references.
 func (f *frame) certain(now moment) bool {
 	st := f.st.Load()
 	switch {
 	case st.fenced || f.asked == replicated:
-		return true // what waits in the spool is drained with its replica
+		return true // spooled frames are also written with replication
 	case st.when.era != now.era:
 		return false
 	}
@@ -98,7 +98,7 @@ func (f *frame) visible(now moment) bool {
 	return st.level == master && st.when.era == now.era
 }
 
-// stays reports whether nothing can take back that it is there.
+// stays reports whether the frame is stored and no fault can lose it.
 func (f *frame) stays() bool {
 	st := f.st.Load()
 	return st.fenced || st.level == replicated
@@ -114,18 +114,19 @@ func (f *frame) fence() {
 type hold struct {
 	f *frame
 	n int64
-	// extra was added by retain, and is not counted down before it is on all
-	// members: a failover that takes it back would take others' uses.
+	// extra counts references added by retain. They are not decremented until they are fully
+	// replicated. Otherwise, after a failover that loses the retain, the decrement would
+	// consume other workers' references.
 	extra int64
 }
 
-// share is uses that one worker gives to another.
+// share is a number of references that one worker passes to another.
 type share struct {
 	f *frame
 	n int64
 }
 
-// inbox is where they are given.
+// inbox receives shares from other workers.
 type inbox struct {
 	mu     sync.Mutex
 	shares []share
@@ -145,25 +146,25 @@ func (in *inbox) take() []share {
 	return all
 }
 
-// spent is a frame whose count an old client took to zero by itself.
+// spent is a frame that an old client decremented to zero directly in Redis.
 type spent struct {
 	f    *frame
 	when moment
-	sure bool // it heard so
+	sure bool // the client received the reply
 }
 
-// maybe is a call that was given up in the middle and never repeated.
+// maybe is an interrupted call that was never retried.
 type maybe struct {
-	made  []*frame // by a producer; else
-	holds []*hold  // counted down by by
+	made  []*frame // set for a write
+	holds []*hold  // set for a decrement, with the amounts in by
 	by    []int64
 }
 
-// record is what was sent and may be sent again.
+// record is a request that was sent and may be retried.
 type record struct {
-	sent   time.Time // for the first time
-	when   moment    // it was sent at last
+	sent   time.Time // first attempt
+	when   moment    // latest attempt
 	fenced bool
-	made   *produced // either
-	count  *counted  // or
+	made   *produced // set for a write
+	count  *counted  // set for a change of counts
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// childEnv makes the test binary an agent: its flags stand in the arguments.
+// childEnv makes the test binary run as an agent, with its arguments as flags.
 const childEnv = "FRAMEDB_TEST_AGENT"
 
 func child() int {
@@ -48,10 +48,10 @@ func child() int {
 	return 0
 }
 
-// gossipPort is that of all agents, each on an address of its own.
+// gossipPort is the same for all agents, because each has its own address.
 const gossipPort = "5002"
 
-// node is an agent in a process of its own, with real Redis below it.
+// node is an agent in a child process that runs real Redis servers.
 type node struct {
 	t    *testing.T
 	dir  string
@@ -61,8 +61,8 @@ type node struct {
 	log  tail
 }
 
-// newNode starts an agent on a short fresh directory. At the end of the test
-// everything that ran below it is ended.
+// newNode starts an agent in a new directory with a short path. All its processes are
+// stopped when the test ends.
 func newNode(t *testing.T, env ...string) *node {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "fdb")
@@ -134,7 +134,7 @@ func (n *node) kill() {
 	}
 }
 
-// isSentinel reports whether a process of redisPIDs is one.
+// isSentinel reports whether a process from redisPIDs is a Sentinel.
 func isSentinel(pid int) bool {
 	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return bytes.Contains(line, []byte("sentinel"))
@@ -158,7 +158,7 @@ func (n *node) redisPIDs() []int {
 	return pids
 }
 
-// tail keeps the end of what the agent logs, but for its requests.
+// tail keeps the end of the agent's log, without the request lines.
 type tail struct {
 	mu  sync.Mutex
 	buf []byte

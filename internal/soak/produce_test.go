@@ -19,7 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// via is a way by which frames, or decrements, go.
+// via is a transport for frames or decrements.
 type via int
 
 const (
@@ -37,7 +37,8 @@ type produced struct {
 	frames []*frame
 }
 
-// newFrame makes a frame of the worker's, in shares of all workers or its own.
+// newFrame creates a frame whose references belong either to this worker or to all
+// workers.
 func (w *worker) newFrame(r *rand.Rand, source wire.SourceID, level ingest.Level) (*frame, []share) {
 	w.made++
 	f := &frame{key: wire.NewFrameKey(source, uint64(w.id), w.bed.checks, w.made), source: source, asked: level}
@@ -58,7 +59,7 @@ func (w *worker) newFrame(r *rand.Rand, source wire.SourceID, level ingest.Level
 	return f, shares
 }
 
-// produce sends some new frames, and gives their uses out when they are taken.
+// produce sends new frames, and distributes their references once they are acknowledged.
 func (w *worker) produce(r *rand.Rand) error {
 	p := &produced{via: via(r.IntN(5)), source: []wire.SourceID{cam1, cam2, cam3}[r.IntN(3)]}
 	level := []ingest.Level{received, master, replicated, durable}[r.IntN(4)]
@@ -100,8 +101,8 @@ func (w *worker) produce(r *rand.Rand) error {
 	return nil
 }
 
-// overwrite writes a key once more: the last version counts. All of them go
-// through one agent, as order is of one agent's.
+// overwrite writes a new version of a key, and the last version wins. All versions go
+// through one agent, because order is guaranteed only per agent.
 func (w *worker) overwrite(r *rand.Rand) error {
 	n := r.IntN(len(w.slots))
 	f := &frame{key: wire.NewFrameKey(cam1, uint64(w.id), 1<<40+w.bed.checks, uint64(n)), source: cam1, sizes: allSizes, count: 1, version: w.versions[n]}
@@ -135,14 +136,14 @@ func (w *worker) unnamed(r *rand.Rand) error {
 	return err
 }
 
-// once sends the frames one time, and notes what is then known of them.
+// once sends the frames once and updates the model.
 func (p *produced) once(ctx context.Context, w *worker, when moment) error {
 	levels, err := p.deliver(ctx, w)
 	if err != nil {
 		return err
 	}
 	if w.bed.now().era != when.era {
-		when.era = -1 // nobody knows which master has them
+		when.era = -1 // it is unknown which master has them
 	}
 	for i, f := range p.frames {
 		before := f.st.Load()
@@ -188,7 +189,7 @@ func (p *produced) levels(results []ingest.Result, err error) ([]ingest.Level, e
 	return levels, nil
 }
 
-// post is one frame in one size by plain HTTP.
+// post sends one size of one frame over plain HTTP.
 func (p *produced) post(ctx context.Context, w *worker, f *ingest.Frame) ([]ingest.Level, error) {
 	q := url.Values{"frame": {f.Key.String()}, "size": {f.Sizes[0].Name}, "count": {fmt.Sprint(*f.Count)}, "ack": {p.frames[0].asked.String()}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://agent/v1/ingest/"+string(p.source)+"?"+q.Encode(), bytes.NewReader(f.Sizes[0].Data))
@@ -246,8 +247,7 @@ func (p *produced) push(ctx context.Context, w *worker, fs []ingest.Frame) error
 	return transient(err)
 }
 
-// transient marks an error of a plain call to Redis, or of HTTP, as one after
-// which it is tried again.
+// transient marks an error from a plain Redis or HTTP call as retryable.
 func transient(err error) error {
 	if err == nil {
 		return nil
@@ -255,7 +255,7 @@ func transient(err error) error {
 	return fmt.Errorf("%w: %w", wire.ErrUnavailable, err)
 }
 
-// passes reports whether a call is tried again after the error.
+// passes reports whether err is retryable.
 func passes(err error) bool {
 	var netErr *url.Error
 	for _, e := range []error{wire.ErrUnavailable, wire.ErrOutcomeUnknown, wire.ErrOverloaded, wire.ErrNoLeader, context.DeadlineExceeded} {

@@ -14,15 +14,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// machine runs worlds, one after the other, on one bed.
+// machine runs a sequence of scenarios (worlds) on one test bed.
 type machine struct {
 	*bed
 	all  []*worker
-	seen [kinds]bool // what has happened
+	seen [kinds]bool // faults injected so far
 }
 
-// check is one world: some rounds, after each of which all is compared, and then
-// the end of every frame in it.
+// check runs one world. It compares Redis with the model after each round, and finally
+// releases all frames.
 func (m *machine) check(rt *rapid.T) {
 	ctx := m.t.Context()
 	if err := m.begin(ctx); err != nil {
@@ -40,7 +40,7 @@ func (m *machine) check(rt *rapid.T) {
 		for i := range plans {
 			plans[i] = draw.Draw(rt, "plan")
 		}
-		// rapid likes small numbers: it draws what chance is made of.
+		// rapid prefers small numbers, so it draws only the seed.
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), m.bed.checks<<8+round))
 		strike := m.next(r)
 		if err := m.round(ctx, plans, strike, r); err != nil {
@@ -52,8 +52,8 @@ func (m *machine) check(rt *rapid.T) {
 	}
 }
 
-// next is what happens in the next round. What never happened yet comes first, so
-// that a short run has all of it.
+// next chooses the next round's fault. Unused faults come first, so that a short run
+// covers all of them.
 func (m *machine) next(r *rand.Rand) fault {
 	strike := faults[r.IntN(len(faults))]
 	if late := m.late(); len(late) > 0 {
@@ -74,7 +74,7 @@ func (m *machine) late() []fault {
 	return late
 }
 
-// begin makes a world of its own, also behind one that failed.
+// begin starts a fresh world, even if the previous one failed.
 func (m *machine) begin(ctx context.Context) error {
 	m.bed.checks++
 	if err := errors.Join(m.ready(ctx), m.quiet(ctx)); err != nil {
@@ -106,7 +106,7 @@ func (m *machine) begin(ctx context.Context) error {
 	return m.fence(ctx)
 }
 
-// round has all workers work at once while something dies.
+// round runs all workers concurrently and injects a fault.
 func (m *machine) round(ctx context.Context, plans [][]uint64, strike fault, r *rand.Rand) error {
 	start := m.now()
 	p := &progress{over: make(chan struct{})}
@@ -128,7 +128,7 @@ func (m *machine) round(ctx context.Context, plans [][]uint64, strike fault, r *
 	return m.compare(ctx, start)
 }
 
-// compare looks at what is there after a round.
+// compare checks Redis against the model after a round.
 func (m *machine) compare(ctx context.Context, start moment) error {
 	settle := func() error { return errors.Join(m.ready(ctx), m.quiet(ctx)) }
 	if err := errors.Join(settle(), m.together(ctx)); err != nil {
@@ -170,9 +170,9 @@ func (m *machine) compare(ctx context.Context, start moment) error {
 	return m.settled(ctx)
 }
 
-// repeat has producers and consumers repeat what may be lost, as those do that
-// hear of a failover or of the agent's death: frames first, then, when they are
-// there, what was done with them.
+// repeat resends requests that may have been lost, as clients do after a failover or an
+// agent crash. It resends the frames first and, once they are stored, the changes to their
+// counts.
 func (m *machine) repeat(eraChanged, lifeChanged bool, settle func() error) error {
 	if !eraChanged && !lifeChanged {
 		return nil
@@ -197,7 +197,7 @@ func (m *machine) repeat(eraChanged, lifeChanged bool, settle func() error) erro
 		case rec.made == nil:
 			return false
 		case rec.made.frames[0].version > 0 && !slices.Contains(w.slots, rec):
-			return false // an older version would be the newer one
+			return false // a resent older version would overwrite the newer one
 		}
 		return eraChanged || rec.made.frames[0].asked.Promise == ingest.Received
 	})
@@ -207,8 +207,8 @@ func (m *machine) repeat(eraChanged, lifeChanged bool, settle func() error) erro
 	return again(func(_ *worker, rec *record) bool { return rec.count != nil })
 }
 
-// bury ends frames of which an old client, who repeats nothing, does not know
-// whether they are spent: its call failed, or the master died that had answered.
+// bury deletes frames for which an old client's decrement has an unknown outcome: the call
+// failed, or the master died after replying. Old clients do not retry.
 func (m *machine) bury(ctx context.Context, eraChanged bool) error {
 	rdb, err := m.cluster.Redis(ctx)
 	if err != nil {
@@ -231,8 +231,8 @@ func (m *machine) bury(ctx context.Context, eraChanged bool) error {
 	return nil
 }
 
-// settled is for what was compared: it is put on all members, so that nothing
-// takes it back.
+// settled replicates the verified state to all members, so that later faults cannot undo
+// it.
 func (m *machine) settled(ctx context.Context) error {
 	for _, w := range m.all {
 		var batch []wire.Decrement
@@ -259,7 +259,7 @@ func (m *machine) settled(ctx context.Context) error {
 	return nil
 }
 
-// unnamedFrames are the keys that are there of anon.
+// unnamedFrames returns the stored keys of source anon.
 func (w *worker) unnamedFrames(ctx context.Context) ([]wire.FrameKey, error) {
 	var keys []wire.FrameKey
 	page, err := w.api.ListFrames(ctx, anon, "", "", wire.MaxPage)
@@ -271,7 +271,7 @@ func (w *worker) unnamedFrames(ctx context.Context) ([]wire.FrameKey, error) {
 	return keys, err
 }
 
-// maxPast bounds what is kept for repetition.
+// maxPast limits the records kept for retries.
 const maxPast = 60
 
 func (w *worker) fenced() {
@@ -293,7 +293,7 @@ func (w *worker) fenced() {
 	w.forget()
 }
 
-// end counts everything down: nothing may be left, before any sweep.
+// end releases all references and checks that no keys remain, even without a sweep.
 func (m *machine) end(ctx context.Context) error {
 	for _, w := range m.all {
 		batches := map[wire.SourceID][]wire.Decrement{}

@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// worker is one program: it makes frames, reads, counts down and dies. Nobody
-// else touches its fields while it works, but for the inbox.
+// worker simulates a program that writes, reads and decrements frames, and sometimes
+// crashes. While it runs, other goroutines may access only its inbox.
 type worker struct {
 	id      int
 	bed     *bed
@@ -51,7 +51,7 @@ func newWorker(b *bed, id int) (*worker, error) {
 	return w, w.connect()
 }
 
-// connect makes clients as a program does that starts.
+// connect creates new clients, as a restarted program would.
 func (w *worker) connect() error {
 	var err error
 	if w.api, w.db, err = w.bed.open(); err != nil {
@@ -68,7 +68,7 @@ func (w *worker) close() {
 	w.http.CloseIdleConnections()
 }
 
-// actions are what a worker does, as often as they stand here.
+// actions lists a worker's operations. Repeated entries are more likely.
 var actions = []func(*worker, *rand.Rand) error{
 	(*worker).produce, (*worker).produce, (*worker).produce, (*worker).produce,
 	(*worker).overwrite, (*worker).unnamed,
@@ -79,8 +79,8 @@ var actions = []func(*worker, *rand.Rand) error{
 	(*worker).actOld, (*worker).sweep, (*worker).crash,
 }
 
-// run does actions, each as a number says that was drawn, until the master dies: what it did is then made sure of
-// first.
+// run performs one action for each random number in plan. It stops if the master dies,
+// because earlier actions must then be verified first.
 func (w *worker) run(plan []uint64, done func()) error {
 	era := w.bed.era.Load()
 	for i, seed := range plan {
@@ -110,7 +110,7 @@ func (w *worker) hold(f *frame) *hold {
 	return h
 }
 
-// some are up to n holds that have uses and are good.
+// some returns up to n holds that have references and satisfy good.
 func (w *worker) some(r *rand.Rand, n int, good func(*hold) bool) []*hold {
 	var found []*hold
 	if len(w.order) == 0 {
@@ -126,8 +126,8 @@ func (w *worker) some(r *rand.Rand, n int, good func(*hold) bool) []*hold {
 	return found
 }
 
-// send sends what is new and logs it. A program that dies in the middle sends it
-// again in its next life, or never: then sent is false.
+// send sends and records a new request. After a simulated crash, the worker either resends
+// it or abandons it. In the latter case sent is false.
 func (w *worker) send(r *rand.Rand, rec *record) (sent bool, err error) {
 	if !w.crashes {
 		return w.sendAll(rec)
@@ -155,13 +155,13 @@ func (w *worker) send(r *rand.Rand, rec *record) (sent bool, err error) {
 	return w.sendAll(rec)
 }
 
-// mayBeLost reports whether it can be told afterwards whether it was done: of
-// frames that are the worker's alone.
+// mayBeLost reports whether the request may be abandoned. Its outcome can be determined
+// later only if no other worker shares its frames.
 func (rec *record) mayBeLost() bool {
 	return rec.made != nil || rec.count.alone
 }
 
-// sendAll sends it until it is done.
+// sendAll sends the request until it succeeds.
 func (w *worker) sendAll(rec *record) (bool, error) {
 	if err := w.until(func(ctx context.Context) error { return w.once(ctx, rec) }); err != nil {
 		return false, err
@@ -170,7 +170,7 @@ func (w *worker) sendAll(rec *record) (bool, error) {
 	return true, nil
 }
 
-// until repeats a call while it fails for a reason that passes.
+// until retries a call while it fails with a transient error.
 func (w *worker) until(call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(w.bed.t.Context(), patience)
 	defer cancel()
@@ -186,7 +186,7 @@ func (w *worker) until(call func(context.Context) error) error {
 	}
 }
 
-// once sends it one time, and takes in what it says.
+// once sends the request once and updates the model.
 func (w *worker) once(ctx context.Context, rec *record) error {
 	when := w.bed.now()
 	var err error
@@ -201,8 +201,8 @@ func (w *worker) once(ctx context.Context, rec *record) error {
 	return err
 }
 
-// retry sends once more what was done, as who lost the answer does: it changes
-// nothing.
+// retry resends a completed request, like a client that lost the response. This must
+// change nothing.
 func (w *worker) retry(r *rand.Rand) error {
 	all := w.log
 	if r.IntN(2) == 0 {
@@ -213,13 +213,13 @@ func (w *worker) retry(r *rand.Rand) error {
 	}
 	rec := all[r.IntN(len(all))]
 	if time.Since(rec.sent) > 5*time.Minute || rec.made != nil && rec.made.frames[0].version > 0 {
-		return nil // it is remembered for ten minutes; an older version would be newer
+		return nil // tokens expire after ten minutes, and an older version would overwrite a newer one
 	}
 	w.bed.stats.retries.Add(1)
 	return w.until(func(ctx context.Context) error { return w.once(ctx, rec) })
 }
 
-// crash has the next call be cut off.
+// crash arranges for the next call to be interrupted.
 func (w *worker) crash(*rand.Rand) error {
 	w.crashes = true
 	return nil
@@ -270,7 +270,7 @@ func (w *worker) readByAgent(source wire.SourceID, key string) (data []byte, err
 	return data, err
 }
 
-// saw judges what was read.
+// saw checks the result of a read.
 func (w *worker) saw(f *frame, size string, data []byte, missing bool, before moment) error {
 	switch {
 	case missing && f.visible(before) && f.visible(w.bed.now()):
@@ -281,9 +281,9 @@ func (w *worker) saw(f *frame, size string, data []byte, missing bool, before mo
 	return nil
 }
 
-// sweep sweeps in the middle of everything, as if the grace time had passed.
+// sweep runs a sweep during the other operations, as if the grace period had passed.
 func (w *worker) sweep(r *rand.Rand) error {
-	if r.IntN(4) > 0 { // it takes as long as a hundred others
+	if r.IntN(4) > 0 { // a sweep takes as long as a hundred other actions
 		return w.read(r)
 	}
 	return w.until(func(ctx context.Context) error { return sweepTwice(ctx, w.cluster) })
@@ -301,10 +301,10 @@ func sweepTwice(ctx context.Context, c *frames.Cluster) error {
 	return nil
 }
 
-// own reports whether all uses of the frame are the worker's.
+// own reports whether the worker holds all references to the frame.
 func (w *worker) own(h *hold) bool { return h.f.owner == w }
 
-// forget drops what has no uses any more.
+// forget drops holds that have no references left.
 func (w *worker) forget() {
 	maps.DeleteFunc(w.holds, func(_ *frame, h *hold) bool { return h.n <= 0 && h.extra == 0 })
 	w.order = slices.DeleteFunc(w.order, func(h *hold) bool { return w.holds[h.f] != h })

@@ -13,7 +13,7 @@ import (
 // Read returns the text of a file as UTF-8 without a byte-order mark, its lines
 // ending in \n. With a byte-order mark it may be UTF-16.
 //
-// Errors: those of the file.
+// It returns an error if the file cannot be read.
 func Read(path string) ([]byte, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {

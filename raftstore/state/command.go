@@ -23,7 +23,7 @@ type CommandType string
 // Result: []wire.Cluster in the order of Names.
 // Errors: ErrInvalidArgument (a name, the spec or Metadata; Names is empty or
 // names one twice), ErrAlreadyExists (one of the names is taken, by a cluster or
-// a persistent FrameDB; it is named), ErrTooLarge (Metadata).
+// a persistent instance; it is named), ErrTooLarge (Metadata).
 type CreateClusters struct {
 	Names []wire.ClusterName `json:"names"`
 	Spec  wire.ClusterSpec   `json:"spec"`
@@ -217,7 +217,7 @@ type LabelNode struct {
 // Result: wire.PersistentInstance.
 // Errors: ErrInvalidArgument (the ID, which must not have the form of a
 // cluster's member, the spec, the password), ErrAlreadyExists (it is taken, by a
-// persistent FrameDB or as the name of a cluster).
+// persistent instance or as the name of a cluster).
 type CreateStorage struct {
 	ID       wire.FrameDBID   `json:"framedb_id"`
 	Spec     wire.StorageSpec `json:"spec"`

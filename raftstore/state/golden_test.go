@@ -46,7 +46,8 @@ func TestSnapshotsOfVersion1AreRead(t *testing.T) {
 			Reason: "copies from the master", Host: "10.0.0.1", Port: 6380, ModifyIndex: 4},
 	})
 	same(t, "persistent instances", v.PersistentInstances(), []wire.PersistentInstance{{
-		// No agent of that time could make one: what else it says is not read.
+		// Agents of that version could not create persistent instances, so the other fields are
+		// ignored.
 		ID: "disk-1", StorageSpec: wire.StorageSpec{NodeTag: "node-1", StorageSize: "10Gi"}, CreateIndex: 5, ModifyIndex: 5,
 	}})
 	same(t, "mappings", v.Mappings(), []wire.Mapping{
@@ -90,7 +91,7 @@ func same[T any](t *testing.T, what string, got []*T, want []T) {
 	}
 }
 
-// checkDerived looks at what is not in the snapshot as a row.
+// checkDerived checks the state that is derived from the snapshot's rows.
 func checkDerived(t *testing.T, l *log) {
 	t.Helper()
 	v := l.View()

@@ -146,7 +146,7 @@ func TestPartsOfStorageStay(t *testing.T) {
 	}
 }
 
-// TestSettingsAreMerged: what is not named stays, and null takes one away.
+// Omitted settings are kept, and null removes a setting.
 func TestSettingsAreMerged(t *testing.T) {
 	l := populated(t)
 	change := func(u wire.UpdateCluster) wire.Cluster {

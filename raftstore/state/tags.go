@@ -12,7 +12,7 @@ import (
 func (v *View) ClustersInUse(tag wire.NodeTag) []wire.ClusterName {
 	all := v.ClustersOnTag(tag)
 	if len(all) == 1 {
-		return []wire.ClusterName{all[0].Name} // without watching its mappings
+		return []wire.ClusterName{all[0].Name} // return early, so that the view does not watch the mappings
 	}
 	var usable, used []wire.ClusterName
 	for _, c := range all {

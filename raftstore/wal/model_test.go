@@ -78,7 +78,7 @@ func (m *model) after(t *rapid.T, err error, next state) {
 	case err == nil:
 		m.could = []state{next}
 	case errors.Is(err, errFull) || errors.Is(err, errDead):
-		// In memory it is as the log says; on disk it may be either.
+		// The in-memory state follows the result. The disk may hold the old or the new state.
 		m.could = append([]state{next}, m.could...)
 		m.could = append(m.could, m.seen(t))
 	default:

@@ -191,8 +191,8 @@ func TestAMissingSegmentIsSeen(t *testing.T) {
 	}
 }
 
-// TestEveryByteCounts changes each byte of a log that was closed: it is refused,
-// or everything is there.
+// TestEveryByteCounts corrupts each byte of a closed log in turn. Open must either fail or
+// return all entries.
 func TestEveryByteCounts(t *testing.T) {
 	d := newFakeDisk(nil)
 	if err := create(d, []byte("kept"), modelSegment); err != nil {
@@ -233,8 +233,7 @@ func TestEveryByteCounts(t *testing.T) {
 	}
 }
 
-// TestDamageBeforeTheEndIsNoTornWrite: of a log whose process was killed, only
-// what was written last may be wrong.
+// After a crash, damage is tolerated only in the last write.
 func TestDamageBeforeTheEndIsNoTornWrite(t *testing.T) {
 	l, dir := newLog(t)
 	defer l.Close()

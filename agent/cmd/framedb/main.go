@@ -16,7 +16,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	// go-redis would print every failed dial; whoever dials tells of it.
+	// go-redis would log every failed dial, but its callers already report those errors.
 	logging.Disable()
 	root := cli.NewRoot(agent.Version())
 	root.AddCommand(agent.Command(), agent.ForwardCommand(), agent.DoctorCommand(), agent.CertsCommand(), agent.DeployCommand())

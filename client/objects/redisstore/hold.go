@@ -37,8 +37,8 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 		var refusal redis.Error
 		// A former master refuses, too, but its successor takes writes: retry there.
 		if errors.As(err, &refusal) && !redis.IsReadOnlyError(err) {
-			// Redis takes no writes, such as when its disk is full: nobody can
-			// replace the object either.
+			// Redis refuses writes, for example because its disk is full, so the object cannot be
+			// replaced either.
 			b.cfg.Logger.Debug("an object is read without being held", "key", m.info.Key, "error", err)
 			visible, err = true, nil
 		}

@@ -15,7 +15,8 @@ import (
 )
 
 // A call is tried up to maxTries times, with doubling pauses that total one to two
-// seconds. Master is asked on each attempt, and waits out a failover.
+// seconds. Each attempt gets its connection from Config.Master, which blocks during a
+// failover.
 const (
 	maxTries   = 8
 	firstPause = 10 * time.Millisecond
@@ -115,7 +116,7 @@ func classify(err error) (transient, unanswered bool, result error) {
 	return true, true, typed(wire.CodeUnavailable, "Redis does not answer", err)
 }
 
-// errTorn is an ErrConflict: another writer came in the middle of a read.
+// errTorn is an ErrConflict. It is returned when a writer changes an object during a read.
 var errTorn = fmt.Errorf("read: %w", wire.Errorf(wire.CodeConflict, "the object keeps changing; retry later"))
 
 func typed(code wire.Code, what string, err error) error {

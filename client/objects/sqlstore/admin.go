@@ -23,7 +23,7 @@ type About struct {
 // exist.
 //
 // Errors: ErrForbidden (it does not take the password), ErrUnavailable, those of
-// Backend, ctx's.
+// Backend, ctx.Err().
 func (s Server) Ask(ctx context.Context) (About, error) {
 	s.Database = ""
 	var about About

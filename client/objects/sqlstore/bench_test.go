@@ -138,7 +138,7 @@ func BenchmarkVersusHand(b *testing.B) {
 		data := make([]byte, size)
 		rand.NewChaCha8([32]byte{}).Read(data)
 		name := strconv.FormatInt(size>>10, 10) + "KiB"
-		tidy := func() { // an object is written beside the one that it replaces: by hand, too
+		tidy := func() { // the old object coexists with its replacement, in the baseline too
 			if _, err := hand.db.Exec("DELETE FROM chunks"); err != nil {
 				b.Fatal(err)
 			}
@@ -198,7 +198,7 @@ func versus(b *testing.B, size int64, tidy func(), hand, ours func() error) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkParallel runs so many transfers of 1 MiB at one time.
+// BenchmarkParallel runs concurrent transfers of 1 MiB.
 func BenchmarkParallel(b *testing.B) {
 	ours, _ := benchServer(b)
 	const size = 1 << 20

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// fault is what an error of the database means for the transaction it hit.
+// fault classifies a database error by its effect on the transaction.
 type fault int
 
 const (

@@ -253,7 +253,7 @@ func TestPacketLowered(t *testing.T) {
 		if _, err := plain(t, dsn).Exec("SET GLOBAL max_allowed_packet = ?", packet); err != nil {
 			t.Fatal(err)
 		}
-		f.breakOnce() // what was set holds for new connections
+		f.breakOnce() // the setting applies only to new connections
 	}
 	lower(2 << 20)
 	data := bytes.Repeat([]byte("0123456789abcdef"), 5<<16)

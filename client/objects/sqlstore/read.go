@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// found is what one statement saw under a key.
+// found is the result of looking up a key in one statement.
 type found struct {
 	now  int64
 	meta meta

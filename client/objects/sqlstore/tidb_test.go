@@ -54,7 +54,7 @@ func TestTiDBEntryLowered(t *testing.T) {
 			t.Fatalf("an object of the row limit: %v", err)
 		}
 		setGlobal(t, db, "tidb_txn_entry_size_limit", fmt.Sprint(b.Limits().Chunk+8<<10))
-		f.breakOnce() // what was set holds for new connections
+		f.breakOnce() // the setting applies only to new connections
 		if err := put(); err != nil || old.Read(t, "o") != nil {
 			t.Errorf("a row that does not fit any more, for which parts do: %v", err)
 		}

@@ -1,4 +1,4 @@
-"""Agents for the tests: the real program, in a directory of its own, with real Redis below it."""
+"""Runs real agents and Redis servers for the tests, each agent in its own directory."""
 
 from __future__ import annotations
 
@@ -97,15 +97,15 @@ class Agent:
         self.process.wait(120)
 
     def remove(self) -> None:
-        """End the agent in order, and with it its Redis processes."""
+        """Shut down the agent cleanly, which also stops its Redis processes."""
         if self.process and self.process.poll() is not None:
-            self.start()  # only an agent that ends in order ends them
+            self.start()  # only a clean shutdown stops Redis
         self.end()
         self._reserved.close()
         shutil.rmtree(self.dir)
 
     def kill_redis(self) -> None:
-        """Kill the Redis servers of this agent, whose data are gone then; it starts them again."""
+        """Kill this agent's Redis servers. The agent restarts them without their data."""
         for process in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 command = (process / "cmdline").read_bytes()

@@ -31,7 +31,7 @@ def agent() -> Iterator[Agent]:
 
 @pytest.fixture(autouse=True)
 def environment(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Programs find the agent as a user's do."""
+    """Let programs find the agent through the environment."""
     monkeypatch.setenv("FRAMEDB_ADDR", agent.addr)
 
 
@@ -57,7 +57,7 @@ def source(db: framedb.FrameDB) -> str:
 
 @pytest.fixture
 def sources(db: framedb.FrameDB) -> Callable[[int], list[str]]:
-    """Make some sources with a common beginning that no other test uses."""
+    """Create sources with a common prefix that no other test uses."""
 
     def make(n: int) -> list[str]:
         start = f"hall-{next(_numbers)}"

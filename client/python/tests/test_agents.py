@@ -1,4 +1,4 @@
-"""Which agent is asked, and how: addresses, TLS, tokens, agents that fail."""
+"""Connecting to agents: addresses, TLS, tokens and failover."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def serving(answers: dict[str, bytes]) -> Iterator[str]:
 
 @pytest.mark.usefixtures("patient")
 def test_agents_that_others_named_are_asked(agent: Agent) -> None:
-    """What stands for the first agent names the real one, and is gone then."""
+    """A fake first agent advertises the real one and then disappears."""
     with framedb.connect(agent.addr) as db:
         status = db.status()
     for deployment, found in ((status["deployment"], True), ("ANOTHERS", False)):
@@ -173,7 +173,7 @@ def test_the_places_where_agents_listen(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_the_package_is_imported_quickly() -> None:
-    """Arrays and pictures cost nothing where nobody uses them."""
+    """Array and image libraries are imported only when needed."""
     heavy = "import sys, framedb; print([m for m in ('numpy', 'cv2', 'PIL', 'asyncio', 'torch') if m in sys.modules])"
     done = subprocess.run([sys.executable, "-c", heavy], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"

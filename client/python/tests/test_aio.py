@@ -22,7 +22,7 @@ def test_frames_while_the_event_loop_goes_on(db: framedb.FrameDB, source: str, g
             assert first.key == written[0]
             async for frame in frames:
                 assert frame.key == written[1]
-                break  # hands it back
+                break  # releases the frame
             assert [(f.key, f.deliveries) for f in await frames.take(timeout=60)] == [(written[1], 2)]
             async for batch in frames.batches(5, linger=0.01):
                 assert [f.key for f in batch] == written[2:]

@@ -44,7 +44,7 @@ def test_writers_and_consumers_follow_a_failover(
         failover = threading.Thread(target=agent.run, args=("cluster", "failover", "beta"))
         failover.start()
         while failover.is_alive():
-            with contextlib.suppress(framedb.OutcomeUnknownError):  # its connection was closed just then
+            with contextlib.suppress(framedb.OutcomeUnknownError):  # the failover closed the connection during the call
                 written.append(db.put(source, {"1x1": b"x"}))
         failover.join()
         written.append(db.put(source, {"1x1": b"x"}))

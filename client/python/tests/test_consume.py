@@ -54,7 +54,7 @@ def test_asking_for_the_next_frame_acknowledges_the_last(db: framedb.FrameDB, so
         written = put(db, source, 4)
         for frame in frames:
             if frame.key == written[1]:
-                break  # hands it back
+                break  # releases the frame
         with framedb.consume(source, group=group, keep_last=100) as other:
             frames.close()
             again = other.take(10, timeout=60) + other.take(10, timeout=60)

@@ -16,4 +16,4 @@ def test_the_demo_says_what_is_wrong(db: framedb.FrameDB, source: str) -> None:
     assert f"framedb source unmap {source}" in done.stderr
     assert "Traceback" not in done.stderr
     assert demo("--frames", "0").returncode == 2
-    assert [m.source for m in db.sources(source) if m.source == source] == [source]  # it is not the demo's to remove
+    assert [m.source for m in db.sources(source) if m.source == source] == [source]  # the demo keeps an existing source

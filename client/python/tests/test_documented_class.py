@@ -102,5 +102,5 @@ def test_frames_are_counted_down(db: framedb.FrameDB, old: FrameDB) -> None:
     assert old.decr_batch_keys(source, {f"ref__{key}": (1, ["1x1"]) for key in keys})[0]
     assert not old.decr_batch_keys(source, {"frame:1": (1, [])})[0]
     assert [f.count for f in db.frames(source)] == [1, 1, 1]
-    subprocess.run([sys.executable, "-c", COUNTS, source, *keys], check=True)  # what was queued is done at the end
+    subprocess.run([sys.executable, "-c", COUNTS, source, *keys], check=True)  # the queue is flushed at exit
     assert list(db.frames(source)) == []

@@ -24,7 +24,7 @@ def picture(n: int) -> np.ndarray:
 
 @pytest.fixture
 def frames(db: framedb.FrameDB, source: str) -> Iterator[framedb.Consumer]:
-    """A consumer that sees frames in shared memory: the agent makes that ready at the first frame."""
+    """A consumer that reads from shared memory, which the agent allocates on the first frame."""
     with framedb.consume(source, keep_last=100) as frames:
         take_shared(db, frames, source, 0)
         yield frames
@@ -37,7 +37,7 @@ def take(db: framedb.FrameDB, frames: framedb.Consumer, source: str, n: int) -> 
 
 
 def take_shared(db: framedb.FrameDB, frames: framedb.Consumer, source: str, n: int) -> framedb.Frame:
-    """Any frame may be copied, when the agent is still making memory or Redis was slow to answer it."""
+    """Any frame may be copied if the agent is still allocating memory or Redis responds slowly."""
     return eventually(lambda: is_shared(frame := take(db, frames, source, n)) and frame, "the agent shares no memory")
 
 
@@ -60,14 +60,14 @@ def test_large_frames_are_seen_and_not_copied(db: framedb.FrameDB, frames: frame
 
 
 def test_what_is_made_of_a_view_stays_right(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
-    """Slices refer to what lies below a view, so the view itself is gone long before them."""
+    """Slices refer to the underlying buffer, so they can outlive the view."""
     kept = []
     for n in range(40):
         view = take(db, frames, source, n).numpy(copy=False)
         kept.append([view[5:7], view.reshape(-1)[::3], memoryview(view)[9:], np.asarray(memoryview(view[3]))][n % 4])
         del view
         gc.collect()
-    for n in range(40, 100):  # memory is used again many times
+    for n in range(40, 100):  # memory is reused many times
         take(db, frames, source, n)
     for n, part in enumerate(kept):
         assert (np.asarray(part) == n).all(), n
@@ -121,7 +121,7 @@ def test_frames_that_are_read_by_key(db: framedb.FrameDB, source: str) -> None:
     key = db.put(source, picture(5), format="bgr24")
     eventually(lambda: is_shared(db.get(key)), "the agent shares no memory")
     view = db.get(key).numpy(copy=False)
-    again = db.get(key)  # as many readers as there are see the same memory
+    again = db.get(key)  # all readers share the same memory
     assert (view == 5).all()
     assert again.data == memoryview(view).cast("B")
     db.ack(key)

@@ -98,7 +98,7 @@ def test_content_that_fails_leaves_nothing(objects: framedb.Objects) -> None:
 
 
 class Relay(socketserver.ThreadingTCPServer):
-    """Stands between client and agent, and cuts the first connection that has brought so many bytes."""
+    """A proxy to the agent that cuts the first connection to reach a byte limit."""
 
     daemon_threads = True
 

@@ -38,7 +38,7 @@ def test_a_consumer_keeps_its_frames_when_the_agent_is_killed(own: Agent) -> Non
         written = [db.put("camera", {"1x1": b"x"}) for _ in range(3)]
         got = frames.take(2, timeout=60)
         own.end(signal.SIGKILL)
-        db.put("camera", {"1x1": b"x"})  # Redis is there, and the agent is not asked
+        db.put("camera", {"1x1": b"x"})  # writes directly to Redis, without the agent
         own.start()
         got += frames.take(2, timeout=60)
         while len(got) < 4:
@@ -54,7 +54,7 @@ def test_redis_that_comes_back_empty(own: Agent) -> None:
         own.kill_redis()  # and the function that announces frames is gone, too
 
         def comes() -> list[framedb.Frame]:
-            with contextlib.suppress(framedb.OutcomeUnknownError):  # of a frame that was on its way just then
+            with contextlib.suppress(framedb.OutcomeUnknownError):  # a frame was in flight
                 db.put("camera", {"1x1": b"x"}, meta="again")
             return frames.take(timeout=1)
 
@@ -116,7 +116,7 @@ sys.stdin.read()
 
 
 def test_a_child_does_not_keep_its_parents_frames(db: framedb.FrameDB, source: str, group: str) -> None:
-    """The agent sees the end of a program that was killed only when nobody has its connection open."""
+    """The agent notices a killed program only if no child keeps its connection open."""
     key = db.put(source, {"1x1": b"x"})
     command, pipe = [sys.executable, "-c", FORKS, source, group], subprocess.PIPE
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True) as parent:  # the end of stdin ends the child
@@ -163,7 +163,7 @@ def test_frames_of_a_program_that_ends_go_to_others(
 
 
 def test_ctrl_c_hands_everything_back_and_the_consumer_can_go_on(db: framedb.FrameDB, source: str, group: str) -> None:
-    """In a notebook nobody may come back to the cell, and its consumer lives on in the last traceback."""
+    """In a notebook, the last traceback keeps the consumer of an interrupted cell alive."""
     frames = framedb.consume(source, group=group)
     main = threading.get_ident()
 

@@ -1,4 +1,4 @@
-"""The data set for PyTorch. It has gigabytes, so tests/loader.py has a stand-in where it is not installed."""
+"""The PyTorch data set. PyTorch is large, so tests/loader.py uses a stand-in if it is not installed."""
 
 from __future__ import annotations
 

@@ -95,7 +95,7 @@ func (l *Ledger) Hear(s Step) {
 		a.may = slices.DeleteFunc(a.may, func(n int) bool { return n == s.N })
 	case wire.CodeNotFound:
 		if kindOf(s.Writer, s.N) == Deletes {
-			a.may = []int{s.N} // nothing is there, whoever took it away
+			a.may = []int{s.N} // the object is gone, no matter which call deleted it
 			return
 		}
 		fallthrough
