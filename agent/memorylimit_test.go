@@ -4,7 +4,12 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"os"
+	"regexp"
+	"strconv"
 	"testing"
+
+	"github.com/framedb/framedb/actors/ingest"
 )
 
 const mib = 1 << 20
@@ -57,6 +62,24 @@ func TestTheMemoryLimitOfTheCgroup(t *testing.T) {
 		}
 		if got := cgroupLimit(c.groups, read); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTheManifestsLeaveRoomBesideTheHeap(t *testing.T) {
+	limits := regexp.MustCompile(`(?s)name: GOMEMLIMIT\s+value: (\d+)MiB.*limits:\s+memory: (\d+)Gi`)
+	for _, file := range []string{"base/agent/daemonset.yaml", "overlays/production/agent.yaml"} {
+		text, err := os.ReadFile("../deploy/kustomize/" + file)
+		found := limits.FindStringSubmatch(string(text))
+		if found == nil {
+			t.Fatalf("%s has no memory limits: %v", file, err)
+		}
+		heap, _ := strconv.ParseInt(found[1], 10, 64)
+		process, _ := strconv.ParseInt(found[2], 10, 64)
+		m := memory{process: process << 30, heap: heap * mib}
+		shared := sharedMemoryLimit(defaultSharedMemory, m)
+		if spare := m.process - m.heap - shared - ingest.DefaultMemoryBytes; shared == 0 || spare < 64*mib {
+			t.Errorf("%s leaves %d MiB of shared memory and %d MiB to spare", file, shared/mib, spare/mib)
 		}
 	}
 }

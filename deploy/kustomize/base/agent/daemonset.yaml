@@ -65,7 +65,7 @@ spec:
         - name: FRAMEDB_SOCKET_DIR
           value: /var/lib/framedb/sockets
         - name: GOMEMLIMIT
-          value: 900MiB
+          value: 640MiB
         ports:
         - name: http
           containerPort: 5000

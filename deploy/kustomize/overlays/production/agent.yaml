@@ -23,7 +23,7 @@ spec:
         - name: FRAMEDB_LOG_FORMAT
           value: json
         - name: GOMEMLIMIT
-          value: 1800MiB
+          value: 1280MiB
         startupProbe:
           httpGet:
             scheme: HTTPS
