@@ -149,6 +149,6 @@ func (a *Actors) settleSocket(ctx context.Context, cluster wire.ClusterName) {
 		err = a.tags.withdraw(limited, row.NodeTag)
 	}
 	if err != nil && ctx.Err() == nil {
-		a.log.Warn("writers are told of a routing change before the tag's socket is updated", "tag", row.NodeTag, "err", err)
+		a.log.Warn("publishing a routing change before the tag's socket is updated", "tag", row.NodeTag, "err", err)
 	}
 }

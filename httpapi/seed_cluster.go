@@ -117,7 +117,7 @@ func (in *seedCreateClusters) names() ([]wire.ClusterName, error) {
 	case in.Start < 0 || in.Start > maxStartIndex:
 		return nil, wire.InField("startIndex", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 0 to %d", in.Start, maxStartIndex))
 	case in.Prefix == "":
-		return nil, wire.InField("clusterPrefix", wire.Errorf(wire.CodeInvalidArgument, "is empty: give the beginning of the clusters' names"))
+		return nil, wire.InField("clusterPrefix", wire.Errorf(wire.CodeInvalidArgument, "is empty: give a prefix for the cluster names"))
 	}
 	names := make([]wire.ClusterName, in.Count)
 	for i := range names {

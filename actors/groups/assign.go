@@ -37,7 +37,7 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 			return err
 		}
 	}
-	return wire.Errorf(wire.CodeUnavailable, "group %q changes faster than its sources can be shared", g)
+	return wire.Errorf(wire.CodeUnavailable, "group %q changes too often to assign its sources", g)
 }
 
 // assign returns the sources whose owner changes. A consumer keeps its sources up to its

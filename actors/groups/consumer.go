@@ -133,7 +133,7 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 		if err == nil {
 			continue
 		}
-		notes = append(notes, fmt.Sprintf("the sources on cluster %s join when it can be reached: %v", seats[i].to.Name(), err))
+		notes = append(notes, fmt.Sprintf("cluster %s is unreachable; its sources are added when it recovers: %v", seats[i].to.Name(), err))
 		if errors.Is(err, wire.ErrConflict) || len(notes) == len(seats) {
 			return nil, err
 		}

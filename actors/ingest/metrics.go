@@ -84,7 +84,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 		damaged:       counter("damaged_frames_total", "Spooled frames that were lost to disk corruption."),
 		expired:       counter("expired_frames_total", "Frames that expired in the spool."),
 		dropped:       counter("dropped_frames_total", "Acknowledged frames that were dropped. Should be zero."),
-		messages:      counters("backpressure_messages_total", "Back-pressure messages, by sent or heard.", "way"),
+		messages:      counters("backpressure_messages_total", "Back-pressure messages, by direction (sent or heard).", "way"),
 	}
 	all = append(all, depths{s})
 	var done []prometheus.Collector

@@ -106,7 +106,7 @@ func (c *call) begin() error {
 	c.level = c.route.Settings.level(c.opts.Level)
 	for _, t := range c.route.Targets {
 		if n := c.level.Replicas; !t.Storage && n > t.Replicas {
-			return refuse("ack", "replicated:%d: %s has %d replicas; ask for no more, or scale its cluster to %d members", n, t.Name, t.Replicas, n+1)
+			return refuse("ack", "replicated:%d: %s has %d replicas; request fewer, or scale its cluster to %d members", n, t.Name, t.Replicas, n+1)
 		}
 	}
 	if c.opts.Grant == nil && len(c.frames) > 0 {

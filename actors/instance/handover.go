@@ -50,7 +50,7 @@ func (p *planner) decide() Decision {
 func (p *planner) refusal(to wire.FrameDBID) error {
 	name := p.Cluster.Name
 	if p.Seen.Err != nil {
-		return wire.Errorf(wire.CodeUnavailable, "the members of cluster %q cannot be seen: %v", name, p.Seen.Err)
+		return wire.Errorf(wire.CodeUnavailable, "cannot observe the members of cluster %q: %v", name, p.Seen.Err)
 	}
 	if p.Cluster.Replicas == 1 {
 		return wire.Errorf(wire.CodeConflict, "cluster %q has one member, so no other can become master: add one with framedb cluster scale %s --replicas 2", name, name)

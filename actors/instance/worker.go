@@ -98,7 +98,7 @@ func (w *worker) mayAct(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if !w.cfg.Lease.Stands() {
-		return wire.Errorf(wire.CodeUnavailable, "it is not certain that this node still owns the cluster")
+		return wire.Errorf(wire.CodeUnavailable, "cannot confirm that this node still owns the cluster")
 	}
 	if _, ok := w.owned(w.cfg.Store.View()); !ok {
 		return wire.Errorf(wire.CodeConflict, "this node does not own the cluster in epoch %d any more", w.cfg.Epoch)

@@ -93,7 +93,7 @@ func (w *worker) mayAct(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if !w.cfg.Lease.Stands() {
-		return wire.Errorf(wire.CodeUnavailable, "it is not certain that this node still owns the persistent FrameDB")
+		return wire.Errorf(wire.CodeUnavailable, "cannot confirm that this node still owns the persistent FrameDB")
 	}
 	if _, _, ok := w.owned(w.cfg.Store.View()); !ok {
 		return wire.Errorf(wire.CodeConflict, "this node does not own the persistent FrameDB in epoch %d any more", w.cfg.Epoch)

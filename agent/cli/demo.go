@@ -48,7 +48,7 @@ last frame for you to inspect. --keep=false removes what it created.`,
 	f.StringVar((*string)(&part.Role), "role", "", "which program of the demo this is")
 	f.Uint64Var(&part.Run, "run", 0, "the run that it belongs to")
 	f.StringVar((*string)(&part.Group), "group", "", "its consumer group")
-	f.IntVar(&part.Index, "index", 0, "which one of its group it is")
+	f.IntVar(&part.Index, "index", 0, "index of this consumer in its group")
 	for _, name := range []string{"role", "run", "group", "index"} {
 		must(f.MarkHidden(name))
 	}

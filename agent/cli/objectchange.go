@@ -52,7 +52,7 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 			err = objects.Key(n.key).Validate()
 		}
 		if err == nil && n.isDirectory() && !recursive {
-			err = fmt.Errorf("%s stands for all objects below it: give -r to delete them", n)
+			err = fmt.Errorf("%s is a prefix: give -r to delete its objects", n)
 		}
 		if err != nil {
 			return usage(s.cmd, err)

@@ -122,5 +122,5 @@ func commandError(ctx context.Context, s wire.Endpoint, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return unavailable("tell the Sentinel at "+addr(s), err)
+	return unavailable("send a command to the Sentinel at "+addr(s), err)
 }

@@ -38,7 +38,7 @@ func CheckTag(dir string, tag wire.NodeTag) error {
 		return wire.InField("node_tag", err)
 	}
 	if _, _, clash := wire.FrameDBID(tag).SplitMember(); clash {
-		return wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "%q is spelled like a member's ID: its socket has that name", tag))
+		return wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "%q would collide with the socket name of a member", tag))
 	}
 	if link := tagLink(dir, tag); len(link) > MaxPath {
 		return wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "%s has %d bytes: unix socket paths end at %d bytes, so choose a shorter socket_dir or tag", link, len(link), MaxPath))

@@ -243,7 +243,7 @@ func (e Entry) check() error {
 		n += p.Size
 	}
 	if n != e.Size {
-		return wire.Errorf(wire.CodeCorrupt, "object %q has %d bytes and pieces of %d", e.Key, e.Size, n)
+		return wire.Errorf(wire.CodeCorrupt, "object %q has %d bytes, but its pieces total %d", e.Key, e.Size, n)
 	}
 	return nil
 }

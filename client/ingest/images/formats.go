@@ -154,7 +154,7 @@ func (s *Scanner) notMerged(from int, header string) error {
 	for _, start := range []string{header, string(pngStart), "GIF89a"} {
 		if i := bytes.Index(data[from:], []byte(start)); i >= 0 {
 			s.resume = from + i
-			return s.broken("another one begins in the middle of it")
+			return s.broken("it is truncated by the next picture")
 		}
 	}
 	return nil
@@ -249,7 +249,7 @@ func (s *Scanner) webp(img *Image) error {
 	}
 	if at := bytes.Index(s.parsed()[min(12, s.pos-s.begin):], []byte("WEBPVP8")); at >= 0 && !s.over {
 		s.resume = 12 + at - 8
-		return s.broken("another one begins in the middle of it")
+		return s.broken("it is truncated by the next picture")
 	}
 	return nil
 }

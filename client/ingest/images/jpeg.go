@@ -58,7 +58,7 @@ func (s *Scanner) jpeg(img *Image) error {
 			return nil
 		case marker == soi:
 			s.resume = s.pos - 2 - s.begin
-			return s.broken("another one begins in the middle of it")
+			return s.broken("it is truncated by the next picture")
 		case !isSegment(marker):
 			return s.broken("%#x is not a JPEG marker", marker)
 		}
@@ -116,7 +116,7 @@ func (p *jpegParser) segment(marker byte) error {
 	}
 	if at, certain := another(whole); certain {
 		p.resume = start + at
-		return p.broken("another one begins in the middle of its header")
+		return p.broken("it is truncated by the next pictures header")
 	} else if at >= 0 && p.doubt == 0 {
 		p.doubt = start + at
 	}

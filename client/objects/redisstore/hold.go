@@ -39,7 +39,7 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 		if errors.As(err, &refusal) && !redis.IsReadOnlyError(err) {
 			// Redis refuses writes, for example because its disk is full, so the object cannot be
 			// replaced either.
-			b.cfg.Logger.Debug("an object is read without being held", "key", m.info.Key, "error", err)
+			b.cfg.Logger.Debug("reading an object without protection against replacement", "key", m.info.Key, "error", err)
 			visible, err = true, nil
 		}
 		return err

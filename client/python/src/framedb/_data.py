@@ -83,7 +83,7 @@ class Data:
                 try:
                     self._password = str(self._client.ask("GET", "/v1/credentials").json()["password"])
                 except PermissionDeniedError as e:
-                    _log.info("frames go through the agent, which does not give Redis' password: %s", e)
+                    _log.info("the Redis password is unavailable, so frames go through the agent: %s", e)
         return self._password or ""
 
     def routes(self, source: str) -> list[Route]:
