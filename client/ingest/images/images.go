@@ -7,6 +7,7 @@ package images
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -156,6 +157,9 @@ func (s *Scanner) one() (Image, error) {
 	}
 	s.n++
 	img, err := s.parse(format)
+	if s.ended != nil { // Memory failed, possibly in an optional part such as a gain map
+		return Image{}, s.ended
+	}
 	if err == nil {
 		s.gap = gap{afterWhole: true, trailerDue: true}
 		return s.give(img)
@@ -253,7 +257,9 @@ func (s *Scanner) recover() {
 	if s.leavesPart() {
 		from = s.begin + s.part
 	}
-	if s.over || from > s.pos || int64(s.pos-from) > s.credit {
+	if s.over && bytes.HasSuffix(s.parsed(), []byte{0xff, soi}) {
+		from = s.pos - 2 // the next JPEG
+	} else if s.over || from > s.pos || int64(s.pos-from) > s.credit {
 		from = s.pos
 	}
 	s.credit -= int64(s.pos - from)

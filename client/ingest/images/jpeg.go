@@ -151,26 +151,24 @@ func (p *jpegParser) coming() (byte, error) {
 	return p.data[p.pos], nil
 }
 
-// scan reads the data after SOS. It stops before the next marker and its fill bytes.
+// scan reads the data after SOS. It stops before the next marker.
 func (p *jpegParser) scan() error {
 	for {
 		if err := p.until(0xff); err != nil {
 			return err
 		}
-		fill := 1
-		for ; ; fill++ {
-			if err := p.load(fill + 1); err != nil {
-				p.pos = len(p.data)
-				return err
-			}
-			if p.data[p.pos+fill] != 0xff {
-				break
-			}
+		if err := p.load(2); err != nil {
+			p.pos = len(p.data)
+			return err
 		}
-		if b := p.data[p.pos+fill]; b != 0 && (b < rst0 || b > rst7) { // neither a stuffed 0xff nor a restart
+		switch b := p.data[p.pos+1]; {
+		case b == 0xff: // a fill byte
+			p.pos++
+		case b == 0 || b >= rst0 && b <= rst7: // a stuffed 0xff or a restart
+			p.pos += 2
+		default:
 			return nil
 		}
-		p.pos += fill + 1
 	}
 }
 

@@ -23,11 +23,14 @@ const (
 // seek moves begin and pos to the next picture.
 //
 // Errors: skipped, for an unsupported format; io.EOF; ErrMalformed for a stream without
-// pictures; the reader's.
+// pictures; those of the reader and of Memory.
 func (s *Scanner) seek() (Format, error) {
 	s.over = false
 	for {
 		b, last := s.ahead()
+		if s.ended != nil {
+			return "", s.ended
+		}
 		if len(b) == 0 {
 			return "", cmp.Or(s.missedPicture(true), s.nothing())
 		}
@@ -66,7 +69,7 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 	}
 	if s.pos < len(s.data) {
 		s.begin = s.pos
-		if len(s.data)-s.pos < look && s.load(look) == nil {
+		if len(s.data)-s.pos < look && s.loadBetween(look) == nil {
 			s.load(look + s.r.Buffered())
 		}
 		return s.data[s.pos:], s.err != nil && s.r.Buffered() == 0

@@ -37,7 +37,7 @@ func (s *Scanner) skipTrailer(b []byte) bool {
 
 // skipVideo moves begin past each complete box.
 func (s *Scanner) skipVideo() {
-	for s.load(8) == nil {
+	for s.loadBetween(8) == nil {
 		header := s.data[s.pos:]
 		size := int64(binary.BigEndian.Uint32(header))
 		if !slices.Contains(videoBoxes, string(header[4:8])) {

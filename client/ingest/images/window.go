@@ -56,7 +56,22 @@ func (s *Scanner) load(n int) error {
 	return nil
 }
 
-// room makes room in the window for n more bytes.
+// loadBetween is load for a few bytes between pictures, where begin equals pos. A stream
+// may be idle there for long, so it releases the window while it waits.
+func (s *Scanner) loadBetween(n int) error {
+	if s.r != nil && len(s.data)-s.pos+s.r.Buffered() < n {
+		rest := bytes.Clone(s.data[s.pos:])
+		s.releaseWindow()
+		s.peek(n - len(rest))
+		if err := s.room(len(rest)); err != nil {
+			return err
+		}
+		s.data = append(s.data, rest...)
+	}
+	return s.load(n)
+}
+
+// room makes room in the window for n more bytes. An error ends the scan.
 func (s *Scanner) room(n int) error {
 	if s.begin > len(s.data)/8 || s.begin == len(s.data) { // drop the bytes before the picture
 		s.data = s.data[:copy(s.data, s.data[s.begin:])]
@@ -66,10 +81,12 @@ func (s *Scanner) room(n int) error {
 		return nil
 	}
 	b, err := s.memory.Grow(s.data, max(len(s.data)+n, min(s.part, 1<<20), piece))
-	if err == nil {
-		s.data = b
+	if err != nil {
+		s.ended = err
+		return err
 	}
-	return err
+	s.data = b
+	return nil
 }
 
 // next reads n bytes, which are valid until the next call.
