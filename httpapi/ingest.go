@@ -41,7 +41,7 @@ type Hold interface {
 	// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
 	// an earlier result, and is invalid after a successful call. Errors: those of Ingest.Hold.
 	Grow(b []byte, n int) ([]byte, error)
-	// Free releases one result of Grow.
+	// Free releases one result of Grow. b may be nil.
 	Free(b []byte)
 	// Release frees all of the memory. Further calls do nothing.
 	Release()
@@ -147,10 +147,12 @@ func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 	var b []byte
 	for {
 		if len(b) == cap(b) {
-			var err error
-			if b, err = held.Grow(b, cap(b)+partPiece); err != nil {
+			grown, err := held.Grow(b, cap(b)+partPiece)
+			if err != nil {
+				held.Free(b)
 				return nil, err
 			}
+			b = grown
 		}
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -53,6 +54,7 @@ type batch struct {
 	memory  Hold           // of the pending frames; nil if there are none
 	held    int64          // bytes of the pending frames
 	taken   int            // number of frames already ingested
+	full    error          // why the rest of a partly stored batch is refused
 	results []ingest.Result
 }
 
@@ -77,6 +79,10 @@ func (s *Server) ingestBatch(c *gin.Context, in ingestRequest) (reply, error) {
 	}
 	if err != nil && b.taken > 0 { // still report the frames already ingested
 		b.results = append(b.results, ingest.Result{Error: wire.AsError(err)})
+		b.release()
+		if !errors.Is(err, wire.ErrUnavailable) { // a stopping agent does not wait
+			io.CopyN(io.Discard, in.body, ingest.MaxBytes) // many clients read only after sending
+		}
 		err = nil
 	}
 	return answerOf(c, b.results, err)
@@ -129,13 +135,15 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 			return err
 		}
 	}
-	if f.bad == nil {
+	if f.bad = cmp.Or(f.bad, b.full); f.bad == nil {
 		var data []byte
-		data, err = fill(part, b.memory, -1)
-		if errors.Is(err, wire.ErrTooLarge) {
+		switch data, err = fill(part, b.memory, -1); {
+		case errors.Is(err, wire.ErrTooLarge):
 			f.bad, err = wire.InField("sizes", err), nil
-		} else if err == nil {
-			b.held += int64(len(data))
+		case errors.Is(err, wire.ErrOverloaded) && b.taken > 0: // each frame gets a result
+			f.bad, b.full, err = err, err, nil
+		case err == nil:
+			b.held += int64(max(len(data), partPiece))
 			f.add(data, size)
 		}
 	}

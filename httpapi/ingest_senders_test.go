@@ -162,3 +162,36 @@ func TestMislabeledUploadsGetTheRemedy(t *testing.T) {
 		}
 	}
 }
+
+// Many clients read the answer only after they have sent the whole body.
+func TestAPartlyStoredBatchIsReadToItsEnd(t *testing.T) {
+	large := strings.Repeat("x", 9<<20)
+	for name, want := range map[string]struct {
+		failed int
+		code   wire.Code
+	}{"3/8x8": {2, wire.CodeOverloaded}, "0/9x9": {1, wire.CodeInvalidArgument}} {
+		a, d := ingestAPI(t)
+		d.largest = 16 << 20
+		body := strings.NewReader(form("0/8x8", large, "1/8x8", large, "2/8x8", "x", name, large+large, "4/8x8", "x"))
+		req, res := httptest.NewRequest("POST", "http://localhost/v1/ingest/cam-1", body), httptest.NewRecorder()
+		req.Header.Set("Content-Type", formType)
+		a.server.Handler().ServeHTTP(res, req)
+		var got ingest.Answer
+		err := json.Unmarshal(res.Body.Bytes(), &got)
+		if err != nil || body.Len() > 0 || got.Failed != want.failed || len(got.Results) != len(d.taken(t))+want.failed || got.Results[len(got.Results)-1].Error.Code != want.code {
+			t.Errorf("%s: %d bytes are unread, %v: %s", name, body.Len(), err, res.Body)
+		}
+	}
+}
+
+func TestTinyPartsCountWithTheirBuffers(t *testing.T) {
+	a, d := ingestAPI(t)
+	var parts []string
+	for n := range 4000 {
+		parts = append(parts, fmt.Sprintf("%d/1x%d", n/8, 1+n%8), "x")
+	}
+	a.do("POST", "/v1/ingest/cam-1", form(parts...), "Content-Type", formType).want(t, 200)
+	if took := len(d.taken(t)); took != 500 || d.most > 17<<20 {
+		t.Errorf("%d frames were taken, %d bytes held at once", took, d.most)
+	}
+}

@@ -89,9 +89,10 @@ type streamBody struct {
 	body    io.Reader
 	control *http.ResponseController
 
-	mu    sync.Mutex
-	ended bool // guarded by mu: the agent is stopping
-	whole bool // guarded by mu: all of it was read
+	mu     sync.Mutex
+	ended  bool // guarded by mu: the agent is stopping
+	failed bool // guarded by mu: Interrupt has set the final deadline
+	whole  bool // guarded by mu: all of it was read
 }
 
 // Read implements io.Reader. Errors: CodeMalformed (idle for too long, or truncated),
@@ -123,10 +124,20 @@ func (b *streamBody) read() bool {
 func (b *streamBody) allow() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.ended {
+	if !b.ended && !b.failed {
 		b.control.SetReadDeadline(time.Now().Add(streamIdle))
 	}
 	return !b.ended
+}
+
+// Interrupt ends the reads of a failed stream; see ingest.Service.FromStream. It leaves a
+// second for the rest of the body, because a timeout makes the connection unusable.
+func (b *streamBody) Interrupt() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.failed = true; !b.ended && !b.whole {
+		b.control.SetReadDeadline(time.Now().Add(time.Second))
+	}
 }
 
 func (b *streamBody) stop() {

@@ -29,6 +29,8 @@ type door struct {
 	older bool // there is an agent of an older version
 	// refuse, if not nil, is what becomes of each frame.
 	refuse *wire.Error
+	// largest, if not zero, bounds a buffer that grows.
+	largest int
 
 	mu    sync.Mutex
 	took  []ingest.Frame
@@ -62,6 +64,9 @@ func (h *held) Free(b []byte) {
 
 func (h *held) Grow(b []byte, n int) ([]byte, error) {
 	n = max(n, min(2*cap(b), wire.MaxFrame+1))
+	if h.d.largest > 0 && n > h.d.largest {
+		return nil, wire.Errorf(wire.CodeOverloaded, "the memory is full")
+	}
 	h.n += int64(n - cap(b))
 	h.d.add(int64(n - cap(b)))
 	return append(make([]byte, 0, n), b...), nil

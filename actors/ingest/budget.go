@@ -10,8 +10,8 @@ import (
 
 // budget bounds the bytes of frames in memory. Incoming frames share three quarters of
 // the limit. The last quarter is a reserve for the two users that must make progress
-// when that share is full: spool reads, and the borrower, which is the one partly read
-// picture that may grow beyond the share. See "Memory" in DESIGN.md.
+// when that share is full: spool reads, and the borrower, which is the one large or
+// partly read frame that may exceed the share. See "Memory" in DESIGN.md.
 type budget struct {
 	limit int64
 	share int64 // for incoming frames
@@ -70,6 +70,7 @@ func (b *budget) try(n int64) *Grant {
 func (b *budget) wait(ctx context.Context, p purpose, n int64) (*Grant, error) {
 	g := &Grant{from: b, drain: p == forDrain}
 	if err := b.await(ctx, &request{purpose: p, grant: g, n: int64(capacity(int(n)))}); err != nil {
+		g.Release() // it may have become the borrower
 		return nil, err
 	}
 	return g, nil
@@ -101,12 +102,35 @@ func (b *budget) await(ctx context.Context, r *request) error {
 		case <-ctx.Done():
 			return b.withdraw(r, ctx.Err())
 		case <-ticker.C:
+			b.update(func() {
+				if b.mayBorrowLocked(r) && slices.Index(b.queues[forFrame], r) == 0 {
+					b.promoteLocked(r)
+				}
+			})
 			before := blocked
 			if blocked = b.onlyLimitBlocks(r); before && blocked {
 				b.update(func() { r.overdue = true })
 			}
 		}
 	}
+}
+
+// mayBorrowLocked reports whether r is for a large frame that may become the borrower. A
+// stalled sender could otherwise block it, and all frames behind it, with a few bytes.
+func (b *budget) mayBorrowLocked(r *request) bool {
+	return r.purpose == forFrame && r.n > b.reserve() && !b.borrowed && b.incoming <= b.share &&
+		(r.n > b.share || b.incoming+r.n <= b.limit)
+}
+
+// promoteLocked makes the grant of a waiting request the borrower.
+func (b *budget) promoteLocked(r *request) {
+	b.dequeueLocked(r)
+	b.borrowed, r.grant.borrower, r.purpose = true, true, forBorrower
+	b.queues[forBorrower] = []*request{r}
+}
+
+func (b *budget) dequeueLocked(r *request) {
+	b.queues[r.purpose] = slices.DeleteFunc(b.queues[r.purpose], func(o *request) bool { return o == r })
 }
 
 // onlyLimitBlocks reports whether r is next in its queue and within its quota.
@@ -121,11 +145,13 @@ func (b *budget) onlyLimitBlocks(r *request) bool {
 // turn, because the alternative is to refuse a frame.
 func (b *budget) withdraw(r *request, why error) (err error) {
 	b.update(func() {
-		i := slices.Index(b.queues[r.purpose], r)
-		if i < 0 {
+		if !slices.Contains(b.queues[r.purpose], r) {
 			return // it was granted at the same moment
 		}
-		b.queues[r.purpose] = slices.Delete(b.queues[r.purpose], i, i+1)
+		if why == context.DeadlineExceeded && !b.inQuotaLocked(r) && b.mayBorrowLocked(r) {
+			b.promoteLocked(r)
+		}
+		b.dequeueLocked(r)
 		if why == context.DeadlineExceeded && b.inQuotaLocked(r) {
 			b.chargeLocked(r)
 		} else {
@@ -144,10 +170,7 @@ func (b *budget) update(change func()) {
 	b.serveLocked(forDrain)
 	b.serveLocked(forGrowth)
 	if growing := b.queues[forGrowth]; len(growing) > 0 && !b.borrowed {
-		r := slices.MaxFunc(growing, func(x, y *request) int { return cmp.Compare(x.grant.n, y.grant.n) })
-		b.queues[forGrowth] = slices.DeleteFunc(growing, func(o *request) bool { return o == r })
-		b.borrowed, r.grant.borrower, r.purpose = true, true, forBorrower
-		b.queues[forBorrower] = []*request{r}
+		b.promoteLocked(slices.MaxFunc(growing, func(x, y *request) int { return cmp.Compare(x.grant.n, y.grant.n) }))
 		b.serveLocked(forBorrower)
 	}
 	if len(b.queues[forGrowth]) == 0 {

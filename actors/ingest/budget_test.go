@@ -70,3 +70,23 @@ func TestAFrameThatFitsIsNotRefusedBehindALargeOne(t *testing.T) {
 		}
 	})
 }
+
+// A camera that pauses inside a picture keeps the share from ever being unused.
+func TestALargeFrameDoesNotWaitForAStalledSender(t *testing.T) {
+	for _, size := range []int64{745, 800, 2000} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBudget(1000)
+			b.try(10)
+			stream, cancel := context.WithCancel(t.Context())
+			defer time.AfterFunc(time.Minute, cancel).Stop()
+			call, stop := context.WithTimeout(t.Context(), admitFor)
+			defer stop()
+			for _, ctx := range []context.Context{call, stream} {
+				g, err := b.wait(ctx, forFrame, size)
+				if g.Release(); err != nil || b.inUse() != 10 || b.borrowed {
+					t.Errorf("a frame of %d: %v; %d bytes remain, borrowed %v", size, err, b.inUse(), b.borrowed)
+				}
+			}
+		})
+	}
+}

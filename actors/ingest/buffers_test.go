@@ -85,3 +85,12 @@ func TestBuffersOfFramesThatWaitAreNotUsed(t *testing.T) {
 		})
 	}
 }
+
+// A slow write can succeed, and release its frames, while they wait for room in the spool.
+func TestAReleasedFrameIsNotQueuedAgain(t *testing.T) {
+	waiting := &entry{}
+	l := partition{spooling: true, full: wire.ErrDiskFull, spill: []*entry{{finished: true}, waiting}}
+	if l.drainsLocked(false); len(l.queue) != 1 || l.queue[0] != waiting {
+		t.Errorf("queue %v", l.queue)
+	}
+}

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
@@ -114,8 +115,9 @@ func (l *partition) drainsLocked(paused bool) bool {
 		return true
 	}
 	if !l.onDisk && (len(l.spill) == 0 && !l.spilling || l.full != nil) {
-		// Entries that the full spool refused are written from memory.
-		l.queue, l.spill = l.spill, nil
+		// Entries that the full spool refused are written from memory, unless a slow write
+		// has stored them since and released their data.
+		l.queue, l.spill = slices.DeleteFunc(l.spill, func(e *entry) bool { return e.finished }), nil
 		l.spooling, l.slow, l.full = false, false, nil
 		l.directSince = time.Now()
 		l.poke()

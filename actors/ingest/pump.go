@@ -17,7 +17,8 @@ import (
 //
 // Errors: ErrMalformed for an invalid or truncated stream, whose earlier frames are
 // ingested; those of Ingest for a whole call, of each, of ctx and of r. A blocked read
-// does not observe ctx: close r when ctx ends.
+// does not observe ctx: close r when ctx ends. If r has a method Interrupt(), it is called
+// when the stream fails, and must make a blocked read return soon.
 func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	buffered := readers.Get().(*bufio.Reader)
 	buffered.Reset(r)
@@ -25,7 +26,7 @@ func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Rea
 		buffered.Reset(nil)
 		readers.Put(buffered)
 	}()
-	return s.pump(ctx, s.framesOf(ctx, buffered), s.ingestTo(ctx, source, level, each))
+	return s.pump(ctx, s.framesOf(ctx, buffered), interruptOnError(r, s.ingestTo(ctx, source, level, each)))
 }
 
 // frameOverhead is about the memory that a frame needs besides its data. Smaller frames
@@ -66,7 +67,7 @@ var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10
 func (s *Service) FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	next, end := s.picturesOf(ctx, r)
 	defer end()
-	return s.pump(ctx, next, s.ingestTo(ctx, source, level, each))
+	return s.pump(ctx, next, interruptOnError(r, s.ingestTo(ctx, source, level, each)))
 }
 
 // picturesOf returns a function that reads the next picture of a stream, and one
@@ -135,6 +136,18 @@ func (s *Service) pump(ctx context.Context, next func() (piece, error), take fun
 		err = end
 	}
 	return err
+}
+
+// interruptOnError wraps take so that its failure interrupts r. Otherwise pump would wait
+// for a sender that itself waits for a result.
+func interruptOnError(r io.Reader, take func([]piece) error) func([]piece) error {
+	return func(batch []piece) error {
+		err := take(batch)
+		if r, ok := r.(interface{ Interrupt() }); ok && err != nil {
+			r.Interrupt()
+		}
+		return err
+	}
 }
 
 // framesIn returns the valid frames of a batch, and one grant for all its pieces.
