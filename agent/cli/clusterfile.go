@@ -5,8 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"reflect"
 	"strings"
 
+	goyaml "go.yaml.in/yaml/v2"
+	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 
 	"github.com/framedb/framedb/client/wire"
@@ -31,9 +35,13 @@ func readSettingsFile(path string, flags wire.UpdateCluster) (u wire.UpdateClust
 
 // parseSettings reads YAML or JSON as kubectl does, and refuses unknown fields.
 func parseSettings(text []byte) (u wire.UpdateCluster, err error) {
+	text = normalizeJSON(text)
 	object, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
 		return u, err
+	}
+	if hasMoreDocuments(text) {
+		return u, errors.New("it continues after the first YAML document or JSON object: put all settings into one")
 	}
 	if !bytes.HasPrefix(object, []byte("{")) {
 		return u, errors.New(`it holds no settings: write lines such as "backup: true"`)
@@ -42,12 +50,53 @@ func parseSettings(text []byte) (u wire.UpdateCluster, err error) {
 	d.DisallowUnknownFields()
 	err = d.Decode(&u)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return u, fmt.Errorf("%s: want %s, got %s", wrong.Field, wrong.Type.Kind(), wrong.Value)
+		return u, fmt.Errorf("%s: want %s, got %s", wrong.Field, describeKind(wrong.Type.Kind()), wrong.Value)
 	}
 	if err != nil {
 		return u, fmt.Errorf("%s: use the fields of PATCH /v1/clusters/{name}", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return u, nil
+}
+
+// normalizeJSON rewrites JSON without the escapes that the YAML parser refuses: \/ and
+// surrogate pairs. Other text, including JSON with duplicate keys, is returned unchanged.
+func normalizeJSON(text []byte) []byte {
+	var value any
+	if duplicates, err := strictjson.UnmarshalStrict(text, &value); err != nil || len(duplicates) > 0 {
+		return text
+	}
+	normalized, _ := json.Marshal(value) // it was decoded from JSON
+	return normalized
+}
+
+// hasMoreDocuments reports whether anything but empty documents follows the first
+// one. YAMLToJSONStrict ignores that rest.
+func hasMoreDocuments(text []byte) bool {
+	d := goyaml.NewDecoder(bytes.NewReader(text))
+	for first := true; ; first = false {
+		var document any
+		if err := d.Decode(&document); err != nil {
+			return err != io.EOF
+		}
+		if !first && document != nil {
+			return true
+		}
+	}
+}
+
+// describeKind says how to write a value of this kind in a settings file.
+func describeKind(kind reflect.Kind) string {
+	switch kind {
+	case reflect.String:
+		return "a string in quotes"
+	case reflect.Int, reflect.Int64:
+		return "a whole number without a unit"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Struct, reflect.Map:
+		return "keys with values"
+	}
+	return kind.String()
 }
 
 func kubernetesLine(k wire.KubernetesSpec) string {

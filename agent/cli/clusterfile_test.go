@@ -24,17 +24,29 @@ func TestClusterSettingsFromAFile(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                             "no settings",
 		"kubernetes: {label: {}}":      `unknown field "label"`,
-		"kubernetes: {labels: {a: 1}}": "kubernetes.labels: want string",
+		"kubernetes: {labels: {a: 1}}": "kubernetes.labels: want a string in quotes",
+		"max_memory: 4GiB":             "max_memory: want a whole number without a unit",
+		"quorum: 1\n---\nreplicas: 2":  "put all settings into one",
+		`{"quorum":1} {"replicas":2}`:  "put all settings into one",
 		"backup: true\nbackup: false":  "line 2",
+		`{"quorum":1,"quorum":2}`:      "already set",
 	} {
 		if o := create(text); o.code == 0 || !strings.Contains(o.stderr, want) {
 			t.Errorf("%q: exit %d: %s", text, o.code, o.stderr)
 		}
 	}
-	o := create("\ufeffreplicas: 3\r\nparallel_syncs: 1\r\nsettings: {timeout: '5'}\r\nkubernetes:\r\n  tolerations:\r\n  - key: gpu\r\n")
+	o := create("\ufeff---\r\nreplicas: 3\r\nparallel_syncs: 1\r\nsettings: {timeout: '5'}\r\nkubernetes:\r\n  tolerations:\r\n  - key: gpu\r\n---\r\n")
 	const want = `"parallel_syncs":2,"settings":{"hz":"20","timeout":"5"},"kubernetes":{"tolerations":[{"key":"gpu"}]}}`
 	if got := f.asked("POST"); len(got) != 1 || !strings.HasSuffix(got[0], want) || !strings.Contains(got[0], `"replicas":3,"quorum":2`) {
 		t.Errorf("exit %d %s: sent %v", o.code, o.stderr, got)
+	}
+}
+
+func TestSettingsFileAcceptsJSONEscapes(t *testing.T) {
+	t.Parallel()
+	u, err := parseSettings([]byte(`{"max_memory": 8589934592, "metadata": {"a\/b": "\ud83c\udfa8"}}`))
+	if err != nil || *u.MaxMemory != 8<<30 || string(u.Metadata) != `{"a/b":"🎨"}` {
+		t.Errorf("got %+v, %v", u, err)
 	}
 }
 
