@@ -44,9 +44,12 @@ install: build ## Install the agent as a service of systemd (root; PREFIX=/usr, 
 	[ -e $(DESTDIR)/etc/framedb/agent.yaml ] || install -D -m 644 deploy/package/agent.yaml $(DESTDIR)/etc/framedb/agent.yaml
 	[ -n "$(DESTDIR)" ] || deploy/package/postinstall.sh
 
+# Without a tag, the commit's time orders the package versions. A hash alone would not.
+COMMIT_TIME = $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
+
 .PHONY: deb
 deb: build ## Build bin/framedb_VERSION_ARCH.deb
-	ARCH=$$(go env GOARCH) DEB_VERSION=$$(sed -E 's/^v([0-9])/\1/; t; s/^/0~/' <<< '$(VERSION)') go run $(NFPM) package -f deploy/package/nfpm.yaml -p deb -t bin/
+	ARCH=$$(go env GOARCH) DEB_VERSION=$$(sed -E 's/^v([0-9])/\1/; t; s/^/0~$(COMMIT_TIME)./' <<< '$(VERSION)') go run $(NFPM) package -f deploy/package/nfpm.yaml -p deb -t bin/
 
 .PHONY: image
 image: ## Build the container image bin/image/framedb.tar, without Docker (IMAGE=HOST/NAME:TAG)

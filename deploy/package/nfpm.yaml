@@ -18,6 +18,8 @@ contents:
   - {src: bin/framedb, dst: /usr/bin/framedb}
   - {src: deploy/package/framedb.service, dst: /lib/systemd/system/framedb.service}
   - {src: deploy/package/agent.yaml, dst: /etc/framedb/agent.yaml, type: "config|noreplace"}
+  - {src: LICENSE, dst: /usr/share/doc/framedb/copyright}
 scripts:
   postinstall: deploy/package/postinstall.sh
   preremove: deploy/package/preremove.sh
+  postremove: deploy/package/postremove.sh
