@@ -325,7 +325,7 @@ func inProduction(t *testing.T, client *http.Client, of string, env ...string) {
 	}
 	began := time.Now()
 	updateOneAgent(t, overlay, "node1")
-	eventually(t, 2*time.Minute, "the updated agent gossips with the others", seesAllAlive(client, ipOf(t, "node1")))
+	eventually(t, 2*time.Minute, "the updated agent gossips with the others", func() error { return allGossip(client) })
 	must(t, "apply", "-k", overlay)
 	if _, err := kubectl("-n", namespace, "rollout", "status", "daemonset/framedb-agent", "--timeout=180s"); err != nil {
 		t.Fatalf("%v\n%s", err, state())
@@ -356,6 +356,27 @@ patches:
 	generation := must(t, "-n", namespace, "get", "daemonset/framedb-agent", "-o", "jsonpath={.metadata.generation}")
 	must(t, "-n", namespace, "wait", "daemonset/framedb-agent", "--for=jsonpath={.status.observedGeneration}="+generation, "--timeout=60s")
 	must(t, "-n", namespace, "delete", "pods", "-l", "app=framedb-agent", "--field-selector", "spec.nodeName="+node, "--timeout=120s")
+}
+
+// allGossip checks that every agent hears all others by gossip. The status cannot
+// show that, because it also counts an agent as alive if Raft reaches it.
+func allGossip(client *http.Client) error {
+	want := fmt.Sprintf("\nframedb_gossip_members_alive %d\n", len(nodeIPs()))
+	for _, ip := range nodeIPs() {
+		resp, err := client.Get("https://" + ip + ":5000/metrics")
+		if err != nil {
+			resp, err = client.Get("http://" + ip + ":5000/metrics") // not updated yet
+		}
+		if err != nil {
+			return err
+		}
+		metrics, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || !strings.Contains(string(metrics), want) {
+			return fmt.Errorf("the metrics of %s (%s, %v) lack %q", ip, resp.Status, err, want)
+		}
+	}
+	return nil
 }
 
 func seesAllAlive(client *http.Client, ip string) func() error {
