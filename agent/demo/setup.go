@@ -100,7 +100,11 @@ func (s *stage) mapping(ctx context.Context) error {
 	found, err := s.client.Source(ctx, source)
 	if errors.Is(err, wire.ErrNotFound) {
 		_, err = s.client.CreateMapping(ctx, source, wire.CreateMapping{NodeTag: s.tag, Cluster: cluster, Metadata: forGroups})
-		s.madeMapping = err == nil
+		if s.madeMapping = err == nil; s.madeMapping {
+			// A follower may respond before it has applied the mapping. Reading it back waits
+			// for that, so that the demo's other clients find it too.
+			_, err = s.client.Source(ctx, source)
+		}
 		return err
 	}
 	if err != nil {

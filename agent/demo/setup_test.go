@@ -29,10 +29,10 @@ type scene struct {
 }
 
 func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if r.Method != http.MethodGet {
-		s.mu.Lock()
 		s.changes = append(s.changes, r.Method+" "+r.URL.Path)
-		s.mu.Unlock()
 	}
 	answer := func(v any) { json.NewEncoder(w).Encode(v) }
 	refuse := func(code wire.Code) {
@@ -55,6 +55,9 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c := *s.cluster
 		c.Status.Phase = wire.PhaseReady
 		answer(c)
+	case call == "POST /v1/sources/demo-cam/mappings":
+		s.mapped, s.metadata = "demo", string(forGroups)
+		answer(struct{}{})
 	case call == "GET /v1/groups":
 		answer(wire.GroupList{Groups: s.groups})
 	case call == "GET /v1/sources/demo-cam" && s.mapped == "":
