@@ -284,7 +284,7 @@ func TestPersistentFrameDB(t *testing.T) {
 		inStorage(t, "create", "configmap", other, "--from-literal=k=v")
 		t.Cleanup(func() { kubectl("-n", storageNamespace, "delete", "configmap", other) })
 		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "theirs", "node_tag": "node-1"}`)
-		says(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB has not made")
+		says(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB did not create")
 		mustAPI(t, "DELETE", "/v1/storage/"+other+"?wait=1s", "")
 		eventually(t, time.Minute, "it is forgotten", func() error {
 			if _, err := showStorage(other); err == nil {
