@@ -126,10 +126,7 @@ func (f fleet) left() error {
 
 // TestFleet: many clusters at once come, grow and go, and leave nothing.
 func TestFleet(t *testing.T) {
-	n := 10 // the probes of many more pods time out on a busy machine
-	if measures() {
-		n = 30
-	}
+	const n = 30
 	f := newFleet("fleet", n)
 	if err := f.left(); err != nil {
 		t.Fatal(err)
