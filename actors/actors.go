@@ -59,6 +59,8 @@ type Config struct {
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress. Nil means that they do.
 	AllKeepAddress func() bool
+	// SpecVersions returns the wire.SpecVersion of each agent. Nil means version 0 for all.
+	SpecVersions func() map[wire.NodeName]int
 	// RestrictFailover reports whether all agents start failovers as a Sentinel user
 	// of their own, so that the command can be denied to everybody else. Nil: no.
 	RestrictFailover func() bool
@@ -115,6 +117,9 @@ type Actors struct {
 func New(cfg Config) (*Actors, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.SpecVersions == nil {
+		cfg.SpecVersions = func() map[wire.NodeName]int { return nil }
 	}
 	if cfg.AllKeepAddress == nil {
 		cfg.AllKeepAddress = func() bool { return true }

@@ -315,3 +315,17 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("%d metrics are left after the end", len(families))
 	}
 }
+
+func TestAdoptionWaitsForOlderAgents(t *testing.T) {
+	t.Parallel()
+	d, newer := newFaulty(), spec(1)
+	newer.Kubernetes.PriorityClass = "video"
+	if err := d.Apply(t.Context(), "found", newer); err != nil {
+		t.Fatal(err)
+	}
+	b := newBed(t, d).start()
+	_, err := b.Synchronize(t.Context(), true)
+	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "agents on "+string(b.node)) || b.store.cluster("found").Name != "" {
+		t.Errorf("got %v, want a refusal that names the agent", err)
+	}
+}

@@ -318,7 +318,8 @@ func (a *agent) startActors(context.Context) error {
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters},
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
-		Logger: a.log, Registerer: a.metrics,
+		SpecVersions: specs{a}.Versions,
+		Logger:       a.log, Registerer: a.metrics,
 	})
 	if err != nil {
 		return err

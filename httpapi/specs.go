@@ -1,10 +1,6 @@
 package httpapi
 
-import (
-	"strings"
-
-	"github.com/framedb/framedb/client/wire"
-)
+import "github.com/framedb/framedb/client/wire"
 
 // Specs reports which cluster specs the deployment supports.
 type Specs interface {
@@ -24,17 +20,5 @@ func (s *Server) checkSupported(requested, result *wire.ClusterSpec) error {
 	if err := s.cfg.Specs.Check(result); err != nil {
 		return err
 	}
-	required, field := requested.RequiredVersion()
-	versions := s.cfg.Specs.Versions()
-	var older []string
-	for _, n := range s.cfg.Store.View().Nodes() {
-		if versions[n.Name] < required {
-			older = append(older, string(n.Name))
-		}
-	}
-	if len(older) > 0 {
-		return wire.InField(field, wire.Errorf(wire.CodeConflict,
-			"every agent must support this field: first upgrade, start or remove the agents on %s", strings.Join(older, ", ")))
-	}
-	return nil
+	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
 }
