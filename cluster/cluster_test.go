@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,12 @@ import (
 
 // memberlist does not wait for its own goroutines, the longest of which ends a
 // probe interval after Close.
-func TestMain(m *testing.M) { leaktest.Main(m) }
+func TestMain(m *testing.M) {
+	// The race detector crashes when two threads run overdue timers of one synctest bubble
+	// at once, as memberlist's tickers do (go.dev/issue/78156). It still finds races on one.
+	runtime.GOMAXPROCS(1)
+	leaktest.Main(m)
+}
 
 func config(name wire.NodeName, join ...string) Config {
 	return Config{Node: name, Label: "test", Bind: "127.0.0.1:0", Join: join, Meta: Meta{API: "127.0.0.1:5000", Raft: "127.0.0.1:7000", Version: string(name) + "-v1"}}

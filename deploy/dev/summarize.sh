@@ -9,7 +9,7 @@ status=${PIPESTATUS[0]}
 if ((status != 0)); then
   echo "== Failures"
   awk '
-    /^ *--- FAIL|^panic:|^WARNING: DATA RACE/ { left = 8 }
+    /^ *--- FAIL|^panic:|^fatal error:|^ThreadSanitizer|^WARNING: DATA RACE/ { left = 8 }
     /^FAIL\t/ { print; left = 0 }
     left > 0 && !/ level=[A-Z]+ / { print substr($0, 1, 400); left-- }
   ' "$log"

@@ -208,8 +208,11 @@ func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		if l == nil {
 			return nil, opError("dial", addr, syscall.ECONNREFUSED)
 		}
+		if wait == 0 && ctx.Err() == nil { // no timer that is already due: go.dev/issue/78156
+			return h.open(ctx, l)
+		}
 		var ready <-chan time.Time
-		if wait >= 0 {
+		if wait > 0 {
 			timer := time.NewTimer(wait)
 			defer timer.Stop()
 			ready = timer.C
