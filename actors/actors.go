@@ -35,7 +35,8 @@ type Store interface {
 	CatchUp(ctx context.Context) error
 }
 
-// Config holds the dependencies of the actors. Only Answers may block.
+// Config holds the dependencies of the actors. Of its function fields, only Answers may
+// block.
 type Config struct {
 	Node      wire.NodeName
 	Namespace string
@@ -53,21 +54,22 @@ type Config struct {
 	Leader func() (leads bool, term uint64)
 	// Alive returns the nodes that this agent considers alive, including its own.
 	Alive func() map[wire.NodeName]bool
-	// Answers probes a node that is not Alive on all its ports, and reports whether its agent
-	// responded. It is called before another node takes over that node's items. It may be nil.
+	// Answers probes all ports of a node that Alive omits, and reports whether its agent
+	// responded. It is called before another node takes over that node's clusters and
+	// persistent instances. It may be nil.
 	Answers func(context.Context, *wire.Node) bool
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress. Nil means that they do.
 	AllKeepAddress func() bool
 	// SpecVersions returns the wire.SpecVersion of each agent. Nil means version 0 for all.
 	SpecVersions func() map[wire.NodeName]int
-	// RestrictFailover reports whether all agents start failovers as a Sentinel user
-	// of their own, so that the command can be denied to everybody else. Nil: no.
+	// RestrictFailover reports whether all agents start failovers as a dedicated Sentinel
+	// user, so that the command can be denied to all other users. Nil means false.
 	RestrictFailover func() bool
 	// Ownership holds the timing of takeovers. The zero value means DefaultOwnership.
 	Ownership Ownership
 
-	// Logger is silent when nil.
+	// Logger receives the log messages. Nil disables logging.
 	Logger *slog.Logger
 	// Registerer gets the metrics while Run runs; nil for none.
 	Registerer prometheus.Registerer
@@ -151,7 +153,8 @@ func New(cfg Config) (*Actors, error) {
 	return a, nil
 }
 
-// bindings returns the bindings of this node's drivers. All nodes use the same drivers.
+// bindings reports which of this node's drivers are node-bound. All nodes use the same
+// drivers.
 func (a *Actors) bindings() bindings {
 	return bindings{clusters: a.cfg.Driver.NodeBound(), storage: a.cfg.Storage.Driver.StorageNodeBound()}
 }

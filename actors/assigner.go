@@ -26,7 +26,7 @@ type assigner struct {
 	unfit map[tenure]time.Time
 }
 
-// run plans after every change until ctx ends.
+// run updates the owners after every change and every ownersPoll, until ctx ends.
 func (a *assigner) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		view := a.cfg.Store.View()
@@ -37,7 +37,7 @@ func (a *assigner) run(ctx context.Context) {
 	}
 }
 
-// look plans and proposes, if this node leads.
+// look plans changes of ownership and proposes them, if this node is the leader.
 func (a *assigner) look(ctx context.Context, view *state.View) {
 	leads, term := a.cfg.Leader()
 	if !leads {
@@ -91,7 +91,8 @@ func (a *assigner) answer(ctx context.Context, in *owners, replaced map[wire.Nod
 	return slices.Contains(answers, true)
 }
 
-// propose does not retry; the next plan covers a failure.
+// propose submits cmd to the store. It does not retry, because the next plan repeats a
+// command that is still needed.
 func (a *assigner) propose(ctx context.Context, item state.Item, cmd state.Command) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -22,7 +22,7 @@ type crashes struct {
 	rest map[string]crash // guarded by mu, by actor
 }
 
-// crash holds a suspended actor's item and the reason.
+// crash records the item of a suspended actor and the reason for the suspension.
 type crash struct {
 	item   state.Item
 	reason string
@@ -42,7 +42,7 @@ func (c *crashes) clear(actor string) {
 	delete(c.rest, actor)
 }
 
-// reasons returns the reasons of an item's suspended actors.
+// reasons returns why each suspended actor of an item was suspended.
 func (c *crashes) reasons(item state.Item) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,7 +117,8 @@ func itemOf(pid *actor.PID) (i state.Item, part string, ok bool) {
 	return i, part, ok
 }
 
-// reportCrash stores the reason and keeps the rest of the last report.
+// reportCrash stores the reason for a crash in the item's status. It keeps the rest of the
+// last report.
 func (a *Actors) reportCrash(ctx context.Context, i state.Item, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timing.Round)
 	defer cancel()

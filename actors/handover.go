@@ -6,15 +6,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Failover makes the member to the master of a cluster that this node owns. If to is
-// empty, it picks any member that is in sync. It returns once the new master is stored,
-// and does nothing if to is already the master. If ctx ends, the request is withdrawn, but
-// a failover in progress continues.
+// Failover changes the master of a cluster that this node owns. The argument to names the
+// new master; if it is empty, Failover picks any member that is in sync. Failover returns
+// once the new master is stored, and does nothing if that member is already the master. If
+// ctx ends, the request is withdrawn, but a failover in progress continues.
 //
-// Errors: ErrNotFound (no such cluster), ErrInvalidArgument (no such member),
-// ErrConflict (there is one member, the member is not in sync, or the master is
-// being changed already), ErrUnavailable (the Sentinels do not agree on a master,
-// or the cluster is another node's, which is named), ctx.Err().
+// Errors: ErrNotFound (no such cluster), ErrInvalidArgument (no such member), ErrConflict
+// (the cluster has only one member, the member is not in sync, or the master is already
+// being changed), ErrUnavailable (the Sentinels do not agree on a master, or another node,
+// named in the error, owns the cluster), ctx.Err().
 func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err

@@ -74,8 +74,8 @@ func (l *lease) keep(ctx context.Context, end context.CancelCauseFunc) {
 	}
 }
 
-// fresh is the remaining time above which the lease needs no renewal. Renewals are thus a
-// third of its duration apart.
+// fresh returns the remaining time above which the lease needs no renewal. Renewals are
+// thus a third of the lease's duration apart.
 func (l *lease) fresh() time.Duration { return l.lasts * 2 / 3 }
 
 // renew extends the lease, unless it is still fresh.

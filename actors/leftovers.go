@@ -37,9 +37,9 @@ func (a *Actors) cleanUp(ctx context.Context) {
 	}
 }
 
-// cleanUpOne waits for the item's last local job and removes the leftover. A stored
-// leftover and a valid lease prove that nothing of the item is in use here, because a node
-// never resumes an item before it has cleaned up.
+// cleanUpOne waits for the item's last local job and removes the leftover. A node never
+// resumes an item before it has cleaned up. So if the leftover is still stored and the
+// lease is valid, no part of the item is in use on this node.
 func (a *Actors) cleanUpOne(ctx context.Context, l state.Leftover) error {
 	release, err := a.records.turn(l.Item).Take(ctx)
 	if err != nil {

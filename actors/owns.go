@@ -9,9 +9,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ownedBy returns the items that the node manages, and its tags. It manages an item if it
-// owns it, carries its tag and has no leftover of it to clean up. An unregistered node
-// manages nothing.
+// ownedBy returns the items that the node manages, and the node's tags. A node manages an
+// item that it owns if mayWork allows that and no leftover of the item awaits cleanup. An
+// unregistered node manages nothing.
 func ownedBy(v *state.View, name wire.NodeName) (map[state.Item]item, []wire.NodeTag) {
 	items := map[state.Item]item{}
 	n, ok := v.Node(name)
@@ -50,8 +50,8 @@ func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[
 	return chosen
 }
 
-// follow sends the node actor a look on request, and whenever the node or one of its items
-// changes. It runs until ctx ends.
+// follow sends a look message to the node actor whenever the node or one of its items
+// changes, and forwards the requests from a.looks. It runs until ctx ends.
 func (a *Actors) follow(ctx context.Context, root *actor.RootContext, node *actor.PID) {
 	changed := make(chan struct{})
 	a.jobs.Go(func() { a.watch(ctx, changed) })

@@ -94,8 +94,8 @@ func (p *ownersPlanner) whyUnfit(i *item) string {
 	return ""
 }
 
-// overdue notes that the owner is unfit, and reports whether it has been for
-// longer than the grace period.
+// overdue records that the owner cannot manage the item, and reports whether this has
+// lasted for at least the grace period.
 func (p *ownersPlanner) overdue(i *item) bool {
 	t := tenure{i.Item, i.created, i.epoch}
 	since, noted := p.owners.unfit[t]
@@ -106,8 +106,8 @@ func (p *ownersPlanner) overdue(i *item) bool {
 	return p.now.Sub(since) >= p.grace
 }
 
-// place gives the item to the eligible node that owns the fewest, and reports
-// whether there is one.
+// place assigns the item to the eligible node that owns the fewest items. It returns false
+// if no node is eligible.
 func (p *ownersPlanner) place(i *item) bool {
 	candidates := p.eligible(func(n *wire.Node) bool { return n.Carries(i.tag) })
 	if len(candidates) == 0 && i.removing() {
@@ -147,7 +147,7 @@ func (p *ownersPlanner) nobody(i *item, why string) string {
 	return fmt.Sprintf("%s, and no other live node carries %s", why, i.tag)
 }
 
-// leave plans a report that explains why the item is unattended.
+// leave plans a report that explains why no node manages the item.
 func (p *ownersPlanner) leave(i *item, reason string) {
 	if i.reason != reason || i.phase == wire.PhaseReady {
 		p.plan.unattended = append(p.plan.unattended, state.ReportUnattended{Item: i.Item, Epoch: i.epoch, Reason: reason})

@@ -19,7 +19,7 @@ type records struct {
 	mu     sync.Mutex
 	byName map[wire.ClusterName]*instance.Record // guarded by mu
 	byID   map[wire.FrameDBID]*storage.Record    // guarded by mu
-	// turns are kept for every name that was ever used: a few bytes each.
+	// turns keeps a lock for every item name that was ever used. Each costs only a few bytes.
 	turns map[state.Item]round.Turn // guarded by mu
 }
 
@@ -34,7 +34,7 @@ func newRecords(password string) *records {
 	}
 }
 
-// open returns the cluster's record, a new one if there is none.
+// open returns the cluster's record, creating it if necessary.
 func (r *records) open(name wire.ClusterName) *instance.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,8 +46,7 @@ func (r *records) open(name wire.ClusterName) *instance.Record {
 	return rec
 }
 
-// openStorage returns the record of a persistent instance, a new one if there is
-// none.
+// openStorage returns the record of a persistent instance, creating it if necessary.
 func (r *records) openStorage(id wire.FrameDBID) *storage.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()

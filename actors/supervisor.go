@@ -22,8 +22,8 @@ type Restarts struct {
 	Pause  time.Duration
 }
 
-// DefaultRestarts recovers from a transient crash within seconds, and keeps a persistent
-// one from wasting CPU time.
+// DefaultRestarts returns a policy that recovers from a transient crash within seconds and
+// keeps repeated crashes from wasting CPU time.
 func DefaultRestarts() Restarts {
 	return Restarts{First: 200 * time.Millisecond, Longest: 10 * time.Second, Limit: 5, Window: time.Minute, Pause: 2 * time.Minute}
 }
@@ -106,7 +106,8 @@ func (s *supervisor) crash(child *actor.PID, now time.Time) (n int, pause time.D
 	return len(recent), restartPause(s.cfg, len(recent)), false
 }
 
-// restartPause is exponential with a tenth of jitter.
+// restartPause returns the exponential backoff for the given number of crashes, plus up to
+// 10% of jitter.
 func restartPause(cfg Restarts, crashes int) time.Duration {
 	pause := cfg.First
 	for range crashes - 1 {

@@ -43,10 +43,10 @@ func (a *Actors) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterNam
 	return names, errors.Join(problems...)
 }
 
-// SynchronizeCluster is Synchronize with adopt for one cluster. It waits up to ownerWait
-// for an owner. Errors: ErrNotFound (neither stored nor deployed), ErrUnavailable (the
-// observation failed, or the named other node owns it), or an error of the store or of
-// ctx.
+// SynchronizeCluster is like Synchronize with adopt set, but handles only one cluster. It
+// waits up to ownerWait for an owner. Errors: ErrNotFound (neither stored nor deployed),
+// ErrUnavailable (the observation failed, or another node, which the error names, owns the
+// cluster), or an error of the store or of ctx.
 func (a *Actors) SynchronizeCluster(ctx context.Context, name wire.ClusterName) error {
 	if _, known := a.cfg.Store.View().Cluster(name); !known {
 		found, err := a.cfg.Driver.List(ctx)
@@ -117,7 +117,8 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 	if _, known := view.Cluster(f.Name); known {
 		return nil
 	}
-	// It may have been removed since it was listed. Its row is deleted last.
+	// The cluster may have been removed since it was listed. Removal deletes the row last, so
+	// the driver would no longer find such a cluster.
 	if now, err := a.cfg.Driver.Observe(ctx, f.Name); err != nil {
 		return fmt.Errorf("%w: observe cluster %s: %w", wire.ErrUnavailable, f.Name, err)
 	} else if !now.Exists {
@@ -131,7 +132,7 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 		if left := view.LeftoversOn(a.cfg.Node); slices.ContainsFunc(left, func(l *state.Leftover) bool { return l.Item == state.Item{Cluster: f.Name} }) {
 			return nil
 		}
-		cmd.Owner = a.cfg.Node // its data is nowhere else
+		cmd.Owner = a.cfg.Node // only this node has the cluster's data
 	}
 	_, err := a.cfg.Store.Propose(ctx, "", cmd)
 	if err != nil && !errors.Is(err, wire.ErrAlreadyExists) {

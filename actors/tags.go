@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// tags knows which cluster serves each tag of this node, and lets only that
-// one move the tag's socket. Safe for concurrent use.
+// tags records which cluster serves each tag of this node. Only that cluster may redirect
+// the tag's socket. It is safe for concurrent use.
 type tags struct {
 	driver deploy.Driver
 
@@ -83,8 +83,8 @@ func (t *tags) withdraw(ctx context.Context, tag wire.NodeTag) error {
 	})
 }
 
-// moveIf points the tag's socket at the member if due, which is called with the
-// tag's lock held, returns true.
+// moveIf points the tag's socket at the member if due returns true. It calls due with the
+// tag's lock held.
 func (t *tags) moveIf(ctx context.Context, tag wire.NodeTag, member wire.FrameDBID, due func() bool) error {
 	moving := t.lock(tag)
 	select {

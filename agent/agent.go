@@ -50,8 +50,8 @@ func init() {
 // Version returns the version of this build.
 func Version() string { return version }
 
-// agent is a running agent. Its parts start in the order of start and stop in
-// the opposite one; DESIGN.md gives the reasons.
+// agent is a running agent. Its parts start in the order listed in the start method and
+// stop in reverse order. DESIGN.md gives the reasons.
 type agent struct {
 	cfg      Config
 	log      *slog.Logger
@@ -126,7 +126,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 	return errors.Join(err, a.life.stop())
 }
 
-// start starts every part, each of which may use those before it.
+// start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
 		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
@@ -153,7 +153,7 @@ func (a *agent) openDataDir(context.Context) error {
 		return err
 	}
 	if a.shared() {
-		return nil // openKubernetes asks for it
+		return nil // openKubernetes fetches the password
 	}
 	if a.password, err = dir.password(a.cfg.PasswordFile); err != nil {
 		return err
@@ -205,8 +205,8 @@ func (a *agent) network() certs.Network {
 	return certs.Network{Certs: a.certs, Optional: a.cfg.TLSOptional}
 }
 
-// listen binds the addresses early, so that a second agent on them fails before it changes
-// anything. Requests wait in the backlog until serve.
+// listen binds the addresses early, so that a second agent with the same addresses fails
+// before it changes anything. Requests wait in the backlog until serve is called.
 func (a *agent) listen(context.Context) error {
 	network := a.network()
 	network.Refusal = plainHTTP
@@ -227,7 +227,8 @@ func (a *agent) listen(context.Context) error {
 	return nil
 }
 
-// listenUnix also creates the socket's directory, which Redis may share.
+// listenUnix listens on a unix socket. It creates the socket's directory, which Redis may
+// share.
 func listenUnix(path string) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, asInvalid(err)

@@ -17,8 +17,8 @@ import (
 // backups from earlier plans also count towards Keep.
 const planned backup.JobName = "planned"
 
-// maxPlanned limits the concurrent scheduled backups of an agent; others wait. Each uses
-// up to 32 MiB for each of its backup.DefaultParallel transfers.
+// maxPlanned limits the concurrent scheduled backups of an agent; further backups wait. A
+// backup runs backup.DefaultParallel transfers, each of which uses up to 32 MiB.
 const maxPlanned = 2
 
 // backups holds the configured backup targets and runs scheduled backups.
@@ -100,8 +100,8 @@ func (b *backups) Repository(target wire.BackupTargetName) (*backup.Repository, 
 }
 
 // Due reports whether a backup should run now. An instance without a backup is due at
-// once, for the most recent scheduled time. A missed backup is made as soon as possible;
-// of several missed ones, only the latest.
+// once, for the most recent scheduled time. A missed backup is made as soon as possible.
+// If several backups were missed, only the latest is made.
 func (b *backups) Due(_ wire.FrameDBID, plan wire.BackupPlan, last, now time.Time) (bool, error) {
 	schedule, err := b.schedule(plan)
 	if err != nil {

@@ -91,7 +91,8 @@ func issueCertificates(out io.Writer, dir string, hosts []string, days int) erro
 	return nil
 }
 
-// openAuthority creates an authority only if neither of its files exists.
+// openAuthority loads the certificate authority in dir. If neither of its files exists,
+// openAuthority creates them first.
 func openAuthority(dir string) (tls.Certificate, error) {
 	base := filepath.Join(dir, authorityName)
 	_, errCert := os.Stat(base + ".crt")
@@ -106,7 +107,8 @@ func openAuthority(dir string) (tls.Certificate, error) {
 	return tls.LoadX509KeyPair(base+".crt", base+".key")
 }
 
-// newCertificate is backdated by an hour, for servers whose clocks are behind.
+// newCertificate returns a certificate template. It is backdated by an hour, for servers
+// whose clocks are behind.
 func newCertificate(name string, days int) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(0, 0, days), BasicConstraintsValid: true}

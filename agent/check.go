@@ -12,8 +12,8 @@ import (
 
 // check prints the effective configuration, including values chosen at startup.
 //
-// Errors: those of a start that can be found beforehand: a node name that differs from
-// the data directory's, missing Redis programs, unusable TLS files.
+// It returns the startup errors that can be detected in advance: a node name that differs
+// from the data directory's, missing Redis programs and unusable TLS files.
 func check(out io.Writer, cfg Config) error {
 	var errName error
 	if cfg.DataDir == "" {

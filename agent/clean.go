@@ -54,8 +54,8 @@ func openForRemoval(path string) (*dataDir, error) {
 	return lockDataDir(path)
 }
 
-// onlySockets reports whether a directory is empty except for the socket directory. Redis
-// pods create that one even if no agent ever ran on the node.
+// onlySockets reports whether a directory is empty except for the socket directory, which
+// Redis pods create even if no agent ever ran on the node.
 func onlySockets(entries []fs.DirEntry) bool {
 	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == socketsDir && entries[0].IsDir()
 }

@@ -40,9 +40,8 @@ type Config struct {
 	Dev bool `koanf:"dev"`
 	// DataDir holds the agent's persistent state. Only one agent may use it at a time.
 	DataDir string `koanf:"data_dir"`
-	// Listen is the host:port of the REST API; an empty host listens on all
-	// addresses, which lets anyone who reaches the port change FrameDB unless
-	// there is an APITokensFile.
+	// Listen is the host:port of the REST API. An empty host means all addresses. Without an
+	// APITokensFile, anyone who reaches the port can change FrameDB.
 	Listen string `koanf:"listen"`
 	// Socket is the path of the agent's unix socket, at most 107 bytes.
 	Socket string `koanf:"socket"`
@@ -57,7 +56,7 @@ type Config struct {
 	Namespace string `koanf:"namespace"`
 	// Driver deploys clusters: "process" on this machine, "kubernetes" as pods.
 	Driver string `koanf:"driver"`
-	// PasswordFile holds the deployment's Redis password. Default: one is made
+	// PasswordFile holds the deployment's Redis password. By default a password is generated
 	// at the first start and kept in <data_dir>/password.
 	PasswordFile string `koanf:"password_file"`
 	// FormerPasswordFile holds a second password that Redis accepts during a rotation.
@@ -66,9 +65,9 @@ type Config struct {
 	// AppPasswordFile holds the login of the restricted Redis user for applications.
 	AppPasswordFile string `koanf:"app_password_file"`
 
-	// Advertise is the IP address at which other machines reach this node; its
-	// Redis listens there too. Default: this machine's first one that is not
-	// loopback, and loopback with Dev.
+	// Advertise is the IP address at which other machines reach this node. The node's Redis
+	// servers listen there too. Default: this machine's first non-loopback address, or
+	// loopback with Dev.
 	Advertise string `koanf:"advertise"`
 	// Join lists gossip addresses of other agents. An entry is host:port, where every address
 	// of a DNS name is tried, or file:/path with one address per line.
@@ -129,9 +128,9 @@ type Config struct {
 	// backup then lose their frames. Default: true only with Dev in a temporary directory.
 	StopProcessesOnExit bool `koanf:"stop_processes_on_exit"`
 
-	// Kubeconfig is the file by which the kubernetes driver finds the API
-	// server. Default: that of the pod that the agent runs in. The other keys
-	// of that driver have to be the same for all agents.
+	// Kubeconfig is the file by which the kubernetes driver finds the API server. By default
+	// the driver uses the in-cluster configuration of the agent's pod. The driver's other keys
+	// must be the same for all agents.
 	Kubeconfig string `koanf:"kubeconfig"`
 	// ClusterDomain is the DNS domain of the Kubernetes cluster.
 	ClusterDomain string `koanf:"cluster_domain"`
@@ -225,9 +224,9 @@ func findField(key string) (field, bool) {
 	return all[i], true
 }
 
-// foreignEnv matches FRAMEDB_* variables that are not the agent's: the command
-// line's, and those that Kubernetes makes for every Service whose name begins
-// with framedb.
+// foreignEnv matches FRAMEDB_* variables that are not configuration keys. They belong to
+// the command line, or Kubernetes sets them for every Service whose name begins with
+// framedb.
 var foreignEnv = regexp.MustCompile(`^FRAMEDB_(ADDR|CACERT|TOKEN_FILE|CONFIG|(TEST|RUN)_.*|(.+_)?SERVICE_(HOST|PORT.*)|(.+_)?PORT(_\d+_.*)?)$`)
 
 // Flags defines the agent's flags. The matching environment variables are FRAMEDB_CONFIG,
@@ -245,8 +244,8 @@ func Flags(f *pflag.FlagSet) {
 	f.Int("expect", 0, "number of agents that bootstrap a new deployment (FRAMEDB_EXPECT)")
 }
 
-// Load merges file, environment and the flags that were set, fills defaults and
-// validates. environ is os.Environ's form.
+// Load merges the file, the environment and the flags that were set. It then fills in
+// defaults and validates the result. environ has the format of os.Environ.
 //
 // Errors: ErrInvalidArgument with the key in Field; the message says where the
 // value came from.
@@ -270,7 +269,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := k.Load(set, nil); err != nil {
 		return Config{}, fmt.Errorf("flags: %w", err)
 	}
-	for _, key := range k.Keys() { // the environment and flags were always read as typed
+	for _, key := range k.Keys() { // all versions read the environment and flags literally; see former
 		delete(old.values, key)
 	}
 	if err := file.Merge(k); err != nil {

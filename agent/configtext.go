@@ -20,12 +20,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// former holds what earlier versions read from the configuration file, where that
-// differs from the text. They followed YAML, in which 010 is the number 8 and 1.10
-// is 1.1. A deployment that already uses such a value keeps it.
+// former holds the values that earlier versions read from the configuration file, where
+// they differ from the literal text. Those versions followed YAML, in which 010 is the
+// number 8 and 1.10 is 1.1. A deployment that already uses such a value keeps it.
 type former struct {
 	values map[string]string             // by key
-	tags   map[wire.NodeTag]wire.NodeTag // by the typed tag
+	tags   map[wire.NodeTag]wire.NodeTag // by the tag as written in the file
 }
 
 // formerText returns the string that earlier versions made of a YAML scalar.
@@ -135,8 +135,9 @@ func wholeNumber(f field, typed string) (string, error) {
 	return leadingZeros.ReplaceAllString(typed, "$1$2"), nil
 }
 
-// keepFormer restores the former reading of text values if an earlier version
-// created the data directory: its node name, namespaces and gossip label are in use.
+// keepFormer restores the string values in c.former if an earlier version created the data
+// directory. The node name, namespaces and gossip label are then already in use as that
+// version read them.
 func (c *Config) keepFormer() {
 	if c.Dev && c.DataDir == "" {
 		return // the directory is temporary

@@ -6,8 +6,9 @@ import (
 	"github.com/framedb/framedb/actors/groups"
 )
 
-// openConsumers starts the hub that delivers frames to consumers. It stops after the API,
-// which holds their connections, and before ingestion, whose cluster connections it uses.
+// openConsumers starts the hub that delivers frames to consumers. The hub stops after the
+// API, which holds the consumers' connections. It stops before ingestion, because it uses
+// ingestion's cluster connections.
 func (a *agent) openConsumers(context.Context) error {
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: a.ingest.intake.Cluster, Memory: a.frames, Logger: a.log, Registerer: a.metrics,

@@ -19,18 +19,18 @@ import (
 	"github.com/framedb/framedb/internal/textfile"
 )
 
-// dataDir is the agent's directory while it holds the lock on it:
+// dataDir is the data directory, which the agent locks while it runs. It contains:
 //
 //	agent.lock   locked while an agent runs
 //	node-name    the identity, written at the first start
-//	as-typed     marks a directory whose configuration was always read as typed
+//	as-typed     marks a directory whose configuration was always read literally; see former
 //	password     the Redis password, unless password_file names another
 //	agent.sock   the unix socket, unless socket says otherwise
 //	sockets/     the Redis sockets, unless socket_dir says otherwise
 //	raft/        the log and the snapshots
-//	process/     what the process driver runs
-//	spool/       frames on their way to a FrameDB that is down or slow
-//	storage/     persistent FrameDBs, their data above all
+//	process/     the files of the process driver
+//	spool/       frames waiting for an instance that is down or slow
+//	storage/     the data and other files of persistent instances
 type dataDir struct {
 	path string
 	lock *os.File
@@ -163,8 +163,8 @@ func hostName() wire.NodeName {
 	return name
 }
 
-// password reads the deployment's password. The directory's own file is made at
-// the first start.
+// password reads the deployment's password from file. If file is the default password file
+// and does not exist yet, password creates it with a random password.
 func (d *dataDir) password(file string) (string, error) {
 	b, err := textfile.Read(file)
 	if file == d.join(passwordFile) && errors.Is(err, fs.ErrNotExist) {
@@ -214,7 +214,7 @@ func (d *dataDir) write(file, content string) error {
 // NewLogger makes the agent's logger from the configuration.
 func NewLogger(c Config, w *os.File) *slog.Logger {
 	var level slog.Level
-	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated; info otherwise
+	_ = level.UnmarshalText([]byte(c.LogLevel)) // already validated; an invalid level would mean info
 	opts := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "json" {
 		return slog.New(slog.NewJSONHandler(w, opts))

@@ -42,9 +42,10 @@ func checkRoot(dir string, container bool) error {
 		dir, userName(owner)))
 }
 
-// agentUser returns the user whose agent a directory is meant for, or 0. That is the
-// owner of the lock file or, before the first start, the account that owns the
-// directory. A container's volume has an arbitrary owner, so only serviceUser counts there.
+// agentUser returns the ID of the user that should run the agent in dir, or 0. That is the
+// owner of the lock file or, before the first start, the owner of the directory. A
+// container's volume has an arbitrary owner, so there the directory's owner counts only if
+// it is serviceUser.
 func agentUser(dir string, container bool) int {
 	if lock, err := os.Stat(filepath.Join(dir, lockFile)); err == nil {
 		return ownerOf(lock)

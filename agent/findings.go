@@ -15,20 +15,21 @@ import (
 )
 
 const (
-	// A disk is full below diskFullBelow free bytes. It is low when less than both
-	// diskLowBelow and diskLowPercent is free.
+	// A disk is full if fewer than diskFullBelow bytes are free. It is low if the free space
+	// is below both diskLowBelow bytes and diskLowPercent of its size.
 	diskFullBelow  = 1 << 20
 	diskLowBelow   = 1 << 30
 	diskLowPercent = 5
-	// A data loss counts as degraded for lossDegrades, and stays a notice until lossKept.
+	// A data loss is reported as a problem for lossDegrades, and then as a notice until it is
+	// older than lossKept.
 	lossDegrades = 15 * time.Minute
 	lossKept     = 24 * time.Hour
 	// renewBefore is how long before its expiry a certificate is reported.
 	renewBefore = 7 * 24 * time.Hour
 )
 
-// findings returns the problems that only this agent can see. The disk comes first,
-// because a full one causes most others.
+// findings returns the problems that only this agent can see. Disk findings come first,
+// because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
 	list = append(list, lossFindings(a.actors.DataLosses(), time.Now())...)
@@ -51,7 +52,8 @@ func (a *agent) diskSpace() (free, size uint64, known bool) {
 	return fs.Bavail * uint64(fs.Bsize), fs.Blocks * uint64(fs.Bsize), fs.Blocks > 0
 }
 
-// diskFull does not wait for a write to fail, since Raft's log is preallocated.
+// diskFull reports whether the disk is full. It checks the free space as well as failed
+// writes, because writes to Raft's preallocated log can still succeed on a full disk.
 func (a *agent) diskFull() bool {
 	free, _, known := a.diskSpace()
 	return known && free < diskFullBelow || a.store.DiskFull() != nil

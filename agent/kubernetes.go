@@ -19,8 +19,8 @@ const (
 )
 
 const (
-	// secretTimeout limits reading the password Secret. After that, an agent with a cached
-	// password starts with it.
+	// secretTimeout limits reading the password Secret. After a timeout, the agent starts with
+	// its cached password, if it has one.
 	secretTimeout = 10 * time.Second
 	// labelTimeout is how long startup waits for the node's label. With a longer wait, fewer
 	// requests reach an agent that does not know its tag. With a shorter one, an agent that
@@ -119,8 +119,8 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 	return a.dir.write(a.cfg.PasswordFile, password+"\n")
 }
 
-// followLabel copies the node's label into the store, now and on every change. The agent
-// is ready when it returns.
+// followLabel copies the node's label into the store, now and on every change. It marks
+// the agent as ready before returning.
 func (a *agent) followLabel(ctx context.Context) error {
 	defer a.registered.Store(true)
 	if a.kube == nil {

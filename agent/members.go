@@ -78,7 +78,7 @@ func (a *agent) members() []wire.Member {
 	servers := a.store.RaftStatus().Servers
 	for _, m := range a.gossip.Members() {
 		if _, registered := view.Node(m.Name); !m.Alive && !registered && !slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name }) {
-			continue // it was removed, but gossip remembers the dead
+			continue // the agent was removed, but gossip still lists dead members
 		}
 		all[m.Name] = &wire.Member{Name: m.Name, Address: m.Meta.API, Gossip: m.Addr, Alive: m.Alive, Version: m.Meta.Version}
 	}

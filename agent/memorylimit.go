@@ -16,7 +16,7 @@ const (
 	leastSharedMemory = 64 << 20
 )
 
-// memory is how much this process may use, in bytes; math.MaxInt64 for no limit.
+// memory holds the memory limits of this process in bytes. math.MaxInt64 means no limit.
 type memory struct {
 	process int64 // of the cgroup
 	heap    int64 // GOMEMLIMIT

@@ -140,8 +140,8 @@ func (a *agent) allHaveFailoverUser() bool {
 }
 
 // allKeep reports whether all registered agents support a feature level. An agent that
-// gossip has not seen may have any version, except that a registered memory size proves
-// fieldsMemory.
+// gossip has not seen may have any version, so it counts as lacking support. However, a
+// node that has registered its memory size is known to support fieldsMemory.
 func allKeep(fields int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) bool {
 	keeps := map[wire.NodeName]bool{self: true}
 	for _, m := range members {

@@ -16,7 +16,8 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 	notice := func(what, remedy, command string) {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Notice: true, Node: a.node, What: what, Remedy: remedy, Command: command})
 	}
-	// The sentence names no node, so that many open agents give one finding.
+	// The message names no node, so that the findings of all agents without tokens merge into
+	// one.
 	if addr, err := netip.ParseAddrPort(a.cfg.Listen); err == nil && !addr.Addr().IsLoopback() && a.tokens == nil {
 		notice(fmt.Sprintf("the API listens on %s without tokens: anyone who reaches it can read and change everything", a.cfg.Listen),
 			"Set api_tokens_file on all agents, or listen on 127.0.0.1.", "")
@@ -30,7 +31,8 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 	return append(list, a.passwordFindings()...)
 }
 
-// secretFiles has an empty entry for each file that is not configured.
+// secretFiles returns the paths of the files that hold secrets. The path of a file that is
+// not configured is empty.
 func (c *Config) secretFiles() []string {
 	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.GossipKeyFile, c.TLSKeyFile}
 	for _, t := range c.BackupTargets {

@@ -22,8 +22,8 @@ import (
 // including the terminating NUL.
 const maxSocketPath = 107
 
-// Validate returns an ErrInvalidArgument if any key is invalid. Field is the first such
-// key, and the message has one line for each.
+// Validate returns an ErrInvalidArgument if any key is invalid. The error's Field names
+// the first invalid key, and its message has one line per invalid key.
 func (c *Config) Validate() error {
 	checks := []struct {
 		key string
@@ -219,7 +219,8 @@ func checkEach[T any](values []T, check func(T) error) error {
 	return nil
 }
 
-// checkPassword skips the data directory's own file, which the first start creates.
+// checkPassword checks that the password file is readable. It skips the default file in
+// the data directory, which the agent creates at its first start.
 func checkPassword(file, dir string) error {
 	if file == filepath.Join(dir, passwordFile) {
 		return nil

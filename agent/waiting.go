@@ -17,7 +17,7 @@ import (
 const (
 	// explainEvery is how often a starting agent works out why it still waits.
 	explainEvery = 2 * time.Second
-	// explainAgain is after how long an unchanged reason is logged again.
+	// explainAgain is the interval at which an unchanged reason is logged again.
 	explainAgain = time.Minute
 	// maxProbed bounds the other agents that are probed each time.
 	maxProbed = 3
@@ -52,7 +52,8 @@ func (a *agent) explainWaiting(ctx context.Context) {
 	}
 }
 
-// whyWaiting follows the steps of joining: gossip, connections, then enough agents.
+// whyWaiting explains why the agent is not ready. It checks the steps of joining in order:
+// finding agents through gossip, connecting to them, and having enough of them.
 func (a *agent) whyWaiting(ctx context.Context) string {
 	if err := a.store.Problem(); err != nil {
 		return wire.AsError(err).Message
@@ -79,8 +80,9 @@ func (a *agent) whyWaiting(ctx context.Context) string {
 	return missingAgents(a.cfg.Expect, others, raft.Servers)
 }
 
-// probe connects to another agent's Raft port. Without TLS that proves little, so it
-// also asks the API, which says when it requires TLS.
+// probe connects to another agent's Raft port. A plaintext connection succeeds even if the
+// peer requires TLS, so an agent without TLS also queries the peer's API, which reports
+// that requirement.
 func (a *agent) probe(ctx context.Context, m *cluster.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, explainEvery)
 	defer cancel()

@@ -15,7 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// statusPath returns an agent's identity and the member list, without the instances.
+// statusPath is the endpoint for an agent's identity and the member list, without the
+// instances.
 const statusPath = "/v1/status?brief=true"
 
 // agent is one address of an agent. Several addresses may lead to the same node.
@@ -92,10 +93,10 @@ func isLocal(host string) bool {
 	})
 }
 
-// ready probes the agent. An error that is not a transportError means that it is
-// running but not ready. A 4xx from an unidentified address counts as ready, so that
-// the real request reports the problem. At a known agent's address, it means that the
-// address leads to another server on this network.
+// ready probes the agent. Any error other than a transportError means that the agent is
+// running but not ready. A 4xx from an unidentified address counts as ready, so that the
+// real request reports the problem. A 4xx from a known agent's address means that the
+// address leads to a different server on the client's network.
 func (w *agent) ready(ctx context.Context) error {
 	res, err := w.get(ctx, "/readyz")
 	if err != nil {

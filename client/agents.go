@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// refreshEvery is how often a client in use chooses its agent and fetches the member
-	// list. Failures are remembered for the same time, so a client returns to its local
-	// agent this long after a restart.
+	// refreshEvery is how often a client in use chooses its agent and fetches the member list.
+	// Failures are remembered for the same time, so a client takes this long to return to a
+	// local agent that has restarted.
 	refreshEvery = 30 * time.Second
 	// refreshSoon replaces refreshEvery after a failed refresh.
 	refreshSoon = 5 * time.Second
@@ -98,8 +98,9 @@ func (a *agents) close() {
 	}
 }
 
-// current returns the agent for the next call, or a transportError if none responds.
-// If no agent is ready, it prefers one that can say why, and then the active one.
+// current returns the agent for the next call, or a transportError if none responds. If no
+// agent is ready, it prefers an agent that reports why it is not ready, and otherwise
+// keeps the active agent.
 func (a *agents) current(ctx context.Context) (*agent, error) {
 	if err := a.lock(ctx); err != nil {
 		return nil, err
@@ -139,8 +140,8 @@ func (a *agents) withAddresses(err error) error {
 	return err
 }
 
-// refreshLocked fetches the member list from the active agent. If that agent is local,
-// it switches to its unix socket, which is faster and serves credentials.
+// refreshLocked fetches the member list from the active agent. If that agent is local, the
+// client switches to the agent's unix socket, which is faster and serves credentials.
 func (a *agents) refreshLocked(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()

@@ -162,8 +162,8 @@ func (c *Consumer) Notes() []string {
 	return c.notes
 }
 
-// closeTimeout bounds how long Close looks for an agent to notify. Without one, the
-// consumer's frames are reassigned when it expires.
+// closeTimeout bounds how long Close looks for an agent to notify. If Close finds no
+// agent, the frames are reassigned when the consumer expires.
 const closeTimeout = 2 * time.Second
 
 // Close leaves the group and returns all unacknowledged frames to it.
@@ -206,7 +206,8 @@ func (c *Consumer) All() iter.Seq2[*Frame, error] {
 }
 
 // Batches is like [Consumer.All], but yields up to n frames at a time, taken round-robin
-// from the sources. It yields a batch when it is full, or linger after its first frame.
+// from the sources. A batch is yielded when it is full, or when the linger time has passed
+// since its first frame.
 func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, error] {
 	return func(yield func([]*Frame, error) bool) {
 		for {
@@ -223,7 +224,8 @@ func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, erro
 	}
 }
 
-// giveBack returns the frames that the next request would have acknowledged.
+// giveBack releases to the group, for redelivery, the frames that the next request would
+// have acknowledged.
 func (c *Consumer) giveBack() {
 	c.mu.Lock()
 	last := c.last
@@ -303,7 +305,7 @@ func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 	}
 }
 
-// ending returns the frames that r acknowledges or returns. Call it before sending r,
+// ending lists the held frames that r.Ack and r.Nack name. Call it before sending r,
 // because another goroutine may receive the same ID again before the response.
 func (c *Consumer) ending(r wire.ConsumeRequest) (list []*Frame) {
 	c.mu.Lock()

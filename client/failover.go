@@ -8,10 +8,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// FailoverCluster promotes the member to to master and returns the updated cluster. Writes
-// pause for a second or two, and no acknowledged write is lost. If to is empty, Sentinel
-// chooses among the replicas that are in sync. If to is already the master, nothing
-// changes.
+// FailoverCluster promotes the given member to master and returns the updated cluster.
+// Writes pause for a second or two, and no acknowledged write is lost. If to is empty,
+// Sentinel chooses among the replicas that are in sync. If the member is already the
+// master, nothing changes.
 //
 // It returns ErrTimeout if there is no new master within wait, which must be positive and
 // at most 10 minutes.

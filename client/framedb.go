@@ -216,8 +216,9 @@ func (db *FrameDB) live() error {
 func errDBClosed() error { return wire.Errorf(wire.CodeUnavailable, "this FrameDB is closed") }
 
 // Cluster returns the source's cluster and mapping on this node's tag, or else on the
-// source's first tag. The result follows failovers but not moves of the source; call
-// Cluster again for those. It is closed when the cluster is removed or db is closed.
+// source's first tag. The returned client follows failovers. If the source moves to
+// another cluster, call Cluster again. The client is closed when its cluster is removed or
+// db is closed.
 func (db *FrameDB) Cluster(ctx context.Context, source wire.SourceID) (*frames.Cluster, wire.Mapping, error) {
 	if err := db.live(); err != nil {
 		return nil, wire.Mapping{}, err

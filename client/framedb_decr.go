@@ -46,12 +46,12 @@ func (db *FrameDB) RegisterFrameDeleteChannel(source wire.SourceID) error {
 // the call yourself, pass the same batch and the same ID (see [WithRequestID]). A
 // different batch is always applied separately.
 //
-// If the source has a delete channel, it queues the batch and returns no results. It
-// blocks while 1,024 calls are queued, and Close flushes the queue. Each decrement is
-// retried until it is applied exactly once. It is logged and dropped if its count is not
-// an integer, if it depends on invalid sizes in the metadata, or if its outcome stays
-// unknown for nine minutes. Redis forgets the token after ten, so a later retry could
-// count twice.
+// If the source has a delete channel, DecrBatchKeys queues the batch and returns no
+// results. It blocks while 1,024 calls are queued. Close flushes the queue. Each decrement
+// is retried until it is applied exactly once. A decrement is logged and dropped if the
+// stored count is not an integer, if it depends on invalid sizes in the metadata, or if
+// its outcome stays unknown for nine minutes. Redis forgets the idempotency token after
+// ten minutes, so a later retry could count twice.
 //
 // Errors: ErrInvalidArgument, ErrConflict (invalid sizes in the metadata), ErrOverloaded
 // (the queue is full), ErrOutcomeUnknown (no reply within RetryFor). For a batch above
@@ -141,8 +141,9 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 	return results, nil
 }
 
-// decrementFormer returns the results by key. It skips counts that are not integers,
-// because the batch is already applied on the current cluster.
+// decrementFormer applies the batch on a former cluster and returns the results by key. It
+// skips counts that are not integers instead of failing, because the batch is already
+// applied on the current cluster.
 func (db *FrameDB) decrementFormer(ctx context.Context, c *frames.Cluster, token wire.RequestID, batch []wire.Decrement, sizes []string) (map[string]wire.Decremented, error) {
 	ctx, cancel := context.WithTimeout(ctx, formerTimeout)
 	defer cancel()

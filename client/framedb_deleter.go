@@ -25,7 +25,7 @@ type deleteChannel struct {
 	unsent int // decrements abandoned by Close; valid after run returns
 }
 
-// run ends when the queue is closed and empty.
+// run applies queued decrements until the queue is closed and empty.
 func (d *deleteChannel) run() {
 	for {
 		first, more := d.queue.take()

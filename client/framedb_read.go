@@ -165,8 +165,9 @@ func (db *FrameDB) RegisterFramesChannel(source wire.SourceID, callback FramesCa
 }
 
 // GetFramesAsync queues a [FrameDB.GetFramesFrom] and passes its result to callback, or to
-// the channel's default if callback is nil. If it returns nil, the callback runs exactly
-// once, even if the read fails or db is closed. It blocks while 1,024 reads are queued.
+// the channel's default if callback is nil. It blocks while 1,024 reads are queued. If
+// GetFramesAsync returns nil, the callback runs exactly once, even if the read fails or db
+// is closed.
 //
 // Errors: ErrConflict (the source has no frames channel), ErrOverloaded (ctx ended while
 // the queue was full), ErrUnavailable (db is closed).

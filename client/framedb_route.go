@@ -12,7 +12,7 @@ import (
 )
 
 // formerLifetime is how long a source's former cluster is still searched for frames. It
-// equals the lifetime of tokens and far exceeds that of most frames.
+// equals the lifetime of idempotency tokens and far exceeds the lifetime of most frames.
 const formerLifetime = 10 * time.Minute
 
 // suspendFor is how long a former cluster is skipped after a failure.

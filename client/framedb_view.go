@@ -71,7 +71,8 @@ func (db *FrameDB) ViewFrames(ctx context.Context, source wire.SourceID, keys []
 	return view, err
 }
 
-// viewShared requests the frames from shared memory. It leaves failures to viewCopied.
+// viewShared requests the frames from shared memory. Frames that it cannot get are left
+// for viewCopied to read.
 func (db *FrameDB) viewShared(ctx context.Context, t target, keys []string, opts ViewOptions, v *View) {
 	agent := db.views.of(ctx, db.client.agents)
 	if agent == nil {

@@ -71,7 +71,8 @@ func metadataOf(t target) (frameMetadata, error) {
 	return m, checkSizes(t, m.Sizes)
 }
 
-// sizesOf reads only the sizes, so that other invalid fields do not block decrements.
+// sizesOf returns the sizes in a mapping's metadata. It ignores the other fields, so that
+// an error in them does not block decrements.
 func sizesOf(t target) ([]string, error) {
 	var m struct {
 		Sizes []string `json:"sizes"`
@@ -104,10 +105,10 @@ func invalidMetadata(t target, err error) error {
 	return wire.InField("metadata", wire.Errorf(wire.CodeConflict, "cannot use the mapping on node tag %q: %v", t.NodeTag, err))
 }
 
-// PutFrame stores a frame on every node tag that its source is mapped to, atomically on
-// each. sizes maps each size to its data. A mapping's metadata selects the sizes to store
-// ("sizes", default all) and the reference count ("ref_count", default 1). Tags with
-// ref_count 0 are skipped.
+// PutFrame stores a frame on every node tag that its source is mapped to. The write is
+// atomic on each tag. The sizes argument maps each size to its data. A mapping's metadata
+// selects the sizes to store ("sizes", default all) and the reference count ("ref_count",
+// default 1). Tags with ref_count 0 are skipped.
 //
 // It returns the mappings where the frame was stored. If some tags fail, the error names
 // them, and errors.Is matches each of their codes.

@@ -17,7 +17,7 @@ import (
 const framesPath = "/v1/frames"
 
 // ListFrames returns a page of up to limit (1..MaxPage) frames of a source. An empty tag
-// selects the source's first mapping. Pass the page's Next as cursor to continue; it is
+// selects the source's first mapping. To continue, pass the page's Next as cursor. Next is
 // empty on the last page.
 //
 // Errors: ErrNotFound (no such mapping), ErrUnavailable (Redis does not

@@ -35,9 +35,9 @@ type IngestStream struct {
 	err     error          // guarded by mu: the error that ended the stream
 }
 
-// IngestStream starts a stream that runs until it is closed or ctx ends. One goroutine
-// calls each, which may be nil, with the result of every frame in order. Retries and IDs
-// are as for [Client.Ingest].
+// IngestStream starts a stream that runs until it is closed or ctx ends. If the callback
+// each is not nil, a single goroutine calls it with the result of every frame, in order.
+// Retries and IDs work as in [Client.Ingest].
 func (c *Client) IngestStream(ctx context.Context, source wire.SourceID, opts IngestOptions, each func(ingest.Result)) *IngestStream {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &IngestStream{client: c, source: source, opts: opts, each: each, ctx: ctx, cancel: cancel, done: make(chan struct{})}

@@ -9,9 +9,9 @@ import (
 
 const instancesPath = "/v1/instances"
 
-// Resolve returns the URL, role and health of an instance, and the engine of a persistent
-// one. A cluster's name resolves to its master. The role comes from Sentinel; if that
-// fails, it is the last known role and Reason says why.
+// Resolve returns the URL, role and health of an instance, and also its engine if it is
+// persistent. A cluster's name resolves to its master. The role comes from Sentinel. If
+// that query fails, Resolve returns the last known role and Reason says why.
 //
 // Errors: ErrNotFound, ErrInvalidArgument (invalid ID), ErrUnavailable (no member of the
 // cluster has started yet).
@@ -22,7 +22,7 @@ func (c *Client) Resolve(ctx context.Context, id wire.FrameDBID) (wire.Resolved,
 // InstanceQuery filters instances. The zero value matches all.
 type InstanceQuery struct {
 	Cluster wire.ClusterName // members of this cluster only
-	NodeTag wire.NodeTag     // those on this node tag only
+	NodeTag wire.NodeTag     // instances on this node tag only
 }
 
 // Instances returns the matching instances, sorted by ID.

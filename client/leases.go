@@ -34,7 +34,7 @@ func (c *Client) TakeLease(ctx context.Context, id frames.LeaseID, in wire.TakeL
 
 // RenewLease extends a lease; see [frames.Cluster.RenewLease].
 //
-// Errors: ErrNotFound (Field is "lease" when it holds nothing), ErrUnavailable,
+// Errors: ErrNotFound (Field is "lease" if the lease holds no references), ErrUnavailable,
 // ErrInvalidArgument.
 func (c *Client) RenewLease(ctx context.Context, id frames.LeaseID, in wire.RenewLease) error {
 	_, err := c.send(ctx, leaseRequest(id, "renew").json(in))
@@ -69,7 +69,7 @@ func leaseRequest(id frames.LeaseID, what string) request {
 
 // Retain adds references to frames on the source's current cluster; see
 // [frames.Cluster.Retain]. Frames on a former cluster are reported as missing. Automatic
-// retries never count twice; use [WithRequestID] for your own.
+// retries never add a reference twice. Use [WithRequestID] to make your own retries safe.
 //
 // Errors: ErrInvalidArgument (the field is named), ErrTooLarge, ErrOverloaded
 // (memory is full), ErrOutcomeUnknown.

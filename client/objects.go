@@ -134,8 +134,8 @@ func (p *places) Doubt(id wire.FrameDBID) {
 	}
 }
 
-// locate asks an agent. Like the agents, it tries id as a member, a persistent instance
-// and a cluster name, in this order.
+// locate asks an agent for the location of an instance. Like the agents, it tries id as a
+// member, a persistent instance and a cluster name, in this order.
 func (c *Client) locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
 	if cluster, _, isMember := id.SplitMember(); isMember {
 		return c.locateCluster(ctx, id, cluster, true)

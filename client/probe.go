@@ -30,8 +30,9 @@ var errSilent = errors.New("the agent is unresponsive; switching to another one"
 // probeLocked returns the first candidate that is ready. If none is, it returns the
 // first error, and the first candidate that responded at all, if any.
 //
-// It probes in order, moves on immediately after a failure, and doubles the number of
-// probes every stagger. So 60 dead candidates delay it by less than a second.
+// It probes the candidates in order and moves on immediately after a failure. The number
+// of probes doubles after each stagger interval, so 60 dead candidates cost less than a
+// second.
 func (a *agents) probeLocked(parent context.Context, candidates []*agent) (found *agent, err error) {
 	timeout := contactTimeout
 	if countNodes(candidates) == 1 {

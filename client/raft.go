@@ -14,8 +14,8 @@ func (c *Client) Raft(ctx context.Context) (wire.RaftStatus, error) {
 	return ask[wire.RaftStatus](ctx, c, newRequest(http.MethodGet, raftPath))
 }
 
-// TransferLeadership makes another voter the leader and returns once the agent knows it.
-// If to is empty, Raft chooses the most up-to-date voter.
+// TransferLeadership makes another voter the leader and returns once the responding agent
+// knows the new leader. If to is empty, Raft chooses the most up-to-date voter.
 //
 // Errors: ErrInvalidArgument (to is not a voter), ErrConflict (there is no other voter, or
 // it lags behind), ErrNoLeader, ErrOutcomeUnknown.

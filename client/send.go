@@ -69,7 +69,7 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 		}
 		again, after := retryable(err)
 		if !again && ctx.Err() == nil {
-			return nil, err // definite, because agents deduplicate by request ID
+			return nil, err // the outcome is known, because agents deduplicate by request ID
 		}
 		unknown = unknown || r.changes() && mayHaveApplied(err)
 		c.log.Info("call failed", "method", r.method, "path", r.path, "agent", agent.addr, "err", err)
@@ -130,9 +130,9 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 	return answer, nil
 }
 
-// writeIndex is the Raft index of the client's latest change. Reads require at least this
-// index, so the client sees its own writes at every agent. On a mutation, the header lets
-// the agent respond before it has applied the change locally.
+// writeIndex is the Raft index of the client's latest change. Requests send it in
+// wire.HeaderMinIndex, so the client reads its own writes at every agent. On a mutation,
+// that header lets the agent respond before it has applied the change locally.
 type writeIndex struct{ index atomic.Uint64 }
 
 func (c *writeIndex) demand(req *http.Request) {
@@ -147,9 +147,9 @@ func (c *writeIndex) note(res *http.Response) {
 	}
 }
 
-// refusal converts an error response. A response that is not from an agent counts as a
-// transport error if it is a 5xx, which a proxy sends without knowing the outcome, or if
-// it comes from a discovered address.
+// refusal converts an error response to an error. A response that is not from an agent
+// counts as a transport error if it has a 5xx status or comes from a discovered address. A
+// proxy sends a 5xx without knowing the outcome of the request.
 func refusal(a *agent, res *http.Response) error {
 	e, ours := responseError(res)
 	if e.Code == wire.CodeWrongDeployment {
@@ -174,8 +174,9 @@ func newPauses(limit, longest time.Duration) *pauses {
 }
 
 // next waits for the next attempt. It returns false if ctx ends or the pause would exceed
-// the limit. Up to tries attempts, each at another agent, run without a pause. Then it
-// waits for the server's requested delay, after, or backs off exponentially.
+// the limit. tries is the number of attempts that run without a pause, each at a different
+// agent. after is the pause that the server requested; if it is 0, next backs off
+// exponentially.
 func (p *pauses) next(ctx context.Context, tries int, after time.Duration) bool {
 	if p.until.IsZero() {
 		p.until = time.Now().Add(p.limit)

@@ -25,7 +25,7 @@ func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 // KiB, each of which wakes the agent.
 type socketConn struct{ *net.UnixConn }
 
-// inMemory is a body that writes itself.
+// inMemory is a request body that can write its bytes directly to the socket.
 type inMemory interface {
 	sendTo(c *net.UnixConn) (int64, error)
 }

@@ -54,13 +54,14 @@ type watch struct {
 	progressed bool
 }
 
-// run is a number of events of one index.
+// run counts consecutive events with the same index.
 type run struct {
 	index uint64
 	n     int
 }
 
-// run returns nil when the caller stops iterating.
+// run follows the event stream and reconnects after temporary failures. It returns nil
+// when the caller stops iterating.
 func (w *watch) run(ctx context.Context) error {
 	pauses := newPauses(forever, maxWatchPause)
 	for {

@@ -1,5 +1,5 @@
-// Package cluster is gossip membership (memberlist): which agents are alive and
-// where they listen.
+// Package cluster uses gossip (memberlist) to track which agents are alive and where they
+// listen.
 package cluster
 
 import (
@@ -103,8 +103,8 @@ type Cluster struct {
 	registry  prometheus.Registerer
 
 	stop    context.CancelFunc // stops the goroutines in working
-	working sync.WaitGroup     // follow, join and rejoin, from Open to Close
-	leaving sync.WaitGroup     // Leave's goroutines; begun with mu held and closed false
+	working sync.WaitGroup     // tracks keyring.follow, joiner.run and rejoin, which run until Close
+	leaving sync.WaitGroup     // tracks Leave's goroutines, which start only while mu is held and closed is false
 
 	mu     sync.Mutex
 	closed bool // guarded by mu
@@ -197,16 +197,16 @@ func (c *Cluster) exchange(addr string) error {
 // Errors: ErrUnavailable.
 func (c *Cluster) JoinError() error { return c.joiner.err() }
 
-// Addr is the host:port that others reach this agent's gossip at.
+// Addr returns the gossip address (host:port) that other agents dial.
 func (c *Cluster) Addr() string { return c.addr }
 
 // Members returns all known agents, including this one, sorted by name. The last 1024
 // agents that died or left are included with Alive set to false.
 func (c *Cluster) Members() []Member { return c.members.list() }
 
-// Changed returns a channel that closes after the next change of Members, once there have
-// been no changes for 100 ms, or after one second at most. Call it before Members to miss
-// no change.
+// Changed returns a channel that is closed after the next change to Members. The close is
+// delayed until nothing has changed for 100 ms, but by one second at most. Call Changed
+// before Members so that no change is missed.
 func (c *Cluster) Changed() <-chan struct{} { return c.members.changed() }
 
 // Leave announces a graceful shutdown and waits until the announcement is sent, ctx ends

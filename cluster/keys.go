@@ -23,8 +23,8 @@ const (
 	// keyCheck is how often the key file is reloaded. A lower value speeds up each step of a
 	// key rotation; a higher one saves work.
 	keyCheck = 5 * time.Second
-	// maxKeys limits the keys, because a foreign packet is tried against all of them. A
-	// rotation needs two.
+	// maxKeys limits the number of keys, because a packet that cannot be decrypted is tried
+	// with every key. A rotation needs two keys.
 	maxKeys = 8
 )
 
@@ -33,7 +33,7 @@ type keyring struct {
 	file    string
 	log     *slog.Logger
 	ring    *memberlist.Keyring // nil without a file
-	keys    [][]byte            // those in ring
+	keys    [][]byte            // the keys installed in ring
 	failure string              // why the file could not be used when last read
 }
 

@@ -32,9 +32,9 @@ type Member struct {
 	Meta  Meta
 }
 
-// members follows memberlist's events. memberlist calls it one event at a time
-// with its own lock held: nothing here blocks or calls memberlist, and nodes
-// are copied.
+// members builds the member list from memberlist's events. memberlist delivers one event
+// at a time with its own lock held, so the handlers must not block or call memberlist, and
+// must copy the nodes that they receive.
 type members struct {
 	mu     sync.Mutex
 	all    map[wire.NodeName]known // guarded by mu

@@ -15,15 +15,15 @@ type Meta struct {
 	API     string `json:"a,omitempty"` // host:port of the REST API
 	Raft    string `json:"r,omitempty"` // host:port of the Raft transport
 	Version string `json:"v,omitempty"`
-	// Fields counts the additions to replicated rows that the agent supports. Agents that
-	// predate the field report 0.
+	// Fields is the agent's feature level, which determines the fields of replicated rows that
+	// it supports. Agents that do not publish a level have level 0.
 	Fields int `json:"f,omitempty"`
 	// Spec is the agent's wire.SpecVersion.
 	Spec int `json:"s,omitempty"`
 }
 
-// sameHost replaces the host in Raft if it equals the host in API, so that the longest
-// host names fit.
+// sameHost stands for the host of Meta.Raft in the encoding if Meta.API has the same host.
+// This keeps the metadata within its limit even with the longest host names.
 const sameHost = "="
 
 // encode returns ErrTooLarge for oversized metadata, on which memberlist would panic.

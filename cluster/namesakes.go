@@ -18,7 +18,7 @@ const namesakeKept = 4 * joinSlow
 // with its own lock held, so it must not block or call memberlist.
 type namesakes struct {
 	mu   sync.Mutex
-	seen map[wire.NodeName]namesake // guarded by mu: the last one of each name
+	seen map[wire.NodeName]namesake // guarded by mu: the latest conflicting agent for each name
 }
 
 type namesake struct {

@@ -21,7 +21,7 @@ const bindTries = 10
 // Close does not wait for dead peers.
 type network struct {
 	*memberlist.NetTransport
-	ctx    context.Context // until Shutdown
+	ctx    context.Context // canceled by Shutdown
 	cancel context.CancelFunc
 }
 

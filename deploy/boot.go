@@ -15,9 +15,9 @@ type Claim struct {
 	Epoch  uint64 // Sentinel's config-epoch: the newest wins
 }
 
-// Boot is how a member may start.
+// Boot describes whether a member may start, and in which role.
 type Boot struct {
-	// Hold keeps the member from starting, for Reason.
+	// Hold is true if the member must not start yet. Reason explains why.
 	Hold   bool
 	Reason string
 	// ReplicaOf is the master to follow; nil starts a master.
@@ -41,8 +41,8 @@ func NeverSynced(info string) bool {
 	return has("slave_repl_offset:1") && has("master_sync_in_progress:0") && has("loading:0") && !strings.Contains(info, ":keys=")
 }
 
-// NewestMaster returns the master that the claims of the newest epoch name.
-// It is ok when there is a claim and those of that epoch agree.
+// NewestMaster returns the claim with the highest epoch. ok is false if there are no
+// claims, or if the claims of that epoch name different masters.
 func NewestMaster(claims []Claim) (newest Claim, ok bool) {
 	for i, c := range claims {
 		switch {

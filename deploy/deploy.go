@@ -18,11 +18,11 @@ type Driver interface {
 	// Observe returns the current state of a cluster. If the cluster does not exist, it
 	// returns a Deployment with Exists false and no error.
 	Observe(ctx context.Context, name wire.ClusterName) (Deployment, error)
-	// Apply runs members 0..spec.Replicas-1 and removes the others with their data. Running
-	// members keep their settings and get the spec's at their next start. Apply does not start
-	// a member if that would endanger data, and does not remove a surplus member that is still
-	// the master. Observe reports the Reason, and an Apply after the failover continues. Apply
-	// does not wait for replicas to sync.
+	// Apply runs members 0..spec.Replicas-1 and removes the surplus members with their data.
+	// Running members keep their settings until their next start. Apply does not start a
+	// member if that would endanger data, and does not remove a surplus member that is still
+	// the master. In both cases Observe reports why in Process.Reason, and an Apply after the
+	// failover finishes the work. Apply does not wait for replicas to sync.
 	//
 	// Errors: ErrInvalidArgument (name or spec breaks a rule), ErrDiskFull,
 	// ErrUnavailable (a process did not start; the others were tried), ctx.Err().
@@ -45,10 +45,10 @@ type Driver interface {
 	// Errors: ErrInvalidArgument (the tag is invalid, too long for a socket path, or spelled
 	// like a member's ID), ErrConflict (another file has that name), ErrDiskFull.
 	ServeTag(ctx context.Context, tag wire.NodeTag, member wire.FrameDBID) error
-	// ServeMaster makes the stable address of the member's cluster, and
-	// <socket dir>/_<cluster>.sock, lead to the member, which is the master. It
-	// is called after Observe and ServeTag. It returns the address if that is in
-	// place, even together with an error; otherwise the zero Endpoint.
+	// ServeMaster points the cluster's stable address and <socket dir>/_<cluster>.sock at
+	// master. It is called after Observe and ServeTag. If the stable address is set up,
+	// ServeMaster returns it, even together with an error. Otherwise it returns the zero
+	// Endpoint.
 	//
 	// Errors: ErrInvalidArgument (not a member's ID), ErrNotFound, ErrConflict
 	// (another file has the socket's name), ErrUnavailable, ErrDiskFull, ctx.Err().
@@ -68,7 +68,7 @@ type Keeper interface {
 	// which only an operator deletes. It returns that directory, or "" if there was no data.
 	// Servers whose data cannot be saved keep running.
 	//
-	// Errors: those of Remove, also when the disk is full.
+	// Errors: the same as for Remove. SetAside also fails if the disk is full.
 	SetAside(ctx context.Context, name wire.ClusterName) (dir string, err error)
 }
 

@@ -46,14 +46,14 @@ type activity struct {
 	scanned scan
 	groups  map[wire.GroupName]frames.GroupState
 	ends    []frames.GroupEnd
-	// used and limit are the master's memory in bytes; a limit of 0 is none.
+	// used and limit are the master's memory in bytes. A limit of 0 means unlimited.
 	used, limit int64
 	// err is why the query failed. The other fields then keep their previous values.
 	err error
 }
 
-// validFor returns how long the sample is cached. A failure is cached for as long as it
-// took, so callers wait for an unreachable cluster at most half of the time.
+// validFor returns how long the sample is cached. A failure is cached for as long as the
+// failed query took, so callers wait for an unreachable cluster at most half of the time.
 func (a *activity) validFor() time.Duration {
 	if a.err != nil {
 		return a.took
@@ -64,11 +64,11 @@ func (a *activity) validFor() time.Duration {
 // newestFrame is the frame that a source wrote last.
 type newestFrame struct {
 	frame wire.FrameKey
-	// at is the capture time. It is zero for an unannounced frame that predates the first
-	// scan.
+	// at is the capture time, or the time at which a key scan first found the frame. It is
+	// zero for frames that the first scan found.
 	at     time.Time
-	sizes  map[string]int64 // bytes of each
-	format string           // as announced
+	sizes  map[string]int64 // the length in bytes of each size
+	format string           // the format that the writer announced
 }
 
 func (n *newestFrame) bytes() (all int64) {

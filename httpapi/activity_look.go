@@ -20,8 +20,9 @@ import (
 // pipelined is how many commands go to Redis at once.
 const pipelined = 1000
 
-// look queries a cluster's master for its memory, its groups and each source's newest
-// frame. Announced frames are in a Redis list; other sources need a key scan.
+// look queries a cluster's master for its memory use, its consumer groups and each
+// source's newest frame. If a source announces its frames in a Redis list, look reads that
+// list. For other sources it scans the keys.
 func (s *Server) look(ctx context.Context, v *state.View, name wire.ClusterName, last activity) (activity, error) {
 	to, err := s.paths.to(v, name)
 	if err != nil {

@@ -30,7 +30,7 @@ type rates struct {
 	mu     sync.Mutex
 	points []ratePoint                // guarded by mu
 	last   map[wire.ClusterName]tally // guarded by mu
-	at     time.Time                  // of last; guarded by mu
+	at     time.Time                  // guarded by mu: when last was recorded
 }
 
 // tally records the progress of a cluster's sources and groups.

@@ -58,8 +58,8 @@ func (s *scan) see(key string) {
 	s.newest[source] = known
 }
 
-// date gives each frame the time at which it was seen first. Redis does not tell when a key
-// was written, so the frames of the first scan have none.
+// date gives each frame the time at which a scan first found it. Redis does not record
+// when a key was written, so the frames of the first scan keep the zero time.
 func (s *scan) date(last scan) {
 	for source, frame := range s.newest {
 		before, found := last.newest[source]

@@ -25,7 +25,8 @@ const largeAnswer = 64 << 10
 type envelope struct {
 	Success bool `json:"success"`
 	Result  any  `json:"result"`
-	// Data repeats a list and Port an instance's port, where clients of /framedb expect them.
+	// Data repeats a Result that is a list, and Port repeats an instance's port. Clients of
+	// /framedb expect these fields at the top level.
 	Data any `json:"data,omitempty"`
 	Port int `json:"port,omitempty"`
 }
@@ -46,8 +47,8 @@ func wrap(c *gin.Context, body any) envelope {
 	return e
 }
 
-// framedbPrefix marks the first FrameDB's later routes, whose clients expect some fields
-// in different places.
+// framedbPrefix begins the paths of a group of the original FrameDB's routes. Their
+// clients expect extra top-level fields; see envelope and framedbFailure.
 const framedbPrefix = "/framedb/"
 
 // framedbFailure repeats the message under the name that clients of /framedb expect.
@@ -154,7 +155,7 @@ var seedSpelling = map[string]string{
 	"label":     "framedbName",
 }
 
-// respell names the field at fault as the caller spelled it.
+// respell renames the field in an error to the spelling that the caller used.
 func respell(err error, spelling map[string]string) *wire.Error {
 	e := wire.AsError(err)
 	to, found := spelling[e.Field]

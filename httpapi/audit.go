@@ -18,9 +18,9 @@ const maxAuditValue = 4096
 // auditEntry is one line of the audit log.
 type auditEntry struct {
 	Time    time.Time      `json:"time"`
-	Token   string         `json:"token,omitempty"` // its name
-	UID     *uint32        `json:"uid,omitempty"`   // on the unix socket
-	From    string         `json:"from,omitempty"`  // on TCP
+	Token   string         `json:"token,omitempty"` // the token's name
+	UID     *uint32        `json:"uid,omitempty"`   // the caller's user ID, for requests on the unix socket
+	From    string         `json:"from,omitempty"`  // the caller's address, for requests over TCP
 	Method  string         `json:"method"`
 	Path    string         `json:"path"`
 	Request map[string]any `json:"request,omitempty"`

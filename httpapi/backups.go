@@ -21,7 +21,8 @@ type Backups interface {
 	Repository(wire.BackupTargetName) (*backup.Repository, error)
 }
 
-// backupProbe is looked up to check an instance before anything is written to S3.
+// backupProbe is the key that checkReachable looks up to test an instance before anything
+// is written to S3.
 const backupProbe objects.Key = "framedb.probe"
 
 // checkReachable returns an error unless the instance exists and responds.
@@ -40,8 +41,8 @@ type backupsAt struct {
 	name wire.BackupName // empty unless the request names a backup
 }
 
-// backupsOf does not require the instance to exist, because backups outlive it. A member's
-// ID refers to its cluster's backups.
+// backupsOf locates an instance's backups at a target. The instance need not exist,
+// because backups outlive it. A member's ID refers to its cluster's backups.
 func (s *Server) backupsOf(id wire.FrameDBID, target wire.BackupTargetName) (backupsAt, error) {
 	switch {
 	case target == "":
@@ -125,7 +126,8 @@ func (s *Server) v1ListBackups(c *gin.Context) (reply, error) {
 	return ok(list)
 }
 
-// v1DeleteBackup also marks unreferenced data, which a later sweep deletes.
+// v1DeleteBackup deletes a backup and marks unreferenced data, which a later sweep
+// deletes.
 func (s *Server) v1DeleteBackup(c *gin.Context) (reply, error) {
 	target, err := queryTarget(c)
 	if err != nil {
@@ -142,8 +144,8 @@ func (s *Server) v1DeleteBackup(c *gin.Context) (reply, error) {
 	return emptyReply(c, 204)
 }
 
-// sweepBackups only logs failures: the caller did not ask for a sweep, and the next one
-// retries.
+// sweepBackups sweeps the data that no backup references. It only logs failures, because
+// the caller did not ask for a sweep and the next sweep retries.
 func (s *Server) sweepBackups(ctx context.Context, at backupsAt) {
 	if _, err := at.repo.Sweep(ctx, at.id); err != nil {
 		s.cfg.Logger.Warn("backups could not be swept", "framedb_id", at.id, "err", err)

@@ -17,8 +17,8 @@ const (
 	// maxBackupWork limits the concurrent backups, restores and verifications requested from
 	// an agent. Each uses up to 32 MiB for each of its backup.DefaultParallel transfers.
 	maxBackupWork = 2
-	// progressEvery is the interval of progress lines. A job that fails before the first line
-	// gets an HTTP error status.
+	// progressEvery is the interval between progress lines. If a job fails before the first
+	// line, the response has an HTTP error status.
 	progressEvery = 500 * time.Millisecond
 )
 

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// maxConnections is the default limit of open connections per listener: room for all event
-// streams and as many other requests. Each costs about 20 KiB.
+// maxConnections is the default limit of open connections per listener. It leaves room for
+// all event streams and as many other requests. Each connection costs about 20 KiB.
 const maxConnections = 2 * maxStreams
 
 // connections returns the connection limit of each listener. It is at most a quarter of

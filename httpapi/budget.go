@@ -12,13 +12,13 @@ import (
 const (
 	// maxFrameBytes limits the frames being uploaded or downloaded.
 	maxFrameBytes = 4 * wire.MaxFrame
-	// maxAnswerBytes limits large buffered responses that are not yet read. Streamed lists do
-	// not count; see rows.
+	// maxAnswerBytes limits the total size of large buffered responses that clients have not
+	// read yet. Streamed lists do not count; see rows.
 	maxAnswerBytes = 64 << 20
 	// maxListings limits concurrent frame listings. Each scans all keys of a cluster, on the
 	// Redis thread that also serves readers and writers.
 	maxListings = 2
-	// maxSweeps bounds the sweeps that callers wait for.
+	// maxSweeps limits the concurrent sweeps that clients request.
 	maxSweeps = 2
 	// maxStreams bounds the event streams.
 	maxStreams = 4096

@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// proposeTimeout bounds one command, forwarding and retries within the store
-// included.
+// proposeTimeout limits the time to apply one command, including the store's forwarding
+// and retries.
 const proposeTimeout = 30 * time.Second
 
 // propose is like change, but also waits until the local view contains the change.
@@ -164,8 +164,8 @@ func (s *Server) createClusters(c *gin.Context, names []wire.ClusterName, spec w
 	return s.awaitReady(p, list)
 }
 
-// checkNewCluster also rejects a name in the form of a member ID. Once that member
-// existed, the name would resolve to the member's cluster.
+// checkNewCluster validates the name of a new cluster. It rejects a name in the form of a
+// member ID, because the name would resolve to another cluster once that member existed.
 func checkNewCluster(name wire.ClusterName) error {
 	if _, _, member := wire.FrameDBID(name).SplitMember(); member {
 		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a member ID: choose another name", name))
@@ -246,7 +246,7 @@ func (s *Server) awaitOne(p pause, c *wire.Cluster) error {
 	return s.await(p, func(v *state.View) bool {
 		now, found := v.Cluster(c.Name)
 		if !found || now.CreateIndex != created {
-			return true // gone
+			return true // the cluster was removed
 		}
 		*c = *now
 		return c.Status.Phase == wire.PhaseRemoving || isReady(c, generation)

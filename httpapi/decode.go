@@ -19,8 +19,8 @@ import (
 const (
 	// bodyTimeout bounds how long a JSON body may take to arrive.
 	bodyTimeout = 30 * time.Second
-	// eagerBody is the size up to which a JSON body is read in one piece. Most
-	// are far below it.
+	// eagerBody is the size up to which a JSON body is read in one piece. Most bodies are much
+	// smaller.
 	eagerBody = 16 << 10
 )
 
@@ -35,8 +35,8 @@ func strict[In any](f func(*gin.Context, *In) (reply, error), need ...string) ha
 	return withBody(newDecoder[In](true, need), nil, f)
 }
 
-// quick is strict with a fast path for hot routes. read decodes the common form of the
-// body and leaves all others to the decoder.
+// quick is like strict, but adds a fast path for frequently used routes. read decodes the
+// common form of the body. If read returns false, the general decoder is used.
 func quick[In any](read func(body []byte) (in In, plain bool), f func(*gin.Context, *In) (reply, error), need ...string) handler {
 	return withBody(newDecoder[In](true, need), read, f)
 }
@@ -66,10 +66,10 @@ func limitBody(c *gin.Context, timeout time.Duration) {
 	http.NewResponseController(unwrap(c.Writer)).SetReadDeadline(time.Now().Add(timeout))
 }
 
-// readBody reads at most limit bytes. It passes the net/http writer to MaxBytesReader,
-// because only that one closes the connection of a client that keeps sending. net/http
-// clears the deadline after a complete body, so the handler may block. It closes the
-// connection after an incomplete one.
+// readBody reads at most limit bytes. It passes net/http's own writer to MaxBytesReader,
+// because gin's wrapper would not close the connection of a client that keeps sending.
+// After a complete body, net/http clears the read deadline, so the handler may block.
+// After an incomplete body, net/http closes the connection.
 //
 // At most eager bytes are allocated in advance, so a large Content-Length alone costs no
 // memory.
@@ -180,8 +180,8 @@ type shape struct{ fields map[string]field }
 type field struct {
 	index []int
 	want  string // the expected type, for error messages
-	elem  *shape // of a list of structs
-	inner *shape // of a struct, or a pointer to one
+	elem  *shape // set if the field is a slice of structs
+	inner *shape // set if the field is a struct or a pointer to a struct
 }
 
 func shapeOf(t reflect.Type) *shape {

@@ -70,7 +70,7 @@ func (s *Server) explainNotFound(ctx context.Context, owner wire.NodeName, name 
 	return wire.Errorf(wire.CodeUnavailable, "node %q owns cluster %q and runs FrameDB %s, which cannot change a master on request: upgrade the agent there", owner, name, version)
 }
 
-// explain replaces err by the reason why the pause ended, if it has.
+// explain returns an error that says why p ended. If p has not ended, it returns err.
 func (p pause) explain(err error, name wire.ClusterName) error {
 	switch {
 	case p.over() != nil:

@@ -72,8 +72,9 @@ func (s *Server) nodeFindings() (list []wire.Finding) {
 	return list
 }
 
-// passwordCheck has only 16 bits: enough to notice a mistake, too few to identify a
-// password. It is empty on Kubernetes, where the agents share one Secret.
+// passwordCheck returns a 16-bit hash of password, which is enough to notice a mismatch
+// but too short to identify the password. It returns "" on Kubernetes, where the agents
+// share one Secret.
 func (s *Server) passwordCheck(password string) string {
 	if s.cfg.Nodes != nil {
 		return ""
@@ -83,19 +84,21 @@ func (s *Server) passwordCheck(password string) string {
 	return hex.EncodeToString(mac.Sum(nil)[:2])
 }
 
-// acceptsPassword reports whether this node's Redis accepts the password with this check.
+// acceptsPassword reports whether this node's Redis accepts a password whose passwordCheck
+// equals check.
 func (s *Server) acceptsPassword(check string) bool {
 	matches := func(password string) bool { return s.passwordCheck(password) == check }
 	return matches(s.cfg.Password) || s.cfg.OtherPasswords != nil && slices.ContainsFunc(s.cfg.OtherPasswords(), matches)
 }
 
-// agentFindings returns the findings of another agent, or why it gave none.
+// agentFindings returns the findings of another agent. It adds a finding if the request
+// fails or if that agent has a different Redis password.
 func (s *Server) agentFindings(caller *http.Request, m *wire.Member) []wire.Finding {
 	report, err := s.askNodeReport(caller, m.Address)
 	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: m.Name}
 	var refusal *wire.Error
 	switch {
-	case errors.Is(err, wire.ErrNotFound): // an earlier version
+	case errors.Is(err, wire.ErrNotFound): // older agents do not have this route
 		return nil
 	case errors.Is(err, wire.ErrUnauthorized):
 		f.Check, f.Remedy = findings.Security, "Give all agents the same api_tokens_file."
@@ -116,7 +119,8 @@ func (s *Server) agentFindings(caller *http.Request, m *wire.Member) []wire.Find
 	return append(report.Findings, f)
 }
 
-// askNodeReport returns a *wire.Error only if the agent answered with one.
+// askNodeReport fetches the nodeReport of the agent at addr. The error is a *wire.Error
+// only if that agent responded with an error.
 func (s *Server) askNodeReport(caller *http.Request, addr string) (report nodeReport, err error) {
 	ctx, cancel := context.WithTimeout(caller.Context(), lookTimeout)
 	defer cancel()

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// silentAfter is how long a source may send nothing.
+	// silentAfter is how long a source may send nothing before it is reported.
 	silentAfter = 30 * time.Second
-	// behindAfter is how long a frame may wait for a group.
+	// behindAfter is how long a frame may wait for a group before the group is reported.
 	behindAfter = 10 * time.Second
-	// stuckAfter is how long a consumer may hold a frame: longer than any model or encoder takes.
+	// stuckAfter is how long a consumer may hold a frame before the consumer is reported. No
+	// model or encoder takes that long.
 	stuckAfter = time.Minute
-	// fullAt is the part of a cluster's memory that may be used, in percent.
+	// fullAt is the percentage of its memory limit at which a cluster is reported as full.
 	fullAt = 90
 )
 
@@ -63,7 +64,8 @@ func stuckConsumers(g wire.Group) (list []wire.Finding) {
 	return list
 }
 
-// eachSource is the number of silent sources above which they share one finding.
+// eachSource is the maximum number of silent sources that are reported individually. If
+// there are more, they share one finding.
 const eachSource = 5
 
 func (a *activity) silentSources(v *state.View, cluster wire.ClusterName, now time.Time) []wire.Finding {
@@ -123,7 +125,7 @@ func (a *activity) groupFindings(cluster wire.ClusterName, now time.Time) []wire
 	return list
 }
 
-// rounded is a duration in one unit, such as "41 s" or "3 h".
+// rounded formats d in a single unit, such as "41 s" or "3 h".
 func rounded(d time.Duration) string {
 	switch {
 	case d < 100*time.Second:

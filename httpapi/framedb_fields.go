@@ -13,12 +13,12 @@ import (
 
 // place holds the placement fields of a /framedb request.
 type place struct {
-	// Selector is a node tag, or {"framedb": tag} as Kubernetes selects nodes.
+	// Selector is a node tag, or a Kubernetes node selector of the form {"framedb": tag}.
 	Selector json.RawMessage `json:"node_selector"`
 	Tag      *wire.NodeTag   `json:"node_tag"`
 	TagCamel *wire.NodeTag   `json:"nodeTag"`
-	// Node is a node's name, or else a node tag: the first FrameDB's callers
-	// call a tag the identifier of a node.
+	// Node is a node name or a node tag. Clients of the first FrameDB use the tag as the
+	// node's ID.
 	Node *string `json:"node_id"`
 }
 
@@ -67,8 +67,9 @@ func selected(selector json.RawMessage) (wire.NodeTag, error) {
 	return labels[nodeLabel], nil
 }
 
-// tagOfNode returns the node's most specific tag: the first among those that the fewest
-// nodes carry. If id is not a node name, it may be a tag that some node carries.
+// tagOfNode returns the most specific tag of the node named id, which is the tag that the
+// fewest nodes carry. In a tie, the first tag wins. If id is not a node name but a tag
+// that some node carries, tagOfNode returns that tag.
 //
 // Errors: ErrInvalidArgument (malformed id), ErrNotFound, ErrNoLiveNode (the node is dead
 // or has no tag).
@@ -120,7 +121,8 @@ func (r *redisConfig) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// update converts the parameters to a cluster update. Errors name field.parameter.
+// update converts the parameters to a cluster update. The Field of an error has the form
+// <field>.<parameter>.
 func (r redisConfig) update(field string) (wire.UpdateCluster, error) {
 	settings := wire.RedisSettings{}
 	for name, raw := range r {

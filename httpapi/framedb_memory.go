@@ -61,7 +61,8 @@ func memberInfoOf(r wire.Resolved) memberInfo {
 	}
 }
 
-// memoryInfoOf describes a cluster as id, using only the store.
+// memoryInfoOf describes a cluster, using only the store. id is the cluster's name or the
+// ID of one of its members.
 func (s *Server) memoryInfoOf(v *state.View, id wire.FrameDBID, row *wire.Cluster) memoryInfo {
 	info := memoryInfo{
 		ID: id, Cluster: row.Name, NodeTag: row.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: row.NodeTag},
@@ -128,7 +129,7 @@ func (s *Server) seedCreateMemory(c *gin.Context, in *newMemory) (reply, error) 
 	return ok(s.memoryInfoNow(c.Request.Context(), in.ID, &list[0]))
 }
 
-// memoryAt is the cluster that the ID in the path belongs to.
+// memoryAt returns the FrameDB ID in the path and the cluster that it belongs to.
 func (s *Server) memoryAt(c *gin.Context) (wire.FrameDBID, *wire.Cluster, error) {
 	id, err := pathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
@@ -185,8 +186,8 @@ func (s *Server) seedRemoveMemory(c *gin.Context) (reply, error) {
 	return reply{body: res}, err
 }
 
-// configBody is the body of POST …/config: parameters in one of these fields,
-// or else as the fields of the body.
+// configBody is the body of POST …/config. The Redis parameters are in RedisConfig or
+// Config. If both are absent, the top-level fields of the body are the parameters.
 type configBody struct {
 	RedisConfig redisConfig `json:"redis_config"`
 	Config      redisConfig `json:"config"`

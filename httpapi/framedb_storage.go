@@ -83,8 +83,8 @@ func replicationOf(raw json.RawMessage) (*wire.StorageReplicas, error) {
 	return r, nil
 }
 
-// parametersOf reads {"pd": {…}, "tikv": {…}, "tidb": {…}}, or else parameters
-// of TiDB.
+// parametersOf parses {"pd": {…}, "tikv": {…}, "tidb": {…}}. It treats an object with any
+// other key as parameters for TiDB.
 func parametersOf(raw json.RawMessage) (*wire.StorageParameters, error) {
 	var kinds map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &kinds); err != nil {
@@ -130,8 +130,8 @@ func (s *Server) storageInfoOf(p *wire.PersistentInstance) storageInfo {
 	}
 }
 
-// kubernetesDriver names the driver with which a persistent instance's URL is known in
-// advance, from its Service.
+// kubernetesDriver is the name of the Kubernetes driver. With this driver, a persistent
+// instance's URL follows from its Service name and is known in advance.
 const kubernetesDriver = "kubernetes"
 
 // storageURL returns the URL that the owner reported. On Kubernetes it falls back to the

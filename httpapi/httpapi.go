@@ -110,7 +110,7 @@ type Config struct {
 	Consumers Consumers
 	Counters  Counters // nil for none
 	Nodes     Nodes    // nil outside Kubernetes
-	Password  string   // of Redis, for /v1/credentials and the frames routes
+	Password  string   // the Redis password, for /v1/credentials and the frames routes
 	Tokens    *Tokens  // nil disables authentication
 	// PageHosts are further host names under which browsers may use the agent. Optional.
 	PageHosts []string
@@ -166,7 +166,7 @@ type Server struct {
 	storage    storageUses
 	pictures   pictures
 
-	others *http.Client                // to other agents
+	others *http.Client                // sends requests to other agents
 	origin *http.CrossOriginProtection // used by checkBrowser
 	// stopping is canceled when Shutdown begins, which ends streams and blocking requests.
 	stopping context.Context
@@ -240,10 +240,10 @@ func (s *Server) engine() *gin.Engine {
 	return e
 }
 
-// Handler is the API without a listener, for tests.
+// Handler returns the API's handler, so that tests need no listener.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
-// Serve answers on l until Shutdown; it returns nil then.
+// Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.http.Serve(bound(l, s.cfg.connections())); !errors.Is(err, http.ErrServerClosed) {
 		return err

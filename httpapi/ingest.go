@@ -24,8 +24,8 @@ type Ingest interface {
 	// Take ingests frames, returns one result for each, and releases hold. See
 	// ingest.Service.Ingest.
 	Take(ctx context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, hold Hold) ([]ingest.Result, error)
-	// FromStream and FromImages ingest r and call each with every frame's result. See
-	// ingest.Service.
+	// FromStream and FromImages ingest the frames in r and pass every frame's result to the
+	// callback. See ingest.Service.
 	FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error
 	IngestStatus() wire.IngestStatus
@@ -47,7 +47,8 @@ type Hold interface {
 	Release()
 }
 
-// v1Ingest also logs refusals, because cameras and video tools do not read the answer.
+// v1Ingest ingests the frames in the body. It logs refusals, because cameras and video
+// tools do not read the response.
 func (s *Server) v1Ingest(c *gin.Context) (reply, error) {
 	r, err := s.ingestBody(c)
 	if err != nil {
@@ -137,7 +138,7 @@ func (in *ingestRequest) frame(held Hold, size int64) (ingest.Frame, error) {
 // fill reads size bytes into held memory. If size is negative, it reads to the end into a
 // growing buffer.
 //
-// Errors: ErrTooLarge as soon as the data exceed wire.MaxFrame; the reader's.
+// Errors: ErrTooLarge as soon as the data exceed wire.MaxFrame, and those of r and held.
 func fill(r io.Reader, held Hold, size int64) ([]byte, error) {
 	if size >= 0 {
 		b := held.Buffer(int(size))

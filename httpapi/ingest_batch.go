@@ -28,7 +28,8 @@ const (
 	batchPiece = 16 << 20
 	// partPiece is the initial buffer size of a part.
 	partPiece = 8 << 10
-	// autoSize as a part name, like an empty name, takes the size from the picture.
+	// autoSize is the part name that requests detection of the size from the picture. An empty
+	// name has the same effect.
 	autoSize = "auto"
 )
 
@@ -51,7 +52,7 @@ type batch struct {
 	server  *Server
 	frames  []batchFrame
 	known   map[string]int // index in frames, by the <frame> of a part name
-	memory  Hold           // of the pending frames; nil if there are none
+	memory  Hold           // holds the pending frames; nil if there are none
 	held    int64          // bytes of the pending frames
 	taken   int            // number of frames already ingested
 	full    error          // why the rest of a partly stored batch is refused
@@ -159,7 +160,7 @@ func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, e
 	if at := strings.LastIndexByte(name, '/'); at >= 0 && path.Ext(name) == "" { // not a file's path
 		label, size = name[:at], name[at+1:]
 	} else if !wire.IsSize(name) {
-		size = "" // forms name their files as they like
+		size = "" // HTML forms use arbitrary part names
 	}
 	if size == autoSize {
 		size = ""
@@ -202,7 +203,7 @@ func (b *batch) begin(label string) error {
 	return nil
 }
 
-// add adds one size to the frame. An empty size is read from the picture.
+// add adds one size to the frame. If size is empty, add detects it from the picture.
 func (f *batchFrame) add(data []byte, size string) {
 	switch {
 	case size != "" && !wire.IsSize(size):

@@ -18,7 +18,7 @@ type ingestRequest struct {
 	source  wire.SourceID
 	level   ingest.Level
 	media   string            // the body's media type; empty until it is detected
-	options map[string]string // of the media type
+	options map[string]string // the parameters of the media type
 	start   []byte            // the bytes that detection read from the body
 	body    io.Reader
 	id      wire.RequestID
@@ -102,7 +102,7 @@ func (in *ingestRequest) kind() bodyKind {
 	if strings.HasPrefix(in.media, "image/") {
 		return oneFrame
 	}
-	if strings.HasPrefix(in.media, "video/") { // MJPEG has many names; the scanner names other formats
+	if strings.HasPrefix(in.media, "video/") { // MJPEG has many media types; the scanner reports other formats
 		return streamOfPictures
 	}
 	return unsupportedBody

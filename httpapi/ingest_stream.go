@@ -21,9 +21,10 @@ import (
 
 const (
 	contentLines = "application/x-ndjson"
-	// streamIdle is how long a stream may be silent, as a camera is when nothing moves.
+	// streamIdle is how long a stream may be idle. A camera may send nothing while nothing
+	// moves.
 	streamIdle = 2 * time.Minute
-	// lineTimeout is how long the end of an answer may wait to be read.
+	// lineTimeout is how long a client may take to read the end of a response.
 	lineTimeout = 30 * time.Second
 	// maxIngestStreams bounds concurrent streams; each may hold a partly received frame.
 	maxIngestStreams = 1024
@@ -92,7 +93,7 @@ type streamBody struct {
 	mu     sync.Mutex
 	ended  bool // guarded by mu: the agent is stopping
 	failed bool // guarded by mu: Interrupt has set the final deadline
-	whole  bool // guarded by mu: all of it was read
+	whole  bool // guarded by mu: the body was read to its end
 }
 
 // Read implements io.Reader. Errors: CodeMalformed (idle for too long, or truncated),
@@ -154,15 +155,15 @@ func (b *streamBody) stopped() bool {
 }
 
 // lines writes the response to a stream without ever blocking ingestion. It buffers unread
-// lines up to a limit and only counts later ones, so the lines sent always belong to the
-// first frames.
+// lines up to a limit. Once the limit is reached, it drops and counts all further lines,
+// so the client always gets the results of the first frames without gaps.
 type lines struct {
 	c       *gin.Context
 	control *http.ResponseController
 	body    *streamBody
 	live    bool       // lines are sent during the upload
-	most    int        // limit of unread, in bytes
-	end     ingest.End // for the handler's goroutine
+	most    int        // maximum length of the unread field, in bytes
+	end     ingest.End // used only by the handler's goroutine
 	sender  sync.WaitGroup
 
 	mu      sync.Mutex
@@ -216,13 +217,13 @@ func (l *lines) send() {
 	}
 }
 
-// finish sends the rest and the last line.
+// finish sends the buffered lines and the final summary line.
 func (l *lines) finish() {
 	l.control.SetWriteDeadline(time.Now().Add(lineTimeout))
 	l.sender.Wait()
 	last, err := json.Marshal(ingest.Line{End: &l.end})
 	if err != nil {
-		return // numbers and texts
+		return // cannot happen: the line holds only numbers and strings
 	}
 	text := append(append(l.unread, last...), '\n')
 	if !l.begun {

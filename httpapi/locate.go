@@ -12,7 +12,7 @@ import (
 // Locator resolves FrameDB IDs for an object pool, using the local agent's store.
 type Locator struct {
 	Node     wire.NodeName
-	Password string // the deployment's
+	Password string // the deployment's password
 	View     func() *state.View
 }
 

@@ -6,9 +6,9 @@ import (
 )
 
 // withBound sets the default max_memory of a new cluster: a quarter of its smallest node's
-// memory, divided among the members on one node. Unread frames then cause refused writes
-// before the machine runs out of memory. If any agent has not registered its memory, it
-// may not know MaxMemoryDefault either, and the cluster gets no limit.
+// memory, divided among the members on one node. If unread frames pile up, Redis then
+// refuses writes before the machine runs out of memory. The cluster gets no limit if any
+// agent has not registered its memory, because that agent may not know MaxMemoryDefault.
 func withBound(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec {
 	spec.MaxMemoryDefault = false
 	if spec.MaxMemory != 0 {

@@ -12,8 +12,8 @@ import (
 // folderPages limits the object pages that are read for one folder listing.
 const folderPages = 10
 
-// folderPage is a page in which keys with the delimiter after the prefix are grouped into
-// folders.
+// folderPage is a page of a listing with folders. A key is grouped into a folder if it
+// contains the delimiter after the prefix.
 type folderPage struct {
 	objects.Page
 	// Folders are the sorted key prefixes up to the delimiter. A folder may appear again on

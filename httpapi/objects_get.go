@@ -38,14 +38,14 @@ func (at objectAt) open(ctx context.Context, ask getRequest) (got download, err 
 	}
 	guarded := ask.ifRange != nil && opts.Range != nil
 	if guarded {
-		if !slices.Contains(ask.ifRange.strong, got.info.Sum) { // RFC 9110: by strong comparison
+		if !slices.Contains(ask.ifRange.strong, got.info.Sum) { // RFC 9110 requires strong comparison
 			opts.Range, guarded = nil, false
 		} else {
 			opts.IfMatch = []objects.Sum{got.info.Sum} // the range applies to this version only
 		}
 	}
 	got.reader, err = at.store.Get(ctx, at.key, opts)
-	if guarded && errors.Is(err, wire.ErrPrecondition) { // it has just changed
+	if guarded && errors.Is(err, wire.ErrPrecondition) { // the object has changed since Stat
 		opts.Range, opts.IfMatch = nil, ask.IfMatch
 		got.reader, err = at.store.Get(ctx, at.key, opts)
 	}
@@ -85,8 +85,9 @@ func (d *download) send(c *gin.Context) error {
 	return err
 }
 
-// wantsStoredBytes detects reststore versions that predate content encodings. Go's HTTP
-// client would decompress the body before they see it.
+// wantsStoredBytes reports whether r comes from a reststore version that predates content
+// encodings. Such a client must not get a Content-Encoding header, or Go's HTTP client
+// would decompress the body before reststore sees it.
 func wantsStoredBytes(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == "gzip" && r.Header["If-Match"] != nil
 }

@@ -24,7 +24,7 @@ func oneHeader(h http.Header, name string) (string, error) {
 	return h.Get(name), nil
 }
 
-// putOptions reads how an upload is to be stored.
+// putOptions parses the headers of an upload.
 func putOptions(r *http.Request) (opts objects.PutOptions, err error) {
 	if r.Header["Content-Range"] != nil {
 		return opts, badHeader("Content-Range", "a part of an object cannot be replaced: send the whole object")
@@ -72,7 +72,8 @@ func checksumOf(s string) (*objects.Sum, error) {
 	return &sum, nil
 }
 
-// objectTTL reads a duration, or plain seconds; 0 when there is none.
+// objectTTL parses HeaderTTL as a duration or as whole seconds. It returns 0 if the header
+// is absent.
 func objectTTL(h http.Header) (time.Duration, error) {
 	s, err := oneHeader(h, wire.HeaderTTL)
 	if s == "" || err != nil {
@@ -88,7 +89,7 @@ func objectTTL(h http.Header) (time.Duration, error) {
 	return d, nil
 }
 
-// metaOf collects the writer's own metadata.
+// metaOf collects the user-defined metadata from the headers.
 func metaOf(h http.Header) (map[string]string, error) {
 	var user map[string]string
 	for name := range h {
@@ -175,7 +176,7 @@ func getOptions(r *http.Request) (ask getRequest, err error) {
 	return ask, err
 }
 
-// copySource reads the object that is to be copied.
+// copySource validates a copy request and locates the object that HeaderCopySource names.
 func (s *Server) copySource(r *http.Request) (objectAt, error) {
 	for name := range r.Header {
 		if name == wire.HeaderTTL || name == wire.HeaderChecksum || strings.HasPrefix(name, wire.HeaderMetaPrefix) {
@@ -200,8 +201,8 @@ func (s *Server) copySource(r *http.Request) (objectAt, error) {
 	return objectAt{s.cfg.Objects.Store(wire.FrameDBID(id)), objects.Key(key)}, nil
 }
 
-// objectHeaders sets an object's response headers. They stop browsers from running its
-// content, which would have the agent's origin.
+// objectHeaders sets an object's response headers. The headers stop browsers from running
+// scripts in the object, because such scripts would have the agent's origin.
 func objectHeaders(h http.Header, info *objects.Info) {
 	h.Set("ETag", info.Sum.ETag())
 	h.Set(wire.HeaderChecksum, info.Sum.String())

@@ -33,13 +33,14 @@ func uploadMemory(length int64) int64 {
 	return length + leastMemory
 }
 
-// An object transfer has no overall deadline, but a slow client ties up shared memory.
-// Each transfer therefore has a time allowance. Waiting for the client uses it up, and
-// every objectRate bytes restore one second. A stalled transfer ends after objectPatience,
-// and one at objectRate can run indefinitely. Waiting for the database does not count.
+// An object transfer has no overall deadline, but a slow client ties up the shared memory
+// budget. Each transfer therefore has a time allowance. Time spent waiting for the client
+// is deducted, and every objectRate bytes transferred restore one second. A stalled
+// transfer ends after objectPatience, while a transfer that sustains objectRate can run
+// indefinitely. Waiting for the database does not count.
 const (
 	objectPatience = 60 * time.Second
-	objectRate     = 64 << 10 // bytes
+	objectRate     = 64 << 10 // bytes per second
 	// sendPiece is the size of one write.
 	sendPiece = 256 << 10
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// rangeOf reads a Range header; nil asks for the whole object. RFC 9110 lets a
-// server ignore what it does not serve: other units, and several ranges at once.
+// rangeOf parses a Range header. A nil result means the whole object. As RFC 9110 allows,
+// rangeOf ignores a header with several ranges or with a unit other than bytes.
 //
 // Errors: ErrRange for a malformed byte range.
 func rangeOf(header string) (*objects.Range, error) {
@@ -64,12 +64,13 @@ type etags struct {
 	weak   []objects.Sum
 }
 
-// has uses weak comparison, as If-None-Match requires, because caches may weaken tags.
+// has reports whether sum matches a tag. It uses weak comparison, as If-None-Match
+// requires, because caches may weaken tags.
 func (e *etags) has(sum objects.Sum) bool {
 	return e != nil && (e.any || slices.Contains(e.strong, sum) || slices.Contains(e.weak, sum))
 }
 
-// etagsOf reads a header of tags; nil when there is none.
+// etagsOf parses a header that lists ETags. It returns nil if the header is absent.
 func etagsOf(h http.Header, name string) (*etags, error) {
 	if h[name] == nil {
 		return nil, nil

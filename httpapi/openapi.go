@@ -8,8 +8,8 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// openapiYAML describes every route; a test walks the routes against it in
-// both directions.
+// openapiYAML describes every route. A test checks that the document and the route table
+// list the same routes.
 //
 //go:embed openapi.yaml
 var openapiYAML []byte

@@ -10,8 +10,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Frames in transit and large buffered responses use shared memory budgets, so they must
-// average frameRate after frameGrace. That allows 138 s for a frame of wire.MaxFrame.
+// Frames in transit and large buffered responses use shared memory budgets, so a transfer
+// must average at least frameRate after an initial frameGrace. That allows 138 s for a
+// frame of wire.MaxFrame.
 const (
 	frameGrace = 10 * time.Second
 	frameRate  = 512 << 10 // bytes a second
@@ -19,7 +20,8 @@ const (
 	framePiece = 64 << 10
 )
 
-// due returns the deadline for the next byte after moved bytes.
+// due returns the deadline for the next byte of a transfer. moved is the number of bytes
+// transferred since start.
 func due(start time.Time, moved int) time.Time {
 	return start.Add(frameGrace + time.Duration(moved)*time.Second/frameRate)
 }

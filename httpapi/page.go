@@ -44,7 +44,7 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 		return err
 	})
 	if err != nil {
-		panic(err) // embedded files can be read
+		panic(err) // reading embedded files cannot fail
 	}
 	return files
 })
@@ -63,7 +63,8 @@ func (s *Server) noRoute(c *gin.Context) (reply, error) {
 	return file.send(c)
 }
 
-// asksForPage tells browsers from programs, which accept anything or JSON.
+// asksForPage reports whether r accepts HTML explicitly, as browsers do. Programs accept
+// */* or JSON.
 func asksForPage(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/html")
 }

@@ -21,7 +21,7 @@ const (
 	maxWait = 10 * time.Minute
 )
 
-// validator is a named type with rules.
+// validator is a value that can validate itself.
 type validator interface{ Validate() error }
 
 // check validates v and attributes an error to field.
@@ -51,7 +51,7 @@ func pathName[T interface {
 	return name, check(param, name)
 }
 
-// requestID is the caller's Idempotency-Key, checked; empty when there is none.
+// requestID validates and returns the caller's Idempotency-Key, or "" if there is none.
 func requestID(c *gin.Context) (wire.RequestID, error) {
 	id := wire.RequestID(c.GetHeader(wire.HeaderRequestID))
 	return id, check(wire.HeaderRequestID, id)
@@ -69,7 +69,8 @@ func queryOf(c *gin.Context) (url.Values, error) {
 	return q, nil
 }
 
-// pauseOf starts the pause that a mutation's ?wait= requests.
+// pauseOf returns the context in which a request waits for its change to take effect.
+// ?wait= sets the timeout.
 func (s *Server) pauseOf(c *gin.Context) (pause, context.CancelFunc, error) {
 	q, err := queryOf(c)
 	if err != nil {

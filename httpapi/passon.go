@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Only an agent itself can see its processes, so other agents forward such requests to it.
-// They add ?local to prevent further forwarding.
+// An agent can see only its own processes, so it forwards requests about other processes
+// to the agent that runs them. It adds ?local to prevent further forwarding.
 
 // passOnTimeout limits a forwarded request.
 const passOnTimeout = 2 * time.Minute
@@ -101,7 +101,7 @@ func (s *Server) passOn(caller *http.Request, to wire.NodeName, path string, bod
 	if json.NewDecoder(res.Body).Decode(&failure) != nil || failure.Code == "" {
 		return wire.Errorf(wire.CodeUnavailable, "node %q answers with status %d", to, res.StatusCode)
 	}
-	switch failure.Code { // not the caller's mistake
+	switch failure.Code { // these errors are not the caller's fault
 	case wire.CodeWrongDeployment:
 		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
 	case wire.CodeUnauthorized, wire.CodeForbidden:

@@ -35,7 +35,8 @@ func newPictures() pictures { return pictures{make(chan struct{}, 1)} }
 // make returns a picture of at most the given width, and its content type. A picture that
 // is small enough is returned unchanged.
 //
-// Errors: ErrConflict (browsers cannot show the format), ErrOverloaded, ctx.Err().
+// Errors: ErrConflict (browsers cannot show the format), ErrOverloaded (pictureWait passed
+// or ctx ended before the caller's turn).
 func (p pictures) make(ctx context.Context, data []byte, width int) (picture []byte, contentType string, err error) {
 	kind := http.DetectContentType(data)
 	if !strings.HasPrefix(kind, "image/") {

@@ -15,7 +15,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// catchUpTimeout limits getting the leader's index and applying the log up to it.
+// catchUpTimeout limits the time to fetch the leader's index and apply the log up to that
+// index.
 const catchUpTimeout = 5 * time.Second
 
 // look evaluates a query on one view of the store. An error is also a result: a blocking
@@ -79,7 +80,8 @@ func (s *Server) catchUpAsAsked(c *gin.Context, r route) error {
 	return s.catchUpWithLeader(c.Request.Context())
 }
 
-// asksConsistent reads ?consistent, with or without a value, of a v1 read.
+// asksConsistent reports whether the request is a v1 read with ?consistent set. The
+// parameter needs no value.
 func asksConsistent(c *gin.Context, r route) (bool, error) {
 	if r.seed || r.method != http.MethodGet || !strings.Contains(c.Request.URL.RawQuery, "consistent") {
 		return false, nil
@@ -91,9 +93,9 @@ func asksConsistent(c *gin.Context, r route) (bool, error) {
 	return parseFlag(q, "consistent")
 }
 
-// follow catches up with the leader if index is ahead of this agent, as when it came from
-// a faster one. An index that is still ahead belongs to an earlier incarnation of the
-// store.
+// follow catches up with the leader if index is ahead of this agent's store. That happens
+// when the client got the index from a faster agent. An index that is still ahead
+// afterwards belongs to an earlier incarnation of the store.
 func (s *Server) follow(ctx context.Context, index uint64) error {
 	if index <= s.cfg.Store.View().Index() {
 		return nil
@@ -103,7 +105,8 @@ func (s *Server) follow(ctx context.Context, index uint64) error {
 
 // catchUpWithLeader waits until the store contains all acknowledged changes.
 //
-// Errors: ErrNoLeader with a retry delay, for this or another agent; caller.Err().
+// Errors: caller.Err(), or ErrNoLeader with a delay after which the client may retry on
+// any agent.
 func (s *Server) catchUpWithLeader(caller context.Context) error {
 	ctx, cancel := context.WithTimeout(caller, catchUpTimeout)
 	defer cancel()
@@ -135,9 +138,10 @@ func blockOf(c *gin.Context) (after uint64, wait time.Duration, err error) {
 // has passed, or the server stops. It returns an error only if the caller's context ends.
 //
 // It watches only the rows that ask read, so a change of one source does not wake the
-// clients of another. The table indexes come from a second view, because the first would
-// otherwise watch whole tables. That view is newer, so it misses nothing. An index from an
-// earlier incarnation of the store returns at once.
+// clients of another. It reads the table indexes from a second view, because reading them
+// from the first would make that view watch whole tables. The second view is newer, so it
+// misses no change. If the index is from an earlier incarnation of the store, awaitChange
+// returns at once.
 func (s *Server) awaitChange(caller context.Context, ask look, after uint64, wait time.Duration, tables []wire.Table) error {
 	p, cancel := s.pause(caller, wait)
 	defer cancel()

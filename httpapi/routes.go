@@ -8,8 +8,9 @@ import (
 )
 
 // routes lists the whole API. Each entry starts with the required role. Changing a mapping
-// needs admin: the first FrameDB's writers only read and follow their mapping, and its
-// metadata counts the consumers, which writers do not know.
+// needs admin rather than writer, because the first FrameDB's writers only read and follow
+// their mapping. Also, a mapping's metadata holds the number of consumers, which writers
+// do not know.
 func (s *Server) routes() []route {
 	return slices.Concat(s.seedRoutes(), s.v1Routes(), s.agentRoutes())
 }

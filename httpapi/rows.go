@@ -52,7 +52,7 @@ func (s *Server) writeRows(c *gin.Context, r route, status int, list rows) {
 			s.fail(c, r, err)
 			return
 		}
-		buf.Truncate(buf.Len() - 1) // the encoder's line end
+		buf.Truncate(buf.Len() - 1) // drop the encoder's newline
 	}
 	buf.WriteByte(']')
 	if !c.Writer.Written() && buf.Len() <= largeAnswer {

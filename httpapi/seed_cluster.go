@@ -50,7 +50,7 @@ type (
 	}
 )
 
-// specFields are the required fields of a seedSpec.
+// specFields appends the required fields of a seedSpec to more.
 func specFields(more ...string) []string {
 	return append(more, "nodeTag", "replicas", "enableMetrics", "quorum")
 }
@@ -83,8 +83,8 @@ func (s *Server) seedCreateClusters(c *gin.Context, in *seedCreateClusters) (rep
 	return ok(infos)
 }
 
-// createMissing creates the clusters that do not exist yet. If all exist, it returns the
-// store's error for that.
+// createMissing creates the clusters that do not exist yet. If all of them exist, it
+// returns the store's error for a duplicate name.
 func (s *Server) createMissing(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec) ([]wire.Cluster, error) {
 	v := s.cfg.Store.View()
 	var list []wire.Cluster
@@ -107,7 +107,7 @@ func (s *Server) createMissing(c *gin.Context, names []wire.ClusterName, spec wi
 // maxStartIndex keeps startIndex + i from overflowing.
 const maxStartIndex = 1_000_000_000
 
-// names are <clusterPrefix>-<startIndex + i>.
+// names returns the cluster names, which have the form <clusterPrefix>-<startIndex + i>.
 func (in *seedCreateClusters) names() ([]wire.ClusterName, error) {
 	switch {
 	case in.Count < 1 || in.Count > wire.MaxClustersPerCall:
@@ -228,7 +228,7 @@ func (s *Server) seedCreateReplication(c *gin.Context, in *seedReplication) (rep
 }
 
 // scaleError attributes a quorum error to replicas, the field that the client sent. The
-// store only sees that the two conflict.
+// store sees only that quorum and replicas conflict.
 func scaleError(err error, replicas, quorum int) error {
 	e := wire.AsError(err)
 	if e.Code != wire.CodeInvalidArgument || e.Field != "quorum" {

@@ -7,7 +7,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// The bodies of /discovery; its getClusterMaster takes a seedCluster.
+// seedFrameDB is the request body of the /discovery routes, except getClusterMaster, which
+// takes a seedCluster.
 type seedFrameDB struct {
 	ID wire.FrameDBID `json:"framedb_id"`
 }
@@ -45,8 +46,8 @@ func (s *Server) discover(c *gin.Context, id wire.FrameDBID) (wire.Topology, err
 	return s.topology(c.Request.Context(), v, name)
 }
 
-// clusterOf is the cluster that a FrameDB ID belongs to. A cluster's own name
-// stands for any of its members.
+// clusterOf returns the cluster that a FrameDB ID belongs to. id may also be the name of
+// the cluster itself.
 func clusterOf(v *state.View, field string, id wire.FrameDBID) (wire.ClusterName, error) {
 	if i, found := v.Instance(id); found {
 		return i.Cluster, nil

@@ -19,7 +19,7 @@ type clusterInfo struct {
 	MetricsSvc   string           `json:"metrics_svc"` // empty without metrics
 	Namespace    string           `json:"namespace"`
 	MasterPort   int              `json:"master_port"`   // 0 until a master runs
-	SentinelPort int              `json:"sentinel_port"` // 0 until one runs
+	SentinelPort int              `json:"sentinel_port"` // 0 until a Sentinel runs
 	MetricsPort  int              `json:"metrics_port"`
 	Pods         []wire.FrameDBID `json:"clusterPods"`
 
@@ -30,8 +30,8 @@ type clusterInfo struct {
 	ReadyMembers int        `json:"readyMembers"`
 }
 
-// infoOf describes a cluster. The master's port is what Sentinel says now, or
-// the last known when no Sentinel answers soon.
+// infoOf describes a cluster. It asks Sentinel for the master's port, and uses the last
+// known port if no Sentinel responds within glanceTimeout.
 func (s *Server) infoOf(ctx context.Context, c *wire.Cluster) clusterInfo {
 	members := s.cfg.Store.View().InstancesOf(c.Name)
 	entry := wire.NodeEntryOf(wire.Mapping{Cluster: c.Name}, rowsOf(members), s.cfg.Namespace)

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// The bodies of /nodes; its getFramedbNodes takes a seedTag.
+// The request bodies of the /nodes routes. getFramedbNodes takes a seedTag instead.
 type (
 	seedNode struct {
 		Node wire.NodeName `json:"nodeName"`
@@ -120,8 +120,8 @@ func (s *Server) seedSetLabel(c *gin.Context, node wire.NodeName, label wire.Nod
 }
 
 // label sets a node's label in Kubernetes, if used, and in the store. The node's agent
-// would copy it anyway, but the response and the client's next read must not be stale. A
-// node without an agent has no row.
+// would eventually copy the label to the store, but the response and the client's next
+// read must not be stale. For a node without an agent, row is zero.
 func (s *Server) label(c *gin.Context, node wire.NodeName, label wire.NodeTag) (row wire.Node, kube *KubeNode, err error) {
 	if s.cfg.Nodes != nil {
 		k, err := askKubernetes(c, func(ctx context.Context) (KubeNode, error) { return s.cfg.Nodes.LabelNode(ctx, node, label) })

@@ -14,9 +14,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// pressurePayload is the payload of a message that pauses or resumes writers. It omits the
-// first FrameDB's cluster_name, because its writers invert that comparison and a source
-// has only one cluster per tag.
+// pressurePayload is the payload of a message that pauses or resumes writers. It omits
+// cluster_name, because the first FrameDB's writers invert the comparison of that field.
+// The node tag is sufficient, since a source has only one cluster per tag.
 type pressurePayload struct {
 	NodeTag wire.NodeTag `json:"nodeTag,omitempty"`
 }

@@ -60,7 +60,8 @@ func (s *Server) mappingInfoOf(v *state.View, source wire.SourceID) mappingInfo 
 	return info
 }
 
-// dnsNamespace is where Kubernetes resolves the clusters' services, or empty without it.
+// dnsNamespace returns the Kubernetes namespace of the clusters' services, or "" outside
+// Kubernetes.
 func (s *Server) dnsNamespace() string {
 	if s.cfg.Driver != "kubernetes" {
 		return ""
@@ -144,8 +145,8 @@ func mappingIn(v *state.View, source wire.SourceID, tag wire.NodeTag) (*wire.Map
 	return m, nil
 }
 
-// seedUpdateMapping asks Sentinel again who the master of a mapping's cluster
-// is, updates the stored state, and answers with an address of that master.
+// seedUpdateMapping asks Sentinel for the current master of a mapping's cluster, updates
+// the stored state, and responds with an address of that master.
 func (s *Server) seedUpdateMapping(c *gin.Context, in *seedMapping) (reply, error) {
 	if err := in.check(); err != nil {
 		return reply{}, err

@@ -92,7 +92,8 @@ func (s *Server) run(c *gin.Context, r route) (reply, error) {
 	return r.handle(c)
 }
 
-// recovered answers for a handler that panicked. The stack goes to the log.
+// recovered logs a handler's panic with its stack, and sends an error if the response has
+// not begun.
 func (s *Server) recovered(c *gin.Context, p any) {
 	if p == nil {
 		return
@@ -119,7 +120,7 @@ func (s *Server) logAccess(c *gin.Context, path string, took time.Duration) {
 	}
 }
 
-// fail is the one place that answers an error.
+// fail sends the response for every error that a handler returns.
 func (s *Server) fail(c *gin.Context, r route, err error) {
 	if c.Writer.Written() {
 		s.cfg.Logger.Debug("response was truncated", "route", r.path, "err", err)

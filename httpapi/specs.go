@@ -10,9 +10,9 @@ type Specs interface {
 	Check(*wire.ClusterSpec) error
 }
 
-// checkSupported refuses a change that the driver cannot deploy or that some agent
-// would drop. requested holds only the fields that the caller set; result is the
-// whole spec after the change.
+// checkSupported refuses a change that the driver cannot deploy, or that sets a field that
+// an older agent would drop. requested holds only the fields that the caller set; result
+// is the whole spec after the change.
 func (s *Server) checkSupported(requested, result *wire.ClusterSpec) error {
 	if s.cfg.Specs == nil {
 		return nil

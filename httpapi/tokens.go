@@ -43,7 +43,7 @@ const (
 	// tokensCheck is the reload interval. A shorter one revokes tokens sooner but costs more
 	// work.
 	tokensCheck = 5 * time.Second
-	// minToken is the minimum token length in bytes, at which a random token cannot be
+	// minToken is the minimum token length in bytes. A random token of this length cannot be
 	// guessed.
 	minToken = 16
 )
@@ -156,7 +156,8 @@ func readTokens(file string) ([]line, error) {
 	return lines, nil
 }
 
-// checkToken says what is wrong with a line, and what to do.
+// checkToken returns what is wrong with a line and how to fix it, or "" if the line is
+// valid.
 func checkToken(words []string, seen map[string]int) string {
 	const another = "give another one, for instance from: head -c 32 /dev/urandom | base64"
 	switch {
@@ -223,8 +224,9 @@ func (t *Tokens) logged(r *http.Request) slog.Attr {
 	return slog.String("token", who.name)
 }
 
-// passOn returns the Authorization for a request to another agent on behalf of r. A
-// local admin needs no token here but does there, so the one with the highest role is used.
+// passOn returns the Authorization header for a request to another agent on behalf of r.
+// An admin on the unix socket needs no token, but the other agent requires one. If r has
+// no token, passOn therefore uses the token with the highest role in the file.
 func (t *Tokens) passOn(r *http.Request) []string {
 	if given := r.Header[authorization]; t == nil || len(given) > 0 {
 		return given

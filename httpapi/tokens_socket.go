@@ -8,9 +8,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Admit decides whether a program that connected to another unix socket of the
-// agent may read frames there, and write them. The rules are those of the API's own
-// socket: root and the agent's own user need no token.
+// Admit authenticates a program on a unix socket of the agent other than the API's. If err
+// is nil, the program may read frames, and mayWrite reports whether it may also write
+// them. As on the API's socket, root and the agent's own user need no token.
 //
 // Errors: ErrUnauthorized (missing or unknown token).
 func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
@@ -23,7 +23,7 @@ func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err err
 		}
 	}
 	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if !known { // each role may read
+	if !known { // any known token may read
 		return false, wire.Errorf(wire.CodeUnauthorized, "this agent requires a valid token: set FRAMEDB_TOKEN_FILE to the file that holds it")
 	}
 	return who.role >= writer, nil

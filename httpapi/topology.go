@@ -16,7 +16,7 @@ const (
 	glanceTimeout = time.Second
 )
 
-// topology asks the cluster's Sentinels who is master now.
+// topology asks the cluster's Sentinels for the current master and replicas.
 //
 // Errors: ErrUnavailable (no Sentinel is known yet, or none responds).
 func (s *Server) topology(ctx context.Context, v *state.View, name wire.ClusterName) (wire.Topology, error) {
@@ -38,7 +38,8 @@ func (s *Server) topology(ctx context.Context, v *state.View, name wire.ClusterN
 	return t, nil
 }
 
-// master asks the cluster's Sentinels for the master alone, within a second.
+// master asks the cluster's Sentinels for the master's address. It waits at most
+// glanceTimeout.
 func (s *Server) master(ctx context.Context, members []*wire.Instance) (wire.Endpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)
 	defer cancel()

@@ -23,9 +23,9 @@ type activityReport struct {
 type clusterUse struct {
 	Cluster wire.ClusterName `json:"cluster"`
 	Used    int64            `json:"used_bytes"`
-	// Limit is maxmemory as Redis has it; 0 is none.
+	// Limit is the maxmemory that Redis reports; 0 means no limit.
 	Limit int64 `json:"limit_bytes"`
-	// Unreachable is why the cluster could not be asked; the numbers are the last known then.
+	// Unreachable is why the query failed. Used and Limit then hold the last known values.
 	Unreachable string `json:"unreachable,omitempty"`
 }
 
@@ -39,7 +39,7 @@ func (s *Server) v1Activity(c *gin.Context) (reply, error) {
 		}
 		report.Clusters = append(report.Clusters, use)
 	}
-	// Not the request's context: other callers share the result.
+	// Do not use the request's context, because other callers share the result.
 	report.Storage = s.storage.of(s.stopping, s.cfg.Objects, s.cfg.Store.View().PersistentInstances())
 	return ok(report)
 }
@@ -50,12 +50,12 @@ type newestReport struct {
 	Source  wire.SourceID    `json:"source_id"`
 	NodeTag wire.NodeTag     `json:"node_tag"`
 	Cluster wire.ClusterName `json:"cluster"`
-	// Frame is empty when there is none in memory.
+	// Frame is empty if the source has no frame in memory.
 	Frame string `json:"frame,omitempty"`
 	// At is the capture time and Age the milliseconds since then. Both are absent if unknown.
 	At  *time.Time `json:"at,omitempty"`
 	Age *int64     `json:"age_ms,omitempty"`
-	// Sizes are the bytes of each size of the frame.
+	// Sizes maps each size of the frame to its length in bytes.
 	Sizes  map[string]int64 `json:"sizes,omitempty"`
 	Format string           `json:"format,omitempty"`
 	// Unreachable is why the query failed. The other fields then hold the last known values.

@@ -78,7 +78,7 @@ func (s *Server) v1SyncCluster(c *gin.Context) (reply, error) {
 	return reply{body: row}, err
 }
 
-// syncCluster brings the stored state of a cluster in line with what runs.
+// syncCluster updates the stored state of a cluster to match its running members.
 func (s *Server) syncCluster(c *gin.Context, name wire.ClusterName) (*wire.Cluster, error) {
 	if err := s.synchronizeCluster(c, name); err != nil {
 		return nil, err

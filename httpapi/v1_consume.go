@@ -23,7 +23,8 @@ type Consumers interface {
 	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
 }
 
-// prepareMove comes before each proposal that moves a source.
+// prepareMove must be called before each proposal that moves a source. See
+// Consumers.PrepareMove.
 func (s *Server) prepareMove(c *gin.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error {
 	if s.cfg.Consumers == nil {
 		return nil

@@ -83,7 +83,8 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 	return in, count, in.Validate()
 }
 
-// frameWriter writes frames as the parts of one answer, or a single one as the answer.
+// frameWriter writes frames as a multipart response. If count is 1, the frame is the whole
+// body instead.
 type frameWriter struct {
 	w     gin.ResponseWriter
 	rc    *http.ResponseController

@@ -55,7 +55,8 @@ func (s *Server) v1Events(c *gin.Context) (reply, error) {
 	return reply{written: true}, s.stream(c, index, tables)
 }
 
-// tablesOf reads ?table=, repeated or with commas; none means all.
+// tablesOf parses ?table=, which may be repeated or hold a comma-separated list. An empty
+// result means all tables.
 func tablesOf(q url.Values) ([]wire.Table, error) {
 	var tables []wire.Table
 	for _, list := range q["table"] {

@@ -16,15 +16,16 @@ import (
 // frameList is the default page size for frames. Each frame costs a few Redis calls.
 const frameList = 100
 
-// destination is where a request's frames are.
+// destination is the cluster that holds a request's frames, with their source and mapping.
 type destination struct {
 	source  wire.SourceID
 	mapping *wire.Mapping
 	*frames.Cluster
 }
 
-// destinationOf finds the data path of the source in the path, on the given
-// node tag, else on one that this node carries, else on the first.
+// destinationOf returns the destination of the source in the URL path. It uses the
+// source's mapping on tag. If tag is empty, it prefers a mapping on a tag that this node
+// carries, and falls back to the first mapping.
 func (s *Server) destinationOf(c *gin.Context, tag wire.NodeTag) (destination, error) {
 	source, err := pathName[wire.SourceID](c, "source")
 	if err := firstError(err, checkOptional("node_tag", tag)); err != nil {
@@ -149,7 +150,7 @@ func (s *Server) v1PutFrame(c *gin.Context) (reply, error) {
 	return s.putFrame(c, to, key, size, count, opts)
 }
 
-// putFrame stores the body and the count in one step.
+// putFrame stores the body and the frame's reference count in one step.
 func (s *Server) putFrame(c *gin.Context, to destination, key wire.FrameKey, size string, count uint64, opts frames.PutOptions) (reply, error) {
 	hold := &share{from: s.budget}
 	defer hold.release()
@@ -173,7 +174,8 @@ func (s *Server) putFrame(c *gin.Context, to destination, key wire.FrameKey, siz
 	})
 }
 
-// parseFrame reads {frame}, which is P__n, and {size}.
+// parseFrame parses the path parameters {frame} and {size}. A frame has the form
+// <source>?<updates>?<restarts>__<n>.
 func parseFrame(source wire.SourceID, frame, size string) (wire.FrameKey, string, error) {
 	key, isFrame := wire.ParseFrame(frame)
 	if !isFrame {
@@ -188,7 +190,8 @@ func parseFrame(source wire.SourceID, frame, size string) (wire.FrameKey, string
 	return key, size, nil
 }
 
-// refCount is the mapping's "ref_count", 1 where it has none.
+// refCount returns the "ref_count" in a mapping's metadata, or 1 if it is missing or
+// invalid.
 func refCount(metadata json.RawMessage) uint64 {
 	var m struct {
 		RefCount uint64 `json:"ref_count"`
@@ -251,9 +254,9 @@ func (s *Server) destinationFor(c *gin.Context, what string, tag wire.NodeTag) (
 	return to, token, err
 }
 
-// batchToken derives the token by which Redis deduplicates a batch from the client's key
-// and the requested destination. Redis also compares the batch's content. Without a key
-// the token is random.
+// batchToken derives a token from the client's key and the requested destination. Redis
+// uses the token and the batch's content to detect a repeated batch. If key is empty, the
+// token is random.
 func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, error) {
 	if key == "" {
 		return wire.RequestID(rand.Text()), nil
@@ -261,8 +264,8 @@ func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, err
 	return derivedID(key, what, where)
 }
 
-// checkMetadata rejects more sizes than a decrement can name. Existing mappings may exceed
-// that limit.
+// checkMetadata rejects metadata that lists more sizes than a decrement request can hold.
+// Existing mappings may exceed that limit.
 func checkMetadata(metadata json.RawMessage) error {
 	var m struct {
 		Sizes []string `json:"sizes"`

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// askGroupsFor limits the query for one cluster's groups.
+	// askGroupsFor is the timeout of the query for one cluster's groups.
 	askGroupsFor = 3 * time.Second
 	// askGroupsAtOnce bounds the clusters that are asked at the same time.
 	askGroupsAtOnce = 16

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// v1ListInstances answers from the store alone: roles are the last known.
+// v1ListInstances reads only the store, so it reports the last known roles.
 func (s *Server) v1ListInstances(c *gin.Context) (look, error) {
 	q, err := queryOf(c)
 	cluster, tag := wire.ClusterName(q.Get("cluster")), wire.NodeTag(q.Get("node_tag"))

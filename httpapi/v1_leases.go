@@ -14,7 +14,7 @@ import (
 // leaseList is the default of ?limit= for leases.
 const leaseList = 100
 
-// leaseOf is the lease in the path and the data path to its cluster.
+// leaseOf returns the lease ID in the URL path and the data path to the lease's cluster.
 func (s *Server) leaseOf(c *gin.Context, at wire.LeasePlace) (frames.LeaseID, *frames.Cluster, error) {
 	id := frames.LeaseID(c.Param("lease"))
 	if err := check("lease", id); err != nil {
@@ -48,7 +48,8 @@ func (s *Server) clusterAt(at wire.LeasePlace) (wire.ClusterName, error) {
 	return m.Cluster, nil
 }
 
-// runningCluster is the data path to a cluster that the caller names in field.
+// runningCluster returns the data path to a cluster that exists and is not being removed.
+// It attributes errors about the name to field.
 func (s *Server) runningCluster(field string, name wire.ClusterName) (*frames.Cluster, error) {
 	if err := check(field, name); err != nil {
 		return nil, err

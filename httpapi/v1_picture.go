@@ -61,8 +61,8 @@ func (s *Server) v1Picture(c *gin.Context) (reply, error) {
 	return reply{written: true}, nil
 }
 
-// newestTries limits the attempts to read the newest frame. Consumers may finish it before
-// it is read, in which case there is a newer one.
+// newestTries limits the attempts to read the newest frame. Consumers may acknowledge and
+// thus delete the frame before it is read. The next attempt then looks for a newer frame.
 const newestTries = 4
 
 // readPictureFrame reads the requested frame. data is nil if the client's ETag matches.
@@ -137,7 +137,8 @@ func (s *Server) frameNamed(ctx context.Context, to destination, name string) (n
 	return found, nil
 }
 
-// sizesOf are the sizes that the source's newest frame has, and those that its mapping names.
+// sizesOf returns the sizes listed in the source's mapping and the sizes of its newest
+// frame.
 func (s *Server) sizesOf(ctx context.Context, to destination) []string {
 	sizes := metadataSizes(to.mapping.Metadata)
 	for size := range s.activities.of(ctx, s.cfg.Store.View(), to.mapping.Cluster).sources[to.source].sizes {
@@ -146,7 +147,8 @@ func (s *Server) sizesOf(ctx context.Context, to destination) []string {
 	return sizes
 }
 
-// pictureTag changes with the frame, also when a writer uses a frame's name again.
+// pictureTag returns a thumbnail's ETag. It includes the capture time, so the ETag changes
+// even if a writer reuses a frame's name.
 func pictureTag(f *newestFrame, width int) string {
 	h := fnv.New64a()
 	fmt.Fprint(h, f.frame, f.at.UnixMilli(), width)

@@ -16,15 +16,15 @@ import (
 
 // recentFrames is the answer of GET /v1/frames/{source}/recent.
 type recentFrames struct {
-	// Frames are in memory, the newest one first.
+	// Frames is a page of the source's frames in memory, newest first.
 	Frames []recentFrame `json:"frames"`
-	// Total counts all that are in memory.
+	// Total is the number of the source's frames in memory.
 	Total int64 `json:"total"`
 }
 
 type recentFrame struct {
 	wire.FrameInfo
-	// At is when the frame was taken; absent where its writer does not announce it.
+	// At is the capture time. It is absent if the writer does not announce its frames.
 	At     *time.Time `json:"at,omitempty"`
 	Format string     `json:"format,omitempty"`
 }
@@ -65,8 +65,9 @@ func (s *Server) v1RecentFrames(c *gin.Context) (reply, error) {
 	return reply{body: recentFrames{Frames: frames, Total: total}}, err
 }
 
-// longestList finds the group for which the most frames of the source wait. Each group gets
-// every frame, so that list has those of the others, too.
+// longestList returns the key and length of the source's longest list of waiting frames.
+// Each group gets every frame, so the longest list also contains the frames that wait for
+// the other groups.
 func longestList(ctx context.Context, rdb *redis.Client, source wire.SourceID) (list string, length int64, err error) {
 	groups, err := rdb.HKeys(ctx, frames.GroupsKey(source)).Result()
 	if err != nil {
@@ -85,7 +86,8 @@ func longestList(ctx context.Context, rdb *redis.Client, source wire.SourceID) (
 	return list, length, nil
 }
 
-// describeEntries adds the counts and the bytes. Frames that are gone are left out.
+// describeEntries looks up each entry's reference count and the length of each of its
+// sizes. It omits frames that have been deleted.
 func describeEntries(ctx context.Context, rdb *redis.Client, entries []string) ([]recentFrame, error) {
 	found := []newestFrame{}
 	var counts []*redis.StringCmd
@@ -148,7 +150,7 @@ func (s *Server) recentKeys(ctx context.Context, to destination, skip, limit int
 	return ok(answer)
 }
 
-// metadataSizes is the mapping's "sizes".
+// metadataSizes returns the "sizes" in a mapping's metadata.
 func metadataSizes(metadata json.RawMessage) []string {
 	var m struct {
 		Sizes []string `json:"sizes"`

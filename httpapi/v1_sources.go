@@ -86,7 +86,7 @@ func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata j
 		cluster, exists = view.LeastLoaded(tag)
 	}
 	if !exists {
-		return nil // the proposal reports it
+		return nil // the store will report the missing cluster
 	}
 	if err := cluster.CheckGroups(); err != nil {
 		return wire.InField("metadata", err)
@@ -97,7 +97,7 @@ func (s *Server) checkGroups(tag wire.NodeTag, name wire.ClusterName, metadata j
 // plainMapping is the fast path for decoding a wire.CreateMapping; see quick.
 func plainMapping(body []byte) (in wire.CreateMapping, plain bool) {
 	m, plain := wire.ReadMapping(body)
-	others := m.Source != "" || m.CreateIndex != 0 || m.ModifyIndex != 0 // which are unknown here
+	others := m.Source != "" || m.CreateIndex != 0 || m.ModifyIndex != 0 // fields that CreateMapping does not have
 	return wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}, plain && m.NodeTag != "" && !others
 }
 

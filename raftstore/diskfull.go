@@ -16,8 +16,8 @@ func isDiskFull(err error) bool {
 }
 
 // explainWriteError adds the remedy to the error of a write in dir. It returns ErrDiskFull
-// for lack of space. Raft passes some causes on as text only, so it tries a small
-// write if err is inconclusive.
+// for lack of space. If err is inconclusive, it tries a small write, because Raft passes
+// some causes on as text only.
 func explainWriteError(dir string, err error) error {
 	var known *wire.Error
 	if err == nil || errors.As(err, &known) {

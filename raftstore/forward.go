@@ -57,7 +57,7 @@ type leaderLink struct {
 	store    *Store
 	observer *raft.Observer
 	elected  chan raft.Observation
-	working  sync.WaitGroup // follow, and nudge.run
+	working  sync.WaitGroup // waits for follow and nudge.run
 
 	dialing sync.Mutex // held while connecting; taken before mu
 

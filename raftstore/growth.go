@@ -45,7 +45,8 @@ func (g *growth) add(bytes int) {
 	}
 }
 
-// snapshot records a snapshot of the given size that replaces covers bytes of the log.
+// snapshot records a snapshot of the given size. covers is the number of log bytes that
+// the snapshot replaces.
 func (g *growth) snapshot(covers, size int64) {
 	g.limit.Store(max(maxGrowth, size))
 	g.bytes.Add(-covers)

@@ -14,7 +14,7 @@ type hooks struct {
 	call func(method string, reply any, call func(reply any) error) error
 	// write wraps each write to the log.
 	write func(func() error) error
-	// now is the clock that commands carry.
+	// now returns the timestamp for a command.
 	now func() time.Time
 	// proof overrides heartbeatProof.
 	proof time.Duration

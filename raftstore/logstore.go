@@ -30,7 +30,7 @@ type logStore struct {
 
 	keeping sync.Mutex // held while kept is replaced
 	kept    *atomic.Pointer[kept]
-	// founding collects the writes during atomically. It is nil otherwise.
+	// founding collects the writes while the method atomically runs. It is nil otherwise.
 	founding *kept
 
 	// write runs one write. Tests replace it to inject faults.
@@ -164,8 +164,8 @@ func (s *logStore) DeleteRange(minIndex, maxIndex uint64) error {
 	})
 }
 
-// openLogStore opens or creates the log in dir, which must exist. An empty node accepts
-// the log of any node.
+// openLogStore opens or creates the log in dir, which must exist. If node is empty, the
+// log may belong to any node.
 //
 // Errors: ErrConflict (another process has dir, or it belongs to another node),
 // ErrDiskFull, or a damaged file.

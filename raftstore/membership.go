@@ -29,7 +29,7 @@ type membership struct {
 	log     *slog.Logger
 	life    context.Context // ends when Close begins
 	end     context.CancelFunc
-	working sync.WaitGroup // run
+	working sync.WaitGroup // waits for run
 
 	mu      sync.Mutex
 	record  record                  // guarded by mu; a copy of the stored record

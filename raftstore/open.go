@@ -24,7 +24,7 @@ const (
 	// heartbeats per timeout, independently of its disk. A sole voter skips the timeout: see
 	// electNow.
 	heartbeatTimeout = 700 * time.Millisecond
-	// electionTimeout bounds one round of votes; not below heartbeatTimeout.
+	// electionTimeout bounds one round of votes. It must be at least heartbeatTimeout.
 	electionTimeout = 700 * time.Millisecond
 	// leaderLease is how long a leader stays in office without reaching a majority. It must
 	// not exceed heartbeatTimeout.

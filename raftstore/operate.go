@@ -217,8 +217,9 @@ func (a *rpcService) operate(args *OperateArgs, reply *OperateReply, here func(c
 	return nil
 }
 
-// operate runs here on the leader, or sends the call to the leader. It uses a separate
-// connection, because leaderLink closes when leadership changes.
+// operate calls the function here if this node is the leader, and otherwise sends an RPC
+// to the leader. It uses a separate connection, because leaderLink closes when leadership
+// changes.
 func (s *Store) operate(ctx context.Context, method string, args OperateArgs, here func(context.Context, wire.NodeName) error) error {
 	if s.isLeader() {
 		return here(ctx, args.Name)
@@ -245,7 +246,7 @@ func (s *Store) leave() {
 		return
 	}
 	done := make(chan struct{})
-	go func() { // ends with Raft at the latest
+	go func() { // returns at the latest when Raft stops
 		defer close(done)
 		_ = s.handOver("")
 	}()

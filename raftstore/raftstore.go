@@ -136,7 +136,7 @@ type Store struct {
 
 	directory  *directory
 	membership *membership
-	compacting sync.WaitGroup // compact
+	compacting sync.WaitGroup // waits for compact
 	reloading  sync.Mutex     // held while Raft's settings change
 	handsOver  atomic.Bool    // whether Close transfers leadership; tests clear it to simulate a crash
 	// caughtUp is the last term in which this node, as leader, applied all entries of earlier

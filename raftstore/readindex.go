@@ -26,7 +26,7 @@ type reads struct {
 	one     sync.Mutex // held during a round
 	life    context.Context
 	end     context.CancelFunc
-	working sync.WaitGroup // RPCs to voters; added to under mu
+	working sync.WaitGroup // waits for RPCs to voters; Add requires mu
 
 	mu     sync.Mutex
 	next   func() (uint64, error)       // guarded by mu: the next round; nil if no read is waiting

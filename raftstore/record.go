@@ -6,7 +6,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Founding is one attempt of several agents to found a cluster together.
+// Founding is one attempt by several agents to bootstrap a Raft cluster together. The
+// agent that starts the attempt is the founder.
 type Founding struct {
 	ID      string   // becomes the cluster's name
 	Members []Member // the founder first, the others by name

@@ -36,7 +36,7 @@ type RecoverConfig struct {
 
 // Recovery is the result of Recover.
 type Recovery struct {
-	Node          wire.NodeName     // whose directory it is
+	Node          wire.NodeName     // the agent that Dir belongs to
 	Before, After []wire.RaftServer // in Raft's order; Alive and Leader are not known
 	// Term and Index identify the last entry. The most up-to-date agent has the highest term,
 	// and then the highest index.
@@ -224,7 +224,7 @@ func (r *recovery) belongsAfter(before record) record {
 		list += fmt.Sprintf(" %s %v", s.Name, s.Voter)
 	}
 	if before.Recovered == list && r.logs.isEmpty() {
-		return after // Raft has not run since
+		return after // Raft has not run since the last recovery
 	}
 	after.Former = append(slices.Clip(before.Former), before.belongs())
 	sum := sha256.Sum256([]byte(before.belongs() + list))

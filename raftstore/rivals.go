@@ -18,8 +18,8 @@ const (
 	// rivalPause is the number of intervals between a follower's checks for rivals. A leader
 	// checks in every interval.
 	rivalPause = 10
-	// rivalsKept is for how many intervals a rival is reported after it was last
-	// seen.
+	// rivalsKept is the number of intervals for which a rival is still reported after it was
+	// last seen.
 	rivalsKept = 60
 	// meetTimeout limits how long a new leader waits for the other voters before its first
 	// write. A lower value shortens the delay caused by a dead voter; a higher one lets a slow

@@ -74,7 +74,7 @@ type snapshotSink struct {
 	raft.SnapshotSink
 	unfinished   string
 	growth       *growth
-	covers, size int64 // bytes: of the log, of the snapshot
+	covers, size int64 // log bytes that the snapshot replaces, and its own size
 }
 
 func (s *snapshotSink) Write(b []byte) (int, error) {

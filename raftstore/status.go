@@ -13,7 +13,7 @@ type Status struct {
 	Leader   wire.NodeName // empty when none is known
 	IsLeader bool
 	Term     uint64
-	// AppliedIndex is the last command that View contains.
+	// AppliedIndex is the log index of the last command that View contains.
 	AppliedIndex uint64
 	// LastContact is the time since the last message from the leader, or since Open if there
 	// was none. It is 0 on the leader.

@@ -37,7 +37,7 @@ type change struct {
 // electorate is the input of planChange.
 type electorate struct {
 	Leader  wire.NodeName
-	Max     int // voters
+	Max     int // maximum number of voters
 	Times   Membership
 	Servers []server
 	// Unready holds the agents that lag too much to be promoted.

@@ -78,7 +78,7 @@ func closeAll(fds []int) {
 	}
 }
 
-// answer answers the request.
+// answer releases the pins that c.request lists, looks up its keys and sends the reply.
 func (c *conn) answer(ctx context.Context) error {
 	r := &c.request
 	if err := c.release(r.Released); err != nil {
@@ -159,8 +159,8 @@ func (c *conn) releaseAll() {
 	}
 }
 
-// open returns descriptors for the segments that the reader needs and lacks. It also adds
-// the reader's closed segments to the reply.
+// open returns descriptors for the segments that the reader needs and lacks. It also lists
+// in the reply the segments that the reader still has but the agent has closed.
 func (c *conn) open() (fds []int, err error) {
 	c.reply.Opened, c.reply.Closed = c.reply.Opened[:0], c.reply.Closed[:0]
 	wanted := c.request.Segments
@@ -177,7 +177,9 @@ func (c *conn) open() (fds []int, err error) {
 	return c.exchangeSegments(wanted)
 }
 
-// exchangeSegments compares the reader's current and wanted segments with the arena.
+// exchangeSegments returns new descriptors for the wanted segments and lists these
+// segments in the reply as opened. Segments that were sent earlier and have left the arena
+// are listed as closed.
 func (c *conn) exchangeSegments(wanted []sharedmem.SegmentID) (fds []int, err error) {
 	s := c.server.store
 	s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 //	            └─► missing: dropped at once
 type frame struct {
 	key   string
-	count string // the key that holds its mark, if a caller asked for a mark
+	count string // see Mark.Count; empty if no mark is needed
 	of    *session
 	ready chan struct{} // closed when filling has succeeded or failed
 
@@ -27,7 +27,7 @@ type frame struct {
 	mark    int64     // 0 if it is not known
 	expires time.Time // when it stops being served; zero for never
 
-	older, newer *frame // in recent
+	older, newer *frame // neighbours in Store.recent
 }
 
 // serves reports whether a request for mark may use the frame, or wait for it.

@@ -58,7 +58,8 @@ func (s *Store) growLocked() {
 	})
 }
 
-// shrink periodically closes unneeded segments. It returns when none is left.
+// shrink periodically closes unneeded segments. It returns when the arena has no segments
+// left or the Store is closed.
 func (s *Store) shrink() {
 	next := time.NewTicker(shrinkEvery)
 	defer next.Stop()

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// offeredFor is how long a writer's copy of a frame is served, from the offer on.
-	// Redis does not report changes of such a frame, so it must not exceed MaxAge.
-	// A longer time serves slower readers and takes more memory.
+	// offeredFor is how long a writer's copy of a frame is served after the offer was sent. It
+	// must not exceed MaxAge, because Redis does not report changes to such a frame. A longer
+	// time serves slower readers and takes more memory.
 	offeredFor = MaxAge / 2
 	// commitWithin bounds how long readers wait for a writer that has stalled.
 	commitWithin = 100 * time.Millisecond
@@ -25,7 +25,8 @@ const (
 // writer role.
 var errReadOnly = errors.New("the token does not allow writing")
 
-// takeOffer handles an offer and its commit. The values are in the file fd.
+// takeOffer handles an offer, in which a writer gives the cache a copy of the values that
+// it writes to Redis, and the commit that follows. The values are in the file fd.
 func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
 	if !c.mayWrite {
 		return errReadOnly
@@ -82,7 +83,7 @@ type reservation struct {
 // reserve allocates frames for the offered values that fit.
 func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 	session := s.session(offer.Cluster)
-	now := time.Now() // before the other clock: a pause in between shortens the frame's life
+	now := time.Now() // read before sharedmem.Now, so that a delay can only make the frame expire earlier
 	age := sharedmem.Now() - offer.Sent
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,7 +129,8 @@ func (s *Store) publish(reserved []reservation, mark int64) {
 	}
 }
 
-// withdraw discards the writer's bytes. Readers that already wait get what Redis has.
+// withdraw discards the writer's bytes. Frames for which readers are already waiting are
+// read from Redis instead.
 func (s *Store) withdraw(ctx context.Context, reserved []reservation) {
 	var awaited []*frame
 	s.mu.Lock()

@@ -1,7 +1,7 @@
 package framecache
 
-// Pinned returns how many bytes the reader with this number has pinned, and its quota.
-// Both are 0 for a reader without a connection.
+// Pinned returns how many bytes the reader with this ID has pinned, and its quota. Both
+// are 0 for a reader without a connection.
 func (s *Server) Pinned(id uint64) (pinned, quota int64) {
 	s.mu.Lock()
 	r := s.readers[id]

@@ -15,8 +15,8 @@ import (
 )
 
 // Admit decides whether a program may read frames, and whether it may also offer them. The
-// connection identifies the peer; token is empty if it sent none. An error is sent to the
-// program.
+// connection identifies the program; token is empty if the program sent none. A returned
+// error refuses the connection and is sent to the program.
 type Admit func(from *net.UnixConn, token string) (mayWrite bool, err error)
 
 // Server answers programs of this node on a unix socket.
@@ -58,7 +58,7 @@ func Listen(agentSocket string, store *Store, admit Admit) (*Server, error) {
 	return &Server{store: store, admit: admit, listener: l, conns: map[*net.UnixConn]bool{}, readers: map[uint64]*reader{}}, nil
 }
 
-// Serve answers until Close.
+// Serve accepts and serves connections until Close is called.
 func (s *Server) Serve() error {
 	for {
 		nc, err := s.listener.AcceptUnix()

@@ -181,7 +181,8 @@ func (s *session) dropAllLocked() {
 	}
 }
 
-// changed drops frames that Redis says have changed; nil stands for all.
+// changed drops the frames whose keys Redis has invalidated. If keys is nil, it drops all
+// frames.
 func (s *session) changed(keys []string) {
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
@@ -252,8 +253,8 @@ func (s *Store) place(f *frame, v tracking.Value) []byte {
 // for large values.
 const lineEnd = 2
 
-// fullFor is how long a frame that did not fit is not retried. Its other readers are about
-// to request it too.
+// fullFor is the delay before a frame that did not fit is read from Redis again. It
+// prevents repeated reads when the frame's other readers request it a moment later.
 const fullFor = 100 * time.Millisecond
 
 // filled completes a frame and wakes its waiters.

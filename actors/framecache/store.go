@@ -29,8 +29,8 @@ type Masters interface {
 
 // Config configures a Store.
 type Config struct {
-	// Limit bounds the shared memory, in bytes. More keeps frames longer; it counts
-	// for the agent's memory limit.
+	// Limit bounds the shared memory, in bytes. A higher limit keeps frames longer. Shared
+	// memory counts toward the agent's memory limit.
 	Limit      int64
 	Masters    Masters
 	Password   string // of Redis
@@ -49,8 +49,8 @@ type Store struct {
 	removed atomic.Uint64  // how many segments were closed
 
 	mu        sync.Mutex
-	arena     *arena.Arena                  // guarded by mu, as all below
-	clusters  map[wire.ClusterName]*cluster // those that are followed
+	arena     *arena.Arena                  // guarded by mu, like all fields below
+	clusters  map[wire.ClusterName]*cluster // the clusters whose masters are tracked
 	recent    recent                        // unpinned frames, which can be evicted
 	growing   bool                          // a segment is being made
 	shrinking bool                          // shrink runs
@@ -77,8 +77,8 @@ func (s *Store) Close() {
 	s.work.Wait()
 }
 
-// MaxAge bounds staleness for requests that are not fresh: the frame was in Redis at most
-// this long before the request.
+// MaxAge bounds staleness for requests that do not set Fresh: a served frame was still in
+// Redis at most this long before the request.
 const MaxAge = 600 * time.Millisecond
 
 // query asks for frames of one cluster.
@@ -93,7 +93,7 @@ type query struct {
 
 // Mark distinguishes successive frames that were stored under the same key.
 type Mark struct {
-	Count string // the key of the frame's count, whose expiry is the mark
+	Count string // the key of the frame's reference count; its expiry time is the mark
 	At    int64
 }
 
@@ -126,7 +126,7 @@ func (s *Store) find(ctx context.Context, q query) []found {
 		missing[0].of.fill(ctx, missing)
 	}
 	for _, f := range frames {
-		<-f.ready // reads from Redis and waits for writers have deadlines
+		<-f.ready // cannot block forever: filling from Redis or from a writer has a deadline
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,8 +136,9 @@ func (s *Store) find(ctx context.Context, q query) []found {
 	return all
 }
 
-// claim pins a frame for each key. Those that are not in memory are new; the
-// caller has to fill them. It returns nil if nothing can be served.
+// claim pins a frame for each key. For keys that are not cached, it creates empty frames
+// and also returns them in missing, which the caller must fill. It returns nil if nothing
+// can be served.
 func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
 	session := s.session(q.cluster)
 	if session == nil || !session.answers(ctx, q) {

@@ -8,8 +8,8 @@ import (
 )
 
 // End acknowledges the frames in ack and requeues those in nack. It ignores frames that
-// the consumer does not hold. If one of several clusters is down, it is updated when it
-// recovers.
+// the consumer does not hold. If the consumer uses several clusters and one is down, that
+// cluster receives its updates when it recovers.
 func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,8 +58,8 @@ func (c *Consumer) flushLocked(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// reconcileLocked sends a seat's acknowledgements. If the seat is in doubt, it also
-// requeues the frames that Redis assigns to the consumer but the consumer does not hold.
+// reconcileLocked sends a seat's acknowledgements. If s.doubt is set, it also requeues the
+// frames that Redis assigns to the consumer but the consumer does not hold.
 func (c *Consumer) reconcileLocked(ctx context.Context, s *seat) error {
 	if len(s.acks) > 0 {
 		if _, err := s.to.EndFrames(ctx, c.me, frames.Acknowledged, s.acks); err != nil {

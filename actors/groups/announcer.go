@@ -18,13 +18,14 @@ import (
 const (
 	// written is the channel of keyspace notifications for SET. It requires Events.
 	written = "__keyevent@0__:set"
-	// barrier is a channel without messages. Redis confirms a subscription to it after all
-	// earlier messages.
+	// barrier is a channel on which nothing is published. Redis confirms a subscription to it
+	// only after sending all earlier messages; see drain.
 	barrier = "framedb:barrier"
 	// gather is how long to collect the sizes of a source's first frame, whose keys are
 	// notified one by one. For later frames the possible sizes are known.
 	gather = 50 * time.Millisecond
-	// announceAtOnce bounds the frames of one step: about a millisecond.
+	// announceAtOnce bounds the frames announced in one Redis call, so that the call takes
+	// about a millisecond.
 	announceAtOnce = 100
 	// maxNotifications bounds the queue of unprocessed notifications.
 	maxNotifications = 100_000
@@ -34,8 +35,9 @@ const (
 // have groups.
 const Events = "E$"
 
-// announcer announces frames whose writers only set keys, as those of the first FrameDB
-// do. It follows keyspace notifications, and scans for missed frames after each reconnect.
+// announcer announces frames to the groups on behalf of writers that only set keys, such
+// as the writers of the first FrameDB. It follows keyspace notifications, and scans for
+// missed frames after each reconnect.
 type announcer struct {
 	to        *frames.Cluster
 	sources   func() Sources
@@ -123,8 +125,8 @@ func (a *announcer) follow(ctx context.Context) error {
 	}
 }
 
-// verify checks that messages still arrive. The Redis client does not report it when the
-// server refuses to subscribe it again.
+// verify checks that messages still arrive, because the Redis client reports no error when
+// the server refuses a resubscription.
 func (a *announcer) verify(ctx context.Context, rdb *redis.Client, pubsub *redis.PubSub, messages <-chan any) error {
 	if on, err := enableNotifications(ctx, rdb); err != nil || !on {
 		return errors.Join(err, errSilent)
@@ -140,8 +142,8 @@ func (a *announcer) verify(ctx context.Context, rdb *redis.Client, pubsub *redis
 var errSilent = errors.New("keyspace notifications were disabled")
 
 // enableNotifications enables keyspace notifications and reports whether they were already
-// on. The cluster's owner also sets them on all members, but later, and a reconciliation
-// that began before the first source had groups disables them again.
+// on. The owner's reconciliation also enables them on all members, but only later. A
+// reconciliation that began before the first source had groups even disables them again.
 func enableNotifications(ctx context.Context, rdb *redis.Client) (wasOn bool, err error) {
 	const name = "notify-keyspace-events"
 	now, err := rdb.ConfigGet(ctx, name).Result()
@@ -198,8 +200,8 @@ func (a *announcer) announce(ctx context.Context, all []frames.Announcement) err
 }
 
 // catchUp announces the existing frames of newly followed sources. A scan finds only some
-// of the frames that are written while it runs. To keep the order, those are announced
-// last, from their notifications.
+// of the frames that are written while it runs. To keep the order, all frames written
+// during the scan are announced last, from their notifications.
 func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) error {
 	before, some := a.known, false
 	a.known = a.sources()

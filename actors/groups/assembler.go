@@ -66,7 +66,7 @@ func (h *assembler) addAll(keys []string) []frames.Announcement {
 	return h.announcements(ready)
 }
 
-// noteSize reports whether a size is new for the source.
+// noteSize records a size and reports whether it is new for the source.
 func (h *assembler) noteSize(source wire.SourceID, size string) bool {
 	sizes := h.sizes[source]
 	at := slices.Index(sizes, size)
@@ -77,7 +77,8 @@ func (h *assembler) noteSize(source wire.SourceID, size string) bool {
 	return at < 0
 }
 
-// grown returns the first frames of sources whose sizes are known by now.
+// grown returns the frames that were held back for young sources whose gather period has
+// ended.
 func (h *assembler) grown(now time.Time) (ready []wire.FrameKey) {
 	for source, y := range h.young {
 		if now.After(y.until) {
@@ -93,7 +94,7 @@ func (h *assembler) announcements(ready []wire.FrameKey) []frames.Announcement {
 	for i, frame := range ready {
 		all[i] = frames.Announcement{Frame: frame, Sizes: h.sizes[frame.Source()], Guessed: true}
 	}
-	for _, frame := range ready { // cropped pictures have a new size each
+	for _, frame := range ready { // forget old sizes, because each cropped picture may add a new one
 		sizes := h.sizes[frame.Source()]
 		h.sizes[frame.Source()] = sizes[max(0, len(sizes)-wire.MaxIngestSizes):]
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// description is what Redis stores about a consumer.
+// description holds the details of a consumer that are stored in Redis.
 type description struct {
 	Sources     []string      `json:"sources"`
 	Node        wire.NodeName `json:"node"` // of its agent
@@ -40,9 +40,9 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	return wire.Errorf(wire.CodeUnavailable, "group %q changes too often to assign its sources", g)
 }
 
-// assign returns the sources whose owner changes. A consumer keeps its sources up to its
-// share, the number of sources per consumer rounded up. Each remaining source goes to the
-// subscribed consumer that has the fewest.
+// assign returns the new owner of each source whose owner changes. A consumer keeps its
+// sources up to its share, the number of sources per consumer rounded up. Each remaining
+// source goes to the subscribed consumer that has the fewest sources.
 func assign(s frames.GroupState) map[wire.SourceID]string {
 	asked := map[string][]string{}
 	for id, info := range s.Consumers {

@@ -10,15 +10,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// census compares what a cluster holds with the mappings. It sets the lengths of histories,
-// removes what sources left behind, and feeds the metrics and the log.
+// census compares the sources and groups in a cluster with the mappings. It sets each
+// source's history length, removes the state of unmapped sources, updates the metrics and
+// logs failed frames.
 type census struct {
 	cluster *frames.Cluster
 	log     *slog.Logger
 	metrics *groupMetrics
 
 	taken   time.Time
-	sources Sources                     // at that time
+	sources Sources                     // as of the last census
 	strays  map[wire.SourceID]time.Time // sources in Redis without a mapping, and since when
 	logged  int64                       // AtMS of the last event in the log
 }

@@ -30,19 +30,19 @@ type Consumer struct {
 	stop    context.CancelFunc
 	workers sync.WaitGroup
 	opened  chan struct{} // closed when Open has succeeded
-	ready   chan struct{} // there may be frames
-	moving  chan struct{} // sources may be held back after a move
+	ready   chan struct{} // signals that frames may be waiting
+	moving  chan struct{} // signals that sources may be held back after a move
 
 	// mu is held during the Redis calls that deliver or finish frames, so that held can be
 	// compared with the state in Redis.
 	mu        sync.Mutex
 	seats     map[wire.ClusterName]*seat     // guarded by mu
-	tags      map[wire.SourceID]wire.NodeTag // guarded by mu, never modified: the copy of each source that is read
+	tags      map[wire.SourceID]wire.NodeTag // guarded by mu, never modified: the node tag from which each source is read
 	held      map[string]holding             // guarded by mu; by frame ID
-	claimed   map[string]bool                // guarded by mu: IDs of spec.Held that were not ended yet
+	claimed   map[string]bool                // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
 	later     []delivery                     // guarded by mu: redeliveries, each returned alone by a later Take
 	restarted bool                           // guarded by mu: sets Restarted on the next frame
-	late      bool                           // guarded by mu: it exceeded AckWithin and has left its group
+	late      bool                           // guarded by mu: the consumer exceeded AckWithin and has left its group
 
 	// Used only by the goroutine that answers requests:
 	largest int                         // bytes of the largest frame so far
@@ -63,12 +63,13 @@ type delivery struct {
 
 func (g *delivery) id() string { return string(g.Frame.Source()) + "-" + string(g.Mark) }
 
-// Open connects a consumer. Its group exists when it returns, and gets each frame
-// that is written from then on. If only some of its clusters can be reached, a note
-// names the others, which are joined later.
+// Open connects a consumer. When Open returns, the consumer's group exists and gets every
+// frame that is written from then on. If only some of the consumer's clusters are
+// reachable, notes in the result name the others, which are joined later.
 //
-// Errors: ErrInvalidArgument, ErrNotFound (a source has no mapping), ErrConflict (a
-// source has no groups; others use the group with other settings), ErrUnavailable.
+// Errors: ErrInvalidArgument, ErrNotFound (a source has no mapping), ErrConflict (a source
+// has no groups, or other consumers use the group with different settings),
+// ErrUnavailable.
 func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consuming, error) {
 	if err := in.Validate(); err != nil {
 		return nil, wire.Consuming{}, err
@@ -148,7 +149,7 @@ const settleFor = 200 * time.Millisecond
 func (c *Consumer) followMappings(view *state.View) {
 	for failed := false; failed || view.Changed(c.ctx) == nil; {
 		view = c.hub.cfg.View()
-		f, _ := find(view, c.hub.cfg.Node, &c.spec, c.sourceTags()) // an unmapped source joins when it is back
+		f, _ := find(view, c.hub.cfg.Node, &c.spec, c.sourceTags()) // an unmapped source is added when it is mapped again
 		err := c.place(view, f)
 		if !failed {
 			c.warn("cannot follow the sources' mappings", err)
@@ -204,8 +205,9 @@ func (c *Consumer) all() []*seat {
 	return slices.Collect(maps.Values(c.seats))
 }
 
-// Close disconnects the consumer. Its frames go to the rest of its group immediately or,
-// with stays, if it does not reconnect within a minute.
+// Close disconnects the consumer and passes its frames to the rest of its group. If stays
+// is true, the frames are passed on only if the consumer does not reconnect within a
+// minute.
 func (c *Consumer) Close(stays bool) {
 	c.stop()
 	c.workers.Wait()

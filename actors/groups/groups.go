@@ -19,9 +19,10 @@ import (
 const (
 	// consumerTTL is how long a consumer keeps its frames after its agent died.
 	consumerTTL = 10 * time.Second
-	// shutdownTTL replaces it after a clean shutdown, when the agent is likely to restart.
+	// shutdownTTL replaces consumerTTL after a clean shutdown, when the agent is likely to
+	// restart.
 	shutdownTTL = time.Minute
-	// renewal is the pause between two renewals.
+	// renewal is the interval at which a consumer's membership is renewed in Redis.
 	renewal = consumerTTL / 4
 	// pollEvery bounds the wait for frames if a notification was lost.
 	pollEvery = time.Second
@@ -55,7 +56,7 @@ type Hub struct {
 
 	mu        sync.Mutex
 	closed    bool                          // guarded by mu
-	serving   sync.WaitGroup                // connections; none is added when closed
+	serving   sync.WaitGroup                // counts connections; none is added after Close
 	listeners map[*frames.Cluster]*listener // guarded by mu
 }
 

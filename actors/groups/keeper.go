@@ -17,12 +17,13 @@ import (
 const tend = 500 * time.Millisecond
 
 // reconnectWithin is the grace period after the Keeper starts or the master recovers. No
-// consumer expires during it, because its agent may have been unable to renew it.
+// consumer expires during this period, because agents may have been unable to renew their
+// consumers.
 const reconnectWithin = 2 * renewal
 
-// Keeper maintains the groups of one cluster, on the cluster's owner. It announces frames
-// whose writers did not, and removes expired consumers and groups without consumers.
-// Concurrent Keepers are safe.
+// Keeper maintains the groups of one cluster and runs on the cluster's owner. It announces
+// frames that their writers did not announce. It also removes expired consumers, and
+// groups that have no consumers. Several Keepers may safely run for the same cluster.
 type Keeper struct {
 	Cluster *frames.Cluster
 	// Sources returns the sources with groups that are mapped to the cluster.
@@ -32,7 +33,7 @@ type Keeper struct {
 	Registerer prometheus.Registerer
 }
 
-// Run works until ctx ends.
+// Run maintains the groups until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	log := k.Logger.With("cluster", k.Cluster.Name())
 	metrics := newGroupMetrics(k.Cluster.Name())
@@ -49,7 +50,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		defer k.Registerer.Unregister(metrics)
 	}
 	census := census{cluster: k.Cluster, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
-	reached := time.Now() // since when the master answers
+	reached := time.Now() // when the master last became reachable
 	for failed, inUse := false, true; retry.Sleep(ctx, tend); {
 		now := k.Sources()
 		var err error

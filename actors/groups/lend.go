@@ -11,8 +11,8 @@ import (
 // formatBytes is how many bytes formatOf needs.
 const formatBytes = 16
 
-// lend adds frames that the consumer can see in shared memory, and returns the others
-// with their keys.
+// lend appends to all.List the frames that the consumer can read from shared memory. It
+// returns the remaining deliveries with their keys.
 func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) ([]delivery, []string) {
 	if c.spec.Memory == 0 || c.hub.cfg.Memory == nil || len(got) == 0 {
 		return got, keys
@@ -42,9 +42,9 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []deliver
 	return others, theirs
 }
 
-// endLoan releases the shared memory of a frame that the consumer is done with. Loans that
-// are left end with its connection for shared memory: a consumer that lost only the other
-// connection still reads its frames.
+// endLoan releases the shared memory of a frame that the consumer is done with. Remaining
+// loans end only when the consumer's shared memory connection closes, because a consumer
+// that lost just its connection to the Hub may still be reading its frames.
 func (c *Consumer) endLoan(id string) {
 	if loan := c.lent[id]; loan != nil {
 		loan.End()
@@ -52,7 +52,7 @@ func (c *Consumer) endLoan(id string) {
 	}
 }
 
-// pinnedBytes is wire.GroupConsumer.PinnedBytes.
+// pinnedBytes returns the value for wire.GroupConsumer.PinnedBytes.
 func (c *Consumer) pinnedBytes() int64 {
 	if c.spec.Memory == 0 || c.hub.cfg.Memory == nil {
 		return 0

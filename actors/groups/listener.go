@@ -73,7 +73,8 @@ func (l *listener) run(ctx context.Context) {
 	}
 }
 
-// receive reports whether there was a connection before it failed.
+// receive runs the callbacks for incoming messages until the connection fails. It reports
+// whether Redis confirmed any subscription.
 func (l *listener) receive(ctx context.Context) (received bool, err error) {
 	rdb, err := l.to.Redis(ctx)
 	if err != nil {

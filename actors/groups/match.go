@@ -30,8 +30,8 @@ type found struct {
 }
 
 // find resolves the sources of a consumer and makes v watch the rows that it reads. A
-// source keeps its tag from before while it is mapped there, because reading two copies
-// would duplicate its frames.
+// source keeps the node tag before[source] as long as it has a mapping on that tag,
+// because reading from two tags would duplicate its frames.
 //
 // Errors, returned along with the usable sources: ErrNotFound (a name without a mapping),
 // ErrConflict (a source that cannot have groups).
@@ -61,7 +61,7 @@ func find(v *state.View, node wire.NodeName, in *wire.Consume, before map[wire.S
 	return f, first
 }
 
-// usable reports why a source cannot have consumer groups as it is mapped now.
+// usable returns an error if the mapping or its cluster does not allow consumer groups.
 func usable(v *state.View, m *wire.Mapping) error {
 	if !wire.HasGroups(m.Metadata) {
 		return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups: framedb source metadata %s --node-tag %s --groups", m.Source, m.Source, m.NodeTag)
@@ -115,8 +115,8 @@ func (f *found) pattern(v *state.View, pattern string, choose func(wire.SourceID
 	}
 }
 
-// nearest returns the mapping on tag. Without a tag it prefers one on this node, then the
-// first.
+// nearest returns the source's mapping on tag. If tag is empty, it returns a mapping on
+// one of this node's tags, or else the source's first mapping.
 func nearest(v *state.View, node wire.NodeName, tag wire.NodeTag, source wire.SourceID) (*wire.Mapping, error) {
 	list := v.MappingsOf(source)
 	if len(list) == 0 {

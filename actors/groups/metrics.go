@@ -105,8 +105,8 @@ func (m *groupMetrics) set(groups map[wire.GroupName]frames.GroupState, sources 
 	m.groups, m.sources, m.at = groups, sources, time.Now()
 }
 
-// ageLocked returns a function that gives ages in seconds as they were when the cluster was
-// asked. Measured at the scrape, they would include the age of the answer.
+// ageLocked returns a function that computes ages in seconds as of the last query of the
+// cluster. Ages computed as of the scrape would be too high by the time since that query.
 func (m *groupMetrics) ageLocked() func(time.Time) float64 {
 	at := m.at
 	return func(t time.Time) float64 {

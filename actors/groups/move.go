@@ -11,13 +11,14 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// finishWithin is how long a frame that is pending on a source's former cluster holds back
-// those on the new one. Some programs acknowledge a frame only after they got the next.
+// finishWithin is how long an unacknowledged frame on a source's former cluster holds back
+// the frames on its new cluster. The wait is limited because some programs acknowledge a
+// frame only after they have received the next one.
 const finishWithin = 5 * time.Second
 
 // PrepareMove copies the groups of a source to the cluster that it is about to move to, so
-// that they miss no frame. A cluster that cannot be reached does not prevent the move:
-// consumers then make their groups anew.
+// that they miss no frame. An unreachable cluster does not prevent the move: consumers
+// then recreate their groups.
 //
 // Errors: ErrConflict (the cluster evicts frames, or has one of the groups with other settings).
 func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
@@ -66,13 +67,15 @@ type backlog struct {
 	mapped bool // the source writes to this cluster
 }
 
-// precedes reports whether b has frames that come before those of a backlog that is held back.
+// precedes reports whether b has frames that must finish before the frames of other are
+// delivered.
 func (b backlog) precedes(other backlog) bool {
 	return b.Moved.Before(other.Moved) && (b.Waiting > 0 || b.Pending > 0 && time.Since(b.PendingSince) < finishWithin)
 }
 
-// finishMoves takes seats where frames were left behind, and releases the sources that have
-// none left. It reports whether any source is still held back.
+// finishMoves adds seats on the former clusters that still hold frames of moved sources.
+// It resumes delivery for each source that has no such frames left. It reports whether any
+// source is still held back.
 func (c *Consumer) finishMoves() (more bool) {
 	for source, list := range c.backlogs() {
 		for _, b := range list {
@@ -101,8 +104,8 @@ func (c *Consumer) visit(name wire.ClusterName) {
 	}
 }
 
-// backlogs asks all clusters on the node tags of the consumer's sources. Those that do not
-// answer are left out.
+// backlogs returns the group's backlogs by source. It queries all clusters on the node
+// tags of the consumer's sources, and omits clusters that do not answer.
 func (c *Consumer) backlogs() map[wire.SourceID][]backlog {
 	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
 	defer cancel()

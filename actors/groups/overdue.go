@@ -14,8 +14,8 @@ func (c *Consumer) watchAcks() {
 }
 
 // expireIfOverdue removes the consumer from its group if it has held a frame for longer
-// than AckWithin. Others get its frames and sources. Its views of shared memory stay
-// valid, and its late acknowledgements are ignored.
+// than AckWithin. Other consumers get its frames and sources. Its views of shared memory
+// stay valid, and its late acknowledgements are ignored.
 func (c *Consumer) expireIfOverdue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

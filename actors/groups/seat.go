@@ -20,8 +20,8 @@ type seat struct {
 	to       *frames.Cluster
 	listener *listener
 	stop     context.CancelFunc
-	changed  chan struct{} // sync has work
-	uneven   chan struct{} // sources may have no owner
+	changed  chan struct{} // signals that sync should run
+	uneven   chan struct{} // signals that some sources may have no consumer
 
 	// Guarded by Consumer.mu:
 	wanted  map[wire.SourceID]int // the sources that are mapped here, with their Join.Last; never modified
@@ -33,9 +33,9 @@ type seat struct {
 	asked   int64                 // listener.made at the last reconciliation
 
 	// Used only by sync:
-	joined map[wire.SourceID]int // wanted, as Redis has it; nil if that is unknown
+	joined map[wire.SourceID]int // the value of wanted last stored in Redis; nil if unknown
 	born   string                // identifies this incarnation of the group
-	synced int64                 // the listener's connection at the last sync
+	synced int64                 // listener.made at the last sync
 }
 
 // addSeatLocked makes sure that the consumer has a seat on a cluster.
@@ -90,7 +90,8 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 		case <-s.changed:
 		case <-tick.C:
 		}
-		// Close waits for this call: a join that was cancelled could reach Redis after the departure.
+		// Close waits for this call instead of canceling it, because a canceled join could reach
+		// Redis after the consumer has left its group.
 		bounded, cancel := context.WithTimeout(c.hub.ctx, c.hub.patience)
 		err := c.sync(bounded, s)
 		cancel()
@@ -103,7 +104,8 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 	}
 }
 
-// boundLocked limits a call to one cluster if the consumer has others to attend to.
+// boundLocked adds a timeout to ctx if the consumer uses several clusters, so that a slow
+// cluster cannot block the others.
 func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.CancelFunc) {
 	if len(c.seats) > 1 {
 		return context.WithTimeout(ctx, c.hub.patience)
@@ -207,7 +209,7 @@ func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
 	}
 }
 
-// joinAtOnce bounds the sources of one step in Redis.
+// joinAtOnce bounds the sources that are added in one Redis call.
 const joinAtOnce = 500
 
 // addSources adds the sources that the group may lack, and shares them among its consumers.
@@ -238,7 +240,8 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.Sour
 	return balance(ctx, s.to, c.me.Group)
 }
 
-// depart leaves the group on one cluster: others get the consumer's frames and sources.
+// depart leaves the group on one cluster. The remaining consumers get this consumer's
+// frames and sources.
 func (c *Consumer) depart(ctx context.Context, s *seat) error {
 	c.mu.Lock()
 	acks := slices.Clone(s.acks)

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxLine bounds a request: acknowledgements of a few thousand frames.
+	// maxLine is the maximum length of a request. It is enough to acknowledge a few thousand
+	// frames.
 	maxLine = 1 << 20
 	// maxWaiting bounds ConsumeRequest.Wait.
 	maxWaiting = 30 * time.Second
@@ -151,7 +152,8 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequ
 	return next, send(conn, answer, data)
 }
 
-// takeUntil is Take that ends with the next request, which it returns.
+// takeUntil is like Take but stops waiting when the next request arrives, and returns that
+// request.
 func (c *Consumer) takeUntil(ctx context.Context, w Want, requests <-chan request) (got *Frames, next *request, err error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -20,7 +20,7 @@ type Sources map[wire.SourceID]Source
 type Source struct {
 	history  int
 	refCount int
-	enabled  time.Time // when it got groups, if it was seen without them before
+	enabled  time.Time // when groups were enabled; zero if the source was never seen without them
 	moved    time.Time // when it moved to another cluster; zero while it is mapped here
 }
 
@@ -29,9 +29,10 @@ func (s Sources) has(source wire.SourceID) bool {
 	return ok
 }
 
-// leastCount returns the count below which a frame may lack the groups' reference, or 0 if
-// all frames have it. If the groups released a reference that is not theirs, the frame
-// would be deleted before another program has read it.
+// leastCount returns the lowest reference count that is certain to include the groups'
+// reference, or 0 if all frames of the source include it. If the groups released a
+// reference that is not theirs, the frame would be deleted before another program has read
+// it.
 func (s Sources) leastCount(id wire.SourceID) int {
 	if source := s[id]; time.Since(source.enabled) < writersFollow {
 		return source.refCount
@@ -46,11 +47,11 @@ type SourceTracker struct {
 	sources Sources                  // never modified; nil before the first Read
 	plain   map[wire.SourceID]uint64 // the CreateIndex of the mappings without groups
 	index   uint64                   // of the mappings when they were read
-	expires time.Time                // when sources that moved away are checked again; zero without any
+	expires time.Time                // when sources that moved away are checked again; zero if there are none
 }
 
-// Read returns the sources, which the caller must not modify. One that moved away stays
-// among them until its writers have followed.
+// Read returns the sources, which the caller must not modify. A source that moved to
+// another cluster is still included until its writers have had time to follow.
 func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -54,8 +54,8 @@ type Want struct {
 // Take returns waiting frames, or none if Wait expires or ctx ends. A redelivered frame is
 // always returned alone.
 //
-// Errors: ErrTooLarge (the consumer holds too many), ErrUnavailable (none of its clusters
-// can be reached); with an error it returns no frame.
+// Errors: ErrTooLarge (the consumer holds too many frames), ErrUnavailable (none of its
+// clusters can be reached). Take returns no frames with an error.
 func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 	all, err := c.take(ctx, w)
 	if err == nil && len(all.List) > 0 {
@@ -201,7 +201,7 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]d
 	taken, err := s.to.TakeFrames(ctx, c.me, n, most, s.acks...)
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
-		signal(s.changed) // joins again
+		signal(s.changed) // makes sync rejoin the group
 		err = nil
 	case err != nil && !errors.Is(err, wire.ErrTooLarge):
 		return nil, s.failLocked(err)
@@ -215,9 +215,9 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]d
 	return got, err
 }
 
-// read fetches the data of deliveries and adds them to all. The group skips a frame whose
-// data is gone or that lacks the requested size. If Redis fails, all deliveries are
-// requeued.
+// read fetches the data of deliveries and appends the frames to all.List. The group skips
+// a frame whose data is gone or that lacks the requested size. If Redis fails, every
+// delivery is requeued.
 func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error {
 	var ids []string
 	bySeat := map[*seat][]delivery{}
@@ -268,7 +268,8 @@ func inOrder(list []Frame, got []delivery) {
 	slices.SortFunc(list, func(a, b Frame) int { return at[a.ID] - at[b.ID] })
 }
 
-// copy adds frames with their data, and returns those that are gone.
+// copy reads frames from Redis and appends them to all.List. It returns the deliveries
+// whose data is gone.
 func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) (lost []delivery, err error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -331,7 +332,7 @@ func pick(sizes []string, want string) string {
 	return best
 }
 
-// dimensions reads "<W>x<H>"; zeros for another name.
+// dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.
 func dimensions(size string) (width, height int) {
 	w, h, _ := strings.Cut(size, "x")
 	width, err1 := strconv.Atoi(w)

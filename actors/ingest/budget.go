@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// budget bounds the bytes of frames in memory. Incoming frames share three quarters of
-// the limit. The last quarter is a reserve for the two users that must make progress
-// when that share is full: spool reads, and the borrower, which is the one large or
-// partly read frame that may exceed the share. See "Memory" in DESIGN.md.
+// budget bounds the bytes of frames in memory. Incoming frames share three quarters of the
+// limit. The last quarter is reserved for spool reads and for the borrower, which must
+// both make progress when that share is full. The borrower is the one large or partly read
+// frame that may exceed the share. See "Memory" in DESIGN.md.
 type budget struct {
 	limit int64
 	share int64 // for incoming frames
-	// patience is how long a request that only the limit blocks waits before it exceeds
-	// the limit. The memory may belong to a stalled sender, or depend on this request.
+	// patience is how long a request waits if nothing but the limit blocks it. After that, it
+	// may exceed the limit: the memory in use may belong to a stalled sender, or may be
+	// released only after this request is granted.
 	patience time.Duration
 	pool     bufferPool
 
@@ -27,7 +28,7 @@ type budget struct {
 	queues   [purposes][]*request // guarded by mu
 }
 
-// purpose is what memory is requested for, in order of priority.
+// purpose says why memory is requested. The values are in order of priority.
 type purpose int
 
 const (
@@ -115,8 +116,9 @@ func (b *budget) await(ctx context.Context, r *request) error {
 	}
 }
 
-// mayBorrowLocked reports whether r is for a large frame that may become the borrower. A
-// stalled sender could otherwise block it, and all frames behind it, with a few bytes.
+// mayBorrowLocked reports whether r is for a large frame that may become the borrower.
+// Without borrowing, a stalled sender that holds a few bytes could block this frame and
+// all frames behind it.
 func (b *budget) mayBorrowLocked(r *request) bool {
 	return r.purpose == forFrame && r.n > b.reserve() && !b.borrowed && b.incoming <= b.share &&
 		(r.n > b.share || b.incoming+r.n <= b.limit)

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// pageSize is the largest buffer on the Go heap, and the unit of all others.
+	// pageSize is the size up to which buffers are allocated on the Go heap. Larger buffers
+	// are multiples of it.
 	pageSize = 4 << 10
 	// growthStep is the most by which a buffer exceeds the size requested.
 	growthStep = 1 << 20

@@ -26,7 +26,7 @@ type Grant struct {
 	borrower  bool  // see budget
 	overdrawn bool  // the borrower has exceeded the limit and does not wait again
 	buffers   []buffer
-	lent      atomic.Int64 // unreleased results of lend
+	lent      atomic.Int64 // the number of grants from lend that are not yet released
 	lender    *Grant
 }
 
@@ -51,8 +51,8 @@ func (s *Service) await(ctx context.Context, n int64) (*Grant, error) {
 	return s.memory.wait(ctx, forFrame, n)
 }
 
-// Grow returns a buffer with the contents of b and a capacity of at least n. b is nil or
-// a smaller buffer of g, and is invalid after a successful call.
+// Grow returns a buffer with the contents of b and a capacity of at least n. b must be nil
+// or a smaller buffer that belongs to g. After a successful call, b is invalid.
 //
 // Errors: those of Admit.
 func (s *Service) Grow(g *Grant, b []byte, n int) ([]byte, error) {
@@ -141,7 +141,8 @@ func (g *Grant) Add(o *Grant) *Grant {
 	return g
 }
 
-// lend returns an empty grant that keeps this one allocated until both are released.
+// lend returns an empty grant that refers to g. The memory of g stays allocated until both
+// grants are released.
 func (g *Grant) lend() *Grant {
 	if g == nil {
 		return nil

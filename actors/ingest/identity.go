@@ -20,7 +20,8 @@ import (
 type identity struct {
 	// Spool is random, chosen when the directory is made.
 	Spool uint32 `json:"spool"`
-	// Epoch grows with each start: Unix milliseconds, or one more than the last.
+	// Epoch grows with each start. It is the start time in Unix milliseconds, or the previous
+	// epoch plus one if that is greater.
 	Epoch uint64 `json:"epoch"`
 }
 

@@ -110,8 +110,8 @@ func (f *Fetcher) open(log *slog.Logger) fetcher {
 // queuePause is the polling interval of an empty queue.
 const queuePause = 20 * time.Millisecond
 
-// level returns the level that a frame must reach before it is removed from its input. It
-// is at least Master, because no other copy remains.
+// level returns the acknowledgement level that a frame must reach before it is removed
+// from its input. The level is at least Master, because no other copy remains.
 func (f *Fetcher) level() ingest.Level {
 	route, err := f.Service.cfg.Router.Route(f.Source)
 	if err != nil {

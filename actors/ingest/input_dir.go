@@ -105,8 +105,8 @@ func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	return d.gone, nil
 }
 
-// ingestSome ingests a prefix of files and returns its length: one batch, or one file that
-// is too large to read whole.
+// ingestSome ingests the first files of the slice and returns their number. It handles
+// either one batch, or one file that is too large to read whole.
 //
 // It returns only errors that are not specific to one file.
 func (d *dirFetcher) ingestSome(ctx context.Context, files []watch.File) (int, error) {
@@ -158,12 +158,13 @@ func (d *dirFetcher) take(ctx context.Context, b *fileBatch) error {
 	return nil
 }
 
-// finish moves or deletes a file whose frames are stored. If a writer has returned
-// to the file, it stays, and a later fetch reads what follows the stored part.
+// finish moves or deletes a file whose frames are stored. If the file has changed or is
+// open for writing again, it stays in place, and a later fetch reads the data after the
+// stored part.
 func (d *dirFetcher) finish(f watch.File, bad error, stored part) {
 	left := d.left[f.Name]
 	if f.Grace > 0 && left.part.n > 0 && left.part != stored {
-		f.Grace = watch.QuietOpen // its writer has returned before
+		f.Grace = watch.QuietOpen // writing to this file has resumed before
 	}
 	left.part = stored
 	d.left[f.Name] = left

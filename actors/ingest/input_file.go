@@ -134,7 +134,8 @@ func (d *dirFetcher) name(f watch.File) func(n int, frame *ingest.Frame) {
 	}
 }
 
-// parseFile returns the complete frames of a file, and an error if others are broken.
+// parseFile returns the complete frames of a file. It also returns an error if the file
+// contains broken frames.
 func parseFile(data []byte, name func(int, *ingest.Frame)) (frames []ingest.Frame, bad error) {
 	if ingest.IsStream(data) {
 		return parseStream(data, name)

@@ -30,7 +30,7 @@ type listFetcher struct {
 	master   *redis.Client // used by the previous fetch
 	resumed  bool          // the processing list has no elements from earlier fetches
 	position position      // of the oldest element in the processing list
-	looked   time.Time     // the first fetch, or the latest search for abandoned lists
+	looked   time.Time     // time of the first fetch, or of the latest search for abandoned lists
 }
 
 // position identifies the n-th element that entered a processing list.
@@ -182,8 +182,9 @@ func (l *listFetcher) resume(ctx context.Context, rdb *redis.Client) (left []ele
 	return nil, err
 }
 
-// reclaim renames another agent's processing list to this agent's, which must be empty.
-// It first waits for claimIdle, by which time the previous owner has stopped fetching.
+// reclaim takes over another agent's processing list by renaming it. This agent's own list
+// must be empty. reclaim does nothing until claimIdle has passed, by which time the
+// previous owner has stopped fetching.
 func (l *listFetcher) reclaim(ctx context.Context, rdb *redis.Client) error {
 	if time.Since(l.looked) < claimIdle {
 		return nil

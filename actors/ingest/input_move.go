@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 )
 
-// changedError reports that a writer returned to a file, which therefore stays in
-// the watched directory under this name.
+// changedError reports that a file is being written again. The file therefore stays in the
+// watched directory, under the given name.
 type changedError struct{ name string }
 
 func (e changedError) Error() string { return e.name + " is being written again" }
@@ -47,8 +47,9 @@ func (d *dirFetcher) move(f watch.File, dir string) error {
 	return err
 }
 
-// remove deletes a file by way of a hidden name; see rename. If a crash leaves the
-// hidden file behind, the next removal replaces it.
+// remove renames a file to a hidden name and then deletes it; see rename. If a crash
+// leaves the hidden file behind, the next removal replaces it. A file with a grace period
+// is passed to removeLater instead, if possible.
 func (d *dirFetcher) remove(f watch.File) error {
 	path := d.dir.Path(f.Name)
 	unguard := func() {}
@@ -69,8 +70,9 @@ func (d *dirFetcher) remove(f watch.File) error {
 	return os.Remove(path) // a full disk can refuse the rename
 }
 
-// rename renames a file and then checks that it is unchanged: only after the rename
-// can no writer open or replace it any more. A changed file is moved back.
+// rename renames a file and then checks that it is unchanged. The check comes second
+// because a writer can still open or replace the file until it is renamed. A changed file
+// is moved back.
 func (d *dirFetcher) rename(f watch.File, to string) error {
 	from := d.dir.Path(f.Name)
 	if err := os.Rename(from, to); err != nil || !d.dir.Changed(f, to) {

@@ -15,9 +15,10 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 )
 
-// retainedFile is an ingested file that a writer may still have open, because no lease
-// could prove otherwise. It returns to the watched directory if it is written during
-// its grace period. A file that is to be deleted spends that period in retainDir.
+// retainedFile is an ingested file that a writer may still have open, because kernel file
+// leases were unavailable to rule that out. The file is moved back to the watched
+// directory if it is written during its grace period. A file that is to be deleted spends
+// that period in retainDir.
 type retainedFile struct {
 	watch.File
 	stored part // zero after a restart
@@ -104,7 +105,7 @@ func (d *dirFetcher) check(path string, f *retainedFile) (done bool, err error) 
 	deleting := filepath.Dir(path) == d.retainDir()
 	expired := d.now().Sub(f.since) >= f.Grace
 	unguard := func() {}
-	if expired { // before the last check, so that no write falls between the two
+	if expired { // guard the file before the last check, so that no write is missed
 		unguard = d.dir.Guard(path, f.Name, deleting)
 	}
 	info, err := os.Lstat(path)

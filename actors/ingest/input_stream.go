@@ -66,9 +66,9 @@ func (s *streamFetcher) fetch(ctx context.Context) (int, error) {
 	return len(next), err
 }
 
-// read returns the next entries with their lengths: first those that were
-// delivered to this consumer before, then new ones, and now and then those of
-// consumers that are gone.
+// read returns the IDs and lengths of the next entries. Entries that are pending for this
+// consumer come before new ones. It also periodically reclaims the entries of consumers
+// that are gone.
 func (s *streamFetcher) read(ctx context.Context, rdb *redis.Client) ([]element, error) {
 	if err := s.join(ctx, rdb); err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (s *streamFetcher) read(ctx context.Context, rdb *redis.Client) ([]element,
 			return nil, s.rejoin(err)
 		}
 		if s.claimed = time.Now(); len(ids) > 0 {
-			s.resumed = false // they are this consumer's now
+			s.resumed = false // the reclaimed entries are now pending for this consumer
 		}
 	}
 	if !s.resumed {
@@ -141,7 +141,7 @@ func fieldsJSON(fields map[string][]byte) []byte {
 	for name, value := range fields {
 		texts[name] = string(value)
 	}
-	b, _ := json.Marshal(texts) // strings cannot fail
+	b, _ := json.Marshal(texts) // encoding strings cannot fail
 	return b
 }
 
@@ -157,8 +157,8 @@ func (s *streamFetcher) join(ctx context.Context, rdb *redis.Client) error {
 	return nil
 }
 
-// rejoin makes the next fetch recreate the group after an error. A failover may have lost
-// it.
+// rejoin returns err. If err is not nil, the next fetch recreates the group, because a
+// failover may have lost it.
 func (s *streamFetcher) rejoin(err error) error {
 	if err != nil {
 		s.joined = false

@@ -40,7 +40,7 @@ var (
 	_ Messenger   = (*Memory)(nil)
 )
 
-// NewMemory makes the destination. There should be one for each cluster.
+// NewMemory returns a Destination that writes to c. Each cluster should have only one.
 func NewMemory(c *frames.Cluster) *Memory {
 	return &Memory{cluster: c, slots: make(chan struct{}, maxWrites)}
 }

@@ -13,9 +13,9 @@ import (
 //
 //	P = <source>?<spool>?<epoch>, n from 0
 //
-// The ID of the spool directory replaces the update counter, and the agent's start time in
-// Unix milliseconds replaces the restart counter. Keys of different agents or runs
-// therefore never collide.
+// In the key prefix P, the ID of the spool directory takes the place of the update
+// counter. The agent's start time in Unix milliseconds takes the place of the restart
+// counter. Keys of different agents or runs therefore never collide.
 type numbers struct {
 	mu   sync.Mutex
 	next uint64 // guarded by mu

@@ -16,13 +16,14 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// A partition carries the frames of one source to one target, in order. It normally writes from
-// memory. After a failed or slow write, and for durable frames, all frames go through the
-// spool until the spool is empty again.
+// A partition carries the frames of one source to one target, in order. It normally writes
+// from memory. After a failed or slow write, or when a frame must be durable, all frames
+// go through the spool until the spool is empty again. Its writer goroutine writes to the
+// target, and its spiller goroutine appends to the spool.
 type partition struct {
 	service *Service
 	key     partitionKey
-	id      string // in Redis
+	id      string // identifies the partition in Redis
 	log     *slog.Logger
 
 	frames, bytes atomic.Int64 // written since the partition was created
@@ -39,7 +40,7 @@ type partition struct {
 	spooling    bool          // guarded by mu: queue is empty, and new entries go to spill
 	slow        bool          // guarded by mu: spooling because writing took too long
 	spool       *spool.Log    // guarded by mu; nil until it is needed
-	left        bool          // guarded by mu: an earlier service left a spool, which is not open yet
+	left        bool          // guarded by mu: an earlier run left a spool, which is not open yet
 	writing     bool          // guarded by mu: the writer runs
 	spilling    bool          // guarded by mu: the spiller runs
 	onDisk      bool          // guarded by mu: the spiller is appending a batch
@@ -136,7 +137,8 @@ func (l *partition) startSpoolingLocked() {
 	l.queue = nil
 }
 
-// resume drains what an earlier service left in the spool, before anything else.
+// resume makes the partition drain the frames that an earlier run left in the spool before
+// it writes new ones.
 func (l *partition) resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

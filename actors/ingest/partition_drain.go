@@ -67,7 +67,7 @@ func (d *drainer) run(ctx context.Context) error {
 			return now.err
 		}
 		if len(now.batch.Records) == 0 {
-			d.ack(now.batch) // it may have skipped damaged records
+			d.ack(now.batch) // the read may have skipped damaged records
 			d.partition.largestRecord = max(d.partition.largestRecord, now.batch.Need)
 			return nil
 		}

@@ -15,8 +15,9 @@ import (
 // maxSpill bounds the bytes that are appended with one sync.
 const maxSpill = 32 << 20
 
-// runSpiller appends spill to the spool until spill is empty. At most one runs per partition.
-// It outlives the writers, because shutdown spools the frames in memory.
+// runSpiller appends the entries in l.spill to the spool until none is left. At most one
+// spiller runs per partition. It outlives the writers, because shutdown spools the frames
+// in memory.
 func (l *partition) runSpiller() {
 	for {
 		batch, sync := l.nextSpill()
@@ -163,7 +164,7 @@ type drained struct {
 // idleFor is how long an unused spool or partition stays open.
 const idleFor = 10 * time.Second
 
-// maintain syncs the spool, and closes it if it is unused, to free disk space. It reports
+// maintain syncs the spool. It also closes an unused spool to free disk space. It reports
 // whether the partition has been idle for idleFor.
 func (l *partition) maintain() bool {
 	l.mu.Lock()
@@ -217,8 +218,7 @@ func (l *partition) retire() bool {
 	return true
 }
 
-// flush waits until what is in memory is written or on disk, or until the
-// deadline.
+// flush waits until all frames in memory are written or spooled, or until the deadline.
 func (l *partition) flush(deadline time.Time) {
 	for time.Now().Before(deadline) {
 		l.mu.Lock()
@@ -231,7 +231,7 @@ func (l *partition) flush(deadline time.Time) {
 	}
 }
 
-// spillAll sends what is in memory to disk.
+// spillAll starts spooling all frames that are in memory.
 func (l *partition) spillAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -100,7 +100,8 @@ func (l *partition) settings() Settings {
 	return route.Settings
 }
 
-// behindLocked reports whether frames wait for longer than they should.
+// behindLocked reports whether a spool is configured and the oldest queued frame has
+// waited longer than the linger time plus Config.SpillAfter.
 func (l *partition) behindLocked(settings *Settings) bool {
 	return l.service.hasSpool() && time.Since(l.queue[0].at) > settings.linger()+l.service.cfg.SpillAfter
 }

@@ -15,18 +15,19 @@ import (
 // The commands of back-pressure on a source's routing channel.
 const (
 	bpOn        = wire.CommandWaitOnTag // with a bpPayload
-	bpOff       = wire.CommandGoOnOnTag // the same
+	bpOff       = wire.CommandGoOnOnTag // with a bpPayload
 	bpSourceOn  = wire.CommandWait
 	bpSourceOff = wire.CommandGoOn
 )
 
 // bpPayload names the node tag that a message applies to. The field cluster_name is
-// ignored, because a source has one cluster per tag. It is not sent either, because
-// writers of the first FrameDB invert its comparison.
+// ignored, because a source has one cluster per tag. Agents do not send that field either,
+// because writers of the first FrameDB compare it with an inverted condition.
 type bpPayload struct {
 	NodeTag wire.NodeTag `json:"nodeTag,omitempty"`
-	// Agent is the sender, if that is an agent. Agents ignore each other's messages: each
-	// observes the instance itself, and two could otherwise pause each other forever.
+	// Agent names the sender if the sender is an agent. Agents ignore each other's messages,
+	// because each agent observes the instance itself. Two agents could otherwise pause each
+	// other forever.
 	Agent wire.NodeName `json:"agent,omitempty"`
 }
 
@@ -101,7 +102,7 @@ func (p *pressure) listen(m Messenger) bool {
 	return first
 }
 
-// messengers returns the destinations of all partitions that carry messages.
+// messengers returns the partitions' destinations that implement Messenger.
 func (p *pressure) messengers() map[Messenger]bool {
 	all := map[Messenger]bool{}
 	for _, l := range p.service.allPartitions() {
@@ -194,8 +195,9 @@ func (p *pressure) send(ctx context.Context) {
 	}
 }
 
-// pressing reports whether the source's writers should pause: they support back-pressure,
-// and the destination is down or slow or the spool is filling up.
+// pressing reports whether the source's writers should pause. They should if the
+// destination is down or slow, or if the spool is filling up. It is always false unless
+// the mapping enables back-pressure.
 func (l *partition) pressing() (wire.NodeTag, bool) {
 	_, d := l.depth()
 	l.mu.Lock()

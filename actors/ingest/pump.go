@@ -11,14 +11,15 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// FromStream ingests a stream of frames (see client/ingest) and calls each with every
-// frame's result, in order. Frames that arrive during a write form the next batch. Reading
-// pauses while memory is full.
+// FromStream ingests a stream of frames (see client/ingest) and passes every frame's
+// result to the callback each, in order. Frames that arrive during a write form the next
+// batch. Reading pauses while memory is full.
 //
 // Errors: ErrMalformed for an invalid or truncated stream, whose earlier frames are
-// ingested; those of Ingest for a whole call, of each, of ctx and of r. A blocked read
-// does not observe ctx: close r when ctx ends. If r has a method Interrupt(), it is called
-// when the stream fails, and must make a blocked read return soon.
+// ingested; errors of Ingest that apply to a whole call; errors from the callback, ctx and
+// r. A blocked read does not observe ctx, so close r when ctx ends. If r has a method
+// Interrupt(), that method is called when the stream fails, and must make a blocked read
+// return soon.
 func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	buffered := readers.Get().(*bufio.Reader)
 	buffered.Reset(r)

@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 )
 
-// queueBytes bounds one batch from a queue, so that Redis is not blocked for long; the
-// last element may exceed it. A script returns the elements' lengths first, and they are
-// read once memory is granted.
+// queueBytes bounds one batch from a queue, so that Redis is not blocked for long. The
+// last element may exceed the bound. A script first returns the elements' lengths; the
+// elements themselves are read once memory is granted.
 const queueBytes = DefaultBatchBytes
 
-// element is the length of an element, with its ID in a stream.
+// element describes a queue element by its length and, in a stream, its ID.
 type element struct {
 	id    string
 	bytes int64
@@ -47,8 +47,8 @@ end
 return sizes
 `)
 
-// entryScript returns the IDs and lengths of the given stream entries. Without IDs, it
-// delivers new entries to a consumer and returns theirs.
+// entryScript returns the IDs and lengths of the given stream entries. If no IDs are
+// given, it delivers new entries to a consumer and returns their IDs and lengths.
 var entryScript = redis.NewScript(`#!lua flags=allow-oom
 local found, sum, n, named = {}, 0, 0, #ARGV > 4
 while n < tonumber(ARGV[1]) and sum < tonumber(ARGV[2]) do
@@ -94,8 +94,8 @@ func entries(cmd *redis.Cmd) (all []element, err error) {
 	return all, err
 }
 
-// admit waits for a buffer that holds all elements, and the spare bytes without which
-// a bytes.Buffer would reallocate it.
+// admit waits for memory and returns a buffer that is large enough for all elements. The
+// buffer has bytes.MinRead spare bytes, so that a bytes.Buffer does not reallocate it.
 func (f *Fetcher) admit(ctx context.Context, all []element) (*Grant, []byte, error) {
 	n := int64(bytes.MinRead)
 	for _, e := range all {

@@ -14,11 +14,11 @@ import (
 //
 //	0   1  version, 1
 //	1   1  0
-//	2   2  replicas that must have it
-//	4   8  epoch, and
+//	2   2  replicas that must have the frame
+//	4   8  epoch of the sequence number
 //	12  8  sequence number in the partition
 //	20 16  token
-//	36     the frame with its key, count and life, as in a stream of frames
+//	36     the frame with its key, reference count and TTL, as in a stream of frames
 //	       (client/ingest), in the sizes that the target gets
 const (
 	recordVersion = 1
@@ -69,7 +69,7 @@ func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
 }
 
 // expired subtracts the time spent in the spool from the frame's TTL, and reports whether
-// none is left.
+// the TTL has run out.
 func (e *entry) expired(since time.Duration) bool {
 	if e.ttl == 0 {
 		return false

@@ -22,7 +22,7 @@ type Router interface {
 // Route holds the settings and targets of a source.
 type Route struct {
 	Settings Settings
-	// Targets each receive every frame.
+	// Targets lists where the frames go. Each target receives every frame.
 	Targets []Target
 }
 
@@ -44,8 +44,8 @@ type Target struct {
 	// Sizes and RefCount come from the mapping's metadata; nil means unset.
 	Sizes    []string
 	RefCount *int64
-	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in because
-	// writers of the first FrameDB exit on them by default.
+	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in
+	// because, by default, writers of the first FrameDB exit when they receive such a message.
 	BackPressure bool
 	// Storage is true for a persistent instance, which is durable and has no reference counts.
 	Storage bool
@@ -63,7 +63,8 @@ type Destination interface {
 	//
 	// Errors: ErrUnavailable, ErrOutcomeUnknown, ErrOverloaded and ctx's are temporary.
 	// ErrUnavailable in Field "replicas" comes with results, because the master has the
-	// frames. All others are permanent.
+	// frames. Only errors that the frame itself causes are permanent; see the function
+	// permanent.
 	Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error)
 }
 

@@ -16,8 +16,9 @@ type scanMemory struct {
 
 var _ images.Memory = (*scanMemory)(nil)
 
-// Grow implements images.Memory. It waits while memory is full. A new picture starts
-// with room for the previous one, so that streams normally wait while they hold nothing.
+// Grow implements images.Memory. It waits while memory is full. The first buffer for a
+// picture is sized for the previous picture, so that a stream rarely has to wait while it
+// holds memory.
 //
 // Errors: ctx's; ErrUnavailable if the service is not running.
 func (m *scanMemory) Grow(b []byte, n int) ([]byte, error) {

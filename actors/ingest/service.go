@@ -31,8 +31,8 @@ type Config struct {
 	Router Router
 	// Agent identifies this agent in back-pressure messages. Default "agent".
 	Agent wire.NodeName
-	// MemoryBytes bounds the memory for frames; see budget. A higher value bridges longer
-	// pauses without the disk. Default 96 MiB.
+	// MemoryBytes bounds the memory for frames; see budget. A higher value absorbs longer
+	// stalls of a target without using the disk. Default 96 MiB.
 	MemoryBytes int64
 	// SpoolDir holds the spools and must not be shared. If it is empty, nothing is spooled:
 	// unwritable frames fail after RetryFor, and durable frames for in-memory targets fail at
@@ -43,13 +43,14 @@ type Config struct {
 	Keeps func(dir string) bool
 	// SpoolBytes bounds all spools together, and each of them. Default 8 GiB.
 	SpoolBytes int64
-	// SpoolAge is the age of a source's oldest spooled frame at which new frames are refused.
-	// Default 24 h; at most 29 days, because Redis keeps a partition's position for 30.
+	// SpoolAge limits the age of a source's oldest spooled frame; beyond it, new frames are
+	// refused. Default 24 h; at most 29 days, because Redis keeps a partition's position for
+	// 30 days.
 	SpoolAge time.Duration
 	// SpoolMinFree is how much of the spools' disk stays free; see spool.Config.
 	SpoolMinFree int64
-	// SyncEvery trades the durability of spooled frames for speed; see
-	// spool.Config. Default 0: synced before they are acknowledged.
+	// SyncEvery trades the durability of spooled frames for speed; see spool.Config. With the
+	// default of 0, frames are synced before they are acknowledged.
 	SyncEvery time.Duration
 	// SpillAfter is how long a frame waits for a slow destination before it goes
 	// to disk. Default 1 s.
@@ -151,7 +152,8 @@ func New(cfg Config) (*Service, error) {
 	return s, err
 }
 
-// tick is how often spools are synced and closed, and messages repeated.
+// tick is the interval at which spools are synced and unused spools are closed.
+// Back-pressure is checked four times per tick.
 const tick = time.Second
 
 // Run serves until ctx ends. It then refuses new frames, writes or spools the rest, and

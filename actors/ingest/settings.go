@@ -85,7 +85,7 @@ type Input struct {
 	Subfolders bool `json:"subfolders,omitempty"`
 	// After selects what happens to an ingested file; default delete.
 	After AfterFile `json:"after,omitempty"`
-	// Done is the absolute directory that files are moved to; default: "done" in
-	// the watched one.
+	// Done is the absolute path of the directory that files are moved to. The default is the
+	// subdirectory "done" of Path.
 	Done string `json:"done,omitempty"`
 }

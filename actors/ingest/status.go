@@ -15,8 +15,9 @@ type Status struct {
 	MemoryBytes int64
 	SpoolFrames uint64
 	SpoolBytes  int64
-	Oldest      time.Time // of the frames on disk; zero when there is none
-	// Direct and Spooling count partitions: a source at a target.
+	Oldest      time.Time // when the oldest frame on disk was spooled; zero if there is none
+	// Direct and Spooling count the partitions that write from memory and through the spool,
+	// respectively. A partition is one source at one target.
 	Direct, Spooling int
 	// Trouble lists the partitions that cannot write or whose spool is full.
 	Trouble []Trouble

@@ -15,7 +15,7 @@ type Storage struct{ store *objects.Store }
 
 var _ Destination = (*Storage)(nil)
 
-// NewStorage makes the destination.
+// NewStorage returns a Destination that writes to s.
 func NewStorage(s *objects.Store) *Storage { return &Storage{s} }
 
 // Store implements Destination. Each object is committed atomically, so the sizes of a

@@ -25,17 +25,16 @@ type Options struct {
 // has reached the requested level or failed. A bad frame does not affect the others. The
 // caller must not modify the data afterwards; see Grant.Buffer.
 //
-// An error means that no frame was accepted, unless it is ctx's. In that case unfinished
-// frames report ErrOutcomeUnknown, and a retry stores none twice.
+// An error other than ctx.Err() means that no frame was accepted. If ctx ends, unfinished
+// frames report ErrOutcomeUnknown, and a retry stores no frame twice.
 //
-// Errors: ErrNotFound (the source), ErrInvalidArgument (source or level, also
-// one with more replicas than a target has),
-// ErrOverloaded with RetryAfter, ErrUnavailable (the service does not run);
-// ctx's. Of a frame: ErrInvalidArgument or ErrTooLarge with the field named;
-// ErrOverloaded with RetryAfter (memory or the spool is full), ErrDiskFull with
-// RetryAfter (it is to go to disk, and that has no space); ErrUnavailable or
-// ErrOutcomeUnknown (there is no spool, or replicas are missing: Field
-// "replicas").
+// Errors: ErrNotFound (unknown source), ErrInvalidArgument (an invalid source or level, or
+// a level with more replicas than a target has), ErrOverloaded with RetryAfter,
+// ErrUnavailable (the service is not running), ctx.Err(). A frame's result may hold
+// ErrInvalidArgument or ErrTooLarge with the field named; ErrOverloaded with RetryAfter
+// (memory or the spool is full); ErrDiskFull with RetryAfter (the frame must be spooled,
+// and the disk is full); or ErrUnavailable or ErrOutcomeUnknown (a write failed and there
+// is no spool or, with Field "replicas", replicas are missing).
 func (s *Service) Ingest(ctx context.Context, source wire.SourceID, fs []ingest.Frame, opts Options) ([]ingest.Result, error) {
 	c := &call{service: s, source: source, frames: fs, opts: opts, start: time.Now()}
 	if err := c.begin(); err != nil {

@@ -19,8 +19,8 @@ return answers
 `)
 
 // step runs commands atomically and returns their replies; a missing value is nil. Unlike
-// LMOVE, HSET or a transaction, it also works when Redis is full. That matters because the
-// queue itself may be what fills Redis.
+// a plain LMOVE, HSET or transaction, it also works when Redis is full. That matters
+// because the queue itself may have filled Redis.
 func step(ctx context.Context, rdb *redis.Client, commands ...[]any) ([]any, error) {
 	var args []any
 	for _, c := range commands {

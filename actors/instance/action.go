@@ -28,7 +28,7 @@ type Failover struct {
 	// asked.
 	Sentinels []wire.Endpoint
 	// Pause is the running master that hands over, or zero. Its writes are paused until it
-	// follows its successor or stops, so no acknowledged write is lost.
+	// stops or becomes a replica of its successor, so no acknowledged write is lost.
 	Pause wire.Endpoint
 	// Heirs are the replicas that Sentinel may choose. The failover starts once they have all
 	// of the master's writes.

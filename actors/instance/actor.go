@@ -22,7 +22,7 @@ type Instance struct {
 	publisher *actor.PID
 }
 
-// New makes the actor; Started starts its first round.
+// New returns the actor. Its first round begins when it receives actor.Started.
 func New(cfg Config) *Instance {
 	w := worker{cfg: cfg, now: time.Now}
 	return &Instance{cfg: cfg, loop: round.New(round.Config[seen]{
@@ -35,7 +35,8 @@ func New(cfg Config) *Instance {
 	})}
 }
 
-// Receive never blocks: a round runs in a goroutine, one at a time.
+// Receive handles a message without blocking. Rounds run one at a time in a separate
+// goroutine.
 func (i *Instance) Receive(c actor.Context) {
 	if _, starts := c.Message().(*actor.Started); starts {
 		i.spawn(c)

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// This file keeps clients that do not use Sentinel connected to the master.
+// The code in this file directs clients to the master if they do not use Sentinel.
 
 // redirectWithin bounds how long a repair waits for the addresses to move.
 const redirectWithin = time.Second
@@ -67,9 +67,9 @@ func (w *worker) serveMaster(ctx context.Context, a ServeMaster) error {
 	return err
 }
 
-// redirect moves the addresses to a new master before the former one becomes a
-// replica, because its clients reconnect at once. Errors are ignored: ServeTag and
-// ServeMaster repeat these steps and report them.
+// redirect points the stable address and the sockets at a new master. It runs before the
+// former master becomes a replica, because that server's clients then reconnect at once.
+// Errors are ignored: ServeTag and ServeMaster repeat these steps and report failures.
 func (w *worker) redirect(ctx context.Context, in *Input, master wire.Endpoint) {
 	ctx, cancel := context.WithTimeout(ctx, redirectWithin)
 	defer cancel()

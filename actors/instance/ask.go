@@ -4,17 +4,18 @@ import "github.com/framedb/framedb/client/wire"
 
 // handoverRequest is a Handover and the channel for its result.
 type handoverRequest struct {
-	Handover            // belongs to the holder of the turn
+	Handover            // accessed only by the running round
 	answer   chan error // gets one value
 }
 
-// HandOver requests that member to becomes master, or any synced replica if to is empty.
-// The channel receives one value, after the round that observed the new master or refused
-// the request. withdraw cancels the request, but not a failover that has begun.
+// HandOver requests that the given member become master. If to is empty, any synced
+// replica may be chosen. The channel receives one value, after the round that observed the
+// new master or refused the request. withdraw cancels the request, but not a failover that
+// has begun.
 //
-// Errors: ErrConflict (there is one member, the member is not in sync, or
-// another request is under way), ErrInvalidArgument (no such member),
-// ErrUnavailable (the Sentinels do not agree on a master), the error passed to Close.
+// Errors: ErrConflict (the cluster has only one member, the member is not in sync, or
+// another request is under way), ErrInvalidArgument (no such member), ErrUnavailable (the
+// Sentinels do not agree on a master), the error passed to Close.
 func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
 	asks := &handoverRequest{Handover{To: to}, make(chan error, 1)}
 	r.mu.Lock()

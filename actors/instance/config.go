@@ -62,20 +62,20 @@ type Config struct {
 
 	Cluster   wire.ClusterName
 	Namespace string
-	// Node manages the cluster while it owns it in Epoch. It waits until Begin, when any
-	// former owner has certainly stopped.
+	// Node is this node. The actor manages the cluster as long as Node is the owner in Epoch.
+	// It does not start before Begin, by which time any former owner has certainly stopped.
 	Node  wire.NodeName
 	Epoch uint64
 	Begin time.Time
 	Lease Lease
-	// RestrictFailover reports whether all agents start failovers as a Sentinel user
-	// of their own, so that the command can be denied to everybody else. Nil: no.
+	// RestrictFailover reports whether all agents start failovers as a dedicated Sentinel
+	// user, so that the command can be denied to all other users. Nil means false.
 	RestrictFailover func() bool
 
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress.
 	AllKeepAddress func() bool
-	// SettleSocket is routing.Config.BeforeChanges.
+	// SettleSocket is passed to the publisher as routing.Config.BeforeChanges.
 	SettleSocket func(context.Context, wire.ClusterName)
 
 	Store     Store

@@ -62,7 +62,7 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 // lostBy reports whether the present master cannot have the data of the former one.
 func (d *lossDetector) lostBy(master Origin, now time.Time) (keys int64, lost bool) {
 	if d.holders == nil { // the agent restarted too, or is a new owner
-		const slack = 5 * time.Second // Uptime is rounded, and was read after now
+		const slack = 5 * time.Second // Uptime is rounded, and was read later than the timestamp now
 		return -1, !d.downSince.IsZero() && master.Uptime <= now.Sub(d.downSince)+slack
 	}
 	history := d.master.Origin.ReplID

@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// These limit how long writes are paused on a master that is being replaced. The pause
-// ends early when it follows its successor.
+// These constants limit how long writes are paused on a master that is being replaced. The
+// pause ends early when the master becomes a replica of its successor.
 const (
 	// failoverBegins applies to a failover that may still be aborted.
 	failoverBegins = 3 * time.Second
@@ -55,8 +55,8 @@ func pauseWrites(ctx context.Context, rdb *redis.Client, d time.Duration) error 
 	return rdb.Do(ctx, "CLIENT", "PAUSE", d.Milliseconds(), "WRITE").Err()
 }
 
-// holdWrites pauses writes on a master. If the server has become a replica, it lifts the
-// pause, which would also block replication.
+// holdWrites pauses writes on a master. If the server has become a replica, holdWrites
+// lifts the pause, because a pause would also block replication.
 func holdWrites(ctx context.Context, rdb *redis.Client, d time.Duration) error {
 	if err := pauseWrites(ctx, rdb, d); err != nil {
 		return err

@@ -7,9 +7,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// failover plans a failover if one is due and reports whether it did. It handles a master
-// that has stopped, where waiting for down-after gains nothing, and one that must leave or
-// hand over. An unreachable master is left to Sentinel.
+// failover plans a failover if one is due and reports whether it did. A failover is due if
+// the master must leave or hand over. It is also due if the master has stopped, because
+// waiting for Sentinel's down-after period gains nothing then. An unreachable master is
+// left to Sentinel.
 func (p *planner) failover() bool {
 	m := p.Seen.at(p.master)
 	switch {
@@ -37,8 +38,8 @@ func (p *planner) start(f Failover) bool {
 }
 
 // restart restarts the members that need it, one at a time and only while all others are
-// healthy. The master goes last, after handing over. If it still acts as master then, it
-// is restarted at once, because any write that it accepts is lost.
+// healthy. The master goes last, after handing over. A former master that still acts as
+// master is restarted at once, because any write that it accepts is lost.
 func (p *planner) restart() {
 	master := p.masterMember()
 	if master == nil || p.Now.Sub(p.Past.RestartAt) < restartEvery {
@@ -60,8 +61,9 @@ func (p *planner) restart() {
 }
 
 // forDeadMaster returns the Sentinels that would choose the most advanced replica.
-// Sentinels choose by offsets that may be stale, which could lose replicated writes. It
-// returns none unless every running member answers and none claims to be master.
+// Sentinels choose by offsets that may be stale, so asking another one could lose
+// replicated writes. The result is empty unless every running member answers and no member
+// claims to be master.
 func (p *planner) forDeadMaster() []wire.Endpoint {
 	most := int64(-1)
 	for i := range p.Seen.Members {
@@ -78,8 +80,8 @@ func (p *planner) forDeadMaster() []wire.Endpoint {
 	})
 }
 
-// forLivingMaster returns the Sentinels whose candidates all stay and are in sync. A
-// running master can wait for that.
+// forLivingMaster returns the Sentinels whose candidates are all in sync and not barred.
+// Because the master is still running, the failover can wait until such a Sentinel exists.
 func (p *planner) forLivingMaster() []wire.Endpoint {
 	return p.sentinelsThatChoose(candidates, func(m *Member) bool {
 		return m.inSync(p.master)

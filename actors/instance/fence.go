@@ -8,11 +8,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The pause of a master that hands over ends after a fixed time. If the agent
-// cannot demote the master by then, it would acknowledge writes that its
-// successor never gets. So it is also fenced: it takes writes only while a
-// replica follows it. That is right without an agent in both outcomes. After a
-// failover the replicas have left, and after an aborted one they are still there.
+// During a hand-over, the master's write pause ends after a fixed time. If the agent has
+// not demoted the master by then, the master would acknowledge writes that its successor
+// never gets. The master is therefore also fenced: it accepts writes only while a replica
+// follows it. The fence needs no agent to be correct. After a completed failover the
+// replicas have left, so writes fail. After an aborted failover they are still there, so
+// writes succeed.
 const (
 	minReplicasName = "min-replicas-to-write"
 	maxLagName      = "min-replicas-max-lag"
@@ -32,7 +33,8 @@ func unfence(ctx context.Context, rdb *redis.Client) error {
 	return plain(rdb.Do(ctx, "CONFIG", "SET", minReplicasName, 0, maxLagName, defaultLag).Err())
 }
 
-// mayFence reports whether the cluster's settings leave both parameters to us.
+// mayFence reports whether the cluster's settings leave both fence parameters unset, so
+// that the agent may change them.
 func (p *planner) mayFence() bool {
 	return p.Cluster.Settings[minReplicasName] == "" && p.Cluster.Settings[maxLagName] == ""
 }
@@ -48,8 +50,8 @@ func (p *planner) fenced(m *Member) bool {
 	return m.Answers() && p.mayFence() && have[minReplicasName] == "1" && have[maxLagName] == fenceLag
 }
 
-// unfence removes the fence from members that have become replicas, and from a
-// master that all Sentinels have kept.
+// unfence removes the fence from members that have become replicas, and from a member that
+// all Sentinels still name as master while no failover is in progress.
 func (p *planner) unfence() {
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
@@ -75,9 +77,9 @@ func (o *Observation) promotion() (chosen, old *Member) {
 	return nil, nil
 }
 
-// keepPaused keeps a master paused for as long as Sentinel waits for its
-// successor. A stalled replica is promoted when it resumes, without the writes
-// that the master took in between.
+// keepPaused keeps a master paused while Sentinel waits to promote the successor. A
+// stalled replica is promoted when it resumes, and would lack any writes that the master
+// had accepted in the meantime.
 func (p *planner) keepPaused() {
 	if _, old := p.Seen.promotion(); old.saysMaster() {
 		p.do(KeepPaused{Member: old.ID, Redis: old.redis()})

@@ -10,8 +10,8 @@ import (
 // eventsName is the parameter that enables notifications about new frames.
 const eventsName = "notify-keyspace-events"
 
-// withEvents enables those notifications in spec. It copies the settings, so the store's
-// row is not modified.
+// withEvents enables notifications about new frames in spec. It copies the settings, so
+// the store's row is not modified.
 func withEvents(spec *wire.ClusterSpec) {
 	settings := maps.Clone(spec.Settings)
 	if settings == nil {

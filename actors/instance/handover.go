@@ -8,9 +8,10 @@ import (
 
 // Handover is a request that another member becomes master.
 type Handover struct {
-	// To is that member, empty for any that is in sync.
+	// To is the member to promote. If it is empty, any member that is in sync may be chosen.
 	To wire.FrameDBID
-	// From was master when the request was accepted; empty before.
+	// From is the member that was master when the request was accepted. It is empty until
+	// then.
 	From wire.FrameDBID
 }
 
@@ -23,8 +24,8 @@ type Decision struct {
 	Err  error
 }
 
-// decide evaluates the request before planning. It clears a finished request, so that it
-// bars no member.
+// decide evaluates the hand-over request before planning. It clears a finished request, so
+// that the request no longer keeps any member from becoming master.
 func (p *planner) decide() Decision {
 	if p.Handover == nil {
 		return Decision{}
@@ -125,9 +126,10 @@ type Reign struct {
 }
 
 // replaced returns a former master that still accepts writes, and the successor that a
-// Sentinel named in a newer epoch. Sentinel itself demotes it only after 8 s. A demoted
-// member loses any data that its new master lacks. So both must report the master role,
-// and every running Sentinel must answer, since it could know a newer epoch.
+// Sentinel named in a newer epoch. Sentinel itself demotes the former master only after 8
+// s. A demoted member loses any data that its new master lacks, so replaced returns nil
+// unless both members report the master role. Every running Sentinel must also have
+// answered, because an unreachable one could know a newer epoch.
 func (p *planner) replaced() (old, successor *Member) {
 	newest := p.Seen.newest()
 	if newest == nil || newest.Epoch <= p.Past.Reign.Epoch || newest.Master == p.Past.Reign.Master || p.Seen.sentinelSilent() {

@@ -53,7 +53,8 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 	return info
 }
 
-// online counts fields like "slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0".
+// online counts a master's online replicas. INFO lists each replica in a field like
+// "slave0:ip=10.0.0.2,port=6379,state=online,offset=42,lag=0".
 func online(fields map[string]string) int {
 	count := 0
 	for name, value := range fields {

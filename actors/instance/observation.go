@@ -52,7 +52,7 @@ type Info struct {
 	// Unsaved names the INFO field that reports a failed write of the backup, or is empty.
 	// Redis refuses writes after such a failure.
 	Unsaved string
-	// RefusedWrites counts the commands that it answered with READONLY.
+	// RefusedWrites counts the commands that this Redis answered with READONLY.
 	RefusedWrites int64
 
 	UsedMemory   int64 // bytes
@@ -70,10 +70,10 @@ type Settings struct {
 	MaxMemory  int64 // bytes, 0 for no bound
 	Policy     string
 	AppendOnly bool
-	// Priority is replica-priority; 0 keeps it from becoming master.
+	// Priority is replica-priority; 0 keeps the member from becoming master.
 	Priority int
-	// RefusesStale says that a replica refuses readers while it is not linked to its
-	// master, as each member does after its start.
+	// RefusesStale is true if a replica refuses reads while it is not connected to its master.
+	// Every member starts with this setting.
 	RefusesStale bool
 	// Others are all parameters that were read, as Redis reports them.
 	Others wire.RedisSettings
@@ -93,7 +93,7 @@ func (m *Member) Answers() bool { return m.Redis.Running && m.InfoErr == nil }
 // saysMaster reports whether m is not nil and reports the master role.
 func (m *Member) saysMaster() bool { return m != nil && m.Answers() && m.Info.Role == wire.RoleMaster }
 
-// follows reports whether it answers as a replica of the master.
+// follows reports whether the member answers as a replica of master.
 func (m *Member) follows(master wire.Endpoint) bool {
 	return m.Answers() && m.Info.Role == wire.RoleReplica && m.Info.Follows == master
 }
@@ -103,7 +103,8 @@ func (m *Member) inSync(master wire.Endpoint) bool {
 	return m.follows(master) && m.Info.LinkUp && !m.Info.Syncing
 }
 
-// hasData reports whether it answers and has copied all frames, or is the master.
+// hasData reports whether the member answers and is either a master or a fully synced
+// replica.
 func (m *Member) hasData() bool {
 	return m.saysMaster() || m.Answers() && m.Info.LinkUp && !m.Info.Syncing
 }
@@ -162,9 +163,9 @@ func (o *Observation) named() (wire.Endpoint, bool) {
 	return wire.Endpoint{}, false
 }
 
-// agreed returns the master that all answering Sentinels name. Either quorum of them or
-// all running ones must have answered, because an unreachable Sentinel may know a newer
-// master.
+// agreed returns the master that all answering Sentinels name. At least quorum Sentinels,
+// or all that are running, must have answered, because an unreachable Sentinel may know a
+// newer master.
 func (o *Observation) agreed(quorum int) (wire.Endpoint, bool) {
 	master, ok := o.named()
 	reports := o.reports()

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
-// observe queries the driver and then all running servers in parallel. The servers add at
-// most two seconds.
+// observe queries the driver and then all running servers in parallel. Querying the
+// servers takes at most two seconds.
 func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observation {
 	o := Observation{At: w.now()}
 	d, err := w.cfg.Driver.Observe(ctx, w.cfg.Cluster)

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// failoverEvery is the wait before a failover is retried. Sentinel needs one to three
-	// seconds for one.
+	// failoverEvery is the wait before a failover is retried. A failover takes Sentinel one to
+	// three seconds.
 	failoverEvery = 5 * time.Second
-	// restartEvery is the least time between restarts of members, however soon
-	// the cluster seems well again.
+	// restartEvery is the minimum time between restarts of members, even if the cluster looks
+	// healthy again sooner.
 	restartEvery = 10 * time.Second
-	// defaultPriority is Redis' replica-priority.
+	// defaultPriority is Redis' default replica-priority.
 	defaultPriority = 100
 )
 
-// Input is all that a plan is made from.
+// Input holds everything that MakePlan needs.
 type Input struct {
 	Cluster wire.Cluster
 	// Stored are the cluster's instances in the store.
@@ -30,8 +30,8 @@ type Input struct {
 	// RestrictFailover is true when no agent needs the deployment's password for
 	// SENTINEL FAILOVER.
 	RestrictFailover bool
-	// MaySurge allows a temporary second member. That needs a scheduler, which starts
-	// it only where there is memory for it.
+	// MaySurge allows a temporary second member. It requires a driver with a scheduler, which
+	// starts the member only on a node with enough memory.
 	MaySurge bool
 	// Handover is the pending request, or nil.
 	Handover *Handover
@@ -48,7 +48,8 @@ type Past struct {
 	RestartAt  time.Time
 	// Reign is the last master that was confirmed.
 	Reign Reign
-	// RefusedWrites is each replica's count when its writers were last disconnected.
+	// RefusedWrites holds each replica's Info.RefusedWrites from the last time its writers
+	// were disconnected.
 	RefusedWrites map[wire.FrameDBID]int64
 	// stable is the address that the driver last returned from ServeMaster.
 	stable wire.Endpoint
@@ -116,7 +117,8 @@ func (p *planner) shrinks() bool {
 	return false
 }
 
-// masterMember returns the member that all Sentinels name if it confirms its role, or nil.
+// masterMember returns the member that all Sentinels name as master. It returns nil unless
+// that member confirms its role.
 func (p *planner) masterMember() *Member {
 	if !p.agreed {
 		return nil
@@ -128,7 +130,8 @@ func (p *planner) masterMember() *Member {
 	return m
 }
 
-// configure corrects the settings of each reachable Redis. Barred members get priority 0.
+// configure corrects the settings of each reachable Redis. Members that must not become
+// master get priority 0.
 func (p *planner) configure() {
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
@@ -161,7 +164,7 @@ func (p *planner) options(m *Member) map[string]string {
 	}
 	empty := have.RefusesStale && !m.hasData()
 	if have.RefusesStale && !empty {
-		options[serveStaleName] = "yes" // or it would refuse its readers in each failover
+		options[serveStaleName] = "yes" // otherwise the member would refuse reads during each failover
 	}
 	switch {
 	case p.barred(m) && have.Priority != 0:
@@ -172,8 +175,8 @@ func (p *planner) options(m *Member) map[string]string {
 	return options
 }
 
-// bufferOptions returns the buffer limits that do not fit maxMemory. A member that
-// started with another maxmemory, or under an earlier version, has such limits.
+// bufferOptions returns new values for the buffer limits that do not fit maxMemory. A
+// member has such limits if it started with another maxmemory or under an earlier version.
 func bufferOptions(maxMemory int64, have wire.RedisSettings) map[string]string {
 	options := map[string]string{}
 	clientMemory, outputBuffer := redisconf.ClientLimits(maxMemory)
@@ -184,7 +187,7 @@ func bufferOptions(maxMemory int64, have wire.RedisSettings) map[string]string {
 	if was, known := have[redisconf.OutputBuffer]; known && !strings.HasPrefix(was, outputBuffer+" ") {
 		options[redisconf.OutputBuffer] = outputBuffer
 	}
-	// The backlog counts as used memory and never empties: one that is too large
+	// The replication backlog counts as used memory and never empties, so an oversized backlog
 	// leaves no room for frames.
 	if was, err := strconv.ParseInt(have[backlogName], 10, 64); err == nil {
 		if fits := redisconf.Backlog(was, maxMemory); fits < was {
@@ -217,7 +220,8 @@ func (p *planner) present() int {
 	return n
 }
 
-// mayShrink reports whether members may leave: the master was seen, and stays.
+// mayShrink reports whether surplus members may be removed. That requires a confirmed
+// master that is not itself surplus.
 func (p *planner) mayShrink() bool {
 	m := p.masterMember()
 	return m != nil && !p.leaves(m)

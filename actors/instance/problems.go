@@ -28,7 +28,7 @@ func oneSentence(problems []string) string {
 	}
 }
 
-// memberProblems are about Redis processes.
+// memberProblems returns the problems of the members' Redis processes.
 func (p *planner) memberProblems() []string {
 	var all []string
 	for ordinal := range p.Cluster.Replicas {
@@ -49,7 +49,7 @@ func (p *planner) memberProblems() []string {
 	return all
 }
 
-// masterProblems covers the choice of the master.
+// masterProblems returns the problems with the Sentinels' choice of master.
 func (p *planner) masterProblems() []string {
 	name, ok := p.Seen.named()
 	if !ok {
@@ -89,7 +89,7 @@ func (p *planner) sentinelProblems() []string {
 }
 
 // syncProblems covers reachable members that are not in sync, or that the master does not
-// list as online yet. The master may refuse writes until it does.
+// list as online yet. The master may refuse writes until it lists them.
 func (p *planner) syncProblems() []string {
 	var all []string
 	syncing, synced, verb := 0, 0, "is"

@@ -17,10 +17,10 @@ type Record struct {
 	Outbox *routing.Outbox
 
 	conns *Conns
-	past  Past // belongs to the holder of the turn
+	past  Past // guarded by the round.Turn
 
 	mu   sync.Mutex
-	seen Observation      // guarded by mu: the last one
+	seen Observation      // guarded by mu: the last observation
 	loss lossDetector     // guarded by mu
 	asks *handoverRequest // guarded by mu: nil if no hand-over is pending
 }

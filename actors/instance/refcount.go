@@ -26,7 +26,8 @@ type Counts struct {
 	// Timing is refcount.DefaultTiming when zero.
 	Timing refcount.Timing
 	Sweep  frames.SweepConfig
-	// Registerer gets the metrics of each cluster, with its name; nil for none.
+	// Registerer receives each cluster's metrics, labeled with the cluster's name. It may be
+	// nil.
 	Registerer prometheus.Registerer
 	Counters   *refcount.Counters // see refcount.Config
 }
@@ -35,8 +36,8 @@ type Counts struct {
 // have the same metrics registered.
 const refcountRetry = time.Second
 
-// counter is the actor that maintains a cluster's reference counts while this node owns
-// the cluster and it is not being removed.
+// counter is the actor that maintains a cluster's reference counts. It works until this
+// node loses the cluster or the cluster's removal begins.
 type counter struct {
 	cfg     Config
 	cancel  context.CancelFunc
@@ -67,7 +68,8 @@ func (s *counter) keep(ctx context.Context) {
 	}
 }
 
-// run returns nil when the cluster is being removed.
+// run runs the reference count service. It returns nil when ctx ends or the cluster is
+// being removed.
 func (s *counter) run(ctx context.Context) error {
 	view := s.cfg.Store.View()
 	if s.removing(view) {

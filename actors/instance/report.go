@@ -25,8 +25,8 @@ func (r *Report) Differs(in *Input) bool {
 		!slices.EqualFunc(r.Instances, stored, func(a, b wire.Instance) bool { return reflect.DeepEqual(a, b) })
 }
 
-// Blame records a failed action. A driver's error replaces the observed reason, which is
-// usually its consequence.
+// Blame records a failed action. An error from Apply replaces the observed reason, because
+// the observed problem usually results from that error.
 func (r *Report) Blame(a Action, err error) {
 	switch _, deploying := a.(Apply); {
 	case deploying:
@@ -74,7 +74,8 @@ func (p *planner) unseen(reason string) Report {
 	return Report{Status: s, Instances: withoutIndex(p.Stored)}
 }
 
-// Crashed is the report of a cluster whose actor crashed: only the reason is new.
+// Crashed returns the report for a cluster whose actor crashed. It changes only the reason
+// and the phase of the stored state.
 func Crashed(row wire.Cluster, stored []wire.Instance, reason string) Report {
 	p := planner{Input: Input{Cluster: row, Stored: stored}}
 	return p.unseen(reason)
@@ -116,7 +117,7 @@ func withoutIndex(rows []wire.Instance) []wire.Instance {
 	return rows
 }
 
-// instance is the store's row of a member.
+// instance returns the row to store for a member.
 func (p *planner) instance(m *Member) wire.Instance {
 	row := wire.Instance{
 		ID: m.ID, Kind: wire.KindMemory, Cluster: p.Cluster.Name, NodeTag: p.Cluster.NodeTag, Node: m.Node,

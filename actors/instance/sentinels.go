@@ -32,8 +32,8 @@ func (p *planner) setSentinels() {
 	}
 }
 
-// failoverPermission denies SENTINEL FAILOVER, which loses writes, unless an
-// agent needs it.
+// failoverPermission decides whether the deployment's password may run SENTINEL FAILOVER.
+// The command can lose writes, so it is denied unless an agent needs it.
 func (p *planner) failoverPermission() sentinel.Permission {
 	if p.RestrictFailover {
 		return sentinel.Denied
@@ -79,7 +79,7 @@ func (p *planner) resetSentinel() {
 }
 
 // healthyExcept reports whether exactly the desired members run, agree on a reachable
-// master and are in sync. The member one need not be in sync.
+// master and are in sync. The given member, if not nil, need not be in sync.
 func (p *planner) healthyExcept(one *Member) bool {
 	if p.masterMember() == nil || p.Seen.failingOver() || p.shrinks() || !p.allRun(p.Cluster.Replicas) {
 		return false

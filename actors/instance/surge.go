@@ -9,9 +9,9 @@ func (p *planner) surge() {
 	}
 }
 
-// surgeAbandoned reports whether the master stopped before the temporary member
-// could start. That member has to go, or it would take the room that the master's
-// new pod needs and then wait for it forever.
+// surgeAbandoned reports whether the master stopped before the temporary member could
+// start. The temporary member must then be removed. Otherwise it would take the resources
+// that the master's new pod needs, and wait for that master forever.
 func (p *planner) surgeAbandoned() bool {
 	first, second := p.Seen.ordinal(0), p.Seen.ordinal(1)
 	return p.MaySurge && p.Cluster.Replicas == 1 && p.present() == 2 &&
@@ -19,7 +19,8 @@ func (p *planner) surgeAbandoned() bool {
 		!second.Redis.Running && !second.Sentinel.Running
 }
 
-// surgeNote extends the reason of a member that needs a restart.
+// surgeNote returns a note about the temporary member, to append to the reason why a
+// member needs a restart.
 func (p *planner) surgeNote() string {
 	if !p.surging {
 		return ""

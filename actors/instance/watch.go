@@ -24,7 +24,7 @@ func (follow) IgnoreDeadLetterLogging() {}
 type watch struct {
 	cfg    Config
 	to     follow
-	cancel context.CancelFunc // ends the listening; nil when there is none
+	cancel context.CancelFunc // stops the listening goroutines; nil if none run
 }
 
 func newWatch(cfg Config) *watch { return &watch{cfg: cfg} }
@@ -55,7 +55,7 @@ func (w *watch) listen(to follow) {
 	ctx, w.cancel = context.WithCancel(w.cfg.Context)
 	if len(to.sentinels) > 0 {
 		w.cfg.Jobs.Go(func() {
-			// It reconnects by itself and returns only ctx's error.
+			// WatchFailovers reconnects by itself and returns only ctx's error.
 			_ = w.cfg.Sentinels.WatchFailovers(ctx, to.sentinels, w.cfg.Record.Poke, func(old wire.Endpoint, promoted bool) {
 				if slices.Contains(to.members, old) {
 					w.cfg.Jobs.Go(func() { w.hold(ctx, old, promoted) })
@@ -83,8 +83,8 @@ func (w *watch) hold(ctx context.Context, old wire.Endpoint, promoted bool) {
 	}
 }
 
-// watchMember keeps an idle connection to a member and triggers a round when it closes. Redis
-// does not time it out.
+// watchMember keeps an idle connection to a member and triggers a round when the
+// connection closes. Redis applies no idle timeout to the connection.
 func (w *watch) watchMember(ctx context.Context, member wire.Endpoint) {
 	for next := time.Now(); retry.Sleep(ctx, time.Until(next)); {
 		next = time.Now().Add(w.cfg.Timing.Unready)

@@ -20,7 +20,7 @@ import (
 // again.
 const storeTimeout = 10 * time.Second
 
-// worker runs rounds. It keeps nothing but its configuration.
+// worker runs rounds. State that must survive a restart is in cfg.Record.
 type worker struct {
 	cfg     Config
 	now     func() time.Time
@@ -42,7 +42,7 @@ type seen struct {
 	sentinels, members []wire.Endpoint
 }
 
-// round observes, plans and acts once. Its caller holds the turn.
+// round observes, plans and acts once. The caller must hold the cluster's round.Turn.
 func (w *worker) round(ctx context.Context) result {
 	held, release, err := w.cfg.Lease.Hold(ctx)
 	if err != nil {
@@ -90,9 +90,10 @@ func (w *worker) owned(view *state.View) (*wire.Cluster, bool) {
 	return row, ok && row.Status.Owner == w.cfg.Node && row.Status.OwnerEpoch == w.cfg.Epoch
 }
 
-// mayAct is checked before each action. It does not rely on timers or contexts, because
-// the process may have been suspended. It checks the lease first: a valid lease guarantees
-// that the view is recent enough.
+// mayAct returns an error if this node may no longer change the cluster. It runs before
+// each action. It does not rely on timers or contexts alone, because the process may have
+// been suspended. It checks the lease before the view: a valid lease guarantees that the
+// view is recent enough.
 func (w *worker) mayAct(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -190,7 +191,8 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	past := &w.cfg.Record.past
 	switch a := a.(type) {
 	case Apply:
-		// Apply may start a dead master as a replica, at the socket that its clients keep trying.
+		// Apply may restart a dead master as a replica while clients keep trying its socket, so
+		// redirect them to the new master first.
 		if master, _ := in.Seen.named(); in.Seen.at(master).saysMaster() && in.Seen.anyStopped() {
 			w.redirect(ctx, in, master)
 		}
@@ -248,7 +250,7 @@ func (w *worker) sentinelSet(ctx context.Context, a SentinelSet) error {
 func (w *worker) configSet(ctx context.Context, a ConfigSet) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	var refused error // the first by name: the reason stays the same
+	var refused error // the first error in name order, so that the reported reason is stable
 	for _, name := range slices.Sorted(maps.Keys(a.Options)) {
 		err := w.cfg.Record.conns.At(a.Redis).ConfigSet(ctx, name, a.Options[name]).Err()
 		if err != nil && refused == nil {
@@ -258,8 +260,8 @@ func (w *worker) configSet(ctx context.Context, a ConfigSet) error {
 	return refused
 }
 
-// purge removes a cluster. Its writers subscribe on its own Redis, so purge first waits
-// briefly until their new routes are published.
+// purge removes a cluster. Writers receive routing messages through the cluster's own
+// Redis, so purge first waits briefly until their new routes are published.
 func (w *worker) purge(ctx context.Context) error {
 	goodbye, cancel := context.WithTimeout(ctx, w.cfg.Timing.Goodbye)
 	defer cancel()

@@ -59,7 +59,7 @@ type Config struct {
 	Timing  Timing // zero is DefaultTiming
 	// Logger is silent when nil.
 	Logger *slog.Logger
-	// Registerer gets the metrics while Run runs; nil for none.
+	// Registerer holds the metrics until Run returns. It may be nil.
 	Registerer prometheus.Registerer
 	// Counters are the agent's shared counters, or nil. Run deletes this service's series when
 	// it returns.
@@ -75,10 +75,10 @@ type Timing struct {
 	Leases time.Duration
 	// Sizes is the interval for checking the sources' metadata.
 	Sizes time.Duration
-	// Sweep is the minimum pause between rounds. The pause is also at least four times the
-	// duration of the last round. A million keys cost the master about 2 s of CPU time, in
-	// steps below a millisecond. A leak is found after two rounds plus the grace period, and
-	// retention lags by one round.
+	// Sweep is the minimum pause between sweeps. The pause is also at least four times the
+	// duration of the last sweep. A million keys cost the master about 2 s of CPU time, in
+	// steps below a millisecond. A leak is found after two sweeps plus the grace period, and
+	// retention lags by one sweep.
 	Sweep time.Duration
 	// MaxBackoff is the longest pause after failures.
 	MaxBackoff time.Duration

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// namesAtOnce limits the keys deleted in one step, to about half a millisecond.
+	// namesAtOnce limits the keys deleted in one step, so that the step takes about half a
+	// millisecond.
 	namesAtOnce = 500
 	// entriesAtOnce bounds the batches that are held in memory.
 	entriesAtOnce = 16

@@ -45,7 +45,7 @@ type Config[T any] struct {
 	Jobs    *sync.WaitGroup
 	// Begin is when the first round may begin.
 	Begin time.Time
-	// What names the item in messages: cluster "c1".
+	// What names the item in messages, for example `cluster "c1"`.
 	What   string
 	Record *Record
 	Pauses Pauses
@@ -67,7 +67,7 @@ type Loop[T any] struct {
 	timer   *time.Timer
 	running bool
 	again   bool
-	pause   time.Duration // after the next round that acted
+	pause   time.Duration // the delay to use the next time a round takes an action
 }
 
 type (
@@ -86,7 +86,7 @@ func (poke) IgnoreDeadLetterLogging()    {}
 func (tick) IgnoreDeadLetterLogging()    {}
 func (done[T]) IgnoreDeadLetterLogging() {}
 
-// New makes a loop; Started starts its first round.
+// New returns a loop that starts its first round when it receives actor.Started.
 func New[T any](cfg Config[T]) *Loop[T] {
 	return &Loop[T]{cfg: cfg, pause: cfg.Pauses.Acted}
 }

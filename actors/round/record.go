@@ -27,7 +27,7 @@ func NewTurn() Turn { return make(Turn, 1) }
 func (t Turn) Take(ctx context.Context) (end func(), err error) {
 	select {
 	case t <- struct{}{}:
-		if ctx.Err() != nil { // both were ready
+		if ctx.Err() != nil { // select may pick this case even though ctx has ended
 			<-t
 			return nil, ctx.Err()
 		}

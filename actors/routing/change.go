@@ -56,8 +56,8 @@ func changeOf(row state.Change) (c Change, clusters []wire.ClusterName, ok bool)
 	return c, []wire.ClusterName{after.Cluster}, string(before.Metadata) != string(after.Metadata)
 }
 
-// listeners adds the other clusters that the source writes to: its writers
-// may listen on any of them.
+// listeners appends to clusters the other clusters that the source writes to. The source's
+// writers may be subscribed on any of them.
 func listeners(v *state.View, s wire.SourceID, clusters []wire.ClusterName) []wire.ClusterName {
 	for _, m := range v.MappingsOf(s) {
 		if !slices.Contains(clusters, m.Cluster) {

@@ -13,9 +13,9 @@ type Store interface {
 	Subscribe(index uint64, tables ...wire.Table) *state.Subscription
 }
 
-// Dispatch follows the mappings and puts each change into the outboxes of the
-// clusters on which the source's writers may listen, until ctx ends; then it
-// returns ctx's error. One call serves a whole node.
+// Dispatch watches the mappings and puts each change into the outboxes of the clusters on
+// which the source's writers may be subscribed. It runs until ctx ends and returns ctx's
+// error. One call serves a whole node.
 func Dispatch(ctx context.Context, store Store, boxes Outboxes) error {
 	sub := store.Subscribe(store.View().Index(), wire.TableClusters, wire.TableMappings)
 	for {

@@ -27,7 +27,7 @@ type Outbox struct {
 // NewOutbox makes an empty outbox.
 func NewOutbox() *Outbox { return &Outbox{changed: make(chan struct{})} }
 
-// OnWork sets the function to call when there is new work. It must not block.
+// OnWork sets the function to call when there is new work. The function must not block.
 func (o *Outbox) OnWork(wake func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,8 +67,8 @@ func (o *Outbox) update(f func()) {
 	}
 }
 
-// Flush waits until the outbox was closed and emptied, or ctx ends; it reports
-// whether all was sent.
+// Flush waits until the outbox is closed and empty, or ctx ends. It reports whether all
+// changes were sent.
 func (o *Outbox) Flush(ctx context.Context) bool {
 	for {
 		o.mu.Lock()
@@ -127,7 +127,8 @@ func (o *Outbox) refreshing() {
 	o.refresh = false
 }
 
-// failed merges the queue, so that a long outage ends with one message per mapping.
+// failed merges the queued changes after a failed send, so that only one message per
+// mapping is sent after a long outage.
 func (o *Outbox) failed() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -146,7 +147,8 @@ func (o *Outbox) idle() bool {
 	return len(o.pending) == 0 && !o.refresh
 }
 
-// compact merges the changes of each mapping into one, at the first one's place.
+// compact merges the changes of each mapping. The merged change takes the position of the
+// mapping's first change.
 func compact(changes []Change) []Change {
 	at := map[key]int{}
 	var kept []Change

@@ -45,7 +45,7 @@ type Config struct {
 type Master struct{ wire.Endpoint }
 
 type (
-	work   struct{} // the outbox has something
+	work   struct{} // the outbox has messages to send
 	resend struct{} // the pause is over
 	done   struct { // one run of the sender ended
 		by  *Publisher
@@ -72,12 +72,12 @@ type Publisher struct {
 	master  wire.Endpoint // zero until it is known
 	running bool
 	again   bool
-	timer   *time.Timer // of the pause after a failure
-	repeat  *time.Timer // of the second refresh after a failover
+	timer   *time.Timer // triggers the retry after a failure
+	repeat  *time.Timer // triggers the second refresh after a failover
 	pause   retry.Backoff
 }
 
-// NewPublisher makes the actor; Started starts it.
+// NewPublisher returns a publisher that starts when it receives actor.Started.
 func NewPublisher(cfg Config) *Publisher {
 	return &Publisher{
 		cfg: cfg, pause: retry.NewBackoff(firstPause, maxPause),

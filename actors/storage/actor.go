@@ -18,14 +18,14 @@ type Storage struct {
 	loop *round.Loop[struct{}]
 }
 
-// New makes the actor; Started starts its first round.
+// New returns an actor that starts its first round when it receives actor.Started.
 func New(cfg Config) *Storage {
 	w := worker{cfg: cfg, now: time.Now}
 	return &Storage{cfg: cfg, loop: round.New(round.Config[struct{}]{
 		Context: cfg.Context, Jobs: cfg.Jobs, Begin: cfg.Begin, What: fmt.Sprintf("persistent FrameDB %q", cfg.ID), Record: cfg.Record.Record,
 		Pauses: cfg.Timing.Pauses(), Observe: cfg.Observer.Round, Logger: cfg.Logger,
 		Do: func(ctx context.Context) (none struct{}, _ round.Outcome) {
-			w.ctx = ctx // rounds hold the record's turn
+			w.ctx = ctx // no race: the record's turn allows only one round at a time
 			return none, w.round(ctx)
 		},
 	})}

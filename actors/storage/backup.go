@@ -34,7 +34,7 @@ func (w *worker) backUp(plan wire.BackupPlan) {
 	if !w.cfg.Record.beginBackup() {
 		return
 	}
-	begun, ctx := w.now(), w.ctx // copied, because the next round overwrites it
+	begun, ctx := w.now(), w.ctx // copied, because the next round overwrites w.ctx
 	end := &backupEnd{at: begun}
 	w.cfg.Jobs.Go(func() {
 		defer func() {

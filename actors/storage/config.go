@@ -39,7 +39,7 @@ type Backups interface {
 	// Due reports whether the plan requires a backup now. last is the time of the last
 	// complete backup, or zero. Due does not block.
 	//
-	// Errors: ErrInvalidArgument (the schedule, the target) with the Field.
+	// Errors: ErrInvalidArgument, with Field naming the invalid schedule or target.
 	Due(id wire.FrameDBID, plan wire.BackupPlan, last, now time.Time) (bool, error)
 	// Run makes one backup, unless another owner has already made it, and prunes old backups
 	// according to the plan. Only ctx limits its duration. at is the start of the backup;
@@ -67,7 +67,7 @@ type Config struct {
 	Store    Store
 	Driver   deploy.StorageDriver
 	Database Database
-	Backups  Backups       // nil disables backups; an instance with a plan reports that
+	Backups  Backups       // nil disables backups; an instance with a backup plan then reports an error
 	Objects  sweep.Objects // nil: nothing is swept
 	Record   *Record
 	Observer instance.Observer

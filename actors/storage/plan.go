@@ -159,8 +159,8 @@ func (p *planner) overlapIsOver() bool {
 	return !p.Changing && !p.Past.Overlap.IsZero() && p.Now.Sub(p.Past.Overlap) >= overlap
 }
 
-// vanished reports whether a once ready instance no longer exists. It is not recreated,
-// because an empty database would hide the data loss.
+// vanished reports whether an instance that used to be ready no longer exists. The
+// instance is not recreated, because an empty database would hide the data loss.
 func (p *planner) vanished() bool {
 	return !p.Seen.Exists && p.Row.Status.Phase != wire.PhaseCreating
 }
@@ -258,8 +258,8 @@ func (p *planner) problems() []string {
 	return all
 }
 
-// settled reports whether the current generation has been applied, and prepared whether
-// its database has been prepared.
+// settled reports whether the current generation has been applied. prepared reports
+// whether the database has been prepared for that generation.
 func (p *planner) settled() bool  { return p.Past.Applied == p.Row.Generation }
 func (p *planner) prepared() bool { return p.Past.Prepared == p.Row.Generation }
 

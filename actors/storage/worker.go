@@ -27,7 +27,7 @@ const (
 // worker runs rounds. It keeps nothing but its configuration.
 type worker struct {
 	cfg Config
-	ctx context.Context // of the actor, for backups
+	ctx context.Context // the actor's context, under which backups run
 	now func() time.Time
 }
 

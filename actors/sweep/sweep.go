@@ -45,7 +45,8 @@ type (
 func (due) IgnoreDeadLetterLogging()   {}
 func (swept) IgnoreDeadLetterLogging() {}
 
-// Sweeper is the actor. It needs no lease, because concurrent sweeps are harmless.
+// Sweeper is the actor that sweeps one instance. It needs no lease, because concurrent
+// sweeps are harmless.
 type Sweeper struct {
 	cfg    Config
 	ctx    context.Context
@@ -53,7 +54,7 @@ type Sweeper struct {
 	timer  *time.Timer
 }
 
-// New makes the actor; Started starts its first pause.
+// New returns a Sweeper that schedules its first sweep when it receives actor.Started.
 func New(cfg Config) *Sweeper { return &Sweeper{cfg: cfg} }
 
 // Receive never blocks: a sweep runs in a goroutine, one at a time.

@@ -36,7 +36,7 @@ func storageState(p *wire.PersistentInstance) rowState {
 // await watches a row until it matches its spec, it is removed, or wait expires. It calls
 // seen with every state and returns the last one.
 //
-// Errors: errNotYet, ErrConflict (it was removed meanwhile), Watch's.
+// Errors: errNotYet, ErrConflict (the row was removed meanwhile), or an error from Watch.
 func await[T any](ctx context.Context, c *client.Client, table wire.Table, now T, state func(*T) rowState, wait time.Duration, seen func(*T)) (T, error) {
 	seen(&now)
 	at := state(&now)

@@ -9,7 +9,7 @@ import (
 // byteSize is a flag in bytes: 1048576, 64MiB, 2GB, 1.5Gi.
 type byteSize int64
 
-// units are tried in order, so each comes before its own suffixes.
+// units are tried in order, so a name such as "KiB" must come before its suffix "B".
 var units = []struct {
 	name string
 	size float64

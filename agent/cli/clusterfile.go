@@ -65,12 +65,12 @@ func normalizeJSON(text []byte) []byte {
 	if duplicates, err := strictjson.UnmarshalStrict(text, &value); err != nil || len(duplicates) > 0 {
 		return text
 	}
-	normalized, _ := json.Marshal(value) // it was decoded from JSON
+	normalized, _ := json.Marshal(value) // cannot fail: value was decoded from JSON
 	return normalized
 }
 
-// hasMoreDocuments reports whether anything but empty documents follows the first
-// one. YAMLToJSONStrict ignores that rest.
+// hasMoreDocuments reports whether anything but empty documents follows the first YAML
+// document. YAMLToJSONStrict would silently ignore such content.
 func hasMoreDocuments(text []byte) bool {
 	d := goyaml.NewDecoder(bytes.NewReader(text))
 	for first := true; ; first = false {
@@ -100,6 +100,6 @@ func describeKind(kind reflect.Kind) string {
 }
 
 func kubernetesLine(k wire.KubernetesSpec) string {
-	line, _ := json.Marshal(k) // it was decoded from JSON
+	line, _ := json.Marshal(k) // cannot fail: k was decoded from JSON
 	return string(line)
 }

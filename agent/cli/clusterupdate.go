@@ -142,7 +142,7 @@ func (o *updateOptions) update(cmd *cobra.Command) (wire.UpdateCluster, error) {
 	return u, nil
 }
 
-// settingsLine is "hz=20, timeout=5".
+// settingsLine formats settings as in "hz=20, timeout=5".
 func settingsLine(s wire.RedisSettings) string {
 	var parts []string
 	for _, name := range wire.SettableParameters() {

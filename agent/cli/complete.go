@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// completionTimeout is short because no suggestion is better than a shell that hangs.
-	// --timeout overrides it.
+	// completionTimeout is short, because it is better to suggest nothing than to hang the
+	// shell. --timeout overrides it.
 	completionTimeout = time.Second
 	// completionMax bounds how many sources or objects are offered.
 	completionMax = 100
@@ -27,7 +27,8 @@ type completion = func(*cobra.Command, []string, string) ([]cobra.Completion, co
 type nameLister func(ctx context.Context, c *client.Client, prefix string) ([]string, error)
 
 // offer completes the first n arguments from list, or all arguments if n is negative.
-// Later ones go to next, which may be nil. If the agent fails, nothing is offered.
+// next, if not nil, completes the remaining arguments. If the agent fails, nothing is
+// offered.
 func (a *app) offer(n int, list nameLister, next completion) completion {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		var names []string

@@ -103,7 +103,8 @@ func leftOn(st *wire.Status, name wire.NodeName) string {
 	return strings.Join(has, " and ")
 }
 
-// memberNamed is zero for a node that gossip does not know.
+// memberNamed returns the named member, or the zero value if gossip does not know the
+// node.
 func memberNamed(st *wire.Status, name wire.NodeName) wire.Member {
 	for _, m := range st.Members {
 		if m.Name == name {
@@ -113,7 +114,7 @@ func memberNamed(st *wire.Status, name wire.NodeName) wire.Member {
 	return wire.Member{}
 }
 
-// drained is what node drain prints.
+// drained is the output of node drain.
 type drained struct {
 	wire.Node
 	// Voter is true if the node keeps its vote because no other agent can take it.

@@ -30,7 +30,7 @@ type usageError struct {
 func (e *usageError) Error() string { return e.err.Error() }
 func (e *usageError) Unwrap() error { return e.err }
 
-// usage returns nil for nil.
+// usage wraps err in a usageError. It returns nil if err is nil.
 func usage(cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil

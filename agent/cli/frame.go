@@ -26,13 +26,14 @@ On a node this goes to Redis directly; from elsewhere it goes through the agent.
 	return cmd
 }
 
-// writerMetadata is what a writer reads from a mapping's metadata.
+// writerMetadata holds the fields of a mapping's metadata that writers use.
 type writerMetadata struct {
 	Sizes    []string `json:"sizes"`
 	RefCount int64    `json:"ref_count"`
 }
 
-// metadataOf ignores fields that are missing or have the wrong type.
+// metadataOf parses a mapping's metadata. It ignores fields that are missing or have the
+// wrong type.
 func metadataOf(m *wire.Mapping) writerMetadata {
 	var w writerMetadata
 	_ = json.Unmarshal(m.Metadata, &w)

@@ -67,7 +67,7 @@ func (s *session) printDecremented(results []wire.Decremented) error {
 	return missingKeys(missing)
 }
 
-// missingKeys returns nil when nothing is missing.
+// missingKeys returns an ErrNotFound that names the keys, or nil if keys is empty.
 func missingKeys(keys []string) error {
 	switch len(keys) {
 	case 0:
@@ -124,8 +124,8 @@ This goes to Redis directly, so run it on the node.`,
 	return cmd
 }
 
-// checkKeyOf rejects a key that is not a frame key of source, so that a typo deletes
-// nothing else.
+// checkKeyOf rejects a key that is not a frame key of source, so that a typo cannot delete
+// unrelated data.
 func checkKeyOf(cmd *cobra.Command, key string, source wire.SourceID) error {
 	frame, isCount := wire.ParseCountKey(key)
 	if !isCount {

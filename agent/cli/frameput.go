@@ -57,7 +57,7 @@ does not overwrite another. --count defaults to the mapping's ref_count.`,
 	return cmd
 }
 
-// written is what frame put prints of one frame.
+// written is the output of frame put for one frame.
 type written struct {
 	Frame    string   `json:"frame"` // P__n
 	CountKey string   `json:"count_key"`
@@ -117,7 +117,8 @@ func (s *session) parseFrameInfo(o *putOptions) (err error) {
 }
 
 // noteOtherSizes warns about sizes that the mapping does not list, because a decrement
-// does not delete them by default. A mapping without sizes covers all.
+// does not delete them by default. If the mapping lists no sizes, a decrement deletes all
+// sizes.
 func (s *session) noteOtherSizes(all []written, sizes []string) {
 	if len(sizes) == 0 {
 		return
@@ -177,8 +178,8 @@ func sizeAt(sizes []string, i int) string {
 	return sizes[i]
 }
 
-// readPicture reads a file, "-" being stdin. An empty size is taken from the
-// picture's header.
+// readPicture reads a file, or stdin if name is "-". If size is empty, it takes the size
+// from the picture's header.
 func readPicture(stdin io.Reader, name, size string) (picture, error) {
 	data, err := readInput(stdin, name, wire.MaxFrame+1)
 	if err != nil {

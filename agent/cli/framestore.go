@@ -53,7 +53,7 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 	return &directFrames{cluster, m}, err
 }
 
-// openSource is openFrames for the source's mapping on the tag.
+// openSource looks up the source's mapping on the tag and calls openFrames with it.
 func (s *session) openSource(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (frameStore, error) {
 	m, err := s.mapping(ctx, source, tag)
 	if err != nil {
@@ -92,7 +92,7 @@ func (d *directFrames) get(ctx context.Context, key string) ([]byte, error) {
 	if batch.Frames[0].Missing {
 		return nil, wire.Errorf(wire.CodeNotFound, "there is no key %s", key)
 	}
-	return batch.Frames[0].Data, nil // not released: the caller keeps it
+	return batch.Frames[0].Data, nil // the batch is not released, because the caller keeps its data
 }
 
 func (d *directFrames) decrement(ctx context.Context, batch []wire.Decrement) ([]wire.Decremented, error) {

@@ -17,8 +17,8 @@ import (
 const (
 	// rateOver is the time over which group list measures rates.
 	rateOver = time.Second
-	// silentMS and hangsMS are the ages of the newest frame and of a pending frame that
-	// group list marks with (!).
+	// The group list command marks a source with (!) if its newest frame is at least silentMS
+	// old, or if a frame has been pending for at least hangsMS.
 	silentMS, hangsMS = 30_000, 60_000
 )
 
@@ -59,7 +59,8 @@ Rates are measured over one second. (!) marks what needs attention.`,
 	return cmd
 }
 
-// groupTable prints list, with the rates since an earlier one.
+// groupTable prints list. It computes rates by comparing list with the earlier listing in
+// before.
 func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
 	type key struct {
 		group   wire.GroupName

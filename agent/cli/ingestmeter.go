@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// ingested is what ingest prints at its end.
+// ingested is the summary that ingest prints when it finishes.
 type ingested struct {
 	Frames     int `json:"frames"` // acknowledged
 	Duplicates int `json:"duplicates"`
@@ -37,7 +37,7 @@ type ingestMeter struct {
 	results  int       // guarded by mu
 	files    []fedFile // guarded by mu: in sending order; files[:answered] have all their results
 	answered int       // guarded by mu
-	first    error     // guarded by mu: of the first frame that failed
+	first    error     // guarded by mu: the error of the first frame that failed
 	ended    bool      // guarded by mu: suppresses further output
 }
 

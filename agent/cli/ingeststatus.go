@@ -30,7 +30,7 @@ the queues and directories that it reads. LAG is the age of the oldest frame on 
 // ratePause is the interval over which rates are measured.
 const ratePause = time.Second
 
-// ingestRates is a status with the rates since the previous one.
+// ingestRates is a status together with the rates since the previous status.
 type ingestRates struct {
 	wire.IngestStatus
 	// FramesPerSecond and BytesPerSecond have one element for each of Lanes.

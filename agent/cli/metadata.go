@@ -49,7 +49,7 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 	}
 	put := func(flag, key string, v any) {
 		if cmd.Flags().Changed(flag) {
-			object[key], _ = json.Marshal(v) // a list of strings and a number cannot fail
+			object[key], _ = json.Marshal(v) // encoding a list of strings or a number cannot fail
 		}
 	}
 	put("sizes", "sizes", m.sizes)
@@ -102,7 +102,7 @@ func (m *metadataFlags) count(cmd *cobra.Command, object map[string]json.RawMess
 		RefCount *int `json:"ref_count"`
 		Groups   bool `json:"groups"`
 	}
-	whole, _ := json.Marshal(object) // it was read from JSON
+	whole, _ := json.Marshal(object) // cannot fail: all values are valid JSON
 	if err := json.Unmarshal(whole, &old); err != nil {
 		return usagef(cmd, `"ref_count" must be a number, and "groups" true or false: %v`, err)
 	}

@@ -17,8 +17,8 @@ func (a *app) nodeCommand() *cobra.Command {
 	return group("node", "List, label, drain and remove nodes", a.nodeLabel(), a.nodeDrain())
 }
 
-// nodeRow is what node list prints of one node: its registration, and what
-// gossip and Raft know of its agent.
+// nodeRow is the output of node list for one node. It combines the node's registration
+// with its agent's state in gossip and Raft.
 type nodeRow struct {
 	wire.Node
 	Alive  bool `json:"alive"`
@@ -37,8 +37,8 @@ func listNodes(c *client.Client, ctx context.Context) ([]nodeRow, error) {
 	return nodeRows(nodes, status.Members), err
 }
 
-// nodeRows joins nodes and members by name. A new agent is a member before it is
-// registered, and an agent that has left is only registered.
+// nodeRows joins registered nodes and gossip members by name. A new agent appears only in
+// members at first, and an agent that has left appears only in nodes.
 func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 	byName := map[wire.NodeName]nodeRow{}
 	for _, n := range nodes {

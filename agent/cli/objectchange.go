@@ -188,7 +188,8 @@ func totalSize(list []objects.Info) (total int64) {
 	return total
 }
 
-// completeObjects is offer for objects. The shell adds no space, because the key may continue.
+// completeObjects completes the first n arguments with object names; see offer. The shell
+// adds no space, because the key may continue.
 func (a *app) completeObjects(n int, next completion) completion {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		names, directive := a.offer(n, objectNames, next)(cmd, args, prefix)

@@ -56,7 +56,7 @@ name unless it is given.`,
 	return cmd
 }
 
-// argument returns args[i], or otherwise if it is absent.
+// argument returns args[i], or the given default if there is no such argument.
 func argument(args []string, i int, otherwise string) string {
 	if i < len(args) {
 		return args[i]

@@ -43,7 +43,8 @@ func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectSto
 	return objectStore{objects.New(rest), id, rest}, err
 }
 
-// restObjects goes through the agent that the client uses.
+// restObjects returns a backend that accesses an instance's objects through the session's
+// agent.
 func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststore.Backend, error) {
 	addr, err := s.client.Addr(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ type progress struct {
 	last  string
 }
 
-// progress returns nil unless stderr is a terminal.
+// progress returns a new progress bar, or nil if stderr is not a terminal.
 func (s *session) progress(label string) *progress {
 	w := s.cmd.ErrOrStderr()
 	if !s.terminal(w) {
@@ -38,7 +38,8 @@ func (p *progress) set(done, total int, note string) {
 	p.draw(int64(done), int64(total), fmt.Sprintf("%d/%d %s", done, total, note))
 }
 
-// setBytes is set for bytes. A negative total means unknown.
+// setBytes is like set, but formats the amounts as bytes. A negative total means that the
+// total is unknown.
 func (p *progress) setBytes(done, total int64, note string) {
 	if p == nil {
 		return

@@ -68,14 +68,15 @@ func addCompletion(root *cobra.Command) {
 	}
 }
 
-// group is a command that only holds others.
+// group returns a command that only holds subcommands.
 func group(use, short string, subcommands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, RunE: showHelp}
 	cmd.AddCommand(subcommands...)
 	return cmd
 }
 
-// showHelp runs a group without a known subcommand.
+// showHelp handles a group that is called without a known subcommand. It prints the help
+// if there are no arguments, and returns a usage error otherwise.
 func showHelp(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return cmd.Help()

@@ -95,7 +95,8 @@ func (a *app) addTagFlag(cmd *cobra.Command, tag *string) {
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 }
 
-// mapping returns the source's mapping on the tag. Without a tag, it must have only one.
+// mapping returns the source's mapping on the tag. If tag is empty, the source must have
+// exactly one mapping.
 func (s *session) mapping(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (wire.Mapping, error) {
 	routes, err := s.client.Source(ctx, source)
 	if err != nil {

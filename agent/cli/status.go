@@ -22,7 +22,7 @@ var errDegraded = errors.New("the deployment is degraded")
 // phaseUnknown is shown for a stored phase that its owner cannot keep up to date.
 const phaseUnknown wire.Phase = "unknown"
 
-// statusReport is the stored status together with what the agent found just now.
+// statusReport is the stored status together with the agent's current findings.
 type statusReport struct {
 	wire.Status
 	Findings []wire.Finding `json:"findings"`
@@ -79,7 +79,8 @@ func (st *statusReport) unavailable(node wire.NodeName) bool {
 	return slices.ContainsFunc(st.Findings, func(f wire.Finding) bool { return f.Check == findings.Members && f.Node == node })
 }
 
-// markStale replaces a stored "ready" that the findings contradict.
+// markStale changes a stored phase from "ready" to "unknown" if the findings contradict
+// it.
 func (st *statusReport) markStale() {
 	const ownerAway = "its owner is unavailable"
 	for i := range st.Clusters {
@@ -162,7 +163,7 @@ func (s *session) noteMore(n int, command string) {
 	}
 }
 
-// nodeCount is "5 nodes (4 alive, 3 voters)".
+// nodeCount summarizes members as in "5 nodes (4 alive, 3 voters)".
 func nodeCount(members []wire.Member) string {
 	alive, voters := 0, 0
 	for _, m := range members {

@@ -45,7 +45,7 @@ func joinSet(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
 }
 
-// plural is "1 source", "2 sources".
+// plural formats a count with its noun, as in "1 source" or "2 sources".
 func plural(n int, what string) string {
 	if n == 1 {
 		return "1 " + what

@@ -30,8 +30,8 @@ func deriveArgs(parent *cobra.Command) {
 	}
 }
 
-// checkArgs makes a wrong number of arguments a usage error that says what to
-// give, in every command below cmd.
+// checkArgs wraps the argument checks of cmd and its subcommands. A wrong number of
+// arguments then causes a usage error that names the expected arguments.
 func checkArgs(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -82,7 +82,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usagef(cmd, "--%s %s: %s", name, quoted(bad.GetValue()), remedy)
 }
 
-// quoted shows an empty value as "".
+// quoted puts value in quotes if it is empty or contains white space.
 func quoted(value string) string {
 	if value == "" || strings.ContainsAny(value, " \t\n") {
 		return fmt.Sprintf("%q", value)

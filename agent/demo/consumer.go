@@ -30,10 +30,10 @@ func consume(ctx context.Context, db *client.FrameDB, p Part, emit func(event) e
 		}
 		key, _, _ := wire.ParseDataKey(frame.Key)
 		if key != p.frame(key.Number) {
-			continue // of another run
+			continue // the frame belongs to another run
 		}
 		if p.Group == groups[0] && key.Number == uint64(p.Frames/2) && frame.Deliveries == 1 {
-			err := emit(event{Holding: true}) // the demo's fault: hang until killed
+			err := emit(event{Holding: true}) // simulate a failure: hang until killed
 			<-ctx.Done()
 			return err
 		}

@@ -35,8 +35,8 @@ type Options struct {
 	// Keep keeps the cluster and the mapping. Otherwise the run removes what it created.
 	Keep bool
 
-	// Progress receives the number of frames written, and received by all groups together. It
-	// must not block. Required.
+	// Progress is called with the number of frames written and the number received by all
+	// groups together. It must not block. Required.
 	Progress func(written, received, total int)
 	// Note receives one line for each step. Required.
 	Note func(line string)

@@ -24,8 +24,8 @@ type store interface {
 	List(ctx context.Context, source wire.SourceID, cursor string, limit int) ([]wire.FrameInfo, string, error)
 }
 
-// sweep gives the run's frames up to wait to disappear. It then deletes the rest, even if
-// ctx has ended, and returns how many keys they had.
+// sweep waits at most the given time for the run's frames to disappear. It then deletes
+// the remaining frames, even if ctx has ended, and returns how many keys they had.
 func (r *run) sweep(ctx context.Context, s store, wait time.Duration) (keys int, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait+cleanUpWait)
 	defer cancel()

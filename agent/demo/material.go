@@ -26,14 +26,15 @@ type material func(n uint64) (picture, error)
 // loopLength is the number of generated pictures.
 const loopLength = 25
 
-// loopSizes are a camera's picture and the inputs of two typical detectors.
+// loopSizes are the resolution of a camera and the input resolutions of two typical
+// detectors.
 var loopSizes = [...]image.Point{{X: 1920, Y: 1080}, {X: 608, Y: 608}, {X: 416, Y: 416}}
 
 func loadMaterial(input string, frames int) (material, error) {
 	if input != "" {
 		return openDir(input)
 	}
-	// Encoding during the run would take more than a core.
+	// Encode the pictures in advance; doing so during the run would take more than a core.
 	loop := make([][len(loopSizes)]bytes.Buffer, min(loopLength, frames))
 	var encoders sync.WaitGroup
 	for i := range loop {

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Role is what one program of a run does.
+// Role identifies the task of one program in a run.
 type Role string
 
 // The roles.
@@ -35,10 +35,10 @@ type Part struct {
 	Frames, FPS int
 
 	Group wire.GroupName
-	Index int // of the program in its group, from 0
+	Index int // position of the program in its group, from 0
 }
 
-// Args are the flags of "framedb demo" that make a program play the part.
+// Args returns the flags of "framedb demo" that make a program play the part.
 func (p Part) Args() []string {
 	return []string{"--role", string(p.Role), "--source", string(p.Source), "--node-tag", string(p.NodeTag),
 		"--run", strconv.FormatUint(p.Run, 10), "--input", p.Input, "--frames", strconv.Itoa(p.Frames), "--fps", strconv.Itoa(p.FPS),
@@ -91,7 +91,8 @@ type event struct {
 	Frame   uint64 `json:"frame"`
 	// At is when the write was acknowledged, or when the program had the data.
 	At time.Time `json:"at"`
-	// Bytes and Sum (SHA-256) are those of the largest size, which is what is read.
+	// Bytes and Sum are the length and SHA-256 of the largest size. Readers fetch only that
+	// size.
 	Bytes int    `json:"bytes"`
 	Sum   []byte `json:"sum"`
 	// Deliveries counts how often the group was given the frame.

@@ -22,7 +22,7 @@ type program struct {
 	cmd    *exec.Cmd
 	stdin  io.Closer // closing it asks the program to exit
 	stderr bytes.Buffer
-	killed bool // on purpose, so its exit status is not a failure
+	killed bool // the run killed it on purpose, so its exit status is not a failure
 }
 
 // message is an event of a program, or its exit.
@@ -30,7 +30,7 @@ type message struct {
 	by    *program
 	event event
 	ended bool
-	err   error // with ended
+	err   error // set only if ended is true
 }
 
 // start starts a program and sends its events to the channel, followed by its exit. The
@@ -75,7 +75,7 @@ func (p *program) listen(stdout io.Reader, to chan<- message) error {
 	return lines.Err()
 }
 
-// kill is kill -9.
+// kill sends SIGKILL to the program and marks its exit as expected.
 func (p *program) kill() error {
 	p.killed = true
 	return p.cmd.Process.Kill()

@@ -10,10 +10,11 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-// redisTTL expires the frames of the comparison, which have no reference count.
+// redisTTL is the lifetime of frames written through plain Redis, which have no reference
+// count.
 const redisTTL = 10 * time.Second
 
-// masterOf is a plain client of the Redis that the source writes to.
+// masterOf returns a plain client for the Redis master that the source writes to.
 func masterOf(ctx context.Context, db *client.FrameDB, p Part) (*redis.Client, error) {
 	cluster, _, err := db.Cluster(ctx, p.Source)
 	if err != nil {
@@ -29,7 +30,8 @@ func (p Part) redisKey(n uint64, size string) string {
 	return fmt.Sprintf("%s:%d:%s", p.channel(), n, size)
 }
 
-// redisPutter stores frames by SET, and publishes the key that is read, in one step.
+// redisPutter returns a putter for plain Redis. In one transaction, it stores each size
+// with SET and publishes the frame number and the size to read.
 func redisPutter(ctx context.Context, db *client.FrameDB, p Part) (putter, error) {
 	rdb, err := masterOf(ctx, db, p)
 	return func(ctx context.Context, n uint64, sizes map[string][]byte) error {

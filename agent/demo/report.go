@@ -14,13 +14,13 @@ type Report struct {
 	Frames       int     `json:"frames"` // written and acknowledged
 	FramesPerSec float64 `json:"frames_per_second"`
 	Groups       []Group `json:"groups"`
-	// BytesChecked were received and compared with what was written.
+	// BytesChecked counts the received bytes that were compared with the written ones.
 	BytesChecked int64 `json:"bytes_checked"`
 	// LeftOver counts the keys of this run that remained at the end.
 	LeftOver int   `json:"keys_left_over"`
 	FrameDB  Delay `json:"framedb"`
-	// Redis is the same for the same frames through plain Redis, and RedisFaults the
-	// frames that were lost or changed there.
+	// Redis is the delay of the same frames through plain Redis. RedisFaults counts the frames
+	// that were lost or changed on that path.
 	Redis       Delay `json:"redis"`
 	RedisFaults int   `json:"redis_faults"`
 

@@ -15,7 +15,8 @@ const groupSize = 2
 // groups are the consumer groups of a run.
 var groups = [...]wire.GroupName{"demo-detector", "demo-recorder"}
 
-// readers counts the consumers of all groups and the equally many readers of plain Redis.
+// readers is the number of reading programs: all consumers, plus one reader of plain Redis
+// per consumer.
 const readers = 2 * len(groups) * groupSize
 
 // patience is how long a run waits for the next event. Until the writer is ready it waits
@@ -28,8 +29,8 @@ type run struct {
 	part     Part // what all programs have in common
 	messages chan message
 	started  []*program
-	running  int  // programs
-	ready    int  // readers
+	running  int  // number of running programs
+	ready    int  // number of readers that are ready
 	writing  bool // the writer is ready
 	written  bool // the writer has ended
 

@@ -27,7 +27,7 @@ type stage struct {
 	tag         wire.NodeTag
 	madeCluster bool
 	madeMapping bool
-	complete    bool // both are there
+	complete    bool // both the cluster and the mapping exist
 }
 
 // setUp finds or creates the cluster and the mapping. Call tearDown even after an error.
@@ -119,8 +119,8 @@ func (s *stage) mapping(ctx context.Context) error {
 	return s.idleGroups(ctx)
 }
 
-// idleGroups refuses a source that has a group without a consumer: the frames would wait
-// for it, and be left over.
+// idleGroups returns an error if another group of the source has no consumer. The run's
+// frames would wait for that group and be left over.
 func (s *stage) idleGroups(ctx context.Context) error {
 	list, err := s.client.Groups(ctx, s.opts.Cluster)
 	if err != nil {
@@ -136,7 +136,8 @@ func (s *stage) idleGroups(ctx context.Context) error {
 	return nil
 }
 
-// onlyGroups reports whether a source's frames are gone when its groups are done.
+// onlyGroups reports whether the metadata lets a frame be deleted as soon as all consumer
+// groups are done with it.
 func onlyGroups(metadata json.RawMessage) bool {
 	var m struct {
 		Sizes    []string `json:"sizes"`

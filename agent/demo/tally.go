@@ -30,7 +30,7 @@ func (t *tally) add(by Part, e event) {
 	}
 }
 
-// received counts the frames that the groups have, all together.
+// received returns the number of distinct frames received, summed over all groups.
 func (t *tally) received() int {
 	n := 0
 	for _, g := range t.groups {
@@ -45,12 +45,12 @@ func (t *tally) complete() bool { return t.received() >= len(groups)*len(t.writt
 // Group is the result for one consumer group.
 type Group struct {
 	Name wire.GroupName `json:"group"`
-	// Received frames are counted once each; Redelivered ones came again because the
-	// consumer that had them was killed.
+	// Received counts distinct frames. Redelivered counts the deliveries that were repeated
+	// because the consumer holding the frame was killed.
 	Received    int `json:"received"`
 	Redelivered int `json:"redelivered"`
 	Lost        int `json:"lost"`
-	// Changed counts deliveries with other bytes than were written.
+	// Changed counts the deliveries whose data differed from the written data.
 	Changed int `json:"changed"`
 }
 
@@ -90,8 +90,7 @@ func delayOf(all []time.Duration) Delay {
 	return Delay{quantile(all, 50), quantile(all, 99)}
 }
 
-// quantile is the smallest value that percent of the sorted values do not
-// exceed.
+// quantile returns the given percentile of the sorted values, using the nearest rank.
 func quantile(sorted []time.Duration, percent int) time.Duration {
 	if len(sorted) == 0 {
 		return 0

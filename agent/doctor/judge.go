@@ -14,9 +14,10 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// maxSkew is the tolerated clock difference. NTP achieves milliseconds, but Date headers
-// have whole seconds, so 2 s is the least that is detected reliably. Logs and scheduled
-// backups use the agent's clock; leases and counts use the clock of Redis.
+// maxSkew is the clock difference at which the check fails. NTP achieves milliseconds, but
+// Date headers have whole seconds, so 2 s is the smallest difference that is detected
+// reliably. Logs and scheduled backups use the agent's clock; leases and counts use the
+// clock of Redis.
 const maxSkew = 2 * time.Second
 
 // judge turns facts into findings. It is a pure function.
@@ -46,8 +47,8 @@ func judge(f *facts) []Finding {
 	return r.findings
 }
 
-// tls checks the files on disk, which the next start needs. The agent reports the
-// certificate that it has loaded.
+// tls checks the TLS files on disk, which the agent needs at its next start. The agent
+// itself reports on the certificate that it has loaded.
 func (r *report) tls(f *facts) {
 	switch t := f.tls; {
 	case t == nil:
@@ -132,7 +133,8 @@ func (r *report) ports(f *facts) {
 	}
 }
 
-// port reports a failed connection. Outside the nodes a port may be closed on purpose.
+// port reports a failed connection. It is a problem only if the check runs on a node,
+// because a port may be closed to other machines on purpose.
 func (r *report) port(f *facts, name wire.NodeName, of string, err error) {
 	switch {
 	case errors.Is(err, findings.ErrNeedsTLS):

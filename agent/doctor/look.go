@@ -33,7 +33,7 @@ const (
 
 const kubernetesDriver = "kubernetes"
 
-// facts holds the observations. An error field says why one is missing.
+// facts holds the observations. Each error field says why an observation is missing.
 type facts struct {
 	unreached   error // no agent responded, so the other agent facts are empty
 	running     bool  // an agent answers, but may not be ready

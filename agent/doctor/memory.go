@@ -57,7 +57,7 @@ func (r *report) memory(f *facts) {
 	}
 }
 
-// runsHere reports whether the node that answers carries the cluster's tag.
+// runsHere reports whether the responding agent's node carries the cluster's tag.
 func (f *facts) runsHere(c *wire.Cluster) bool {
 	return slices.ContainsFunc(f.status.Members, func(m wire.Member) bool {
 		return m.Name == f.status.Node && slices.Contains(m.Tags, c.NodeTag)

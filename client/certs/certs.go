@@ -59,10 +59,10 @@ type material struct {
 	expires time.Time
 }
 
-// Open loads the files. If they are later replaced by invalid ones, it logs an error and
-// keeps the previous contents.
+// Open loads the files. If they are later replaced by invalid files, the returned Certs
+// logs an error and keeps the previous contents.
 //
-// It returns an ErrInvalidArgument with the file's configuration key if a file is
+// Open returns an ErrInvalidArgument with the file's configuration key if a file is
 // unreadable, or if the certificate is not signed by the authority, has expired, lacks
 // [Name], or does not allow both server and client authentication.
 func Open(files Files, log *slog.Logger) (*Certs, error) {

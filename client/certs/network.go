@@ -52,7 +52,7 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // DialTLS returns a function for http.Transport.DialTLSContext that verifies agents
-// against the authority in the file ca. Each dial times out after within.
+// against the authority in the file ca. The within argument is the timeout of each dial.
 //
 // Errors: those of [Open].
 func DialTLS(ca string, within time.Duration, log *slog.Logger) (func(ctx context.Context, network, addr string) (net.Conn, error), error) {

@@ -50,7 +50,8 @@ func notOf(source wire.SourceID, field string, i int, key string) error {
 		wire.Errorf(wire.CodeInvalidArgument, "key: %.300q is not a count key of source %q", key, source))
 }
 
-// checkDecrements validates a token and a batch. Errors refer to the batch as field.
+// checkDecrements validates a token and a batch. The field argument names the batch in
+// errors.
 func checkDecrements(field string, token wire.RequestID, batch []wire.Decrement) error {
 	if err := token.Validate(); err != nil {
 		return wire.InField("token", err)
@@ -156,7 +157,7 @@ func (g *batchGroup) fits(d *wire.Decrement) bool {
 	return g.by == d.By && slices.Equal(g.sizes, d.Sizes)
 }
 
-// at is the index in the batch of the i-th key that is sent.
+// at returns the batch index of the i-th key sent to Redis.
 func (p *plan) at(i int) int {
 	if p.order == nil {
 		return i
@@ -187,7 +188,8 @@ func (p *plan) sizes(group int) groupSizes {
 	return groupSizes{named: p.usual, all: true}
 }
 
-// planOf groups a batch. The usual sizes apply to decrements that name none.
+// planOf groups a batch by amount and sizes. The usual argument holds the default sizes
+// for decrements that name none.
 func planOf(batch []wire.Decrement, usual []string) plan {
 	first := batchGroup{by: batch[0].By, sizes: batch[0].Sizes, n: len(batch)}
 	if !slices.ContainsFunc(batch, func(d wire.Decrement) bool { return !first.fits(&d) }) {

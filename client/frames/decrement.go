@@ -91,7 +91,8 @@ func appendDecrement(cn *conn, command, what string, token wire.RequestID, batch
 	return key
 }
 
-// results completes a function's reply and returns the results in batch order.
+// results decodes a Lua function's reply and returns the results in batch order. It first
+// performs any deletions that the function deferred.
 func (c *Cluster) results(ctx context.Context, reply any, tokenKey string, batch []wire.Decrement, p plan) ([]wire.Decremented, error) {
 	counts, err := c.complete(ctx, reply, tokenKey, len(batch), func(i int) string { return batch[p.at(i)].Key })
 	if err != nil {

@@ -144,8 +144,9 @@ type Join struct {
 	Sources []wire.SourceID
 }
 
-// FromStart, as Join.Last, is for a source that was mapped after the consumer started. The
-// group begins with the source's history, and earlier frames count as dropped.
+// FromStart is the value of Join.Last for a source that was mapped after the consumer
+// started. The group begins with the source's history, and earlier frames count as
+// dropped.
 const FromStart = -1
 
 // Joined is the result of JoinGroup.
@@ -197,8 +198,8 @@ type Delivery struct {
 }
 
 // TakeFrames acknowledges the frames in done and then delivers up to n waiting frames,
-// without blocking. The consumer may hold no more than most frames in total. The
-// acknowledgements also take effect on ErrNotFound and ErrTooLarge.
+// without blocking. The most argument limits the total number of frames that the consumer
+// may hold. The acknowledgements also take effect on ErrNotFound and ErrTooLarge.
 //
 // Errors: ErrNotFound (the consumer expired, or Redis lost its data), ErrTooLarge (the
 // limit would be exceeded), ErrOutcomeUnknown (frames may have been delivered; recover
@@ -284,9 +285,9 @@ func (c *Cluster) EndFrames(ctx context.Context, m Consumer, why Outcome, marks 
 	return c.number(ctx, fnGroupAck, withMarks([]string{string(m.Group), m.ID, string(why)}, marks))
 }
 
-// ReturnOthers returns all of the consumer's frames, except the known ones, to the front
-// of the queue and reports their number. A frame that was already delivered three times
-// fails instead.
+// ReturnOthers moves the consumer's frames, except those listed in known, back to the
+// front of the queue and returns their number. A frame that was already delivered three
+// times counts as failed instead.
 func (c *Cluster) ReturnOthers(ctx context.Context, m Consumer, known []Mark) (int, error) {
 	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID}, known))
 }
@@ -334,8 +335,9 @@ func (c *Cluster) EndGroup(ctx context.Context) (g wire.GroupName, more bool, er
 	return g, more, err
 }
 
-// ReadyChannel returns the pub/sub channel that signals waiting frames to the consumer.
-// With an empty ID, it signals frames of unassigned sources and of groups that spread.
+// ReadyChannel returns the pub/sub channel that signals waiting frames to the consumer. If
+// the ID is empty, the channel signals the frames of unassigned sources and of groups that
+// use Join.Spread.
 func (m Consumer) ReadyChannel() string { return "framedb:ready:" + string(m.Group) + ":" + m.ID }
 
 // refusedByGroup converts the error replies of group.lua to wire errors.

@@ -57,8 +57,8 @@ func (c *Cluster) putMarked(ctx context.Context, pairs []Pair, opts PutOptions, 
 		return err
 	})
 	if err == nil && mark == unannounced {
-		// The library is not loaded, and Announce loads it. If that fails, the cluster's owner
-		// announces the frame.
+		// The Lua library was not loaded. Announce loads it and announces the frame. If that
+		// fails, the cluster's owner announces the frame.
 		c.Announce(ctx, []Announcement{a})
 	}
 	return max(0, mark), err

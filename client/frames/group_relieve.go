@@ -17,7 +17,7 @@ const relieveAtOnce = 5000
 
 // Relieved reports the frames that Relieve dropped.
 type Relieved struct {
-	Group  wire.GroupName // empty for the histories
+	Group  wire.GroupName // empty if the frames were dropped from source histories
 	Source wire.SourceID  // the source with the most waiting bytes
 	Frames int
 }

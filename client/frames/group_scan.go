@@ -10,12 +10,13 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// leastMark separates real expiry times (below) from marks (above); see group.lua.
+// leastMark is the lower bound of marks. A mark is stored as the expiry time of a count
+// key, and smaller values are real expiry times; see group.lua.
 const leastMark = 1e15
 
-// Unannounced returns the frames that were never announced, in write order, for the
-// sources selected by of. It scans all keys in small steps, which costs the master about a
-// second per million keys.
+// Unannounced returns the frames that were never announced, in write order. It includes a
+// source only if of(source) is true. It scans all keys in small steps, which costs the
+// master about a second per million keys.
 func (c *Cluster) Unannounced(ctx context.Context, of func(wire.SourceID) bool) ([]Announcement, error) {
 	s := search{of: of}
 	err := c.do(ctx, true, func(cn *conn) error {

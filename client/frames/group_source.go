@@ -18,7 +18,7 @@ type SourceState struct {
 	Source  wire.SourceID
 	History int       // how many frames are kept for groups that start later
 	Newest  time.Time // when the newest frame was announced; zero without one
-	// ByWriter and ByAgent count the announced frames.
+	// ByWriter and ByAgent count the frames announced by their writer and by an agent.
 	ByWriter, ByAgent int64
 }
 

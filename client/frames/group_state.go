@@ -177,7 +177,7 @@ func pairsOf(list []string) map[string]string {
 
 // AssignSources assigns sources to consumers. Each assignment takes effect once the source
 // has no pending frames. An empty ID unassigns the source. If the group's generation has
-// changed, it does nothing and returns false.
+// changed, AssignSources does nothing and returns false.
 func (c *Cluster) AssignSources(ctx context.Context, g wire.GroupName, generation string, owners map[wire.SourceID]string) (bool, error) {
 	args := []string{string(g), generation}
 	for _, source := range slices.Sorted(maps.Keys(owners)) {

@@ -29,11 +29,12 @@ const (
 // the same frames.
 const maxConflicts = 20
 
-// StoreOnce atomically stores the frames of several lanes and skips duplicates. A frame is
-// a duplicate if its token was stored in the last ten minutes or its lane has passed its
-// position, even if the frame has since been deleted. The call is therefore idempotent and
-// retries automatically. The limit is 10,000 pairs and 512 MiB. Do not modify the values
-// until it returns.
+// StoreOnce atomically stores the frames of several lanes (see [Lane]) and skips
+// duplicates. A frame is a duplicate if its token was stored in the last ten minutes, or
+// if its position is not after the lane's last stored position. This holds even if the
+// frame has since been deleted. The call is therefore idempotent and retries
+// automatically. The limit is 10,000 pairs and 512 MiB. Do not modify the values until it
+// returns.
 //
 // Compared with Put, it costs one more round trip, and 140 bytes of Redis memory per frame
 // for ten minutes.

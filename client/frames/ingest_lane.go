@@ -48,7 +48,7 @@ type Lane struct {
 // LaneFrame is one frame of a lane.
 type LaneFrame struct {
 	Seq   LaneSeq // ignored without Lane.ID
-	Frame string  // P__n
+	Frame string  // the frame's key, <prefix>__<number>
 	Token FrameToken
 	// Pairs holds the data keys and the count key, which are stored atomically.
 	Pairs []Pair

@@ -67,8 +67,8 @@ func functions() []function {
 		fnLapse, fnLeases, fnWaiting, fnSettle, fnReject, fnDelete, fnBury}
 }
 
-// whenFull reports whether f may run when Redis is out of memory. Functions that free
-// memory must.
+// whenFull reports whether f may run when Redis is out of memory. This must be true for
+// every function that frees memory.
 func (f function) whenFull() bool { return f != fnRetain && f != fnTake }
 
 // library returns the library that contains f.
@@ -182,8 +182,9 @@ func (c *Cluster) run(ctx context.Context, f function, repeatable bool, keys, ar
 	return reply, err
 }
 
-// counted is like do, but fails with ErrOutcomeUnknown if any attempt was sent and got no
-// reply.
+// counted is like do, but tracks attempts that were sent and got no reply. If the call
+// then ends with ErrUnavailable or because ctx ended, it returns ErrOutcomeUnknown
+// instead.
 func (c *Cluster) counted(ctx context.Context, repeatable bool, op func(*conn) error) error {
 	maybe := false
 	err := c.do(ctx, repeatable, func(cn *conn) error {

@@ -102,8 +102,9 @@ func (l *link) get(ctx context.Context) (*conn, error) {
 }
 
 // probe marks the link as lost if its server process is gone. An open idle connection
-// is proof enough, so it usually needs no round trip. It does not wait for a busy pool,
-// whose calls notice a restart themselves.
+// proves that the process is alive, so probe usually needs no round trip. If all
+// connections are busy, it returns at once, because the calls that use them will notice a
+// restart.
 func (l *link) probe(ctx context.Context) error {
 	if len(l.slots) == cap(l.slots) {
 		return nil

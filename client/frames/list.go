@@ -19,11 +19,11 @@ const scanCount = "1000"
 // defaultList is the default limit of List.
 const defaultList = 1000
 
-// List returns frames of a source in the order of their keys, at most limit
-// (0 means 1,000; at most wire.MaxPage), and the cursor of the next page, which is
-// empty at the end. A frame that exists during the whole listing is listed exactly
-// once. The first, second and last page scan every key of the cluster, in small
-// steps; the pages between them reuse the second scan.
+// List returns up to limit frames of a source in key order, and the cursor of the next
+// page. The cursor is empty on the last page. A limit of 0 means 1,000; the maximum is
+// wire.MaxPage. A frame that exists during the whole listing is listed exactly once. The
+// first, second and last page scan every key of the cluster, in small steps; the pages
+// between them reuse the second scan.
 //
 // Errors: ErrInvalidArgument (source, cursor or limit), ErrUnavailable.
 func (c *Cluster) List(ctx context.Context, source wire.SourceID, cursor string, limit int) ([]wire.FrameInfo, string, error) {

@@ -93,7 +93,7 @@ func (l *listing) nextFrame(i int) int {
 	return i
 }
 
-// end returns how many keys the first frames have.
+// end returns the index in l.keys just past the given number of frames.
 func (l *listing) end(frames int) (n int) {
 	for ; frames > 0 && n < len(l.keys); frames-- {
 		n = l.nextFrame(n)
@@ -101,7 +101,7 @@ func (l *listing) end(frames int) (n int) {
 	return n
 }
 
-// cut removes the first frames and returns them.
+// cut removes the given number of frames from the front of the listing and returns them.
 func (l *listing) cut(frames int) page {
 	p, n := page{sizes: map[wire.FrameKey][]string{}}, l.end(frames)
 	for _, k := range l.keys[:n] {
@@ -136,8 +136,9 @@ func (ls *listings) takeLocked(cursor string) *listing {
 	return l
 }
 
-// keep caches a listing if there is room. Of two listings at one cursor it keeps
-// the newer, because the older may lack frames that the other caller must see.
+// keep caches a listing if there is room. If two listings have the same cursor, it keeps
+// the newer one. The older listing may lack frames that the newer listing's caller must
+// see.
 func (ls *listings) keep(cursor string, l *listing) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

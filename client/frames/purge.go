@@ -54,7 +54,8 @@ func (c *Cluster) complete(ctx context.Context, reply any, tokenKey string, n in
 	}
 	p := purge{cluster: c, tokenKey: tokenKey, answer: parts[0]}
 	if err := p.run(ctx, frames); err != nil {
-		// The counts are lowered. An error could make the caller lower them again.
+		// The counts are already lowered. Returning an error could make the caller lower them
+		// again.
 		c.log.Warn("cannot delete all data of released frames; the sweep will delete the rest", "err", err)
 	}
 	return decodeCounts([]byte(p.answer), n)

@@ -40,9 +40,11 @@ type Entry struct {
 const (
 	// reclaimAfter is how long a stream entry may be pending before it is read again.
 	reclaimAfter = 10 * time.Second
-	// consumer is shared by all agents, so that removed agents leave no consumers behind.
+	// consumer is the stream consumer name. All agents share it, so that removed agents leave
+	// no consumers behind.
 	consumer = "framedb"
-	// makeGroup also works when Redis is full, because the queue itself may have filled it.
+	// makeGroup is a script that creates a stream's consumer group. It must work when Redis is
+	// out of memory, because the queue itself may have used up the memory.
 	makeGroup = "#!lua flags=allow-oom\nreturn redis.call('XGROUP', 'CREATE', ARGV[1], ARGV[2], '0')"
 )
 

@@ -13,8 +13,9 @@ import (
 // plus two dials.
 const resolveTimeout = 4 * time.Second
 
-// drainTime is how long a former master may finish pending commands. A definite refusal is
-// better than an unknown outcome, but a hung master blocks its callers this long.
+// drainTime is how long a former master may take to answer pending commands. Waiting lets
+// callers get a definite refusal instead of an unknown outcome, but a hung master blocks
+// them for this long.
 const drainTime = 500 * time.Millisecond
 
 // master returns the link to the master and resolves it if necessary. Concurrent callers

@@ -43,8 +43,8 @@ func asDecrements(uses []Use) []wire.Decrement {
 	return batch
 }
 
-// batch validates a batch and calls f with args followed by the batch's groups. Errors
-// refer to the batch as field.
+// batch validates a batch and calls f with args followed by the batch's groups. The field
+// argument names the batch in errors.
 func (c *Cluster) batch(ctx context.Context, f function, field string, token wire.RequestID, batch []wire.Decrement, args []string) ([]wire.Decremented, error) {
 	if err := checkDecrements(field, token, batch); err != nil {
 		return nil, err

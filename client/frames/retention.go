@@ -16,9 +16,10 @@ import (
 // Retention limits the frames of a source on one cluster. A zero field means no limit. The
 // oldest frames are deleted first, regardless of counts and leases.
 //
-// Frames have no timestamp, so age is measured from when the Sweeper first saw a frame. It
-// can be one round too low and restarts with a new Sweeper. Frames first seen in the same
-// round are ordered by the counters and numbers in their keys.
+// Frames have no timestamp, so age is measured from when the Sweeper first saw a frame.
+// The age can be too low by the interval between rounds, and it restarts at zero with a
+// new Sweeper. Frames first seen in the same round are ordered by the counters and numbers
+// in their keys.
 type Retention struct {
 	Age    time.Duration
 	Bytes  int64
@@ -51,7 +52,7 @@ type sourceFrames struct {
 
 type seenFrame struct {
 	since time.Time // end of the round that first saw the frame
-	// In this round:
+	// The remaining fields are reset at the start of each round.
 	round bool
 	bytes int64
 	sizes uint64 // bit set, because SCAN may return a key twice

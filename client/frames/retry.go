@@ -63,8 +63,8 @@ func withCode(code wire.Code, what string, err error) error {
 	return fmt.Errorf("%w: %w", wire.Errorf(code, "%s", what), err)
 }
 
-// do runs op on a connection to the master. It retries if op was certainly not executed
-// and, if repeatable is set, also if it may have been.
+// do runs op on a connection to the master. It retries if op was certainly not executed.
+// If repeatable is set, it also retries when op may have been executed.
 func (c *Cluster) do(ctx context.Context, repeatable bool, op func(*conn) error) error {
 	return c.retry(ctx, func() error {
 		l, err := c.master(ctx)

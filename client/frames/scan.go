@@ -95,8 +95,8 @@ func numbered(frame wire.FrameKey) bool {
 	return one && two
 }
 
-// look reads in one round trip the counts, whether each count has data, and the lengths
-// that retention needs.
+// look reads the counts, checks whether each count has data, and reads the lengths that
+// retention needs. These reads share one round trip.
 func (r *round) look(cn *conn, some *keysOfFrames) error {
 	for _, d := range some.data {
 		r.learn(d.frame.Source(), d.size)
@@ -150,7 +150,7 @@ func (r *round) probeKeys(frame wire.FrameKey) []string {
 // object whose key looks like a frame's.
 type partialFrame struct {
 	key  string
-	note func() // records the key as a frame's
+	note func() // records the key as part of a frame
 }
 
 func (r *round) checkCounts(counts []wire.FrameKey, values, exist []any) (partial []partialFrame) {

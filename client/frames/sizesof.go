@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// sizesPrefix followed by a source is the key of the set of its known sizes. Decrements
-	// that name no sizes use this set.
+	// sizesPrefix, followed by a source ID, names the Redis set of that source's known sizes.
+	// Decrements that name no sizes use this set.
 	sizesPrefix = "framedb:sizes:"
 	// sizesTTL is the lifetime of that set after its last update.
 	sizesTTL = 7 * 24 * time.Hour
-	// frameSizesPrefix followed by P__n is the key of the set of one frame's sizes.
+	// frameSizesPrefix, followed by a frame key, names the Redis set of that frame's sizes.
 	frameSizesPrefix = "framedb:framesizes:"
 	// frameSizesTTL is the lifetime of that set, unless a decrement removes it first.
 	frameSizesTTL = 10 * time.Minute

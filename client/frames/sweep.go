@@ -14,7 +14,7 @@ import (
 // Defaults and bounds of SweepConfig.
 const (
 	DefaultGrace = 2 * time.Minute
-	// defaultPause leaves the master four fifths of its time.
+	// defaultPause limits a sweep to about a fifth of the master's time.
 	defaultPause = 2 * time.Millisecond
 	// maxSuspects limits a Sweeper's suspects to about 15 MB. The rest wait for a later round.
 	maxSuspects = 100_000
@@ -188,7 +188,8 @@ func (r *round) suspect(key string, kind Leftover, frame wire.FrameKey, value st
 }
 
 // due returns the suspects that the previous round also found and whose grace period is
-// over. It clears counts for which this round found data of any size.
+// over. A count that seemed to lack data is no longer a suspect if this round found data
+// of any size for it.
 func (r *round) due() []string {
 	var due []string
 	for key, s := range r.suspects {

@@ -7,7 +7,7 @@ import (
 // Answer holds the results of a batch, in the order of its frames.
 type Answer struct {
 	Results []Result `json:"results"`
-	// Failed is how many of them have an error.
+	// Failed is the number of results that have an error.
 	Failed int `json:"failed"`
 }
 

@@ -28,14 +28,14 @@ type Frame struct {
 	// agent generates a key and returns it in the Result.
 	Key wire.FrameKey
 	// ID is the idempotency key; it defaults to Key. If both are empty, a retry stores a new
-	// frame. So does the same ID with different data.
+	// frame. Reusing an ID with different data also stores a new frame.
 	ID wire.RequestID
 	// Count is the reference count; nil uses the source's setting. A frame with count 0 is not
 	// stored.
 	Count *int64
 	// TTL is the time to live in whole milliseconds; 0 uses the source's setting.
 	TTL time.Duration
-	// Sizes are the data, in the order that they are stored in.
+	// Sizes holds the data of each size. The sizes are stored in this order.
 	Sizes []Size
 }
 
@@ -114,13 +114,13 @@ func refuse(field, format string, args ...any) error {
 // Level selects what an acknowledgement guarantees. The zero value uses the source's
 // setting.
 type Level struct {
-	// Promise is the kind.
+	// Promise is the kind of guarantee.
 	Promise Promise
-	// Replicas is how many replicas must have the frame, with Replicated.
+	// Replicas is how many replicas must have the frame if Promise is Replicated.
 	Replicas int
 }
 
-// Promise is the kind of a level.
+// Promise is the kind of guarantee that a [Level] gives.
 type Promise string
 
 // The promises. See docs/promises.md for what each of them survives.
@@ -129,7 +129,7 @@ const (
 	Received Promise = "received"
 	// Master: the cluster's master has the frame, and consumers can read it.
 	Master Promise = "master"
-	// Replicated: n replicas have it, too (WAIT n).
+	// Replicated: the master and Level.Replicas replicas have the frame (Redis WAIT).
 	Replicated Promise = "replicated"
 	// Durable: the frame is synced to the agent's spool, or a persistent instance has
 	// committed it.

@@ -62,7 +62,7 @@ func (f *Frame) Append(b []byte) []byte {
 	}
 	text, err := json.Marshal(h)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // unreachable: the head holds only strings and numbers
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(text)))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.Bytes()))
@@ -104,7 +104,7 @@ func NewDecoder(r io.Reader) *Decoder { return &Decoder{r: r} }
 // of the frame's data, at most MaxBytes.
 //
 // Errors, all of which end the stream: io.EOF; ErrMalformed for an invalid or truncated
-// stream; ErrTooLarge for a frame above MaxBytes; the reader's.
+// stream; ErrTooLarge for a frame above MaxBytes; errors from the reader.
 func (d *Decoder) Next() (int, error) {
 	if err := d.skip(); err != nil {
 		return 0, err
@@ -249,7 +249,7 @@ func headError(err error) error {
 
 // Cut returns the first frame of the stream in b, and the rest. The frame's data alias b.
 //
-// Errors: as those of Decoder.Frame.
+// Errors: those of Decoder.Frame.
 func Cut(b []byte) (f Frame, rest []byte, err error) {
 	r := bytes.NewReader(b)
 	d := NewDecoder(r)
@@ -269,7 +269,7 @@ func Cut(b []byte) (f Frame, rest []byte, err error) {
 
 // Unmarshal parses b, which must hold exactly one frame. The frame's data alias b.
 //
-// Errors: as those of Decoder.
+// Errors: those of Decoder.
 func Unmarshal(b []byte) (Frame, error) {
 	r := bytes.NewReader(b)
 	d := NewDecoder(r)

@@ -11,10 +11,10 @@ import (
 // change may have been applied), ErrOverloaded, ErrDiskFull, ErrForbidden or ErrTooLarge.
 type Backend interface {
 	// Put reads src until io.EOF, then checks the condition and makes the object visible in
-	// one atomic step. Canceling ctx does not interrupt that step. After any other failure
-	// nothing is visible. Put buffers at most 24 MiB of the object.
+	// one atomic step. Canceling ctx does not interrupt that step. If Put fails before that
+	// step, nothing becomes visible. Put buffers at most 24 MiB of the object.
 	//
-	// Errors: ErrPrecondition; src's.
+	// Errors: ErrPrecondition; errors from src.
 	Put(ctx context.Context, key Key, src *Source, opts PutOptions) (Info, error)
 	// Open finds an object for reading.
 	//
@@ -102,6 +102,6 @@ func DefaultSweepAges() SweepAges {
 type Swept struct {
 	Expired int // expired objects
 	Uploads int // abandoned uploads, and bodies of replaced or deleted objects
-	Chunks  int // parts of those
+	Chunks  int // parts of the versions counted in Uploads
 	Stale   int // metadata of objects that another program overwrote or deleted
 }

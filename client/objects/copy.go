@@ -10,7 +10,7 @@ import (
 
 // CopyOptions says how an object is copied.
 type CopyOptions struct {
-	Condition // of the destination
+	Condition // applies to the destination
 	// Progress, if not nil, is called with the number of bytes of each read.
 	Progress func(n int)
 }

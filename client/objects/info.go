@@ -90,7 +90,7 @@ const (
 	MaxUserName    = 64
 )
 
-// checkMetadata keeps metadata to what fits into HTTP headers.
+// checkMetadata rejects metadata that does not fit into HTTP headers.
 func checkMetadata(contentType string, user map[string]string) error {
 	if len(contentType) > MaxContentType || !printable(contentType) {
 		return wire.InField("content_type", wire.Errorf(wire.CodeInvalidArgument, "give at most %d printable characters", MaxContentType))

@@ -19,9 +19,9 @@ type Source struct {
 	r    io.Reader
 	hash *xxh3.Hasher128
 	n    int64
-	size int64                // announced; -1 when not
-	sum  *Sum                 // announced; nil when not
-	late func() (*Sum, error) // asked at the end; nil when not
+	size int64                // expected size, or -1 if unknown
+	sum  *Sum                 // expected checksum, or nil if unknown
+	late func() (*Sum, error) // PutOptions.ChecksumAtEnd; may be nil
 	err  error                // sticky error, including io.EOF
 }
 
@@ -35,9 +35,9 @@ func newSource(r io.Reader, opts PutOptions) *Source {
 
 // Read implements io.Reader.
 //
-// Errors: io.EOF at the end of an object that is as announced;
-// ErrInvalidArgument when it is shorter or longer, ErrChecksum when it has
-// another checksum; ErrTooLarge; the caller's reader's own, unchanged.
+// Errors: io.EOF at the end of an object with the announced size and checksum;
+// ErrInvalidArgument if the size differs; ErrChecksum if the checksum differs;
+// ErrTooLarge. Errors from the caller's reader are returned unchanged.
 func (s *Source) Read(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err
@@ -91,6 +91,6 @@ func (s *Source) Size() int64 { return s.n }
 // Sum is the checksum of what was read.
 func (s *Source) Sum() Sum { return s.hash.Sum128().Bytes() }
 
-// Announced is the size that the caller announced, -1 when it did not. It is a
-// hint for buffers.
+// Announced returns the size that the caller announced, or -1 if the size is unknown.
+// Backends use it to size their buffers.
 func (s *Source) Announced() int64 { return s.size }

@@ -71,14 +71,14 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 type GetOptions struct {
 	// Range is a part of the object; nil for all.
 	Range *Range
-	// IfMatch, when not empty, must hold the checksum of the object.
+	// IfMatch, if not empty, requires that the object has one of these checksums.
 	IfMatch []Sum
 }
 
-// Get opens an object. Close the reader. ctx governs reading, too.
+// Get opens an object. The caller must close the reader. ctx also applies to its reads.
 //
-// Errors besides those of Store: ErrNotFound, ErrPrecondition, ErrRange; and
-// see Reader.
+// Errors besides those of Store: ErrNotFound, ErrPrecondition, ErrRange. See Reader for
+// the errors of reads.
 func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, error) {
 	if err := key.Validate(); err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func (c *Client) inOrderOfAnswer(ctx context.Context, sentinels []wire.Endpoint)
 // Set changes settings of the master at one Sentinel (SENTINEL SET), such as
 // "quorum" or "down-after-milliseconds"; each Sentinel has its own.
 //
-// Errors: ErrInvalidArgument (it knows no such setting or value), ErrUnavailable,
+// Errors: ErrInvalidArgument (the Sentinel rejects the setting or value), ErrUnavailable,
 // ctx.Err().
 func (c *Client) Set(ctx context.Context, one wire.Endpoint, options map[string]string) error {
 	if len(options) == 0 {
@@ -73,11 +73,12 @@ func (c *Client) Set(ctx context.Context, one wire.Endpoint, options map[string]
 	return c.command(ctx, one, args...)
 }
 
-// SetInfoPeriod sets how often one Sentinel reads INFO from master and replicas, until
-// that Sentinel restarts. With the default of ten seconds it chooses a master by stale
-// offsets and misses new replicas.
+// SetInfoPeriod sets how often one Sentinel reads INFO from the master and replicas. The
+// setting lasts until that Sentinel restarts. With the default of ten seconds, a Sentinel
+// chooses a master by stale offsets and misses new replicas.
 //
-// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx.Err().
+// Errors: ErrInvalidArgument (the Sentinel is older than Redis 7.0), ErrUnavailable,
+// ctx.Err().
 func (c *Client) SetInfoPeriod(ctx context.Context, one wire.Endpoint, period time.Duration) error {
 	return c.command(ctx, one, "DEBUG", "INFO-PERIOD", strconv.FormatInt(period.Milliseconds(), 10))
 }
@@ -108,7 +109,7 @@ func (c *Client) do(ctx context.Context, s wire.Endpoint, args ...string) error 
 	return commandError(ctx, s, err)
 }
 
-// commandError gives the error of a command its code.
+// commandError wraps the error of a Sentinel command in the matching wire error.
 func commandError(ctx context.Context, s wire.Endpoint, err error) error {
 	switch code := resp.CodeOf(err); {
 	case err == nil:

@@ -27,8 +27,8 @@ type Report struct {
 	DownAfter       int64
 	FailoverTimeout int64
 	ParallelSyncs   int
-	// InfoPeriod is how often it reads INFO from master and replicas, in milliseconds. It is 0
-	// before Redis 7.0. Only Ask returns it.
+	// InfoPeriod is how often the Sentinel reads INFO from the master and replicas, in
+	// milliseconds. It is 0 before Redis 7.0. Only Ask returns it.
 	InfoPeriod int64
 	// Failover is the permission for SENTINEL FAILOVER.
 	Failover Permission
@@ -40,8 +40,8 @@ type Replica struct {
 	Down  bool // s_down, o_down or disconnected
 	Flags string
 	// Priority and Offset are the replica-priority and replication offset that the Sentinel
-	// read up to InfoPeriod ago. It promotes the replica with the lowest priority other than
-	// 0, then with the highest offset.
+	// read up to InfoPeriod ago. The Sentinel promotes the replica with the lowest priority
+	// other than 0. The highest offset breaks a tie.
 	Priority int
 	Offset   int64
 }

@@ -43,7 +43,8 @@ func permissionOf(reply any) Permission {
 // prevents accidents, not attacks: such clients can change the ACL as well.
 // Automatic failovers are not affected.
 //
-// Errors: ErrInvalidArgument (it is older than Redis 7.0), ErrUnavailable, ctx.Err().
+// Errors: ErrInvalidArgument (the Sentinel is older than Redis 7.0), ErrUnavailable,
+// ctx.Err().
 func (c *Client) SetFailoverPermission(ctx context.Context, one wire.Endpoint, p Permission) error {
 	rule := "+" + failoverCommand
 	if p == Denied {
@@ -52,9 +53,9 @@ func (c *Client) SetFailoverPermission(ctx context.Context, one wire.Endpoint, p
 	return c.do(ctx, one, "ACL", "SETUSER", sharedUser, rule)
 }
 
-// FailoverAsAgent is Failover for callers that have made sure that the master
-// takes no writes. It works whatever SetFailoverPermission has set, and it sends
-// the command once at most, so that two Sentinels never promote two replicas.
+// FailoverAsAgent is like Failover, but works regardless of SetFailoverPermission. The
+// caller must first ensure that the master accepts no writes. The command is sent at most
+// once, so that two Sentinels never promote different replicas.
 //
 // Errors: ErrOutcomeUnknown (a failover may have begun), ErrInProgress. After any
 // other error no failover has begun.
@@ -81,8 +82,8 @@ func (c *Client) FailoverAsAgent(ctx context.Context, sentinels []wire.Endpoint)
 	return fmt.Errorf("reach a Sentinel: %w", err)
 }
 
-// dialAsAgent returns a connection of failoverUser. The user gets a new password
-// each time, so there is none to store or to rotate.
+// dialAsAgent returns a connection that is logged in as failoverUser. It sets a new
+// password each time, so no password has to be stored or rotated.
 func (c *Client) dialAsAgent(ctx context.Context, s wire.Endpoint) (*resp.Conn, error) {
 	conn, err := dial(ctx, s, c.conns.password)
 	if err != nil {

@@ -57,13 +57,12 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Master returns the master that the Sentinels name and that confirms it by
-// ROLE. All Sentinels are asked at once and the answers of a majority are
-// enough; a dead one costs no time. It takes a second at most, and two when
-// the Sentinels disagree.
+// Master returns the master that the Sentinels name, after verifying its role with ROLE.
+// It asks all Sentinels at once and waits only for a majority, so a dead Sentinel causes
+// no delay. It takes at most one second, or two if the Sentinels disagree.
 //
-// Errors: ErrUnavailable (no Sentinel answers, or the master that they name
-// does not confirm it), ctx.Err().
+// Errors: ErrUnavailable (no Sentinel answers, or the named server does not confirm that
+// it is the master), ctx.Err().
 func (c *Client) Master(ctx context.Context, sentinels []wire.Endpoint) (wire.Endpoint, error) {
 	r, err := c.resolve(ctx, sentinels, false)
 	return r.Master, err
@@ -103,8 +102,8 @@ func (c *Client) resolve(ctx context.Context, sentinels []wire.Endpoint, replica
 }
 
 // confirm returns the report with the newest config-epoch whose master confirms its role.
-// It skips a master that denies it. An unreachable master ends the search, because an
-// older report may name a partitioned former master.
+// It skips a server that reports another role. An unreachable master ends the search,
+// because an older report may name a partitioned former master.
 func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) {
 	var known []Report
 	err := error(wire.Errorf(wire.CodeUnavailable, "no Sentinel is known"))

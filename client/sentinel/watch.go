@@ -12,7 +12,7 @@ import (
 
 // Sentinels announce a failover on these channels, in this order.
 const (
-	tryChannel     = "+try-failover"   // it begins; a replica is promoted 0.1 s later at the earliest
+	tryChannel     = "+try-failover"   // the failover begins; a replica is promoted at least 0.1 s later
 	promoteChannel = "+promoted-slave" // another member is master; the old one may not know yet
 	switchChannel  = "+switch-master"  // all replicas follow the new master
 )
@@ -40,9 +40,10 @@ func (c *Client) Watch(ctx context.Context, sentinels []wire.Endpoint, changed f
 	})
 }
 
-// WatchFailovers is like Watch, but also calls replacing when any failover of old begins,
-// and again with promoted set when another member is master. A failover that has begun may
-// still be aborted. The two functions are never called concurrently.
+// WatchFailovers is like Watch, but also calls replacing with the old master when a
+// failover begins. It calls replacing again, with promoted set, when another member has
+// become master. A failover that has begun may still be aborted. The two callbacks never
+// run concurrently.
 func (c *Client) WatchFailovers(ctx context.Context, sentinels []wire.Endpoint, changed func(), replacing func(old wire.Endpoint, promoted bool)) error {
 	return c.listen(ctx, sentinels, []string{tryChannel, promoteChannel, switchChannel}, func(e event) {
 		switch {
@@ -102,7 +103,8 @@ func (c *Client) watchOne(ctx context.Context, s wire.Endpoint, channels []strin
 	}
 }
 
-// follow subscribes and reports until the connection fails or ctx ends.
+// follow subscribes to the channels and calls handle for each event, until the connection
+// fails or ctx ends.
 func (c *Client) follow(ctx context.Context, s wire.Endpoint, channels []string, handle func(event)) error {
 	conn, err := dial(ctx, s, c.conns.password)
 	if err != nil {

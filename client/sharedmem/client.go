@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// answerWithin bounds the wait for an answer. An agent that is frozen costs a
-	// caller that long, once; a longer bound serves larger frames from slower masters.
+	// answerWithin bounds the wait for an answer. A frozen agent delays a caller once by this
+	// time. A longer bound would allow larger frames from slower masters.
 	answerWithin = time.Second
 	// retryAfter is how long the client waits to redial after a failure. Callers read from
 	// Redis meanwhile.
@@ -35,7 +35,7 @@ type Client struct {
 
 	mu     sync.Mutex
 	idle   []*conn   // guarded by mu, like all fields below; most recently used last
-	held   *held     // nil without Hold
+	held   *held     // nil until Hold is called
 	open   int       // connections that are not closed
 	retry  time.Time // earliest time for the next dial
 	used   time.Time // when a connection was last taken
@@ -97,8 +97,8 @@ func (v *View) Release() {
 	}
 }
 
-// Views asks for frames and appends one View for each key to views. The request
-// has at most MaxKeys keys; its Released is not used.
+// Views requests frames and appends one View for each key to views. The request must have
+// at most MaxKeys keys. Its Released field is ignored.
 //
 // Errors: ErrUnavailable (there is no agent, it refuses, or it does not answer in
 // time), ErrTooLarge (the keys are too long for one packet), ctx.Err().
@@ -163,7 +163,7 @@ func (c *Client) At(ctx context.Context, at Location) (View, error) {
 		c.fail(cn, err)
 		return View{}, unavailable(err)
 	}
-	defer c.put(cn) // the segments stay as long as there is a connection
+	defer c.put(cn) // deferred, because closing the last connection unmaps the segments
 	return c.segments.view(at)
 }
 
@@ -253,7 +253,7 @@ func (c *Client) releaseSoon() {
 	c.wakeLocked(releaseWithin)
 }
 
-// wakeLocked schedules tidy to run no later than after.
+// wakeLocked schedules tidy to run within the given duration.
 func (c *Client) wakeLocked(after time.Duration) {
 	at := time.Now().Add(after)
 	if c.closed || c.due != nil && !at.Before(c.dueAt) {

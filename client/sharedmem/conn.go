@@ -30,10 +30,11 @@ type conn struct {
 	closed   bool     // guarded by mu
 }
 
-// maxDescriptors is the most that Linux passes in one message.
+// maxDescriptors is the maximum number of file descriptors that Linux passes in one
+// message.
 const maxDescriptors = 253
 
-// dial connects and introduces the client.
+// dial connects to the agent and exchanges Hello and Welcome.
 func dial(ctx context.Context, c *Client) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -110,8 +111,8 @@ func (cn *conn) exchange(ctx context.Context, packet []byte) (n int, fds []int, 
 	return Receive(cn.nc, cn.packet, cn.control)
 }
 
-// Receive reads one packet, and as many of its descriptors as control has room for.
-// The caller closes them.
+// Receive reads one packet and as many of its file descriptors as fit into control. The
+// caller must close the descriptors.
 func Receive(nc *net.UnixConn, packet, control []byte) (n int, fds []int, err error) {
 	n, controls, _, _, err := nc.ReadMsgUnix(packet, control)
 	if err != nil || controls == 0 {

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// held is a connection that stays until Close.
+// held is a connection that stays open until the client is closed.
 type held struct {
 	conn *conn
-	mu   sync.Mutex // held while it is in use
+	mu   sync.Mutex // held during a request
 }
 
 func (h *held) ask(ctx context.Context, r Request) error {

@@ -13,7 +13,7 @@ const HugePage = 2 << 20
 // Supported reports whether this system has what shared memory needs.
 const Supported = true
 
-// Map maps a segment's file, writable or read-only. Unmap ends it.
+// Map maps a segment's file, writable or read-only. Call Unmap to remove the mapping.
 func Map(fd int, size uint64, writable bool) ([]byte, error) {
 	// mmap aligns only to 4 KiB, so reserve extra space and trim it.
 	reserved, err := unix.MmapPtr(-1, 0, nil, uintptr(size)+HugePage, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_NORESERVE)
@@ -46,8 +46,8 @@ func Unmap(mem []byte) error {
 // each. Before Linux 5.14 it has no effect.
 func populate(mem []byte) {
 	for piece := mem; len(piece) >= HugePage; piece = piece[HugePage:] {
-		// By pieces: the garbage collector cannot stop a thread in a system call
-		// that holds the lock of the address space.
+		// Populate one huge page at a time, because the garbage collector cannot stop a thread
+		// during a system call that holds the address space lock.
 		if unix.Madvise(piece[:HugePage], unix.MADV_POPULATE_READ) != nil {
 			return
 		}

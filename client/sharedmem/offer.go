@@ -84,7 +84,7 @@ type outbox struct {
 	mem []byte // nil while there is no file
 }
 
-// fill copies the values, of total bytes, to the start of the file.
+// fill copies the values to the start of the file. total is their combined length.
 func (o *outbox) fill(values [][]byte, total int) (err error) {
 	if o.mem == nil || len(o.mem) < total {
 		o.close()

@@ -4,10 +4,10 @@
 //
 // # Socket
 //
-// The agent answers on a unix socket of type SOCK_SEQPACKET beside that of its
-// API (see [SocketPath]): one packet is one message. A connection begins with a
-// [Hello], which the agent answers with a [Welcome]. From then on the client
-// sends one [Request] at a time and waits for its [Answer].
+// The agent listens on a unix socket of type SOCK_SEQPACKET next to its API socket (see
+// [SocketPath]). Each packet is one message. A connection begins with a [Hello], which the
+// agent answers with a [Welcome]. From then on the client sends one [Request] at a time
+// and waits for its [Answer].
 //
 // # Memory
 //
@@ -66,7 +66,7 @@ type Hello struct {
 // Welcome answers a Hello. After a refusal the agent closes the connection.
 type Welcome struct {
 	Version uint16
-	// Code and Message say why the connection is refused; empty if it is not.
+	// Code and Message say why the connection is refused. They are empty if it is accepted.
 	Code    wire.Code
 	Message string
 }
@@ -119,13 +119,13 @@ type Value struct {
 type Commit struct {
 	// Stored reports that Redis has acknowledged the write.
 	Stored bool
-	// Mark is the expiry time of the frame's count, read in the transaction that
-	// announced the frame to its consumer groups; 0 without groups.
+	// Mark is the expiry time of the frame's reference count key, read in the transaction that
+	// announced the frame to its consumer groups. It is 0 without groups.
 	Mark int64
 }
 
-// SegmentID names a segment. No two agents of a node use the same one, nor does
-// an agent after a restart.
+// SegmentID identifies a segment. IDs are unique among the agents of a node, even across
+// restarts.
 type SegmentID uint64
 
 // Segment is one sealed memory file.

@@ -78,7 +78,7 @@ func (s *segments) view(at Location) (View, error) {
 	return View{Status: InMemory, Data: seg.mem[at.Offset:end:end], segments: s, segment: at.Segment}, nil
 }
 
-// done ends a view.
+// done releases one view of the segment.
 func (s *segments) done(id SegmentID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -110,11 +110,11 @@ func (t *Tracker) pong() error {
 	return nil
 }
 
-// Confirmed is the moment up to which all changes are known.
+// Confirmed returns the time up to which all changes have been reported.
 func (t *Tracker) Confirmed() time.Time { return t.epoch.Add(time.Duration(t.confirmed.Load())) }
 
-// Confirm returns when all changes that were acknowledged before the call are
-// known. Callers that come at the same time share a PING.
+// Confirm waits until the tracker has reported all changes that Redis acknowledged before
+// the call. Concurrent callers share a PING.
 //
 // Errors: the tracker's Err, ctx.Err().
 func (t *Tracker) Confirm(ctx context.Context) error {

@@ -45,8 +45,8 @@ func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []an
 	return r, replies, nil
 }
 
-// gone reports whether the server has closed the connection, also while it is in
-// use.
+// gone reports whether the server has closed the connection. It may be called while the
+// connection is in use.
 func (r *reader) gone() bool {
 	closed := true
 	err := r.raw.Control(func(fd uintptr) {
@@ -80,7 +80,7 @@ func (t *Tracker) take(ctx context.Context) (*reader, error) {
 	}
 	if err != nil {
 		<-t.slots
-		t.end(fmt.Errorf("open a reading connection: %w", err)) // the next one would fail as well
+		t.end(fmt.Errorf("open a reading connection: %w", err)) // another dial would fail as well
 		return nil, err
 	}
 	return r, nil
@@ -163,8 +163,9 @@ func (t *Tracker) Get(ctx context.Context, reads []Read, place func(i int, v Val
 	return nil
 }
 
-// bytesAtOnce bounds the values of one round trip, unless there is only one. Redis
-// counts replies as used memory, so large ones make it refuse writes or evict frames.
+// bytesAtOnce bounds the total size of the values in one round trip; a single value may
+// exceed it. Redis counts replies as used memory, so large replies make it refuse writes
+// or evict frames.
 const bytesAtOnce = 1 << 20
 
 // portions returns the indexes of the reads that have to begin another round trip.

@@ -59,22 +59,22 @@ type Config struct {
 type Tracker struct {
 	cfg       Config
 	listener  *resp.Conn
-	id        string // of the listening connection
+	id        string // CLIENT ID of the listening connection
 	slots     chan struct{}
 	work      sync.WaitGroup
 	done      chan struct{}
-	epoch     time.Time    // what confirmed counts from
+	epoch     time.Time    // base time for confirmed
 	confirmed atomic.Int64 // nanoseconds since epoch
 
 	mu      sync.Mutex
-	err     error            // guarded by mu: why it ended
-	readers map[*reader]bool // guarded by mu: all that are open
+	err     error            // guarded by mu: why the tracker ended
+	readers map[*reader]bool // guarded by mu: all open readers
 	idle    []*reader        // guarded by mu: readers that are not in use
-	pings   []time.Time      // guarded by mu: sent and not answered
+	pings   []time.Time      // guarded by mu: send times of unanswered PINGs
 	waiters []waiter         // guarded by mu
 }
 
-// waiter waits until everything up to a moment is known.
+// waiter is a pending Confirm call. ready is closed when Confirmed reaches since.
 type waiter struct {
 	since time.Time
 	ready chan struct{}
@@ -82,7 +82,7 @@ type waiter struct {
 
 // Open connects to a master and begins to listen.
 //
-// Errors: ErrUnavailable (it cannot be reached, or is no master), ctx.Err().
+// Errors: ErrUnavailable (the server is unreachable or is not a master), ctx.Err().
 func Open(ctx context.Context, cfg Config) (*Tracker, error) {
 	t := &Tracker{
 		cfg: cfg, epoch: time.Now(), slots: make(chan struct{}, maxReaders), done: make(chan struct{}),
@@ -106,7 +106,7 @@ func Open(ctx context.Context, cfg Config) (*Tracker, error) {
 // Done is closed when the tracker has ended.
 func (t *Tracker) Done() <-chan struct{} { return t.done }
 
-// Err is why the tracker has ended.
+// Err returns the error that ended the tracker, or nil while it runs.
 func (t *Tracker) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

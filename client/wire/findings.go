@@ -29,6 +29,6 @@ type Finding struct {
 	Group   GroupName   `json:"group,omitempty"`
 	// Sources counts the affected sources. If Source is also set, it is the worst one.
 	Sources int `json:"sources,omitempty"`
-	// Age is how long a source has been silent or a group behind, in milliseconds.
+	// Age is how long a source has been silent or a group has lagged, in milliseconds.
 	Age int64 `json:"age_ms,omitempty"`
 }

@@ -61,7 +61,8 @@ func (n GroupName) Anonymous() bool { return n != "" && n[0] == '~' }
 // GroupList is the response to GET /v1/groups.
 type GroupList struct {
 	Groups []Group `json:"groups"`
-	// Unread are sources that are mapped for groups and have written frames, but have no group.
+	// Unread lists the sources that have consumer groups enabled and have written frames, but
+	// that no group reads.
 	Unread []UnreadSource `json:"unread,omitempty"`
 	// Events holds the latest 100 events of each cluster, oldest first.
 	Events []GroupEvent `json:"events,omitempty"`
@@ -87,8 +88,8 @@ type GroupConsumer struct {
 	ID     string   `json:"id"`
 	Node   NodeName `json:"node"` // node of the consumer's agent
 	Client string   `json:"client,omitempty"`
-	// PinnedBytes is the shared memory that the consumer's views occupy. It is 0 below half of
-	// the limit for one program.
+	// PinnedBytes is the shared memory that the consumer's views occupy. It is reported as 0
+	// while the consumer uses less than half of the limit for one program.
 	PinnedBytes int64 `json:"pinned_bytes,omitempty"`
 }
 

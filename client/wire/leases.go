@@ -92,9 +92,9 @@ type SweepCluster struct {
 // Swept is the response to [SweepCluster].
 type Swept struct {
 	Keys int64 `json:"keys"` // number of keys scanned
-	// Suspects counts frames that look orphaned. Found counts those that stayed so for the
-	// grace period and were deleted, and Unlinked counts their keys. The map keys are "data"
-	// (no count), "count" (no data) and "spent" (count at or below zero).
+	// Suspects counts frames that look orphaned. Found counts the suspects that were still
+	// orphaned after the grace period and were deleted. Unlinked counts their keys. The map
+	// keys are "data" (no count), "count" (no data) and "spent" (count at or below zero).
 	Suspects map[string]int64 `json:"suspects"`
 	Found    map[string]int64 `json:"found"`
 	Unlinked int64            `json:"unlinked"`

@@ -11,16 +11,16 @@ import (
 // suffixes to it (C-redis-node-0).
 type ClusterName string
 
-// FrameDBID names one FrameDB instance: a member of an in-memory cluster
-// (C-redis-node-0) or a persistent instance. A DNS label, at most 63 characters.
+// FrameDBID names one instance: a member of an in-memory cluster (C-redis-node-0) or a
+// persistent instance. It is a DNS label of at most 63 characters.
 type FrameDBID string
 
-// NodeTag selects nodes; it is the value of the node label "framedb". A
-// Kubernetes label value, at most 63 characters.
+// NodeTag selects nodes by the value of the node label "framedb". It is a Kubernetes label
+// value of at most 63 characters.
 type NodeTag string
 
-// NodeName names a node and the agent on it; it is the Raft and the gossip
-// identity as well. A lower-case DNS subdomain of at most 128 characters.
+// NodeName names a node and its agent, and identifies the agent in Raft and gossip. It is
+// a lower-case DNS subdomain of at most 128 characters.
 type NodeName string
 
 // SourceID names a producer of frames, in at most 200 characters. It is the first part of
@@ -28,9 +28,9 @@ type NodeName string
 // '?' or "__".
 type SourceID string
 
-// RequestID makes a mutation safe to retry: two commands with one ID are
-// applied once. At most 128 printable ASCII characters; empty means that the
-// caller does not retry.
+// RequestID makes a mutation safe to retry: commands with the same ID are applied only
+// once. It has at most 128 printable ASCII characters. An empty ID means that the caller
+// does not retry.
 type RequestID string
 
 // MasterName is the name under which every cluster's Sentinels know its master.
@@ -71,8 +71,8 @@ func isPrintable(s string) bool {
 	return consists(s, func(c byte) bool { return c >= '!' && c <= '~' }, "")
 }
 
-// isBetween reports whether every byte of s satisfies of, except that inner bytes may also
-// be in others.
+// isBetween reports whether s is not empty and the predicate accepts all its bytes. Bytes
+// listed in others are also allowed, except at the start and end.
 func isBetween(s string, of func(byte) bool, others string) bool {
 	return s != "" && of(s[0]) && of(s[len(s)-1]) && consists(s, of, others)
 }

@@ -12,8 +12,8 @@ const (
 	// HeaderMetaPrefix is the prefix of headers with user metadata. The rest of the header
 	// name is stored in lower case.
 	HeaderMetaPrefix = "X-Framedb-Meta-"
-	// HeaderCopySource makes a PUT without a body a copy: <framedb_id>/<key>,
-	// the key percent-encoded as in a path.
+	// HeaderCopySource turns a PUT without a body into a copy. Its value names the source as
+	// <framedb_id>/<key>, with the key percent-encoded as in a path.
 	HeaderCopySource = "X-Framedb-Copy-Source"
 	// HeaderCreated, HeaderModified and HeaderExpires are times of an object, in
 	// RFC 3339 with milliseconds.

@@ -124,12 +124,12 @@ type Node struct {
 	SocketDir string `json:"socket_dir,omitempty"`
 	// Tags come from the agent's configuration.
 	Tags []NodeTag `json:"tags"`
-	// Label is set by labelFramedbNode; it is a tag like the others.
+	// Label is an additional node tag, set through the labelFramedbNode route.
 	Label NodeTag `json:"label,omitempty"`
 	// DataID identifies the agent's data directory. A new ID under the same node name means
 	// that the node lost its data.
 	DataID string `json:"data_id,omitempty"`
-	// Draining is set by users: the node takes no further work.
+	// Draining is true if a user has drained the node, which then gets no new work.
 	Draining bool `json:"draining,omitempty"`
 	// Memory is the memory available to the node's instances, in bytes. It is 0 while any
 	// agent runs a version that does not register it.
@@ -198,8 +198,8 @@ type Event struct {
 	Op    Op     `json:"op"`
 	// Key is the row's key; a mapping's is "<source>/<node tag>".
 	Key string `json:"key"`
-	// Before and After are the row; Before is absent for a new one, After for
-	// a deleted one.
+	// Before and After hold the row before and after the change. A new row has no Before, and
+	// a deleted row has no After.
 	Before json.RawMessage `json:"before,omitempty"`
 	After  json.RawMessage `json:"after,omitempty"`
 }

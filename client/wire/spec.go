@@ -14,9 +14,9 @@ const (
 	MaxReplicas = 100
 	// MaxClustersPerCall bounds createClusters and removeClusters.
 	MaxClustersPerCall = 1000
-	// MaxMembersPerCall bounds the members of all clusters of createClusters.
+	// MaxMembersPerCall bounds the total number of members in one createClusters call.
 	MaxMembersPerCall = 10_000
-	// MaxMetadata bounds a mapping's metadata, in bytes: Raft entries stay small.
+	// MaxMetadata bounds a mapping's metadata, in bytes, to keep Raft entries small.
 	MaxMetadata = 64 << 10
 	// MaxClusterMetadata bounds a cluster's metadata, in bytes. It is small because Status
 	// includes the metadata of all clusters.
@@ -43,11 +43,11 @@ type ClusterSpec struct {
 	// MaxMemory limits each member, in bytes; 0 means no limit. A cluster that is created with
 	// 0 gets a share of its nodes' memory, if that is known.
 	MaxMemory int64 `json:"max_memory,omitempty"`
-	// MaxMemoryDefault is true while MaxMemory is that default, which reserves no memory on
-	// Kubernetes.
+	// MaxMemoryDefault is true while MaxMemory is the default share of the nodes' memory. On
+	// Kubernetes, a default limit reserves no memory.
 	MaxMemoryDefault bool `json:"max_memory_default,omitempty"`
-	// MaxMemoryPolicy is Redis' maxmemory-policy; default "noeviction", so that
-	// a full FrameDB refuses writes rather than dropping frames.
+	// MaxMemoryPolicy is Redis' maxmemory-policy. The default is "noeviction", so that a full
+	// instance refuses writes rather than dropping frames.
 	MaxMemoryPolicy string `json:"max_memory_policy"`
 	// DownAfter is how long a member must be unreachable before a Sentinel considers it down,
 	// in milliseconds; default 60000.
@@ -113,8 +113,8 @@ type UpdateCluster struct {
 	DownAfter       *int64  `json:"down_after_ms,omitempty"`
 	FailoverTimeout *int64  `json:"failover_timeout_ms,omitempty"`
 	ParallelSyncs   *int    `json:"parallel_syncs,omitempty"`
-	// Settings sets the named parameters. null stops managing one: members keep its current
-	// value until they restart.
+	// Settings sets the named parameters. A null value makes FrameDB stop managing the
+	// parameter; members keep its current value until they restart.
 	Settings map[string]*string `json:"settings,omitempty"`
 	// Metadata replaces Cluster.Metadata; {} empties it.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
@@ -165,8 +165,8 @@ func set[T any](to *T, from *T) {
 	}
 }
 
-// ApplyDefaults fills fields that are zero with the defaults of the first
-// FrameDB. Replicas, Quorum and NodeTag have none.
+// ApplyDefaults sets zero fields to their defaults, which match the original FrameDB.
+// Replicas, Quorum and NodeTag have no default.
 func (s *ClusterSpec) ApplyDefaults() {
 	if s.MaxMemoryPolicy == "" {
 		s.MaxMemoryPolicy = "noeviction"
@@ -182,8 +182,7 @@ func (s *ClusterSpec) ApplyDefaults() {
 	}
 }
 
-// Validate checks each field and returns an Error whose Field is the JSON name
-// of the first one at fault.
+// Validate returns an Error whose Field is the JSON name of the first invalid field.
 func (s *ClusterSpec) Validate() error {
 	if err := s.NodeTag.Validate(); err != nil {
 		return InField("node_tag", err)

@@ -1,4 +1,4 @@
-// Package e2e proves FrameDB on a real Kubernetes: lab/ starts one on this
-// machine, run.sh runs the tests in it. It is a module of its own, so that
-// nobody who imports FrameDB inherits Kubernetes' server.
+// Package e2e tests FrameDB on a real Kubernetes cluster. lab/ starts the cluster on this
+// machine, and run.sh runs the tests in it. The package is a separate module, so that
+// programs that import FrameDB do not depend on the Kubernetes server.
 package e2e

@@ -27,7 +27,7 @@ type Driver struct {
 
 var _ deploy.StorageDriver = (*Driver)(nil)
 
-// New makes a driver that knows no server.
+// New returns a driver with no registered servers.
 func New() *Driver { return &Driver{addresses: map[wire.FrameDBID]string{}} }
 
 // StorageNodeBound is false: any node can connect.

@@ -31,7 +31,7 @@ type Config struct {
 // master represents one member's period as the master.
 type master struct {
 	wire.Endpoint
-	current context.Context // ends when it is replaced, or the forwarder stops
+	current context.Context // canceled when this master is replaced or the forwarder stops
 	replace context.CancelFunc
 }
 
@@ -127,8 +127,8 @@ func (t *tracker) reload() error {
 	return nil
 }
 
-// lookUp returns the master, or nil. Connections to the previous master are closed
-// only when another one was seen, never because a lookup failed.
+// lookUp returns the master, or nil. Connections to the previous master are closed only
+// when a different master is found, never because a lookup failed.
 func (t *tracker) lookUp(ctx context.Context) *master {
 	at, err := t.client.Master(ctx, t.cfg.Sentinels)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // Apply implements deploy.Driver. It applies the objects if they have changed, and assigns
-// roles to the held servers.
+// roles to the held servers, which are running but do not know their master yet.
 func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.ClusterSpec) error {
 	if err := spec.Validate(); err != nil {
 		return err
@@ -66,8 +66,8 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	return errors.Join(d.release(ctx, &design, pods, members), d.replaceUnbound(ctx, &design, &s), d.replaceStuck(ctx, name, &s))
 }
 
-// keep returns the number of members to keep, and the reason for each surplus one. A
-// surplus member that is still the master stays, and so do all lower ordinals. If the
+// keep returns the number of members to keep, and the reasons for keeping surplus members.
+// A surplus member that is still the master stays, and so do all lower ordinals. If the
 // master is unknown, no member is removed.
 func keep(members []seen, replicas int, at func(int) wire.Endpoint) (n int, why map[int]string) {
 	var claims []deploy.Claim
@@ -187,10 +187,10 @@ func keptOf(set *appsv1.StatefulSet) Kept {
 	return kept
 }
 
-// replaceSet deletes a StatefulSet that cannot be updated in place: its claim templates
-// differ and are immutable, or another tool created it and that tool's fields, such as a
-// probe, would remain in the template. The pods keep running, and the next StatefulSet
-// adopts them.
+// replaceSet deletes a StatefulSet that cannot be updated in place. That is the case if
+// its immutable claim templates must change. It is also the case if another tool created
+// it, because that tool's fields, such as a probe, would remain in the pod template. The
+// pods keep running, and the next StatefulSet adopts them.
 func (d *Driver) replaceSet(ctx context.Context, design *Design, set *appsv1.StatefulSet) error {
 	ours := set.Labels[ownerLabel] == manager
 	if ours && design.matchesVolumes(set) {

@@ -91,8 +91,8 @@ func (realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
 	})
 }
 
-// readInfo reads a Redis' master from INFO. A master does not report its own name, so
-// follows stays zero.
+// readInfo records the replication state from a Redis INFO reply in m. For a master,
+// m.follows stays zero, because INFO does not include the server's own name.
 func (m *seen) readInfo(info string) {
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
@@ -178,7 +178,7 @@ func neverConnected(master map[string]string) bool {
 // credentials.
 func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wire.Endpoint, spec *wire.ClusterSpec) error {
 	p := rdb.Pipeline()
-	p.Do(ctx, "SENTINEL", "REMOVE", wire.MasterName) // usually fails, because there is none
+	p.Do(ctx, "SENTINEL", "REMOVE", wire.MasterName) // usually fails, because no master is monitored yet
 	told := []*redis.Cmd{
 		p.Do(ctx, "SENTINEL", "MONITOR", wire.MasterName, master.Host, master.Port, spec.Quorum),
 		p.Do(ctx, "SENTINEL", "SET", wire.MasterName, "auth-user", sentinelUser, "auth-pass", peer,
@@ -186,7 +186,7 @@ func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wir
 		// Sentinel discovers replicas from the master's INFO, by default only every 10 s.
 		p.Do(ctx, "SENTINEL", "DEBUG", "INFO-PERIOD", 1000),
 	}
-	_, _ = p.Exec(ctx) // the first error; each command has its own
+	_, _ = p.Exec(ctx) // the commands' errors are checked individually below
 	for _, cmd := range told {
 		if err := cmd.Err(); err != nil {
 			return err

@@ -25,12 +25,12 @@ const (
 type seen struct {
 	ordinal int
 	redis   serverState
-	// follows is an active Redis' master; a master names itself.
+	// follows is the master of an active Redis. For the master, it is its own address.
 	follows wire.Endpoint
 	// data is true if a held Redis has loaded frames from its append-only file.
 	data     bool
 	sentinel serverState
-	claim    deploy.Claim // an active Sentinel's
+	claim    deploy.Claim // set if the Sentinel is active
 	// redisTakes and sentinelTakes hold the sorted hashes of the application passwords that
 	// each server accepts, or nil if unknown.
 	redisTakes, sentinelTakes redisacl.Logins
@@ -115,8 +115,8 @@ func (b *boot) blank() bool {
 	})
 }
 
-// release assigns a role to each held Redis that may start. It reports whether there was
-// any, in which case more may be able to start.
+// release assigns a role to each held Redis that may start. It reports whether it assigned
+// any role, in which case another call may assign more.
 func (b *boot) release() bool {
 	any := false
 	for i := range b.members {

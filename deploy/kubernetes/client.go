@@ -42,7 +42,7 @@ type Client interface {
 	Kinds(ctx context.Context, of schema.GroupVersion) (*metav1.APIResourceList, error)
 }
 
-// The kinds of Client.
+// The resource types that the methods of Client return.
 type (
 	SecretResource      = Resource[*corev1.Secret, *corev1.SecretList]
 	ConfigMapResource   = Resource[*corev1.ConfigMap, *corev1.ConfigMapList]
@@ -122,7 +122,7 @@ func clientConfig(kubeconfig string) (*rest.Config, error) {
 	return clientcmd.BuildConfigFromFlags("", kubeconfig)
 }
 
-// api is the Client: one HTTP client, and a REST client for each group.
+// api implements Client with one REST client per API group. They share one HTTP client.
 type api struct {
 	http                              *http.Client
 	core, apps, policy, authorization rest.Interface
@@ -224,9 +224,9 @@ func (a *api) Kinds(ctx context.Context, of schema.GroupVersion) (*metav1.APIRes
 	return list, a.core.Get().AbsPath("/apis", of.Group, of.Version).Do(ctx).Into(list)
 }
 
-// follow returns an informer for the selected objects, which caches them as slim
-// transforms them. api reveals whether lists can be streamed; client-go's fake cannot do
-// that.
+// follow returns an informer for the objects that choose selects. The informer passes each
+// object through slim before caching it. api is the underlying client, which determines
+// whether lists can be streamed; client-go's fake cannot stream them.
 func follow[L runtime.Object](api any, from listWatcher[L], one runtime.Object, choose metav1.ListOptions, slim cache.TransformFunc, log *slog.Logger) cache.SharedIndexInformer {
 	chosen := func(opts metav1.ListOptions) metav1.ListOptions {
 		opts.LabelSelector, opts.FieldSelector = choose.LabelSelector, choose.FieldSelector

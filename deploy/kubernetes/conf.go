@@ -39,15 +39,15 @@ const (
 // A cluster's internal users. They share its peer password, so another cluster's server
 // that reuses an address rejects them.
 const (
-	replicaUser  = "framedb-replica"  // a replica to its master
-	sentinelUser = "framedb-sentinel" // a Sentinel to Redis and to other Sentinels
-	probeUser    = "framedb-probe"    // kubelet's probes and the exporter
-	agentUser    = "framedb-agent"    // this driver
+	replicaUser  = "framedb-replica"  // used by a replica to log in to its master
+	sentinelUser = "framedb-sentinel" // used by a Sentinel to log in to Redis and other Sentinels
+	probeUser    = "framedb-probe"    // used by kubelet's probes and the exporter
+	agentUser    = "framedb-agent"    // used by this driver
 )
 
-// nobody is the master of every Redis at startup: an unused port in its own pod. Such a
-// member is held until the driver assigns its role. Its replication user is disabled, so a
-// master that restarts empty cannot wipe its replicas.
+// nobody is the placeholder master that every Redis follows at startup: an unused port in
+// its own pod. The member is held in this state until the driver assigns its role. Its
+// replication user is disabled, so a master that restarts empty cannot wipe its replicas.
 var nobody = wire.Endpoint{Host: "127.0.0.1", Port: 1}
 
 // With at least guardedFrom members, a master refuses writes if no replica has
@@ -73,8 +73,9 @@ func redisConf(spec *wire.ClusterSpec) string {
 	f.Frames(spec, redisconf.Buffers{Backlog: redisconf.DefaultBacklog, Replica: redisconf.DefaultReplicaBuffer})
 	f.Set("replica-announce-port", redisPort)
 	f.Set("replicaof", nobody.Host, nobody.Port)
-	// Sentinel would make a member without data the master when no other replica is
-	// left. The probe and actors/instance change that, too, once it has data.
+	// Priority 0 keeps Sentinel from promoting a member without data when no other replica is
+	// left. The readiness probe and actors/instance raise the priority once the member has
+	// data.
 	f.Set("replica-priority", 0)
 	if spec.Replicas >= guardedFrom {
 		f.Set("min-replicas-to-write", 1)
@@ -99,7 +100,8 @@ func sentinelConf() string {
 
 // Passwords holds the passwords of a cluster's servers.
 type Passwords struct {
-	// Deployment is the applications'; Peer is the cluster's own.
+	// Deployment is the password that applications use. Peer is the password of the cluster's
+	// internal users.
 	Deployment, Peer string
 	// Former lists further passwords that applications may still use.
 	Former []string
@@ -124,8 +126,9 @@ func (u user) line(password string) []any {
 	return append([]any{u.name, "on", "#" + redisacl.Hash(password)}, u.rules...)
 }
 
-// admitReplicas lets replicas log in to a Redis that has data. Redis itself would
-// refuse a copy while it has none, but then replicas ask again without a pause.
+// admitReplicas is the command that lets replicas log in. It is sent once a Redis has
+// data. Until then Redis would refuse a sync anyway, but replicas that could log in would
+// retry without a pause.
 var admitReplicas = []any{"ACL", "SETUSER", replicaUser, "on"}
 
 // redisUsers returns the internal users of a Redis. Here and in sentinelUsers, the
@@ -165,7 +168,7 @@ func redisAuth(p Passwords) string {
 	for _, u := range redisUsers() {
 		line := u.line(p.Peer)
 		if u.name == replicaUser {
-			line[1] = "off" // until it has data: see admitReplicas
+			line[1] = "off" // disabled until the member has data; see admitReplicas
 		}
 		f.Set("user", line...)
 	}
@@ -183,7 +186,8 @@ func sentinelAuth(p Passwords) string {
 	return f.String()
 }
 
-// monitorAuth goes into the file of a Sentinel that knows a master.
+// monitorAuth returns the directives with which a Sentinel logs in to Redis. They are
+// added to its file only if it knows a master.
 func monitorAuth(p Passwords) string {
 	f := new(redisconf.File)
 	f.Set("sentinel auth-user", wire.MasterName, sentinelUser)
@@ -225,8 +229,9 @@ const neverSynced = 1
 
 // ready returns the readiness script. A member is ready if it is the master or has
 // completed a sync. It stays ready when its master dies, because clients then need its
-// Sentinel, which is behind the same Service. The script also enables replication from the
-// member and reads without a master. Agents do that too, but none may be running.
+// Sentinel, which is behind the same Service. The script also lets a ready member accept
+// replicas and serve reads while its master is down. Agents do the same, but the member
+// must not depend on a running agent.
 func ready() string {
 	return `#!/bin/sh
 # Exits 0 when this member has the data, and lets readers and replicas in then.

@@ -42,13 +42,13 @@ type Layout struct {
 	// ClusterDomain is the DNS domain of the Kubernetes cluster; default
 	// cluster.local.
 	ClusterDomain string
-	// SocketDir is a directory of each node that holds the Redis sockets. Pods
-	// that use them mount it as hostPath. At most 47 bytes, because unix socket
-	// paths end at 107.
+	// SocketDir is the directory on each node that holds the Redis sockets. Pods that use the
+	// sockets mount it as a hostPath. The path has at most 47 bytes, because unix socket paths
+	// are limited to 107.
 	SocketDir string
-	// RedisImage has redis-server, redis-sentinel, redis-cli (7 or newer) and a
-	// shell in its PATH, and may run as any user. ExporterImage is used by
-	// clusters with metrics. Another image restarts all members, one at a time.
+	// RedisImage must have redis-server, redis-sentinel, redis-cli (7 or newer) and a shell in
+	// its PATH, and must be able to run as any user. ExporterImage is used by clusters with
+	// metrics. Changing an image restarts the members, one at a time.
 	RedisImage, ExporterImage string
 	// PullPolicy is one of PullPolicies; PullSecrets name Secrets of Namespace.
 	PullPolicy  string
@@ -66,7 +66,7 @@ type Config struct {
 	// Node is the Kubernetes node of this agent. The agent must mount the node's SocketDir at
 	// the same path.
 	Node wire.NodeName
-	// Password is what Redis and Sentinel require from applications.
+	// Password is the password with which applications log in to Redis and Sentinel.
 	Password string
 	// Shared is true if Password came from the Secret PasswordSecret. Run then watches the
 	// Secret, and servers accept its passwords as well as Password.

@@ -29,7 +29,7 @@ type Driver struct {
 	closed   bool                               // guarded by mu
 	watching map[wire.NodeTag]*watches          // guarded by mu
 	known    map[wire.ClusterName]*clusterCache // guarded by mu
-	turns    map[wire.ClusterName]chan struct{} // guarded by mu; each holds one token
+	turns    map[wire.ClusterName]chan struct{} // guarded by mu; per-cluster locks, which hold a token while locked
 	serving  map[wire.NodeTag]wire.FrameDBID    // guarded by mu; the member that this agent chose for each tag
 }
 
@@ -41,9 +41,9 @@ type clusterCache struct {
 	// resulting versions.
 	applied string
 	marks   map[objectKey]mark
-	// peer is the cluster's own password.
+	// peer is the password of the cluster's internal users.
 	peer string
-	// stays says why a member beyond the replicas is kept, by ordinal.
+	// stays holds the reasons for keeping surplus members, by ordinal.
 	stays map[int]string
 	// labelled are the pods that have masterLabel.
 	labelled []wire.FrameDBID
@@ -72,8 +72,8 @@ func New(cfg Config) (*Driver, error) {
 }
 
 // Run keeps this node's socket directory in sync with its pods, and watches the shared
-// password, until ctx ends. Without Run, clusters work but no socket links to their
-// master.
+// password, until ctx ends. Without Run, clusters work, but the links to their masters'
+// sockets are not created.
 //
 // Errors: ErrInvalidArgument or ErrDiskFull (the directory cannot be made), with
 // Field socket_dir.
@@ -128,8 +128,8 @@ func (d *Driver) lock(ctx context.Context, name wire.ClusterName) (unlock func()
 	}
 }
 
-// cacheOf returns a cluster's cache entry. The holder of the cluster's lock may change
-// it.
+// cacheOf returns a cluster's cache entry. Only the holder of the cluster's lock may
+// modify the entry.
 func (d *Driver) cacheOf(name wire.ClusterName) *clusterCache {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -149,8 +149,7 @@ func (d *Driver) forget(name wire.ClusterName) {
 
 func (d *Driver) marksOf(name wire.ClusterName) map[objectKey]mark { return d.cacheOf(name).marks }
 
-// watchesOf returns the watches that show a cluster, nil while its tag is not
-// known.
+// watchesOf returns the watches for a cluster's node tag, or nil if the tag is unknown.
 func (d *Driver) watchesOf(name wire.ClusterName) *watches {
 	d.mu.Lock()
 	defer d.mu.Unlock()

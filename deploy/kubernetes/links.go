@@ -30,7 +30,7 @@ const linkInterval = 15 * time.Second
 type links struct {
 	dir     string
 	log     *slog.Logger
-	pods    cache.SharedIndexInformer // of this node
+	pods    cache.SharedIndexInformer // watches the pods on this node
 	changed chan struct{}             // signals that the pods changed; capacity 1
 }
 
@@ -42,7 +42,7 @@ func newLinks(cfg *Config) *links {
 	return &links{dir: cfg.SocketDir, log: cfg.Logger, pods: pods, changed: make(chan struct{}, 1)}
 }
 
-// run works until ctx ends.
+// run keeps the socket directory up to date until ctx ends.
 func (l *links) run(ctx context.Context) error {
 	if err := makeSocketDir(l.dir); err != nil {
 		return wire.InField("socket_dir", err)

@@ -18,8 +18,8 @@ const (
 // unchanged.
 const manager = "framedb"
 
-// Labels and annotations. release, app and role also select the first FrameDB's objects.
-// tagLabel is also the label of nodes.
+// Labels and annotations. The labels release, app and role also match objects that the
+// original FrameDB created. tagLabel also holds the tag of a Kubernetes node.
 const (
 	releaseLabel = "release"
 	appLabel     = "app"

@@ -87,7 +87,7 @@ func (d *Driver) followTag(ctx context.Context, every time.Duration, tell func(c
 	}
 }
 
-// ownNode watches one node, and keeps nothing of it but its labels.
+// ownNode returns an informer for this agent's node. It caches only the node's metadata.
 func (d *Driver) ownNode() cache.SharedIndexInformer {
 	return follow(d.cfg.Client, d.cfg.Client.Nodes(), new(corev1.Node), metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("metadata.name", string(d.cfg.Node)).String(),

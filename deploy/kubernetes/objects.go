@@ -109,9 +109,9 @@ func (d *Design) configMap() *corev1.ConfigMap {
 	}
 }
 
-// services returns the Services. The headless one gives each pod a DNS name as soon as it
-// has an address. The master Service follows the label alone, because readiness lags by a
-// probe period. The others select the ready pods.
+// services returns the Services. The headless Service gives each pod a DNS name as soon as
+// the pod has an address. The master Service selects by masterLabel and ignores readiness,
+// which lags by a probe period. The other Services select the ready pods.
 func (d *Design) services() []*corev1.Service {
 	redis := []corev1.ServicePort{port("redis", redisPort), port("redis-sentinel", sentinelPort)}
 	headless := d.service(headlessName(d.Name), redis...)

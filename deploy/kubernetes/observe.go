@@ -49,7 +49,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 		return deploy.Deployment{}, err
 	}
 	k.labelled = labelledMaster(pods)
-	// Remove deletes the Secret last.
+	// The cluster exists as long as its Secret does, because Remove deletes the Secret last.
 	peer, err := d.peerOf(ctx, k, name, &s, pods)
 	if err != nil || s.set == nil && len(pods) == 0 && s.secret == nil {
 		return deploy.Deployment{}, err
@@ -147,7 +147,7 @@ func podsOf(name wire.ClusterName, s *clusterView) []pod {
 		if it := found[ordinal]; it != nil {
 			p.read(it)
 		} else if s.set == nil || ordinal >= replicasOf(s.set) {
-			continue // gone
+			continue // the pod is neither present nor wanted
 		}
 		pods = append(pods, p)
 	}

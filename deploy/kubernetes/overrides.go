@@ -26,7 +26,7 @@ type overrides struct {
 	}
 }
 
-// parseOverrides also checks that the storage size can be parsed.
+// parseOverrides decodes the raw JSON fields of k and validates its storage size.
 func parseOverrides(k *wire.KubernetesSpec) (o overrides, err error) {
 	if k.StorageSize != "" {
 		if size, err := parseQuantity(k.StorageSize); err != nil || size.CmpInt64(1<<20) < 0 {

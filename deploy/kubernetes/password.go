@@ -26,9 +26,9 @@ const (
 	AppPasswordKey = "app-password"
 )
 
-// SharedPassword returns the deployment's password, and the former one if it is still
-// accepted. If the Secret does not exist, one agent creates it from kept, or from a random
-// password if kept is empty.
+// SharedPassword returns the deployment's password, and the former password if it is still
+// accepted. If the Secret does not exist, the first caller creates it with kept as the
+// password, or with a random password if kept is empty.
 //
 // Errors: ErrUnavailable, ErrInvalidArgument (the password is missing or invalid).
 func SharedPassword(ctx context.Context, client Client, namespace, kept string) (password, former string, err error) {

@@ -46,7 +46,7 @@ func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 	return nil
 }
 
-// ended reports whether the cluster's pods and volumes are gone. Once the pods are, it
+// ended reports whether the cluster's pods and volumes are gone. Once no pod is left, it
 // deletes the volumes that an earlier StatefulSet left behind.
 func (d *Driver) ended(ctx context.Context, name wire.ClusterName) (bool, error) {
 	own := ofCluster(name)

@@ -183,14 +183,15 @@ func (d *Design) metricsContainer() corev1.Container {
 	return c
 }
 
-// baseMemory is what Redis needs without any frames, in bytes.
+// baseMemory is the memory that an empty Redis needs, in bytes.
 const baseMemory = 64 << 20
 
-// redisResources sets a memory limit if there is a max_memory: the frames, half as
-// much again for fragmentation and a backup's fork, and 1 GiB for the buffers of a
-// slow replica or of clients (redisconf.ClientLimits). Changing the formula would
-// restart all members. There is no CPU limit, which would stall Redis. A default
-// max_memory adds nothing to the request, so that pods fit where they did before.
+// redisResources returns the requests and limits of the Redis container. If max_memory is
+// set, the memory limit is the sum of baseMemory, max_memory, half of max_memory for
+// fragmentation and a backup's fork, and 1 GiB for the buffers of a slow replica or of
+// clients (redisconf.ClientLimits). Changing the formula would restart all members. There
+// is no CPU limit, because throttling would stall Redis. A default max_memory is not added
+// to the request, so it does not affect scheduling.
 func (d *Design) redisResources() corev1.ResourceRequirements {
 	frames := d.Spec.MaxMemory
 	reserved := frames

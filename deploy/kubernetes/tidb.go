@@ -44,7 +44,7 @@ type TiDBConfig struct {
 	Client  Client
 	Dynamic dynamic.Interface
 	// Password is the deployment's password, used for databases without their own. Former is
-	// the previous one, if they may still have it.
+	// the deployment's previous password, which such databases may still have.
 	Password, Former string
 	Logger           *slog.Logger // nil is silent
 }
@@ -134,7 +134,7 @@ func (t *TiDB) Close(context.Context) error {
 	return nil
 }
 
-// StorageNodeBound is false: the agent of any node can work on any of them.
+// StorageNodeBound is false: the agent of any node can manage any persistent instance.
 func (t *TiDB) StorageNodeBound() bool { return false }
 
 // lock locks a persistent instance, so that one call at a time works on it.

@@ -26,16 +26,16 @@ const (
 // last, so its presence shows that all others were created.
 var tidbKinds = []kind{kindSecret, kindConfigMap, kindCluster, kindPD, kindTiKV, kindTiDB, kindService}
 
-// groupKinds are the servers.
+// groupKinds lists the kinds that describe a group of servers.
 var groupKinds = []kind{kindPD, kindTiKV, kindTiDB}
 
 // servers returns the name of a group's servers in messages.
 func (k kind) servers() string { return strings.TrimSuffix(string(k), "Group") }
 
-// component returns the operator's name for them.
+// component returns TiDB Operator's name for a group's servers.
 func (k kind) component() string { return strings.ToLower(k.servers()) }
 
-// operators reports whether the kind is TiDB Operator's.
+// operators reports whether TiDB Operator defines the kind.
 func (k kind) operators() bool { return k.resource().Group != "" }
 
 func (k kind) apiVersion() string { return k.resource().GroupVersion().String() }

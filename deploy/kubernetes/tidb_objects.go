@@ -23,7 +23,7 @@ type TiDBDesign struct {
 	Versions map[kind]string
 }
 
-// pdStorage is the size of each PD's volume: it holds no frames.
+// pdStorage is the size of each PD volume. It is fixed, because PD stores no frames.
 const pdStorage = "10Gi"
 
 // Reserved settings of each kind of server. TiDB Operator refuses them, or they would
@@ -152,7 +152,7 @@ func (d *TiDBDesign) placement(k kind) content {
 	return pod
 }
 
-// podLabels are those that the operator gives the pods of a group.
+// podLabels returns the labels that the operator sets on the pods of a group.
 func (d *TiDBDesign) podLabels(k kind) content {
 	return content{
 		operatorsLabel: operatorsName, operatorsCluster: string(d.ID), operatorsComponent: k.component(),
@@ -180,7 +180,7 @@ func (d *TiDBDesign) version(k kind) string {
 	return d.Layout.Version
 }
 
-// smaller reports whether a size is below another one.
+// smaller reports whether a and b are valid sizes and a is less than b.
 func smaller(a, b string) bool {
 	x, errX := resource.ParseQuantity(a)
 	y, errY := resource.ParseQuantity(b)

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// sqlTimeout bounds the work on one password.
+// sqlTimeout limits one call of setPassword.
 const sqlTimeout = 10 * time.Second
 
 // databases is the driver's interface to TiDB servers.
@@ -62,7 +62,7 @@ func (t *TiDB) setPassword(ctx context.Context, id wire.FrameDBID, password depl
 	if password.Changing {
 		logins = append(logins, cmp.Or(password.Former, t.cfg.Password))
 	}
-	slices.Reverse(logins) // most have a former one
+	slices.Reverse(logins) // try the former passwords first, because most databases have a password
 	for _, login := range logins {
 		err = t.databases.set(ctx, address, login, to)
 		if err == nil {

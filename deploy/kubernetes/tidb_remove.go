@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The operator ends servers one after the other. removePatience is how long one
-// call waits for it.
+// The operator stops servers one at a time. removePatience limits how long RemoveStorage
+// waits for deleted objects to disappear.
 const (
 	removePatience  = 30 * time.Second
 	removePollEvery = time.Second
@@ -23,7 +23,7 @@ const (
 // operator stops TiKV without moving its data. It never deletes objects that FrameDB did
 // not create.
 //
-// Errors: also ErrUnavailable (the operator is not done; to be called again).
+// Errors include ErrUnavailable if the operator has not finished; the caller should retry.
 func (t *TiDB) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	k, unlock, err := t.lock(ctx, id)
 	if err != nil {
@@ -47,8 +47,7 @@ func (t *TiDB) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	return nil
 }
 
-// end deletes the objects of these kinds that were seen, and waits until they
-// are gone.
+// end deletes the objects in s that have the given kinds, and waits until they are gone.
 func (t *TiDB) end(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds ...kind) error {
 	for _, k := range kinds {
 		if o := s.objects[k]; o != nil && o.GetDeletionTimestamp() == nil {

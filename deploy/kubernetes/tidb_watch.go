@@ -12,7 +12,7 @@ import (
 )
 
 // tidbWatches holds the informers for the persistent instances on one node tag. They start
-// when the tag's first one is used.
+// when an instance on that tag is first used.
 type tidbWatches map[kind]cache.SharedIndexInformer
 
 // follow starts to watch the persistent instances on a tag. The operator must be installed,
@@ -100,8 +100,8 @@ func (k *tidbCache) missing(s *tidbView) string {
 	return ""
 }
 
-// ours reports whether FrameDB manages an object for this ID. Removing the labels ends
-// that.
+// ours reports whether an object's labels mark it as managed by FrameDB for this ID.
+// FrameDB stops managing an object whose labels are removed.
 func ours(o *unstructured.Unstructured, id wire.FrameDBID) bool {
 	l := o.GetLabels()
 	return l[ownerLabel] == manager && l[storageLabel] == string(id)

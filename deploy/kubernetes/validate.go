@@ -18,8 +18,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxOverrides limits a wire.KubernetesSpec, in bytes of JSON. Every status page
-// contains those of all clusters.
+// maxOverrides limits a wire.KubernetesSpec, in bytes of JSON, because the deployment's
+// status includes the specs of all clusters.
 const maxOverrides = 8 << 10
 
 // CheckSpec validates spec.Kubernetes without contacting the API server. It does not
@@ -53,7 +53,7 @@ func CheckSpec(spec *wire.ClusterSpec) error {
 	return nil
 }
 
-// checkObjectName accepts the name of an object, or none.
+// checkObjectName checks that name is empty or a valid object name.
 func checkObjectName(name string, path *field.Path) field.ErrorList {
 	if problems := apivalidation.NameIsDNSSubdomain(name, false); name != "" && len(problems) > 0 {
 		return field.ErrorList{field.Invalid(path, name, problems[0])}

@@ -92,8 +92,8 @@ func get[T any](informer cache.SharedIndexInformer, namespace, name string) *T {
 
 // clusterView holds a cluster's objects as the API server reported them.
 type clusterView struct {
-	set    *appsv1.StatefulSet // nil: none
-	secret *corev1.Secret      // nil: none, or not looked for
+	set    *appsv1.StatefulSet // nil if it does not exist
+	secret *corev1.Secret      // nil if it does not exist or was not fetched
 	pods   []*corev1.Pod
 	// missing describes an object that was deleted or modified since it was applied, according
 	// to the watches.
@@ -148,7 +148,7 @@ func (d *Driver) missing(w *watches, name wire.ClusterName) string {
 	return ""
 }
 
-// object keeps a nil pointer from becoming an interface that is not nil.
+// object converts p to an interface. A nil pointer becomes a nil interface.
 func object[P interface {
 	*T
 	metav1.Object

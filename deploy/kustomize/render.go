@@ -34,9 +34,9 @@ type Options struct {
 	Overlay string
 	// Components lists the components to add to the overlay.
 	Components []string
-	// Image is used in place of Image: name[:tag][@digest].
+	// Image replaces the placeholder image. Its form is name[:tag][@digest].
 	Image string
-	// Namespace is used in place of the one that the manifests name.
+	// Namespace replaces the agents' namespace in the manifests.
 	Namespace string
 }
 
@@ -99,7 +99,7 @@ func (o *Options) kustomization() (types.Kustomization, error) {
 		k.Components = append(k.Components, path.Join("..", "components", c))
 	}
 	if o.Namespace != "" {
-		if err := wire.FrameDBID(o.Namespace).Validate(); err != nil { // a DNS label, too
+		if err := wire.FrameDBID(o.Namespace).Validate(); err != nil { // IDs and namespaces are both DNS labels
 			return k, wire.InField("namespace", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid namespace: give lower-case letters, digits and '-'", o.Namespace))
 		}
 	}
@@ -129,7 +129,7 @@ func parseImage(s string) (types.Image, error) {
 	}
 	image := types.Image{Name: name, NewName: m[1], NewTag: m[2], Digest: m[3]}
 	if image.NewTag == "" && image.Digest == "" {
-		image.NewTag = "latest" // what Kubernetes would take
+		image.NewTag = "latest" // Kubernetes' default tag
 	}
 	return image, nil
 }
@@ -157,7 +157,7 @@ func load(k types.Kustomization, namespace string) (filesys.FileSystem, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := json.Marshal(k) // which is YAML
+	own, err := json.Marshal(k) // JSON is valid YAML
 	if err != nil {
 		return nil, err
 	}

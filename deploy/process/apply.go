@@ -23,7 +23,7 @@ type clusterApply struct {
 	runs   map[string]bool
 	claims []deploy.Claim
 	failed map[string]error // by configuration file
-	// passwords are read once, so that all servers get the same.
+	// passwords is read once per Apply, so that all servers get the same passwords.
 	passwords redisacl.Passwords
 }
 
@@ -73,7 +73,7 @@ func (a *clusterApply) run(ctx context.Context) error {
 	return cmp.Or(a.startAndEnd(ctx), passwordErr)
 }
 
-// startAndEnd starts the missing servers and ends the surplus ones.
+// startAndEnd starts the missing servers and removes the surplus members.
 func (a *clusterApply) startAndEnd(ctx context.Context) error {
 	a.saveSentinelState(ctx)
 	if a.settled() {
@@ -192,8 +192,8 @@ func firstMasterClaim(c *cluster, ordinal int) *deploy.Claim {
 	return &deploy.Claim{Master: wire.Endpoint{Host: m.file.Host, Port: m.file.RedisPort}}
 }
 
-// startSentinels starts the stopped Sentinels. One without saved state monitors the master
-// in fallback, or stays stopped if that is nil.
+// startSentinels starts the stopped Sentinels. A Sentinel without saved state monitors the
+// master in fallback, or stays stopped if fallback is nil.
 func (a *clusterApply) startSentinels(ctx context.Context, fallback *deploy.Claim) {
 	others := a.knownMembers()
 	var starts []start
@@ -245,8 +245,8 @@ func (a *clusterApply) knownMembers() knownMembers {
 	return b
 }
 
-// startMembers starts the missing members that may start, the master before
-// those that follow it.
+// startMembers starts the stopped members that may start. It starts the master before its
+// replicas.
 func (a *clusterApply) startMembers(ctx context.Context) {
 	for ctx.Err() == nil {
 		starts := a.startable(ctx)
@@ -282,8 +282,8 @@ func (a *clusterApply) peer(m *member) deploy.Peer {
 	return deploy.Peer{Ordinal: m.ordinal, Endpoint: s.Endpoint, Running: a.runs[s.conf()]}
 }
 
-// peersOf returns the other members. Whether they are empty matters only to the
-// master, so they are asked only then.
+// peersOf returns the members other than self. It checks whether they are empty only if
+// self is the master, because the answer does not matter for a replica.
 func (a *clusterApply) peersOf(ctx context.Context, self *member) []deploy.Peer {
 	newest, _ := deploy.NewestMaster(a.claims)
 	isMaster := newest.Master == a.peer(self).Endpoint
@@ -349,8 +349,8 @@ func (a *clusterApply) result() error {
 	return nil
 }
 
-// endSurplus removes the surplus members. It keeps one that may be the master, because
-// that may hold the only copy of the data.
+// endSurplus removes the surplus members. It keeps any member that may be the master,
+// because the master may hold the only copy of the data.
 func (a *clusterApply) endSurplus(ctx context.Context) {
 	_, agreed := deploy.NewestMaster(a.claims)
 	for _, m := range a.c.members {
@@ -369,8 +369,8 @@ func (a *clusterApply) endSurplus(ctx context.Context) {
 	}
 }
 
-// retire ends a member beyond the spec. The forwarder forgets it first, because
-// another cluster may get its ports.
+// retire removes a surplus member. It first drops the member from the forwarder's
+// configuration, because another cluster may reuse the member's ports.
 func (a *clusterApply) retire(ctx context.Context, m *member) error {
 	staying := slices.DeleteFunc(slices.Clone(a.c.members), func(m *member) bool { return !a.stays(m) })
 	if err := a.updateForwarder(a.c, staying); err != nil {

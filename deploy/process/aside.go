@@ -83,7 +83,7 @@ func (d *Driver) saveAll(ctx context.Context, holders []*member) error {
 	})...)
 }
 
-// hasAppendOnlyFiles reports whether there is data of a cluster with backup.
+// hasAppendOnlyFiles reports whether any member has append-only files on disk.
 func (c *cluster) hasAppendOnlyFiles() bool {
 	found, _ := fs.Glob(os.DirFS(c.dir), "*/appendonlydir/*") // the pattern is valid
 	return len(found) > 0

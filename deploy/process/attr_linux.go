@@ -2,8 +2,8 @@ package process
 
 import "syscall"
 
-// processAttr makes a process the leader of its own session: no terminal and
-// no signal to our process group ends it.
+// processAttr makes a process the leader of its own session, so that signals from our
+// terminal or to our process group do not reach it.
 func processAttr(dieWithParent bool) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setsid: true}
 	if dieWithParent {

@@ -4,9 +4,9 @@ package process
 
 import "syscall"
 
-// New refuses to work here; the program still builds, for its other parts.
+// New fails on systems other than Linux. These stubs let the rest of the program build.
 
 func processAttr(bool) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
-// MachineMemory is unknown here.
+// MachineMemory returns 0, which means unknown.
 func MachineMemory() int64 { return 0 }

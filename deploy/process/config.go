@@ -57,7 +57,7 @@ type Config struct {
 	Host string
 	// Node is the node that members are reported to be on.
 	Node wire.NodeName
-	// RedisServer is the program; default redis-server, looked up in PATH.
+	// RedisServer is the executable for Redis. Default: redis-server in PATH.
 	RedisServer string
 	// RedisSentinel is the executable for Sentinels. Default: redis-sentinel in PATH, or else
 	// RedisServer, which is the same program.
@@ -66,21 +66,20 @@ type Config struct {
 	// "<Forwarder> forward <file> <host:port>". If it is empty, clusters have no
 	// stable address.
 	Forwarder string
-	// BasePort is where the search for a Redis port begins, default 6379;
-	// BaseSentinelPort that for a Sentinel port, default 26379. A member keeps
-	// its ports for life.
+	// BasePort and BaseSentinelPort are the first ports tried for a Redis and a Sentinel. The
+	// defaults are 6379 and 26379. A member keeps its ports until it is removed.
 	BasePort         int
 	BaseSentinelPort int
-	// TiDBServer and MariaDB are the programs that hold persistent instances;
-	// default: tidb-server in PATH, or else mariadbd in PATH or where
-	// distributions put it. They are looked for when one is created.
+	// TiDBServer and MariaDB are the executables for persistent instances. The default is
+	// tidb-server in PATH or from TiUP, or else mariadbd in PATH or where distributions
+	// install it. They are looked up by ApplyStorage, not by New.
 	TiDBServer string
 	MariaDB    string
-	// BaseStoragePort is where the search for a port of a persistent instance
-	// begins, default 4000. It keeps its port for life.
+	// BaseStoragePort is the first port tried for a persistent instance. The default is 4000.
+	// An instance keeps its port until it is removed.
 	BaseStoragePort int
-	// AnyPort ignores these ports and begins at a random port below those that the
-	// kernel gives to outgoing connections. For tests that run side by side.
+	// AnyPort makes the driver ignore the base ports and start its search at a random port
+	// below the kernel's range for outgoing connections. It is meant for parallel tests.
 	AnyPort bool
 	// ReplBacklog is Redis' repl-backlog-size in bytes: how much of the write stream a replica
 	// may miss without needing a full sync. It must hold several frames. Each member of a
@@ -92,11 +91,11 @@ type Config struct {
 	// The soft limit is half of it for a minute. A small value makes full syncs fail
 	// repeatedly; a large one lets a stuck replica use that much memory. Default 1 GiB.
 	ReplicaBuffer int64
-	// StopOnClose ends all processes in Close; otherwise they run on and the
-	// next driver on Dir takes them over.
+	// StopOnClose makes Close stop all processes. Otherwise they keep running, and the next
+	// driver that uses Dir adopts them.
 	StopOnClose bool
-	// DieWithParent makes the kernel kill the processes when this program
-	// ends in whatever way. For tests, so that a crash leaves nothing behind.
+	// DieWithParent makes the kernel kill the processes when this program exits for any
+	// reason. It is meant for tests, so that a crash leaves no process behind.
 	DieWithParent bool
 	Logger        *slog.Logger // nil is silent
 }

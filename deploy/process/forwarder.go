@@ -19,7 +19,8 @@ import (
 // ForwardCommand is the first argument of Config.Forwarder.
 const ForwardCommand = "forward"
 
-// forwarderFile is forwarder.conf. The cluster keeps the port for life.
+// forwarderFile is the content of forwarder.conf. The port in Listen stays the same until
+// the cluster is removed.
 type forwarderFile struct {
 	Listen wire.Endpoint `json:"listen"`
 	forward.Config
@@ -64,8 +65,8 @@ func (d *Driver) ensureForwarder(ctx context.Context, name wire.ClusterName) (wi
 	return c.forwarder.Endpoint, nil
 }
 
-// seeForwarder loads a cluster and reports whether its forwarder runs. The process
-// table is read only if the files do not show a running one.
+// seeForwarder loads a cluster and reports whether its forwarder runs. It scans the
+// process table only if the files do not identify a running forwarder.
 func (d *Driver) seeForwarder(name wire.ClusterName) (*cluster, bool, error) {
 	c, err := d.see(name)
 	if err != nil {
@@ -92,11 +93,11 @@ func (d *Driver) seeForwarder(name wire.ClusterName) (*cluster, bool, error) {
 	return c, running, err
 }
 
-// startForwarder starts the forwarder on host. A new one takes the next Redis
-// port, which firewalls already allow.
+// startForwarder starts the forwarder on host. A new forwarder takes the next free Redis
+// port, because firewalls already allow those ports.
 func (d *Driver) startForwarder(ctx context.Context, c *cluster, host string) (err error) {
 	s := &c.forwarder
-	if err := d.end(ctx, *s, endGrace); err != nil { // it may run on a former host
+	if err := d.end(ctx, *s, endGrace); err != nil { // it may still listen on the node's previous address
 		return err
 	}
 	fresh := s.Port == 0
@@ -140,8 +141,8 @@ func (d *Driver) forwarderConf(c *cluster, members []*member) []byte {
 	return append(text, '\n')
 }
 
-// readForwarder reads the forwarder's address from its file or, if that is lost,
-// from the process table. The address stays zero if the cluster never had one.
+// readForwarder reads the forwarder's address from its file or, if the file is lost, from
+// the process table. The address stays zero if the cluster never had a forwarder.
 func (c *cluster) readForwarder(procs table) error {
 	s := server{kind: forwarderServer, dir: c.dir}
 	s.found = procs[s.conf()]

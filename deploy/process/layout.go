@@ -19,13 +19,13 @@ import (
 // The files of a cluster, below Dir:
 //
 //	<cluster>/spec.json            the spec of the last Apply
-//	<cluster>/born                 present once a Redis of it may have been started
+//	<cluster>/born                 present once a Redis of the cluster may have been started
 //	<cluster>/passwords.stamp      see stampName
 //	<cluster>/forwarder.conf       forwarderFile, with forwarder.log and forwarder.pid
 //	<cluster>/<ordinal>/ports.json memberFile
 //	<cluster>/<ordinal>/redis.conf, redis.log, redis.pid, appendonlydir/
 //	<cluster>/<ordinal>/sentinel.conf, sentinel.log, sentinel.pid
-//	.removed-*                     what a Remove is deleting
+//	.removed-*                     directories that Remove is deleting
 const (
 	specName      = "spec.json"
 	bornName      = "born"
@@ -38,7 +38,7 @@ type memberFile struct {
 	Host         string `json:"host"`
 	RedisPort    int    `json:"redis_port"`
 	SentinelPort int    `json:"sentinel_port"`
-	// Started says that the member ran once, so others know its address.
+	// Started is true once the member has run. From then on, other servers know its address.
 	Started bool `json:"started"`
 }
 
@@ -51,14 +51,14 @@ type cluster struct {
 	marked  bool      // the file "born" is there
 	members []*member // by ordinal
 
-	forwarder server // its port is 0 if the cluster never had one
+	forwarder server // its port is 0 if the cluster never had a forwarder
 }
 
 // exists reports whether the cluster has a spec or a member.
 func (c *cluster) exists() bool { return c.hasSpec || len(c.members) > 0 }
 
 // born reports whether a Redis of the cluster may have run. A cluster without members has
-// no data to lose, so its mark is ignored.
+// no data to lose, so its "born" file is ignored.
 func (c *cluster) born() bool {
 	ran := func(m *member) bool { return m.file.Started || m.lost || len(m.found) > 0 }
 	return len(c.members) > 0 && (c.marked || slices.ContainsFunc(c.members, ran))

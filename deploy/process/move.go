@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// move gives the members the node's present address. It does so only while none of the
-// cluster's servers runs, because stopping them would lose frames. A member's file is
-// written after its Sentinel's, so that an interrupted move is repeated.
+// move gives the members the node's current address. It does so only while none of the
+// cluster's servers runs, because stopping them would lose frames. It writes each
+// ports.json after the Sentinels' files, so that the next Apply repeats an interrupted
+// move.
 func (a *clusterApply) move() error {
 	if slices.ContainsFunc(a.c.members, func(m *member) bool { return a.runs[m.redis(a.Driver).conf()] || a.runs[m.sentinel().conf()] }) ||
 		!slices.ContainsFunc(a.c.members, func(m *member) bool { return m.file.Host != a.cfg.Host }) {

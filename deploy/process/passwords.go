@@ -27,7 +27,8 @@ func (d *Driver) accepted() redisacl.Passwords { return d.cfg.Passwords.Includin
 
 func onlyOne(p redisacl.Passwords) bool { return len(p.Admin) == 1 && len(p.App) == 0 }
 
-// stampOf includes the rules, so that an upgrade that changes them reaches running servers.
+// stampOf returns the content of the stamp file for p. The hash includes the ACL rules, so
+// that running servers are updated when an upgrade changes the rules.
 func stampOf(p redisacl.Passwords) string {
 	return redisacl.Hash(fmt.Sprintf("%q %q %q", p, redisacl.Redis, redisacl.Sentinel))
 }
@@ -82,8 +83,8 @@ func (a *clusterApply) updatePasswords(ctx context.Context) error {
 
 type passwordStep func(context.Context, *redis.Client, server) error
 
-// runStep logs in with the first password that works: after a restart of the agent
-// a server may know only the former one.
+// runStep runs step on one server. It logs in with the first password that works, because
+// after a restart of the agent the server may know only the former password.
 func (a *clusterApply) runStep(ctx context.Context, s server, step passwordStep) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
@@ -116,7 +117,7 @@ func (a *clusterApply) useOwnPassword(ctx context.Context, rdb *redis.Client, s 
 	if s.kind == redisServer {
 		return rdb.ConfigSet(ctx, "masterauth", a.cfg.Password).Err()
 	}
-	// Setting a password closes the Sentinel's connections, even if it is the same.
+	// Setting a password closes the Sentinel's connections, even if the password is unchanged.
 	have, err := rdb.Do(ctx, "SENTINEL", "CONFIG", "GET", "sentinel-pass").StringSlice()
 	if err != nil || slices.Equal(have, []string{"sentinel-pass", a.cfg.Password}) {
 		return err

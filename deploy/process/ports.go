@@ -21,7 +21,7 @@ const (
 	anyPortLast  = 32767
 )
 
-// ports knows which ports members own, running or not.
+// ports tracks the ports reserved for servers, whether or not the servers are running.
 type ports struct {
 	mu    sync.Mutex
 	owned map[int]bool
@@ -63,7 +63,7 @@ func (p *ports) take(ctx context.Context, host string, first, last int) (int, er
 	return 0, wire.Errorf(wire.CodeUnavailable, "no port from %d to %d is free at %s: free a port or configure another base port", first, last, host)
 }
 
-// takePort takes the next port for Redis or Sentinel.
+// takePort reserves the first free port from base on, or a random port if AnyPort is set.
 func (d *Driver) takePort(ctx context.Context, base int) (int, error) {
 	last := maxPort
 	if d.cfg.AnyPort {

@@ -10,8 +10,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// portTaken returns the error for a server whose address is in use. It names the
-// holder if another agent started it, which the command lines of all users show.
+// portTaken returns the error for a server whose address is in use. It searches the
+// command lines of all users' processes for a server that another agent started at that
+// address, and names that server in the error.
 func portTaken(e wire.Endpoint) error {
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {

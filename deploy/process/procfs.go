@@ -27,7 +27,7 @@ type identity struct {
 	Boot string `json:"boot_id"`
 }
 
-// procStat is what we need of /proc/<pid>/stat.
+// procStat holds the fields of /proc/<pid>/stat that the driver uses.
 type procStat struct {
 	state      byte
 	parent     int
@@ -73,8 +73,8 @@ func bootID() (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// alive reports whether exactly this process still runs. It reaps an exited child of this
-// process, and why describes the exit.
+// alive reports whether the process with the given identity still runs. If the process is
+// our child and has exited, alive reaps it and describes the exit in why.
 func (d *Driver) alive(id identity) (alive bool, why string, err error) {
 	if id.Boot != d.boot {
 		return false, "", nil
@@ -120,7 +120,8 @@ type table map[string][]proc
 // scan finds the servers of clusters.
 func (d *Driver) scan() (table, error) { return d.scanBy(d.serverOf) }
 
-// scanFor finds the servers of the same sort as s.
+// scanFor finds the database servers if s is a database, and otherwise the servers of
+// clusters.
 func (d *Driver) scanFor(s server) (table, error) {
 	if s.kind == redisServer || s.kind == sentinelServer || s.kind == forwarderServer {
 		return d.scan()

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// closeWithin bounds Close. closeGrace is the part of it before SIGKILL, slightly more
-	// than Redis' shutdown-timeout.
+	// closeWithin limits the duration of Close. closeGrace is how long Close waits before it
+	// sends SIGKILL, slightly longer than Redis' shutdown-timeout.
 	closeWithin = 5 * time.Second
 	closeGrace  = 3500 * time.Millisecond
 	// maxParallel is how many servers are started or stopped at once.
@@ -65,8 +65,8 @@ func (d *Driver) remove(ctx context.Context, name wire.ClusterName, away func(di
 	return nil
 }
 
-// endCluster ends the forwarder after the members, so that it passes on their last
-// messages. It has no data and needs no time to stop.
+// endCluster stops the members before the forwarder, so that their last messages reach the
+// clients. The forwarder holds no data and gets no grace period.
 func (d *Driver) endCluster(ctx context.Context, c *cluster, grace time.Duration) error {
 	return errors.Join(d.endAll(ctx, c.members, grace), d.end(ctx, c.forwarder, 0))
 }
@@ -160,8 +160,8 @@ func (d *Driver) closeCluster(ctx context.Context, name wire.ClusterName, procs 
 	return d.endCluster(ctx, c, closeGrace)
 }
 
-// parallel does work for all items, some at a time, and returns the errors in
-// the order of the items.
+// parallel calls work for each item, at most maxParallel at a time, and returns the errors
+// in the order of the items.
 func parallel[T any](items []T, work func(T) error) []error {
 	errs := make([]error, len(items))
 	slots := make(chan struct{}, maxParallel)

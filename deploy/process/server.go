@@ -30,24 +30,24 @@ const (
 )
 
 const (
-	// startTimeout is how long a server may take to answer for the first time.
-	// Redis answers while it loads an append-only file; a database that is not
-	// done by then goes on starting.
+	// startTimeout is how long a server may take to answer for the first time. Redis answers
+	// even while it loads an append-only file. A database that takes longer is left running,
+	// so that it can finish starting.
 	startTimeout = 10 * time.Second
 	// endGrace is how long a server has between SIGTERM and SIGKILL.
 	endGrace = 5 * time.Second
-	// killTimeout bounds the wait after SIGKILL; beyond it the process hangs
-	// in the kernel.
+	// killTimeout bounds the wait after SIGKILL. A process that takes longer is stuck in the
+	// kernel.
 	killTimeout = 5 * time.Second
 	// maxLog is the size in bytes above which a log is rotated at start.
 	maxLog    = 8 << 20
 	pollEvery = 5 * time.Millisecond
 )
 
-// server is one process of a member, running or not.
+// server describes a Redis, Sentinel, forwarder or database, whether or not it is running.
 type server struct {
 	kind kind
-	dir  string // the member's
+	dir  string // holds the server's configuration, log and pid file
 	wire.Endpoint
 	socket string
 	found  []proc // its processes, if the process table was scanned
@@ -116,7 +116,7 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 		return portTaken(s.Endpoint)
 	}
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {
-		return err // New created it, so it was deleted since
+		return err // the directory was deleted after New and cannot be recreated
 	}
 	if err := s.sweep(); err != nil {
 		return err
@@ -139,8 +139,9 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 	return failed
 }
 
-// adoptOrphan adopts a process other than ours that a crashed driver forked, and that
-// became a server only after our scan. The second of the two finds the port taken.
+// adoptOrphan adopts a process, other than ours, that runs as s, and reports whether it
+// found such a process. A crashed driver may have forked a process that executed the
+// server only after our scan. Whichever process starts second then finds the port taken.
 func (d *Driver) adoptOrphan(s server, ours identity) (bool, error) {
 	procs, err := d.scanFor(s)
 	if err != nil {
@@ -154,7 +155,8 @@ func (d *Driver) adoptOrphan(s server, ours identity) (bool, error) {
 	return false, nil
 }
 
-// sweep deletes what interrupted full copies left in the member's directory.
+// sweep deletes the temporary files that interrupted full syncs left in the member's
+// directory.
 func (s server) sweep() error {
 	left, err := fs.Glob(os.DirFS(s.dir), "temp-*.rdb")
 	if err != nil || s.kind != redisServer {
@@ -314,11 +316,11 @@ func (d *Driver) awaitEnd(ctx context.Context, id identity, within time.Duration
 	}
 }
 
-// logPrefix is what Redis puts before each message: "1234:M 25 Nov 2026
-// 10:30:08.123 # ". It differs each time, and reasons should not.
+// logPrefix matches the prefix of a Redis log line, such as "1234:M 25 Nov 2026
+// 10:30:08.123 # ". It is stripped so that the same failure always yields the same reason.
 var logPrefix = regexp.MustCompile(`^\d+:[A-Z] \d+ \w+ \d+ [\d:.]+ . `)
 
-// lastLine is the end of a log, for an error message.
+// lastLine returns the last line of a log, formatted for an error message.
 func lastLine(path string) string {
 	b, err := os.ReadFile(path)
 	lines := strings.Split(strings.TrimSpace(string(b)), "\n")

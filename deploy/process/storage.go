@@ -85,7 +85,7 @@ func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	return nil
 }
 
-// takeStorage waits for the turn on a persistent instance.
+// takeStorage validates the ID and locks the persistent instance.
 func (d *Driver) takeStorage(ctx context.Context, id wire.FrameDBID) (*turn, error) {
 	if err := id.Validate(); err != nil {
 		return nil, err

@@ -81,8 +81,9 @@ func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.
 	return nil
 }
 
-// databasePasswords replaces an empty password by the deployment's, which is admin[0].
-// Such a database also follows a rotation of the deployment's password.
+// databasePasswords returns the passwords that a database should accept. An empty password
+// in p stands for the deployment's password, admin[0]. A database that uses the
+// deployment's password also follows its rotation.
 func databasePasswords(p deploy.StoragePassword, admin []string) sqlstore.Passwords {
 	to := sqlstore.Passwords{Password: orElse(p.Password, admin[0])}
 	switch {

@@ -14,12 +14,12 @@ import (
 // The files of a persistent instance, below StorageDir:
 //
 //	<id>/storage.json                 storageFile
-//	<id>/data/                        the database's own
+//	<id>/data/                        the database's data files
 //	<id>/data.new/                    a database that is being made
-//	<id>/tmp/                         temporary tables: a server deletes those of others at its start
-//	<id>/setup.sql                    what the server executes when it starts: no password, but its hash
+//	<id>/tmp/                         temporary tables; not shared, because a starting server deletes all of them
+//	<id>/setup.sql                    SQL that the server runs at startup; holds only a hash of the password
 //	<id>/{mariadbd,tidb-server}.conf  written before each start, with .log and .pid beside it
-//	.removed-*                        what a RemoveStorage is deleting
+//	.removed-*                        directories that RemoveStorage is deleting
 const (
 	storageName   = "storage.json"
 	dataName      = "data"

@@ -36,8 +36,9 @@ var mariadbOwn = []string{
 	"skip_grant_tables", "skip_networking", "socket", "tmpdir", "user", "defaults_file", "defaults_extra_file", "bootstrap", "chroot", "daemonize",
 }
 
-// mariadbTmp is storage.tmp as seen from the data directory, to which the server
-// changes. In an absolute path a ':' would begin another directory.
+// mariadbTmp is the path of storage.tmp relative to the data directory, which is the
+// server's working directory. An absolute path could contain ':', which MariaDB reads as a
+// separator between directories.
 const mariadbTmp = "../" + tmpName
 
 // mariadbDefaults keep writes durable and use little memory, since a laptop may run
@@ -74,7 +75,7 @@ func (m mariadb) config(s *storage, spec *wire.StorageSpec) ([]byte, error) {
 	}
 	socket := s.socket
 	if socket == "" {
-		socket = "mariadbd.sock" // in the data directory, to which it changes
+		socket = "mariadbd.sock" // relative to the data directory
 	}
 	for _, line := range [][2]string{
 		{"datadir", s.data()}, {"tmpdir", mariadbTmp}, {"socket", socket}, {"pid_file", filepath.Join(s.data(), "mariadbd.pid")}, {"init_file", s.setup()},
@@ -225,7 +226,8 @@ var noSpace = regexp.MustCompile(`(?i)no space left on device|errcode: 28\b|errn
 
 func diskIsFull(said string) bool { return noSpace.MatchString(said) }
 
-// mariadbPrefix is "2026-11-30 19:33:06 0 [ERROR] ".
+// mariadbPrefix matches the start of an error line, such as "2026-11-30 19:33:06 0 [ERROR]
+// ".
 var mariadbPrefix = regexp.MustCompile(`^[-0-9]+ +[:0-9]+ +\d+ \[ERROR\] `)
 
 // lastErrorOf returns the last error line in MariaDB's output.

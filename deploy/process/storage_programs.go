@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// database returns the server for a persistent instance: the kind that wrote its data or,
-// for a new instance, the best one installed.
+// database returns the kind of server that wrote a persistent instance's data. For a new
+// instance it prefers TiDB and falls back to MariaDB.
 //
 // Errors: ErrUnavailable (a program is missing) with the key to set.
 func (c *Config) database(has kind) (database, error) {

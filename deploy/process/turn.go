@@ -18,7 +18,7 @@ type turn struct {
 	reasons map[string]string
 }
 
-// take validates a cluster's name and waits for its turn.
+// take validates the name and locks the cluster.
 func (d *Driver) take(ctx context.Context, name wire.ClusterName) (*turn, error) {
 	if err := name.Validate(); err != nil {
 		return nil, err

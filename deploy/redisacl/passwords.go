@@ -11,7 +11,7 @@ import (
 // Passwords are the passwords that servers should accept.
 type Passwords struct {
 	Admin []string // of the default user
-	App   []string // of wire.AppUser, which exists only if there are any
+	App   []string // of wire.AppUser; the user exists only if it has a password
 }
 
 // Source returns the passwords that are configured now. It is safe for concurrent use.

@@ -34,7 +34,8 @@ type Buffers struct {
 // empty.
 type File struct{ b strings.Builder }
 
-// Set appends one directive. Arguments that may hold blanks go through Quoted.
+// Set appends one directive. The caller must apply Quoted to arguments that may contain
+// spaces.
 func (f *File) Set(directive string, args ...any) {
 	f.b.WriteString(directive)
 	for _, a := range args {
@@ -87,8 +88,9 @@ func (f *File) Frames(spec *wire.ClusterSpec, b Buffers) {
 	f.Set("shutdown-timeout", 3)
 }
 
-// Backlog keeps the backlog within a quarter of maxmemory, where Redis counts
-// it, and not below Redis' own default of 1 MiB.
+// Backlog returns the size of the replication backlog. Redis counts the backlog towards
+// maxmemory, so if maxMemory is set, the size is capped at a quarter of it. The capped
+// size is at least Redis' default of 1 MiB.
 func Backlog(configured, maxMemory int64) int64 {
 	if maxMemory == 0 {
 		return configured

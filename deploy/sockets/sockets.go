@@ -15,7 +15,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// MaxPath is sun_path of unix(7) without its closing zero.
+// MaxPath is the maximum length of a socket path: the size of sun_path in unix(7), less
+// the terminating NUL.
 const MaxPath = 107
 
 const suffix = ".sock"

@@ -203,7 +203,8 @@ func (m *backupRun) finish(ctx context.Context, begin time.Time) (Report, error)
 		if wire.CodeOf(err) != wire.CodePrecondition {
 			return Report{}, err
 		}
-		// The head is another run's, or ours if the response was lost.
+		// The head already exists. Either another run wrote it, or this run wrote it and the
+		// response was lost.
 		there, err := m.place.readHead(ctx, m.id, h.Name)
 		if err != nil {
 			return Report{}, err

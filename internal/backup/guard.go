@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Every touchEvery, a run writes its heartbeat and reads the marks of sweeps. A mark
-// exists for at least Grace, so a run that reads more often sees every mark. It then
-// avoids the piece, or is spoiled if it already uses it. The sum of maxGap and headWithin
-// is well below Grace.
+// Every touchEvery, a run writes its heartbeat and reads the marks, which list the pieces
+// that sweeps will delete. A mark exists for at least Grace, so a run that reads more
+// often sees every mark. The run then avoids the marked pieces. If it already uses one of
+// them, the run is spoiled and must start again. The sum of maxGap and headWithin is well
+// below Grace.
 const (
 	touchEvery = 5 * time.Minute
 	maxGap     = 20 * time.Minute

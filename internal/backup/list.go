@@ -67,7 +67,7 @@ func (p place) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) {
 		}
 		name := Name(o.key)
 		if name.Validate() != nil {
-			continue // not ours
+			continue // FrameDB did not write this object
 		}
 		h, err := p.readHead(ctx, id, name)
 		switch code := wire.CodeOf(err); {
@@ -112,10 +112,10 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 	return nil
 }
 
-// Retain keeps the keep latest backups of a job, deletes the others and returns their
-// names. Backups that are empty or skipped damaged objects have a separate quota of keep,
-// so they never displace a full one. Manual backups, unreadable backups and those of other
-// jobs are ignored.
+// Retain deletes the old backups of a job and returns their names. keep is the number of
+// recent backups to retain. Backups that are empty or that skipped damaged objects are
+// counted separately against the same limit, so they never displace a full backup. Retain
+// ignores manual backups, unreadable backups and backups of other jobs.
 //
 // Errors: ErrInvalidArgument with Field "keep" or "job".
 func (r *Repository) Retain(ctx context.Context, id wire.FrameDBID, job JobName, keep int) ([]Name, error) {

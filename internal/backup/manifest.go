@@ -34,7 +34,8 @@ type Summary struct {
 	// Objects and Bytes are the number and total size of the objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Skipped counts the objects that could not be read. FirstSkipped lists the first of them.
+	// Skipped counts the objects that could not be read. FirstSkipped lists up to maxSkipped
+	// of them.
 	Skipped      int64     `json:"skipped,omitzero"`
 	FirstSkipped []Skipped `json:"first_skipped,omitempty"`
 	// SkippedDamaged counts the skipped objects that were damaged. The others had invalid
@@ -233,7 +234,8 @@ func eachEntry(gz []byte, f func(Entry) error) error {
 	}
 }
 
-// check refuses an entry whose pieces do not add up.
+// check rejects an entry whose piece sizes are invalid or do not add up to the object's
+// size.
 func (e Entry) check() error {
 	var n int64
 	for _, p := range e.Pieces {

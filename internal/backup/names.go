@@ -12,12 +12,12 @@ import (
 // Name identifies a backup of an instance.
 type Name = wire.BackupName
 
-// JobName names a schedule of backups. A lower-case DNS label.
+// JobName names a schedule of backups. It must be a lower-case DNS label.
 type JobName string
 
 var jobName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
-// Validate returns an ErrInvalidArgument with Field "job".
+// Validate returns ErrInvalidArgument with Field "job" if n is not a valid name.
 func (n JobName) Validate() error {
 	if !jobName.MatchString(string(n)) {
 		return invalid("job", "%.200q is not 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit", string(n))

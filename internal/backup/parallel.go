@@ -28,8 +28,8 @@ func checkParallel(n int) (int, error) {
 	return n, nil
 }
 
-// each runs do in n goroutines on the items that feed sends, until a call fails. It waits
-// for all goroutines and returns the first error.
+// each calls do for every item that feed sends, using n goroutines. It stops when a call
+// fails, waits for all goroutines and returns the first error.
 func each[T any](ctx context.Context, n int, feed func(send func(T) error) error, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

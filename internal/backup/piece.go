@@ -15,7 +15,8 @@ import (
 // at most 32 MiB.
 const PieceSize = 8 << 20
 
-// maxPiece limits a read. Pieces of manifests may exceed PieceSize.
+// maxPiece is the size limit for reading a piece. Pieces of manifests may exceed
+// PieceSize.
 const maxPiece = 64 << 20
 
 // content identifies bytes by checksum and size. Equal contents are stored once. The
@@ -29,7 +30,8 @@ func contentOf(data []byte) content {
 	return content{Sum: objects.SumOf(data), Size: int64(len(data))}
 }
 
-// piece is a stored content, qualified by the run that uploaded it.
+// piece is an S3 object that holds part of an object or of a manifest. It is identified by
+// its content and by the run that uploaded it.
 type piece struct {
 	content
 	Run  runID     `json:"run"`

@@ -12,8 +12,8 @@ import (
 
 // Config holds the optional dependencies of a Repository.
 type Config struct {
-	Metrics *Metrics     // nil measures nothing
-	Logger  *slog.Logger // nil is silent
+	Metrics *Metrics     // nil disables metrics
+	Logger  *slog.Logger // nil disables logging
 }
 
 // Repository holds the backups of any number of instances at one Target. It is safe for

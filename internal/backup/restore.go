@@ -17,8 +17,8 @@ type RestoreOptions struct {
 	Selection Selection
 	// Overwrite replaces existing objects that differ. Otherwise they are counted as Kept.
 	Overwrite bool
-	// IgnoreExpiry restores all objects, including expired ones, without an expiry. Otherwise
-	// each object keeps its original expiry time.
+	// IgnoreExpiry restores expired objects too, and sets no expiry on any restored object.
+	// Otherwise each object keeps its original expiry time.
 	IgnoreExpiry bool
 	// Parallel and Progress are as in Options.
 	Parallel int
@@ -27,12 +27,12 @@ type RestoreOptions struct {
 
 // Restored is the result of a restore.
 type Restored struct {
-	// Objects and Bytes were written.
+	// Objects and Bytes are the number and total size of the objects written.
 	Objects, Bytes int64
 	// Same counts the objects that already matched the backup.
 	Same int64
-	// Kept counts the existing objects that differ and were not replaced. FirstKept lists the
-	// first of them.
+	// Kept counts the existing objects that differ and were not replaced. FirstKept lists up
+	// to maxSkipped of them.
 	Kept      int64
 	FirstKept []objects.Key
 	// Expired counts the objects that were skipped because they have expired.
@@ -93,7 +93,8 @@ func (x *restoreRun) selected(f func(Entry) error) func(Entry) error {
 	}
 }
 
-// measure reads the whole manifest before anything is changed.
+// measure computes the progress totals and checks that the selected keys are in the
+// backup. It reads the whole manifest before the restore changes anything.
 func (x *restoreRun) measure(ctx context.Context) error {
 	missing := map[objects.Key]bool{}
 	for _, k := range x.opts.Selection.Keys {
@@ -217,7 +218,7 @@ func alike(there, want objects.Info) bool {
 // pieceReader reads an object from S3. It verifies each piece before returning any of its
 // bytes.
 type pieceReader struct {
-	ctx    context.Context // of the Put that reads
+	ctx    context.Context // the context of the Put that calls Read
 	x      *restoreRun
 	pieces []piece
 	buf    *[]byte

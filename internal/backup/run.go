@@ -63,7 +63,7 @@ func Run(ctx context.Context, j Job) (Report, error) {
 	return report, err
 }
 
-// backup makes the backup, unless there is one.
+// backup makes the job's backup unless it already exists.
 func (j Job) backup(ctx context.Context) (Report, error) {
 	report, found, err := j.made(ctx)
 	if found || err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// requestTries limits the attempts at a request that gets no response or a server error.
-// With pauses of up to a second, they outlast a server restart.
+// requestTries limits the attempts at a request that gets a server error or no response.
+// With pauses of up to a second, the attempts outlast a server restart.
 const requestTries = 12
 
 // bucket reads and writes whole S3 objects. Each upload is small (see PieceSize) and

@@ -13,7 +13,7 @@ import (
 // fault is the translation of an S3 error code.
 type fault struct {
 	code  wire.Code
-	field string // of Target
+	field string // the field of Target to check
 	what  string
 }
 

@@ -64,7 +64,7 @@ func (s *Schedule) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Next is the first instant after t; zero when there is none.
+// Next returns the first instant after t, or the zero time if there is none.
 func (s Schedule) Next(t time.Time) time.Time {
 	t = t.UTC()
 	switch {
@@ -81,8 +81,8 @@ func (s Schedule) Next(t time.Time) time.Time {
 	return time.Time{}
 }
 
-// Last is the latest instant that is not after t; zero when there is none
-// within nine years.
+// Last returns the latest instant at or before t, or the zero time if there is none within
+// nine years.
 func (s Schedule) Last(t time.Time) time.Time {
 	for back := MinPeriod; back <= 2*horizon; back *= 2 {
 		at := s.Next(t.Add(-back))

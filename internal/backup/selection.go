@@ -9,9 +9,10 @@ import (
 
 // Selection chooses objects of an instance or a backup. The zero value selects all.
 type Selection struct {
-	// Prefixes of keys. An empty one means all.
+	// Prefixes selects objects by key prefix. An empty prefix selects all objects.
 	Prefixes []string `json:"prefixes,omitempty"`
-	// Keys must exist. A missing one causes ErrNotFound, unless a prefix covers it.
+	// Keys selects individual objects. A missing object causes ErrNotFound, unless a prefix
+	// also covers its key.
 	Keys []objects.Key `json:"keys,omitempty"`
 }
 

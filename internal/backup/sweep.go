@@ -9,7 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// How long Sweep waits, by the clock of S3.
+// These periods delay the deletion of pieces. Sweep measures them with the S3 server's
+// clock.
 const (
 	// Abandoned is the time without a heartbeat after which a run counts as dead. Until then,
 	// later runs can reuse its pieces.
@@ -20,7 +21,7 @@ const (
 
 // Swept is the result of a sweep.
 type Swept struct {
-	Marked, Dropped int   // pieces
+	Marked, Dropped int   // numbers of pieces marked and deleted
 	Bytes           int64 // total size of the dropped pieces
 }
 

@@ -20,9 +20,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Target is a location in S3-compatible storage. It holds only the paths of secrets. They
-// are read for each request, so they can be rotated, and they never appear in errors or
-// logs.
+// Target is a location in S3-compatible storage. It holds the paths of the key files
+// rather than the keys. The files are read for each request, so the keys can be rotated.
+// The keys never appear in errors or logs.
 type Target struct {
 	// Name identifies the target: 1 to 63 lower-case letters, digits and '-'.
 	Name string `json:"name"`
@@ -35,8 +35,8 @@ type Target struct {
 	// Region is the bucket's region. The default is us-east-1, which most servers other than
 	// Amazon's accept.
 	Region string `json:"region,omitempty"`
-	// AccessKeyFile and SecretKeyFile hold one word each; space around it is
-	// dropped.
+	// AccessKeyFile and SecretKeyFile are the paths of files that hold one key each. White
+	// space around the key is ignored.
 	AccessKeyFile string `json:"access_key_file"`
 	SecretKeyFile string `json:"secret_key_file"`
 	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
@@ -59,7 +59,7 @@ var (
 
 // Validate checks only the syntax. Repository.Check tests the server.
 //
-// Errors: ErrInvalidArgument with Field the JSON name.
+// Errors: ErrInvalidArgument, with Field set to the JSON name of the invalid field.
 func (t Target) Validate() error {
 	switch {
 	case !targetName.MatchString(t.Name):
@@ -179,7 +179,7 @@ func (k keyFiles) Retrieve() (credentials.Value, error) {
 	return credentials.Value{AccessKeyID: access, SecretAccessKey: secret, SignerType: credentials.SignatureV4}, nil
 }
 
-// IsExpired makes the client ask each time.
+// IsExpired always returns true, so that the S3 client reads the keys for each request.
 func (k keyFiles) IsExpired() bool { return true }
 
 func readKey(field, path string) (string, error) {

@@ -83,7 +83,7 @@ func (m *backupRun) checkServer(ctx context.Context) error {
 	return err
 }
 
-// feed sends each object once; a listing of Redis may have one twice.
+// feed sends each object once, even if a Redis listing returns it twice.
 func (m *backupRun) feed(ctx context.Context, send func(item) error) error {
 	seen := map[objects.Sum]struct{}{} // hashes of keys: 16 bytes instead of up to 255
 	return m.list(ctx, func(it item) error {
@@ -105,7 +105,7 @@ func (m *backupRun) transfer(ctx context.Context, it item) error {
 		return err
 	})
 
-	ours := wire.AsError(err) == nil || wire.AsError(err).Field == "" || wire.AsError(err).Field == "key" // not S3's
+	ours := wire.AsError(err) == nil || wire.AsError(err).Field == "" || wire.AsError(err).Field == "key" // the error did not come from S3
 	switch code := wire.CodeOf(err); {
 	case err == nil:
 		if err := m.body.add(ctx, e); err != nil {
@@ -128,7 +128,8 @@ func (m *backupRun) transfer(ctx context.Context, it item) error {
 	return nil
 }
 
-// entry stores the bytes of an object as it is now.
+// entry uploads the current version of an object, if S3 lacks it, and returns its manifest
+// entry.
 func (m *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, error) {
 	if e, ok, err := m.reuse(ctx, listed); ok || err != nil {
 		return e, err

@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// VerifyOptions are as in Options.
+// VerifyOptions configures Verify. The fields have the same meaning as in Options.
 type VerifyOptions struct {
 	Parallel int
 	Progress func(Progress)
@@ -19,8 +19,8 @@ type VerifyOptions struct {
 // Verified is the result of Verify.
 type Verified struct {
 	Objects, Bytes int64 // intact objects and their size
-	// Damaged counts the objects that cannot be restored. FirstDamaged lists the first of
-	// them.
+	// Damaged counts the objects that cannot be restored. FirstDamaged lists up to maxSkipped
+	// of them.
 	Damaged      int64
 	FirstDamaged []Skipped
 }
@@ -56,7 +56,7 @@ type verifyRun struct {
 	tracker tracker
 
 	mu   sync.Mutex
-	done Verified // under mu until all have ended
+	done Verified // guarded by mu until all transfers have ended
 }
 
 // object reads one object; damage does not end the verification.

@@ -15,7 +15,7 @@ import (
 const (
 	cameras        = 64
 	cameraInterval = time.Second / 25
-	cameraFrames   = 100 // of each camera in one run
+	cameraFrames   = 100 // frames per camera in one run
 	cameraRun      = cameraFrames * cameraInterval
 	cameraP99      = 50 // goal for the delay of a frame, in milliseconds
 )

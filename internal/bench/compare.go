@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// side works for about d and returns its rate in items (frames, keys) per second.
+// side is one of the two workloads in a comparison. It runs for about d and returns its
+// rate in items (frames, keys) per second.
 type side func(d time.Duration) float64
 
 // timeCalls calls op concurrently in each worker, at least once and for about d. It
@@ -44,12 +45,12 @@ func (b *bench) parallel(workers, items int, op func(worker int) error) side {
 	}
 }
 
-// serial is parallel with one worker.
+// serial is like parallel, but uses one worker.
 func (b *bench) serial(items int, op func() error) side {
 	return b.parallel(1, items, func(int) error { return op() })
 }
 
-// medianRate runs a side that has no peer.
+// medianRate runs s alone, without a comparison, and returns its median rate.
 func medianRate(s side, rounds int, slot time.Duration) float64 {
 	rates := make([]float64, rounds)
 	for i := range rates {
@@ -58,9 +59,10 @@ func medianRate(s side, rounds int, slot time.Duration) float64 {
 	return median(rates)
 }
 
-// shortTurn is the turn for calls that take microseconds. Their time varies fourfold
-// with the cores that the kernel picks for client and server. That choice lasts tenths
-// of a second, so sides that alternate quickly run under the same conditions.
+// shortTurn is how long each side runs at a time when calls take microseconds. The
+// duration of such calls varies fourfold with the cores that the kernel picks for client
+// and server. The kernel keeps its choice for tenths of a second, so sides that alternate
+// quickly run under the same conditions.
 const shortTurn = 5 * time.Millisecond
 
 // comparison describes one ratio; the package comment explains the method.
@@ -73,7 +75,7 @@ type comparison struct {
 	bytes  int             // size of an item, to report MB/s
 	rounds int             // overrides -rounds
 	slot   time.Duration   // overrides -slot
-	turn   time.Duration   // splits a slot into alternating turns, of which the median ratio counts
+	turn   time.Duration   // splits a slot into alternating turns; the round uses their median ratio
 	before func(round int) // runs before each round, after the warm-up
 }
 

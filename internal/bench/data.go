@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// sizeLabel is the size in the data keys of frames that have only one.
+// sizeLabel is the size name used for frames that have a single size.
 const sizeLabel = "608x608"
 
 // measureData compares reads and writes with go-redis.

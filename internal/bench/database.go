@@ -58,8 +58,8 @@ const (
 	chunkBatch = 32 // per transaction or query
 )
 
-// plainSQL stores one object in that layout with the driver alone, without checksums,
-// conditions or metadata.
+// plainSQL stores one object in FrameDB's layout, using only the SQL driver. It has no
+// checksums, conditions or metadata.
 type plainSQL struct {
 	db                                  *sql.DB
 	putRow, getRow, putChunk, getChunks *sql.Stmt

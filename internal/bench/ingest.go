@@ -71,7 +71,7 @@ func (b *bench) ingestCameras(n *node, path ingestPath, sources []wire.SourceID)
 		if p99 <= cameraP99 {
 			return
 		}
-		target = goal{} // it applies to the full number only
+		target = goal{} // the goal applies only to the full number of cameras
 	}
 }
 

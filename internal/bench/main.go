@@ -1,11 +1,11 @@
 // Command bench measures the figures of docs/figures.md and prints them in a table.
 //
-// A comparison runs FrameDB and a named peer against the same server, with the same
-// keys and transport. After a warm-up, both sides get one slot in every round, and
-// their order alternates, so a machine that changes speed favours neither. The ratio
-// is FrameDB's rate divided by the peer's in the same round. The table shows the median
-// of the rounds and its 95 % confidence interval. A goal is "met" if the median reaches
-// it, and "within noise" if only the upper end of the interval does.
+// A comparison runs FrameDB and a peer, such as go-redis, against the same server, with
+// the same keys and transport. After a warm-up, each side gets one time slot in every
+// round. Their order alternates, so a machine that changes speed favours neither. The
+// ratio is FrameDB's rate divided by the peer's in the same round. The table shows the
+// median of the rounds and its 95 % confidence interval. A goal is "met" if the median
+// reaches it, and "within noise" if only the upper end of the interval does.
 //
 // Each group starts its own agents and servers in temporary directories. The exit code
 // is 1 if a measurement could not run; missed goals do not change it.
@@ -131,7 +131,7 @@ func check(err error) {
 	}
 }
 
-// must is check for a call that also returns a value.
+// must calls check with err and returns v.
 func must[T any](v T, err error) T {
 	check(err)
 	return v

@@ -87,7 +87,7 @@ func (b *bench) connectTCP(a *agent) *target {
 	dial := func() {
 		t.framedb = frames.New(frames.Config{Password: password, Sentinels: sentinels}, benchCluster, []wire.Instance{master})
 		t.redis = redis.NewClient(&redis.Options{Addr: net.JoinHostPort(master.Host, port), Password: password})
-		// Connect now, so that no slot pays for it.
+		// Connect now, so that the measurement does not include the time to connect.
 		must(t.framedb.Get(b.ctx, "none")).Release()
 		check(t.redis.Ping(b.ctx).Err())
 	}

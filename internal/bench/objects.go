@@ -63,8 +63,8 @@ func (o objectsBench) freeReplaced(int) {
 	must(o.objects.Sweep(o.ctx, objects.SweepAges{}))
 }
 
-// compareParallel compares eight concurrent transfers with one. They cannot scale beyond
-// the machine, so the goal is also met if the cores are saturated.
+// compareParallel compares eight concurrent transfers with a single transfer. The machine
+// limits the speedup, so the goal also counts as met if the cores are saturated.
 func (o objectsBench) compareParallel() {
 	const size, workers = 1 << 20, 8
 	run := func(verb string, op func(worker int) error) {

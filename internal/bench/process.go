@@ -30,8 +30,9 @@ func (b *bench) tempDir() string {
 	return dir
 }
 
-// command prepares a child that ignores the user's FrameDB settings. It has its own
-// process group, so that Ctrl-C leaves the order of the shutdown to the cleanups.
+// command prepares a child process that ignores the user's FrameDB settings. The child has
+// its own process group, so Ctrl-C does not reach it and the cleanups control the order of
+// shutdown.
 func command(path string, args []string, env ...string) *exec.Cmd {
 	cmd := exec.Command(path, args...)
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "FRAMEDB_") }), env...)
@@ -77,7 +78,8 @@ func (s *server) await(ctx context.Context, ready func(context.Context) error) {
 	}
 }
 
-// stop is idempotent.
+// stop sends SIGTERM and waits for the server to exit, killing it after timeout. It is
+// idempotent.
 func (s *server) stop() error {
 	s.Signal(syscall.SIGTERM)
 	kill := time.AfterFunc(timeout, func() { s.Kill() })

@@ -10,12 +10,12 @@ import (
 	"text/tabwriter"
 )
 
-// row is one figure.
+// row is one measurement in the result table.
 type row struct {
 	Name   string  `json:"name"`
 	Value  float64 `json:"value"`
 	Unit   string  `json:"unit"`
-	Goal   string  `json:"goal,omitempty"` // with the verdict
+	Goal   string  `json:"goal,omitempty"` // the goal and whether it was met
 	Detail string  `json:"detail,omitempty"`
 }
 

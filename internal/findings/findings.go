@@ -35,8 +35,8 @@ type Agent interface {
 	Findings(context.Context) ([]wire.Finding, error)
 }
 
-// Fetch asks an agent for the findings. For a version without that route it derives
-// them from the agent's status.
+// Fetch asks an agent for the findings. If the agent is too old to serve them, Fetch
+// derives them from status.
 func Fetch(ctx context.Context, agent Agent, status *wire.Status) ([]wire.Finding, error) {
 	list, err := agent.Findings(ctx)
 	if !errors.Is(err, wire.ErrNotFound) {

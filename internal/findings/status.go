@@ -50,7 +50,8 @@ func leader(s *wire.Status) []wire.Finding {
 		Remedy: "Start the agents that are down. If most voters are lost for good, see framedb raft recover --help."}}
 }
 
-// stored returns what the owners on other nodes have reported.
+// stored returns findings for the degraded clusters and persistent instances that the
+// responding agent does not own.
 func stored(s *wire.Status) (list []wire.Finding) {
 	for _, c := range s.Clusters {
 		if c.Status.Owner != s.Node && c.Status.Phase == wire.PhaseDegraded {

@@ -1,5 +1,5 @@
-// Package retry holds the pauses between attempts: a sleep that a context ends,
-// and exponential backoff with jitter.
+// Package retry provides pauses between attempts: a cancelable sleep, and exponential
+// backoff with jitter.
 package retry
 
 import (

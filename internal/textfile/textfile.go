@@ -10,8 +10,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Read returns the text of a file as UTF-8 without a byte-order mark, its lines
-// ending in \n. With a byte-order mark it may be UTF-16.
+// Read returns the text of a file as UTF-8, with \n line endings and no byte-order mark.
+// The file may be UTF-16 if it starts with a byte-order mark.
 //
 // It returns an error if the file cannot be read.
 func Read(path string) ([]byte, error) {

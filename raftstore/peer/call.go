@@ -20,7 +20,7 @@ const service = "Agent"
 type Server struct {
 	rpc      *rpc.Server
 	listener net.Listener
-	working  sync.WaitGroup // accept, and one for each connection
+	working  sync.WaitGroup // waits for accept and each connection's goroutine
 }
 
 // Serve handles the port's RPC connections until Close.

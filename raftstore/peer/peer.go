@@ -31,7 +31,7 @@ const (
 // unresponsive agent sooner; a higher one tolerates a busy agent.
 const handshakeTimeout = 5 * time.Second
 
-// Network makes connections. TCP is the real one.
+// Network makes connections. Agents use TCP; tests can substitute another network.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)
@@ -74,7 +74,7 @@ type Port struct {
 	cluster string // guarded by mu
 
 	closing chan struct{}
-	working sync.WaitGroup // accept, and one handshake for each new connection
+	working sync.WaitGroup // waits for accept and the handshakes
 	once    sync.Once
 }
 
@@ -211,8 +211,8 @@ func (p *Port) check(hello preface) error {
 	return nil
 }
 
-// Dial connects to an agent. An empty to accepts any agent at addr. Errors: ErrUnavailable
-// (no answer), ErrForbidden (a different agent answered).
+// Dial connects to an agent. If to is empty, any agent at addr is accepted. Errors:
+// ErrUnavailable (no answer), ErrForbidden (a different agent answered).
 func (p *Port) Dial(ctx context.Context, kind Kind, to wire.NodeName, addr string) (net.Conn, error) {
 	conn, err := p.cfg.Network.Dial(ctx, addr)
 	if err != nil {
@@ -363,7 +363,7 @@ func (l *incoming) put(conn arrival) {
 	}
 }
 
-// Accept returns the next connection, its preface read.
+// Accept returns the next connection, whose preface has already been read.
 func (l *incoming) Accept() (net.Conn, error) {
 	for {
 		select {
@@ -421,8 +421,7 @@ func (l *incoming) endOthers(ctx context.Context, cluster string) error {
 	return nil
 }
 
-// Close ends the connections of this kind and refuses further ones; the port
-// stays.
+// Close closes the connections of this kind and refuses new ones. The port stays open.
 func (l *incoming) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,11 +10,11 @@ import (
 
 // A connection begins with the caller's preface:
 //
-//	"FDB" 1       4 bytes: what this is, and its version
+//	"FDB" 1       4 bytes: magic and version
 //	kind          1 byte
-//	label         1 byte length, then the bytes; so are the next three
+//	label         1 byte length, then the bytes; likewise the next three fields
 //	from          the caller's node name
-//	to            the node name that is meant, empty for whoever is there
+//	to            the receiver's expected node name, empty for any
 //	cluster       the cluster that the caller belongs to, empty for none
 //
 // The answer is a length byte followed by the reason for a refusal. Length 0 accepts the

@@ -12,7 +12,7 @@ import (
 // the agents read it.
 type Secret struct {
 	ID       wire.FrameDBID `json:"framedb_id"`
-	Password string         `json:"password"` // empty: the deployment's
+	Password string         `json:"password"` // empty means the deployment's password
 	// Former is the previous password. It is kept until the owner has set the new one in the
 	// database.
 	Former string `json:"former,omitempty"`

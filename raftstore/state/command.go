@@ -14,16 +14,17 @@ type Command interface {
 	Type() CommandType
 }
 
-// CommandType names a command in the log. Append-only.
+// CommandType names a command in the log. Names may be added, but never changed or
+// removed.
 type CommandType string
 
 // CreateClusters creates every named cluster with one spec, all or none, each
 // in PhaseCreating with Generation 1 and without an owner.
 //
-// Result: []wire.Cluster in the order of Names.
-// Errors: ErrInvalidArgument (a name, the spec or Metadata; Names is empty or
-// names one twice), ErrAlreadyExists (one of the names is taken, by a cluster or
-// a persistent instance; it is named), ErrTooLarge (Metadata).
+// Result: []wire.Cluster in the order of Names. Errors: ErrInvalidArgument (a name, the
+// spec or Metadata is invalid, or Names is empty), ErrAlreadyExists (a name is listed
+// twice, or a cluster or persistent instance has it; the error says which name),
+// ErrTooLarge (Metadata).
 type CreateClusters struct {
 	Names []wire.ClusterName `json:"names"`
 	Spec  wire.ClusterSpec   `json:"spec"`
@@ -107,15 +108,13 @@ type ReportUnattended struct {
 
 // ForgetLeftover records that a former owner has cleaned up an item.
 //
-// Result: none. A leftover that is not stored, or is of another epoch, is no
-// error.
+// Result: none. A leftover that is unknown or has another epoch is ignored.
 type ForgetLeftover struct{ Leftover }
 
-// ReportCluster stores what the owner observed: the status and the complete
-// list of instances. Owner and epoch have to be the stored ones: a report
-// never changes them, and that of a former owner is refused. The phase of a
-// cluster being removed stays. A report that changes nothing leaves every
-// index alone.
+// ReportCluster stores what the owner observed: the status and the complete list of
+// instances. Owner and epoch must match the stored values, so a report never changes them
+// and a former owner's report is refused. A cluster in PhaseRemoving stays in that phase.
+// A report that changes nothing updates no row or table index.
 //
 // Result: none. Errors: ErrNotFound, ErrConflict (fenced).
 type ReportCluster struct {
@@ -175,8 +174,8 @@ type ReassignInstance struct {
 	Cluster wire.ClusterName `json:"cluster"`
 }
 
-// UpdateMetadata replaces a mapping's metadata. Result: wire.Mapping.
-// Errors: ErrNotFound, ErrInvalidArgument (no JSON object, too large).
+// UpdateMetadata replaces a mapping's metadata. Result: wire.Mapping. Errors: ErrNotFound,
+// ErrInvalidArgument (Metadata is not a JSON object), ErrTooLarge.
 type UpdateMetadata struct {
 	Source   wire.SourceID   `json:"source_id"`
 	NodeTag  wire.NodeTag    `json:"node_tag"`
@@ -214,10 +213,9 @@ type LabelNode struct {
 // CreateStorage creates a persistent instance in PhaseCreating with Generation 1 and no
 // owner. An empty Password selects the deployment's password.
 //
-// Result: wire.PersistentInstance.
-// Errors: ErrInvalidArgument (the ID, which must not have the form of a
-// cluster's member, the spec, the password), ErrAlreadyExists (it is taken, by a
-// persistent instance or as the name of a cluster).
+// Result: wire.PersistentInstance. Errors: ErrInvalidArgument (the ID, spec or password is
+// invalid, or the ID has the form of a cluster member's ID), ErrAlreadyExists (a
+// persistent instance or a cluster has that name).
 type CreateStorage struct {
 	ID       wire.FrameDBID   `json:"framedb_id"`
 	Spec     wire.StorageSpec `json:"spec"`
@@ -248,16 +246,16 @@ type RemoveStorage struct {
 // PurgeStorage deletes a persistent instance in PhaseRemoving, after it has stopped. Epoch
 // is the owner's epoch; 0 skips that check.
 //
-// Result: none. Errors: ErrConflict (it is not being removed, or Epoch is not
-// the stored one). One that is gone already is no error.
+// Result: none. Errors: ErrConflict (the instance is not being removed, or Epoch is not
+// the stored epoch). An unknown instance is not an error.
 type PurgeStorage struct {
 	ID    wire.FrameDBID `json:"framedb_id"`
 	Epoch uint64         `json:"epoch,omitempty"`
 }
 
-// ReportStorage stores what the owner observed. Owner and epoch have to be the
-// stored ones. The phase of one being removed stays. When the owner reports
-// that it observed the newest generation, a former password is forgotten.
+// ReportStorage stores what the owner observed. Owner and epoch must match the stored
+// values. An instance in PhaseRemoving stays in that phase. The former password is deleted
+// once the owner reports the newest generation.
 //
 // Result: none. Errors: ErrNotFound, ErrConflict (fenced).
 type ReportStorage struct {
@@ -267,9 +265,8 @@ type ReportStorage struct {
 
 // PutIngestion creates or replaces the ingestion settings of a source.
 //
-// Result: wire.Ingestion. Errors: ErrInvalidArgument, ErrNotFound (with the
-// Field: target or queue.cluster is unknown), ErrConflict (it is being
-// removed).
+// Result: wire.Ingestion. Errors: ErrInvalidArgument, ErrNotFound (target or queue.cluster
+// is unknown; Field says which), ErrConflict (one of the two is being removed).
 type PutIngestion struct {
 	Source wire.SourceID      `json:"source_id"`
 	Spec   wire.IngestionSpec `json:"spec"`

@@ -22,7 +22,7 @@ const (
 // that falls too far behind gets a reset.
 type history struct {
 	mu      sync.Mutex
-	commits []commit      // guarded by mu, by index
+	commits []commit      // guarded by mu: sorted by index
 	changes int           // guarded by mu: sum over commits
 	bytes   int           // guarded by mu: sum over commits
 	floor   uint64        // guarded by mu: changes up to here are forgotten
@@ -35,12 +35,13 @@ type commit struct {
 	bytes   int
 }
 
-// Change is what a command did to one row.
+// Change describes how a command changed one row.
 type Change struct {
 	Table wire.Table
 	Key   string // as in wire.Event
-	// Before and After are the row, a pointer to the type of its table, or nil
-	// where there is none. They are shared: do not change them.
+	// Before and After point to the old and the new row, and have the table's row type. Before
+	// is nil for an insert, and After for a delete. The rows are shared and must not be
+	// modified.
 	Before, After any
 }
 

@@ -133,8 +133,8 @@ func leftoverKey(l *Leftover) []byte {
 	return key(string(l.Node), string(l.Cluster))
 }
 
-// loadTagKey sorts the clusters of a tag by mappings, then name. A closed one
-// is left out.
+// loadTagKey sorts the clusters of a tag by number of mappings, then by name. It omits
+// clusters that are being removed.
 func loadTagKey(l *load) []byte {
 	if l.Closed {
 		return nil
@@ -201,7 +201,7 @@ func keyFromArgs(args []any) ([]byte, error) {
 	return key(parts...), nil
 }
 
-// by is an index with one key a row; a nil key leaves the row out.
+// by is an index with one key per row. A nil key omits the row.
 type by[T any] func(*T) []byte
 
 func (f by[T]) FromObject(row any) (bool, []byte, error) {
@@ -211,7 +211,7 @@ func (f by[T]) FromObject(row any) (bool, []byte, error) {
 
 func (f by[T]) FromArgs(args ...any) ([]byte, error) { return keyFromArgs(args) }
 
-// byEach is an index with any number of keys a row.
+// byEach is an index with any number of keys per row.
 type byEach[T any] func(*T) [][]byte
 
 func (f byEach[T]) FromObject(row any) (bool, [][]byte, error) {

@@ -41,8 +41,7 @@ var snapshotTables = []string{
 	tableSecrets, tableLeftovers, tableRequests,
 }
 
-// Snapshot returns a writer of the state as it is now; it does not hold up
-// Apply.
+// Snapshot captures the current state. Writing the snapshot does not block Apply.
 func (s *State) Snapshot() io.WriterTo { return snapshot{s.View()} }
 
 type snapshot struct{ view *View }

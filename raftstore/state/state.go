@@ -31,7 +31,7 @@ type State struct {
 	events *history
 }
 
-// tables is what Restore replaces as a whole.
+// tables holds the database. Restore replaces it as a whole.
 type tables struct {
 	db       *memdb.MemDB
 	replaced chan struct{} // closed when Restore replaces these tables
@@ -56,11 +56,10 @@ type Entry struct {
 	Envelope []byte
 }
 
-// Apply decodes and applies one envelope at a log index. It never fails: a
-// command that cannot be applied gives a Result with Err and changes nothing.
-// That holds for a command of an unknown type too, so that agents of two
-// versions disagree about nothing but that command; a new command type is
-// therefore proposed only once every agent knows it.
+// Apply decodes and applies one envelope at a log index. It never fails: a command that
+// cannot be applied returns a Result with Err and changes nothing. This includes commands
+// of an unknown type, so agents of different versions disagree only about such a command.
+// To avoid that, propose a new command type only once every agent knows it.
 func (s *State) Apply(index uint64, envelope []byte) Result {
 	return s.ApplyAll([]Entry{{index, envelope}})[0]
 }
@@ -157,8 +156,8 @@ func decode(envelope []byte) (Envelope, applier, error) {
 	return env, cmd, err
 }
 
-// applier is a command that can change the tables. An error means that the
-// transaction is dropped.
+// applier is a command that can change the tables. If apply returns an error, its writes
+// are discarded.
 type applier interface {
 	Command
 	apply(*tx) (any, error)
@@ -213,7 +212,7 @@ func readCreateMapping(body json.RawMessage) (applier, error) {
 	return read[CreateMapping](body)
 }
 
-// encodeRow is json.Marshal, and quicker for mappings.
+// encodeRow is like json.Marshal, but has a fast path for mappings.
 func encodeRow(row any) (json.RawMessage, error) {
 	if m, ok := row.(*wire.Mapping); ok {
 		return m.AppendJSON(make([]byte, 0, mappingSize+len(m.Metadata))), nil

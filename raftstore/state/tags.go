@@ -6,9 +6,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// ClustersInUse returns the clusters of a tag that have sources. If none has, it
-// returns those that could take some. The tag has a socket only if the result is
-// a single cluster.
+// ClustersInUse returns the clusters of a tag that have sources. If there are none, it
+// returns the ready and degraded clusters. A tag's only cluster is always returned. The
+// tag has a socket only if the result is a single cluster.
 func (v *View) ClustersInUse(tag wire.NodeTag) []wire.ClusterName {
 	all := v.ClustersOnTag(tag)
 	if len(all) == 1 {

@@ -115,8 +115,8 @@ func (t *tx) peekCounter(name string) uint64 {
 	return t.View.peekCounter(name)
 }
 
-// putMapping stores a mapping, new or changed, and keeps the counts. old is what
-// it replaces, nil if it is new.
+// putMapping stores a mapping and updates the counters and loads. old is the mapping that
+// m replaces, or nil if m is new.
 func (t *tx) putMapping(old, m *wire.Mapping) {
 	var before any
 	if old != nil {
@@ -175,7 +175,7 @@ func (t *tx) LeastLoadedBut(tag wire.NodeTag, but wire.ClusterName) (*wire.Clust
 	return t.View.LeastLoadedBut(tag, but)
 }
 
-// putCluster stores a cluster, new or changed, and keeps its load.
+// putCluster stores a cluster and creates or updates its row in tableLoads.
 func (t *tx) putCluster(c *wire.Cluster) {
 	c.ModifyIndex = t.index
 	t.put(wire.TableClusters, c)

@@ -22,7 +22,7 @@ const maxWatches = 256
 type View struct {
 	txn *memdb.Txn
 	own *mappings // the writable clone in a transaction; nil otherwise
-	// replaced is closed when Restore put other tables in place.
+	// replaced is closed when Restore replaces the tables.
 	replaced <-chan struct{}
 
 	mu      sync.Mutex
@@ -72,8 +72,8 @@ func (v *View) Changed(ctx context.Context) error {
 // Index is the last log index that the view contains.
 func (v *View) Index() uint64 { return v.peekCounter(countApplied) }
 
-// WatchIndex makes Changed return after the next command of any kind, also one
-// that was refused or changed nothing.
+// WatchIndex makes Changed return after the next command, even if that command is refused
+// or changes nothing.
 func (v *View) WatchIndex() {
 	applied, _, err := v.txn.FirstWatch(tableCounters, byID, countApplied)
 	must(err)
@@ -108,8 +108,8 @@ func (v *View) Clusters() []*wire.Cluster {
 	return many[wire.Cluster](v, string(wire.TableClusters), byID)
 }
 
-// ClustersOnTag returns the clusters on a node tag by name, also those that
-// are being removed.
+// ClustersOnTag returns the clusters on a node tag, sorted by name. It includes clusters
+// that are being removed.
 func (v *View) ClustersOnTag(tag wire.NodeTag) []*wire.Cluster {
 	return many[wire.Cluster](v, string(wire.TableClusters), byTag, string(tag))
 }

@@ -13,14 +13,14 @@ import (
 //	offset size
 //	0      8    "framedbL"
 //	8      8    the number of the segment, as in its name
-//	16     8    the index that follows on the segments before
+//	16     8    the log's next index when the segment was created
 //	24     8    size of the file
 //	32     8    salt, random
 //	40     4    checksum of the bytes before
 //	44     4    zero
 //
-// Frames follow the header, aligned to 8 bytes. Each frame is one write, and is synced
-// before the next is written.
+// Frames follow the header, aligned to 8 bytes. A frame here is a log record, not a video
+// frame. Each frame is one write, and is synced before the next is written.
 //
 //	offset size
 //	0      4    kind, see below

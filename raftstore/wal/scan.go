@@ -202,8 +202,8 @@ func (l *Log) replay(s *scanner, f frame) error {
 	return nil
 }
 
-// end erases a write that a crash tore. Only the last frame can be torn, since each frame
-// is synced before the next, and only zeros may follow it.
+// end erases a write that a crash left incomplete. Only the last frame can be incomplete,
+// since each frame is synced before the next. Only zeros may follow that frame.
 func (s *scanner) end() error {
 	from, to := s.written, s.used(s.written)
 	if to == from {

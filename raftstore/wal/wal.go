@@ -1,6 +1,6 @@
 // Package wal is an append-only log of numbered entries. Every write is durable when the
-// call returns. Open discards a write that a crash tore, and reports any other corruption
-// as an error.
+// call returns. Open discards a write that a crash left incomplete, and reports any other
+// corruption as an error.
 package wal
 
 import (
@@ -193,7 +193,8 @@ func (l *Log) Append(first uint64, n int, encode func(b []byte, i int) []byte) (
 	return size, nil
 }
 
-// seek checks that index is the next index. An empty log is moved to it.
+// seek checks that index is the log's next index. If the log is empty, seek sets the next
+// index instead.
 func (l *Log) seek(index uint64) error {
 	l.mu.RLock()
 	empty, next := l.emptyLocked(), l.next

@@ -13,9 +13,9 @@ import (
 const (
 	// PageSize is the unit of allocation, in bytes.
 	PageSize = 4 << 10
-	// SegmentSize is the size of a segment, in bytes; the last one may be smaller.
-	// It bounds a block. Smaller segments give memory back sooner; larger ones
-	// leave less unused at their ends.
+	// SegmentSize is the size of a segment, in bytes; the last segment may be smaller. It is
+	// also the maximum size of a block. Smaller segments release memory sooner; larger ones
+	// waste less space at their ends.
 	SegmentSize = 64 << 20
 	// stride is the distance between the first pages of two segments. It leaves a gap of one
 	// page, so that free runs never merge across segments.
@@ -28,7 +28,7 @@ type Arena struct {
 	total    int64 // bytes in segments, including planned ones
 	used     int64 // bytes in blocks
 	pages    *pages
-	segments map[uint32]*Segment // by their place
+	segments map[uint32]*Segment // by Segment.place
 }
 
 // Segment is one sealed memory file, mapped writable here.

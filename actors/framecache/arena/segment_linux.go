@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/sharedmem"
 )
 
-// seals keep readers from writing to the file, from mapping it writable and from
-// resizing it. The mapping that the agent made before stays writable.
+// seals keep readers from writing to the file, from mapping it writable and from resizing
+// it. The agent maps the file before sealing it, so its own mapping stays writable.
 const seals = unix.F_SEAL_FUTURE_WRITE | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_SEAL
 
 // Make creates a segment of size bytes, a multiple of [sharedmem.HugePage]. It faults in
@@ -69,8 +69,8 @@ func (s *Segment) Close() error {
 	return unix.Close(s.FD)
 }
 
-// ReadFile fills into from another program's memory file. It refuses other kinds of
-// file, because reading them could block.
+// ReadFile reads len(into) bytes at offset from another program's memory file. It refuses
+// other kinds of file, because reading them could block.
 func ReadFile(fd int, into []byte, offset int64) error {
 	if _, err := unix.FcntlInt(uintptr(fd), unix.F_GET_SEALS, 0); err != nil {
 		return fmt.Errorf("not a memory file: %w", err)

@@ -26,7 +26,8 @@ type paths struct {
 }
 
 // path is the client of one cluster. As an ingest.Destination, it also records the sizes
-// of each source's frames, for decrements that name no sizes.
+// of each source's frames. A decrement of a reference count needs these sizes if its
+// caller names none.
 type path struct {
 	*ingest.Memory
 	cluster *frames.Cluster
@@ -126,7 +127,8 @@ func (p *path) learn(ctx context.Context, partition frames.Lane) error {
 	return nil
 }
 
-// hasManySizes reports whether the partition's source has more sizes than a decrement tries.
+// hasManySizes reports whether the partition's source has more than frames.FewSizes sizes,
+// the number that a decrement tries for every frame.
 func (p *path) hasManySizes(partition frames.Lane) bool {
 	if len(partition.Frames) == 0 {
 		return false

@@ -9,7 +9,7 @@ import (
 // The file "done" holds the index of the first unacknowledged record. It has two slots of
 // 20 bytes, 512 bytes apart, which are written alternately:
 //
-//	 0  8  turn: the greater one counts
+//	 0  8  turn: a write counter; the slot with the greater value is current
 //	 8  8  index
 //	16  4  CRC-32C of bytes 0..15
 //
@@ -25,7 +25,7 @@ type ackFile struct {
 	turn uint64
 }
 
-// openAcks opens the file and returns its index, which is 0 for a new file.
+// openAcks opens the file and returns the index stored in it, which is 0 for a new file.
 func openAcks(path string, open opener) (*ackFile, uint64, error) {
 	f, err := open(path)
 	if err != nil {

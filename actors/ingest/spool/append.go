@@ -12,9 +12,9 @@ import (
 // errClosed is returned by a log that was closed.
 var errClosed = errors.New("the spool is closed")
 
-// Append appends records, all of them or none, and returns the index of the
-// first. With sync they are on disk when it returns, unless Config.SyncEvery
-// allows for later. The payloads are not kept.
+// Append appends all of the records or none, and returns the index of the first. If sync
+// is true, they are on disk when it returns, unless Config.SyncEvery delays the sync.
+// Append does not retain the payloads.
 //
 // Errors: ErrOverloaded (the log or the quota is full, or the oldest record is too old)
 // and ErrDiskFull, both temporary and with RetryAfter; ErrTooLarge (one payload or their
@@ -63,7 +63,7 @@ func (l *Log) admit(total int64) error {
 	return nil
 }
 
-// append writes the records and makes them visible; appending is held.
+// append writes the records and makes them visible. The caller must hold l.appending.
 func (l *Log) append(payloads []Payload, sync bool) (first uint64, err error) {
 	s, offset, next, err := l.grow()
 	if err != nil {

@@ -29,11 +29,11 @@ type Config struct {
 	SegmentBytes int64
 	// MaxBytes bounds the log on disk. Default 4 GiB.
 	MaxBytes int64
-	// MaxAge is the age of the oldest unacknowledged record at which appends are refused. Zero
-	// means no limit. Records are never dropped because of their age.
+	// MaxAge limits the age of the oldest unacknowledged record; beyond it, appends are
+	// refused. Zero means no limit. Records are never dropped because of their age.
 	MaxAge time.Duration
-	// MinFree is how many bytes of the disk stay free. Default 256 MiB;
-	// negative is none.
+	// MinFree is how many bytes of the disk must stay free. Default 256 MiB. A negative value
+	// disables the check.
 	MinFree int64
 	// SyncEvery is how long a requested sync may be delayed. Zero syncs before Append returns.
 	// A longer time is faster, but a power cut (not a process crash) loses the records
@@ -93,7 +93,7 @@ type Log struct {
 	bytes    int64      // guarded by mu: of all segments
 	read     position   // guarded by mu: of the next record to read
 	acked    position   // guarded by mu: of the first unacknowledged record
-	oldest   time.Time  // guarded by mu: when that one was appended
+	oldest   time.Time  // guarded by mu: when the record at acked was appended
 	acks     *ackFile
 	closed   bool // guarded by mu
 
@@ -146,7 +146,8 @@ func (l *Log) Close() error {
 	return err
 }
 
-// closeFiles requires mu or exclusive access to the log.
+// closeFiles closes all files. The caller must hold mu or have exclusive access to the
+// log.
 func (l *Log) closeFiles() {
 	l.removing.Wait()
 	for _, s := range l.segments {
@@ -163,7 +164,7 @@ type Depth struct {
 	// Bytes is the size on disk, including acknowledged records in segments that are still
 	// needed.
 	Bytes int64
-	// Oldest is when the oldest of them was appended; zero when there is none.
+	// Oldest is when the oldest unacknowledged record was appended, or zero if there is none.
 	Oldest time.Time
 }
 

@@ -17,8 +17,8 @@ type Record struct {
 // Batch is the result of one Read.
 type Batch struct {
 	Records []Record
-	// Need is the buffer size that the next record requires, if Read returned none
-	// because the buffer was too small.
+	// Need is the buffer size that the next record requires. It is set if Read returned no
+	// records because the buffer was too small.
 	Need int64
 	end  position
 }
@@ -80,7 +80,7 @@ func (l *Log) readerLocked(pos position, limit int) (r reader, ok bool) {
 	return reader{}, false
 }
 
-// reader is one read in one segment.
+// reader holds the state of one read within one segment.
 type reader struct {
 	log *Log
 	walker

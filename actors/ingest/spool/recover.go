@@ -134,8 +134,8 @@ type walker struct {
 	buf []byte
 }
 
-// find returns the first header at or after offset at whose index is at least from, and
-// its offset. It returns io.EOF if there is none.
+// find returns the first header with an index >= from, and its offset. The search starts
+// at the given offset. It returns io.EOF if there is no such header.
 func (w *walker) find(at int64, from uint64) (header, int64, error) {
 	const step = 64 << 10
 	var first [headerSize]byte

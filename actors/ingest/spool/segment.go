@@ -19,7 +19,7 @@ type segment struct {
 	nonce nonce
 	file  File
 	size  int64 // guarded by Log.mu: the readable length
-	// sealed is guarded by Log.mu: nothing is appended any more.
+	// sealed is true if the segment accepts no more appends. It is guarded by Log.mu.
 	sealed bool
 }
 

@@ -34,7 +34,8 @@ func (n *inotify) lateWrites() (names []string) {
 	return names
 }
 
-// RenameNew renames a file. It fails if to exists or the file system cannot ensure that.
+// RenameNew renames a file without replacing another. It fails if the new name exists or
+// the file system does not support such a rename.
 func RenameNew(from, to string) error {
 	return os.NewSyscallError("renameat2", unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE))
 }

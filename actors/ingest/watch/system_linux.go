@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writerOf takes and releases a read lease, which the kernel refuses while the file is
-// open for writing. The result is unknown if the file system has no leases, or if another
-// user owns the file and the process lacks CAP_LEASE.
+// writerOf reports whether a process has the file open for writing. It takes and releases
+// a read lease, which the kernel refuses in that case. The result is unknown if the file
+// system has no leases, or if another user owns the file and this process lacks CAP_LEASE.
 func writerOf(path string) writer {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
 	if err != nil {
@@ -65,7 +65,8 @@ type inotify struct {
 const watched = unix.IN_CREATE | unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE |
 	unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR
 
-// openEvents returns nil at the system's limit of inotify instances.
+// openEvents creates an inotify instance. It returns nil if that fails, for example at the
+// system's limit of instances.
 func openEvents() events {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
@@ -126,8 +127,9 @@ func (n *inotify) read() {
 // maxNames bounds the pending events. Beyond it, the directory is listed instead.
 const maxNames = 100_000
 
-// note records events. Each has four integers in native byte order (watch, mask, cookie,
-// name length) and a name. It reports whether any event is more than a write.
+// note records the events in b. Each event has four integers in native byte order (watch,
+// mask, cookie, name length) and a name. note reports whether there was any event other
+// than a write.
 func (n *inotify) note(b []byte) (wake bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

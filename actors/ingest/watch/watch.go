@@ -28,7 +28,7 @@ const (
 	// QuietOpen replaces Quiet for a file that was written and not closed, according
 	// to the events. It is finite because the close event can be lost.
 	QuietOpen = time.Hour
-	// relist is how often the directory is listed in spite of events.
+	// relist is how often the directory is listed even if events are available.
 	relist = time.Minute
 )
 
@@ -44,7 +44,8 @@ type Config struct {
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 
-	// NoLeases treats every file like another user's file without CAP_LEASE. It is for tests.
+	// NoLeases disables file leases, as if another user owned every file and the process
+	// lacked CAP_LEASE. It is for tests.
 	NoLeases bool
 
 	remote bool // set by tests
@@ -52,7 +53,7 @@ type Config struct {
 
 // File is a file that is complete.
 type File struct {
-	Name string // below Config.Path
+	Name string // relative to Config.Path
 	Size int64
 	At   time.Time // of the last change
 	// Since is when this size and time were first observed.
@@ -62,7 +63,7 @@ type File struct {
 	Grace time.Duration
 }
 
-// Same reports whether the file did not change.
+// Same reports whether f and o have the same size and modification time.
 func (f *File) Same(o *File) bool { return f.Size == o.Size && f.At.Equal(o.At) }
 
 // Dir watches one directory. It is not safe for concurrent use.
@@ -75,7 +76,7 @@ type Dir struct {
 	files   map[string]*file
 	waiting map[string]*file // the files that are not ready yet
 	ready   queue
-	skipped map[string]string // why, by name
+	skipped map[string]string // the reason for skipping, by file name
 }
 
 type file struct {
@@ -138,7 +139,7 @@ func (d *Dir) Next(n int) ([]File, error) {
 	var next []File
 	for len(next) < n && len(d.ready) > 0 {
 		f := heap.Pop(&d.ready).(*file)
-		if d.files[f.Name] == f { // it is not replaced
+		if d.files[f.Name] == f { // otherwise the queue entry is stale
 			next = append(next, f.File)
 		}
 	}
@@ -174,8 +175,8 @@ func (d *Dir) Changed(f File, path string) bool {
 }
 
 // Guard makes LateWrites report name if the file at path is written, even after it is
-// deleted. Of the files that the caller is not deleting, only the latest are guarded.
-// Guard does nothing where events are unavailable.
+// deleted. If deleting is false, newer guards eventually displace this one, because the
+// number of such guards is limited. Guard does nothing where events are unavailable.
 func (d *Dir) Guard(path, name string, deleting bool) (cancel func()) {
 	if d.events == nil {
 		return func() {}
@@ -291,8 +292,8 @@ func (d *Dir) entry(name string, e fs.DirEntry, now time.Time, last event) {
 	}
 }
 
-// folder goes into a directory, or skips it. An unreadable directory is reported
-// as skipped and does not affect the others.
+// folder scans a subdirectory or skips it. An unreadable directory is reported as skipped
+// and does not affect the others.
 func (d *Dir) folder(name string, now time.Time) {
 	for _, except := range d.cfg.Except {
 		if SameDir(except, d.Path(name)) {
@@ -367,7 +368,7 @@ const (
 	somebody
 )
 
-// event is what last happened to a file.
+// event is the kind of the last change to a file.
 type event int
 
 const (

@@ -11,15 +11,15 @@ import (
 // Multi-Picture Format index (CIPA DC-007). The index is a TIFF directory in an APP2
 // segment, and its offsets are relative to the TIFF header.
 type companion struct {
-	first, end int // their range, relative to the start of the main picture
+	first, end int // byte range of the secondary pictures, relative to the start of the main picture
 }
 
 const (
-	mpEntries = 0xb002 // tag of the list
-	mpEntry   = 16     // bytes of each: attributes, size, offset, two dependants
+	mpEntries = 0xb002 // TIFF tag of the list of pictures
+	mpEntry   = 16     // bytes per list entry: attributes, size, offset, two dependent pictures
 )
 
-// read parses the APP2 segment at offset at of the picture.
+// read parses an APP2 segment. The at argument is the segment's offset in the picture.
 func (c *companion) read(segment []byte, at int) {
 	tiff, found := bytes.CutPrefix(segment, []byte("MPF\x00"))
 	if !found || len(tiff) < 8 {
@@ -82,8 +82,8 @@ func containerBytes(segment []byte) (total int) {
 	return total
 }
 
-// takeCompanion reads to the end of the pictures that belong to this one, and
-// reports whether they are there. Editors often remove them and keep the index.
+// takeCompanion reads to the end of the current picture's secondary pictures and reports
+// whether they are present. Image editors often remove them but keep the index.
 func (s *Scanner) takeCompanion(c *companion) bool {
 	end := s.pos - s.begin
 	if c.first < end || max(c.end, c.first+2) > s.max || s.over || c.first-end > piece {

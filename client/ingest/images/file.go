@@ -9,8 +9,8 @@ import (
 // maxListed is how many broken pictures Pictures reports individually.
 const maxListed = 20
 
-// Pictures returns the complete pictures in data; their Data alias it. If data holds a
-// single photo, that photo includes any trailer.
+// Pictures returns the complete pictures in data. Each picture's Data is a subslice of
+// data. If data holds a single photo, that photo includes any trailer.
 //
 // The errors are those of Scanner.Next, one for each broken, truncated, oversized or
 // unsupported picture.

@@ -79,8 +79,9 @@ func (f foreign) refusal() error {
 }
 
 // refused returns an error if an unsupported format starts where a picture is expected. At
-// the start of the stream, the error ends it; later it skips one picture. A video after a
-// photo is no error, because phones append them.
+// the start of the stream, the error ends the scan. Later in the stream, only one picture
+// is skipped. A video after a photo is not an error, because phones append videos to
+// photos.
 func (s *Scanner) refused(b []byte) error {
 	if s.passed > 0 {
 		return nil

@@ -52,7 +52,8 @@ func isChunk(kind string) bool {
 	return !strings.ContainsFunc(kind, func(r rune) bool { return (r|0x20) < 'a' || (r|0x20) > 'z' })
 }
 
-// pnm reads "P6 <width> <height> <maxval> " and as many bytes as that says.
+// pnm reads the header "P6 <width> <height> <maxval> " (or P5) and the pixel data that it
+// declares.
 func (s *Scanner) pnm(img *Image) error {
 	b, err := s.next(2)
 	if err != nil {
@@ -143,9 +144,10 @@ func (s *Scanner) bmp(img *Image) error {
 	return s.notMerged(26, header)
 }
 
-// notMerged returns an error if another picture starts inside this one's data. That
-// happens when a picture with a declared length is truncated. It also searches for header,
-// because the pictures of one camera share it.
+// notMerged returns an error if another picture starts inside the current picture's data.
+// That happens when a picture with a declared length is truncated. Besides the PNG and GIF
+// signatures, it searches for the given header, because all pictures of one camera start
+// with the same header.
 func (s *Scanner) notMerged(from int, header string) error {
 	if s.over {
 		return nil
@@ -181,7 +183,7 @@ func (s *Scanner) gif(img *Image) error {
 			return s.notMerged(6, "GIF87a")
 		case 0x21: // extension, with its kind
 			_, err = s.next(1)
-		case 0x2c: // image: place, size and flags, its colors, and the width of a code
+		case 0x2c: // image: position, size and flags, then the color table and the LZW code size
 			if b, err = s.next(9); err == nil {
 				err = s.skip(colors(b[8]) + 1)
 			}
@@ -228,15 +230,15 @@ func (s *Scanner) webp(img *Image) error {
 	size := int64(binary.LittleEndian.Uint32(b[4:]))
 	size += 8 + size&1
 	switch data := b[20:]; string(b[12:16]) {
-	case "VP8 ": // three bytes, a start code, 14 bits each
+	case "VP8 ": // 3-byte frame tag, start code, then width and height in 14 bits each
 		if !bytes.Equal(data[3:6], []byte{0x9d, 0x01, 0x2a}) {
 			return s.broken("its VP8 data do not start with a key frame")
 		}
 		img.Width, img.Height = int(binary.LittleEndian.Uint16(data[6:])&0x3fff), int(binary.LittleEndian.Uint16(data[8:])&0x3fff)
-	case "VP8L": // a signature, 14 bits each, less one
+	case "VP8L": // signature, then width-1 and height-1 in 14 bits each
 		bits := binary.LittleEndian.Uint32(data[1:])
 		img.Width, img.Height = int(bits&0x3fff)+1, int(bits>>14&0x3fff)+1
-	case "VP8X": // flags, 24 bits each, less one
+	case "VP8X": // flags, then width-1 and height-1 in 24 bits each
 		img.Width, img.Height = int(binary.LittleEndian.Uint32(data[3:])>>8)+1, int(binary.LittleEndian.Uint32(data[6:])>>8)+1
 	default:
 		return s.broken("its first WebP chunk is %q", b[12:16])

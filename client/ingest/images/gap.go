@@ -6,7 +6,7 @@ import "bytes"
 // pictures whose first bytes are damaged, which the search cannot find.
 type gap struct {
 	afterWhole bool // the previous picture was complete
-	trailerDue bool // and nothing after it was examined yet
+	trailerDue bool // the bytes after that complete picture have not been examined yet
 	parts      int  // part headers that announce a picture
 	matched    int  // bytes of partHeader that the gap ends with
 }
@@ -29,8 +29,8 @@ func (g *gap) add(b []byte) {
 	}
 }
 
-// missedPicture returns an error for one picture that lay in the gap, or nil. The
-// gap ends at the next picture or, if atEnd, with the stream.
+// missedPicture returns an error for one picture that was missed in the gap, or nil. The
+// gap ends at the next picture or, if atEnd is true, at the end of the stream.
 func (s *Scanner) missedPicture(atEnd bool) error {
 	open := 0 // the last header belongs to what follows
 	if !atEnd || s.isDue() {

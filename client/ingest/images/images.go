@@ -84,11 +84,11 @@ type Scanner struct {
 
 	gap    gap
 	passed int64  // bytes between this picture and the one before
-	before []byte // the last of them
+	before []byte // the last of the bytes counted in passed
 	part   int    // the Content-Length of the picture's part, or 0
 }
 
-// NewScanner makes a scanner of pictures of at most max bytes each; 0 is
+// NewScanner returns a Scanner for pictures of at most max bytes each. A max of 0 means
 // wire.MaxFrame.
 func NewScanner(r io.Reader, max int) *Scanner { return NewScannerIn(r, max, heap{}) }
 
@@ -211,8 +211,8 @@ func (s *Scanner) broken(format string, args ...any) error {
 	return skipped{wire.Errorf(wire.CodeMalformed, "picture %d is broken: %s", s.n, fmt.Sprintf(format, args...))}
 }
 
-// give returns the parsed picture. If the window holds further bytes, it copies either
-// those or the picture, whichever is shorter.
+// give returns the parsed picture. If the window holds bytes after the picture, give
+// copies either those bytes or the picture, whichever is shorter.
 func (s *Scanner) give(img Image) (Image, error) {
 	s.passed, s.before = 0, s.before[:0]
 	switch {
@@ -246,9 +246,9 @@ func (s *Scanner) give(img Image) (Image, error) {
 	return img, nil
 }
 
-// recover resumes the search inside a broken picture, whose bytes may include complete
-// ones. To keep the cost linear, credit limits rescanning to a multiple of the input;
-// beyond that, the bytes are skipped.
+// recover resumes the search inside a broken picture, because its bytes may include
+// complete pictures. To keep the cost linear, s.credit limits rescanning to a multiple of
+// the input length. If the credit does not suffice, the bytes are skipped.
 func (s *Scanner) recover() {
 	if s.doubt > 0 {
 		s.resume = min(s.resume, s.doubt)

@@ -21,19 +21,19 @@ const (
 // isSegment reports whether a length follows the marker.
 func isSegment(m byte) bool { return m >= 0xc0 && (m < rst0 || m > eoi) && m != 0xff }
 
-// isSOF reports whether the marker begins a frame header: SOF0 to SOF15 but for
-// DHT, JPG and DAC, which lie between them.
+// isSOF reports whether the marker begins a frame header. These markers are SOF0 to SOF15;
+// DHT, JPG and DAC lie in the same range and are excluded.
 func isSOF(m byte) bool { return m >= 0xc0 && m <= 0xcf && m != 0xc4 && m != 0xc8 && m != 0xcc }
 
-// jpegParser reads the segments up to EOI. A thumbnail inside of a segment does
-// not end the picture, because segments know their length.
+// jpegParser reads the segments up to EOI. The EOI of a thumbnail inside a segment does
+// not end the picture, because each segment is read by its declared length.
 type jpegParser struct {
 	*Scanner
 	img    *Image
 	frames int       // SOF segments
 	scans  int       // SOS segments
 	others companion // pictures that belong to this one
-	items  int       // bytes of the appended pictures that its XMP lists
+	items  int       // total size of the appended pictures that the XMP metadata lists
 }
 
 func (s *Scanner) jpeg(img *Image) error {
@@ -91,9 +91,9 @@ func (p *jpegParser) marker() (byte, error) {
 	return b[0], nil
 }
 
-// segment reads one segment and, after SOS, the scan data. It notes where a truncation
-// could hide the next picture: in any segment before the first scan, and later in the scan
-// data.
+// segment reads one segment and, after SOS, the scan data. It records in resume where to
+// search for the next picture if this one is truncated: at the current segment before the
+// first scan, and at the scan data afterwards.
 func (p *jpegParser) segment(marker byte) error {
 	start := p.pos - p.begin
 	if p.scans == 0 {
@@ -174,8 +174,8 @@ func (p *jpegParser) scan() error {
 
 // another returns the offset of a picture that starts in a segment and does not end there,
 // or -1. The segment includes its length field. Unlike a thumbnail, such a picture
-// suggests that the segment was truncated. That is certain if the picture's markers lead
-// exactly to the segment's end, where both would parse as one.
+// suggests that the segment was truncated. Truncation is certain if the inner picture's
+// markers lead exactly to the segment's end; the two pictures would then parse as one.
 func another(segment []byte) (begin int, certain bool) {
 	begin = -1
 	for tries, from := 0, 0; tries < 16; tries++ {

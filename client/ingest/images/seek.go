@@ -14,7 +14,7 @@ import (
 const (
 	// look is the number of bytes needed to detect a format.
 	look = 32
-	// maxBefore is how many bytes before a picture are kept, for its part header.
+	// maxBefore is how many bytes before a picture are kept, to find its multipart header.
 	maxBefore = 1 << 10
 	// maxLead bounds the bytes before the first picture of a stream.
 	maxLead = 1 << 20
@@ -22,8 +22,8 @@ const (
 
 // seek moves begin and pos to the next picture.
 //
-// Errors: skipped, for an unsupported format; io.EOF; ErrMalformed for a stream without
-// pictures; those of the reader and of Memory.
+// Errors: a skipped error for an unsupported format; io.EOF; ErrMalformed for a stream
+// without pictures; errors from the reader and from Memory.
 func (s *Scanner) seek() (Format, error) {
 	s.over = false
 	for {

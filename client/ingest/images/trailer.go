@@ -14,9 +14,9 @@ var samsungBlock = regexp.MustCompile(`^[\x04-\x40]\x00\x00\x00\w{4}`)
 // videoBoxes are the top-level boxes of an MP4 file.
 var videoBoxes = []string{"ftyp", "moov", "mdat", "moof", "mfra", "meta", "free", "skip", "wide", "uuid"}
 
-// skipTrailer skips what a phone appended to the previous photo, because that may
-// contain pictures that are not frames. b holds the next bytes. It reports whether
-// it read anything, which invalidates b. An incomplete trailer is not skipped.
+// skipTrailer skips the data that a phone appended to the previous photo, because it may
+// contain pictures that are not frames. An incomplete trailer is not skipped. b holds the
+// next bytes. skipTrailer reports whether it read anything; if so, b is no longer valid.
 func (s *Scanner) skipTrailer(b []byte) bool {
 	if len(b) < 12 || s.credit < 0 {
 		return false

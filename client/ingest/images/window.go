@@ -24,7 +24,7 @@ func (s *Scanner) peek(n int) []byte {
 // load ensures that the window holds n bytes after pos. It discards the earlier bytes of
 // an oversized picture.
 //
-// Errors: io.EOF; the reader's; those of Memory.
+// Errors: io.EOF; errors from the reader and from Memory.
 func (s *Scanner) load(n int) error {
 	missing := s.pos + n - len(s.data)
 	if missing <= 0 {
@@ -56,8 +56,9 @@ func (s *Scanner) load(n int) error {
 	return nil
 }
 
-// loadBetween is load for a few bytes between pictures, where begin equals pos. A stream
-// may be idle there for long, so it releases the window while it waits.
+// loadBetween is like load, but reads a few bytes between pictures, where begin equals
+// pos. A stream may be idle there for a long time, so the window is released during the
+// wait.
 func (s *Scanner) loadBetween(n int) error {
 	if s.r != nil && len(s.data)-s.pos+s.r.Buffered() < n {
 		rest := bytes.Clone(s.data[s.pos:])
@@ -139,13 +140,14 @@ func (s *Scanner) until(c byte) error {
 // parsed returns the picture's bytes so far.
 func (s *Scanner) parsed() []byte { return s.data[s.begin:s.pos] }
 
-// leavesPart reports whether parsing ran past the end of the picture's part. It verifies
-// that end, because some cameras send a wrong Content-Length.
+// leavesPart reports whether parsing ran past the end of the picture's part in a multipart
+// stream. It checks that the part really ends there, because some cameras send a wrong
+// Content-Length.
 func (s *Scanner) leavesPart() bool {
 	if s.part == 0 || s.over || s.pos-s.begin <= s.part {
 		return false
 	}
-	s.load(min(4, s.max-(s.pos-s.begin))) // may be the end
+	s.load(min(4, s.max-(s.pos-s.begin))) // fails harmlessly at the end of the stream
 	rest := bytes.TrimLeft(s.data[s.begin+s.part:], "\r\n")
 	return len(rest) == 0 || bytes.HasPrefix(rest, []byte("--"))
 }

@@ -17,10 +17,11 @@ import (
 const direct = 8 << 10
 
 const (
-	// lead is how much of the first large value is sent over TCP in a separate write with its
-	// command. Redis reads 16 KiB, learns the length and allocates, so it can read the rest in
-	// place. This cuts 100 KiB from 62 to 38 µs and 1 MiB from 290 to 130 µs, the best result
-	// for leads of 8 to 100 KiB. It does not help on unix sockets.
+	// lead is how many bytes of the first large value are sent with its command in a separate
+	// TCP write. Redis reads 16 KiB, learns the value's length and allocates a buffer, so it
+	// can read the rest in place. This cuts the time for 100 KiB from 62 to 38 µs, and for 1
+	// MiB from 290 to 130 µs. Of the values from 8 to 100 KiB, this one was the fastest. A
+	// separate write does not help on unix sockets.
 	lead = 24 << 10
 	// maxText bounds a string in the answer to Do, in bytes.
 	maxText = 1 << 20
@@ -33,22 +34,22 @@ const (
 type Conn struct {
 	*Reader
 	nc    net.Conn
-	raw   syscall.RawConn // nil where there is none
+	raw   syscall.RawConn // nil if nc has no file descriptor
 	head  []byte          // the commands that wait for Flush, without large values
 	large []large         // the large values between them
 	out   net.Buffers
-	ahead bool // the first large value begins with a write of its own
+	ahead bool // send the start of the first large value separately; see lead
 	sent  bool
 
 	// These are allocated once, so that calls do not allocate.
 	interrupt func()           // ends a read or write under way
-	peek      func(fd uintptr) // sets quiet: open, and nothing to read
+	peek      func(fd uintptr) // sets quiet if the socket is open and has nothing to read
 	quiet     bool
 	peeked    [1]byte
 }
 
 type large struct {
-	at    int // in head
+	at    int // offset in head at which the value is inserted
 	value []byte
 }
 

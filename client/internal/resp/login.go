@@ -6,8 +6,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// SplitLogin splits "framedb-app <password>" and ignores further lines. Any other
-// value is a password of the default user, for which user is empty.
+// SplitLogin splits a login of the form "framedb-app <password>" and ignores any text
+// after the password. Any other login is the default user's password; user is then empty.
 func SplitLogin(login string) (user, password string) {
 	if words := strings.Fields(login); len(words) > 1 && words[0] == wire.AppUser {
 		return words[0], words[1]

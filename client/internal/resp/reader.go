@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// readBuffer holds many small replies at once; beyond 64 KiB nothing was gained.
+	// readBuffer is the size of the read buffer, which holds many small replies at once. A
+	// buffer above 64 KiB is no faster.
 	readBuffer = 64 << 10
-	// headRead limits a read for a header while values are large, because any data read with
-	// the header must be copied.
+	// headRead limits the size of a header read after a large value. The next value is
+	// probably large too, and any part of it that is read with the header must be copied.
 	headRead = 2 << 10
 	// largeValue is the length from which a value bypasses the read buffer.
 	largeValue = 16 << 10
@@ -99,7 +100,7 @@ func (r *Reader) fill() error {
 	}
 }
 
-// line returns the next line without its end; it is valid until the next read.
+// line returns the next line without its CRLF. The result is valid until the next read.
 func (r *Reader) line() ([]byte, error) {
 	scanned := 0
 	for {

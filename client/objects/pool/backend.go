@@ -23,7 +23,8 @@ var _ objects.Backend = (*backend)(nil)
 const openAgainAfter = 100 * time.Millisecond
 
 // enter acquires the instance for one call, and leave releases it. enter retries an
-// unavailable instance until ctx's deadline, or for Patience without one.
+// unavailable instance until ctx's deadline, or for Config.Patience if ctx has no
+// deadline.
 func (b *backend) enter(ctx context.Context) (*opened, error) {
 	until, bounded := ctx.Deadline()
 	if !bounded {
@@ -121,7 +122,7 @@ func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (swept obje
 	return o.backend.Sweep(ctx, ages)
 }
 
-// Close does nothing: the connections are the pool's.
+// Close does nothing, because the pool owns the connections.
 func (b *backend) Close() error { return nil }
 
 // object releases its instance when it is closed.

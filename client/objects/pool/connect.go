@@ -37,7 +37,7 @@ func (p *Pool) connect(o *opened, place Place) {
 		return
 	}
 	if o.members != nil {
-		o.members(o.place.Members) // they may have moved meanwhile
+		o.members(o.place.Members) // the members may have changed while connecting
 	}
 }
 

@@ -15,11 +15,11 @@ type Place struct {
 	Kind wire.Kind
 	// Passwords are tried in order. There are two during a password change.
 	Passwords []string
-	// Exclusive says that no other program writes there.
+	// Exclusive declares that no other program writes to the instance.
 	Exclusive bool
 
 	// Cluster and Members are set for an in-memory instance. A member's Socket is used if it
-	// leads to the same process.
+	// leads to the same Redis process as the member's TCP address.
 	Cluster wire.ClusterName
 	Members []wire.Instance
 
@@ -46,7 +46,7 @@ type Doubter interface {
 	Doubt(id wire.FrameDBID)
 }
 
-// key is the same for places that share connections.
+// key returns the place's key in the pool. Places with the same key share connections.
 func (p *Place) key() string {
 	if p.Kind == wire.KindMemory {
 		return "memory/" + string(p.Cluster)

@@ -50,7 +50,7 @@ type Backend struct {
 	bufs sync.Pool // of *[]byte with the capacity of a block and one byte
 
 	mu        sync.Mutex
-	sweepFrom position // of the next sweep; under mu
+	sweepFrom position // where the next sweep resumes; guarded by mu
 }
 
 var _ objects.Backend = (*Backend)(nil)
@@ -76,7 +76,7 @@ func New(cfg Config) *Backend {
 	return &Backend{cfg: cfg}
 }
 
-// Close does nothing: the connections are the Master's.
+// Close does nothing, because Config.Master owns the connections.
 func (b *Backend) Close() error { return nil }
 
 // Key prefixes. An object up to PartSize is a string under its own key, where other
@@ -94,7 +94,7 @@ func metaKey(key objects.Key) string { return metaPrefix + string(key) }
 
 func partKey(version string, n int) string { return partPrefix + version + ":" + strconv.Itoa(n) }
 
-// checkKey keeps objects away from this package's own keys.
+// checkKey rejects keys with the reserved prefix, which this package uses internally.
 func checkKey(key objects.Key) error {
 	if strings.HasPrefix(string(key), reserved) {
 		return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "keys that begin with %q are reserved in Redis", reserved))

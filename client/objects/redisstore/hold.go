@@ -14,7 +14,7 @@ import (
 // expiring parts, and each call extends their expiry. It returns whether the version is
 // the visible one.
 //
-// It has to work when Redis is full, since objects are deleted then.
+// The script must run even when Redis is full, because objects can still be deleted then.
 //
 // KEYS: the metadata, the reading marker, the parts. ARGV: the version, the time to keep
 // it in ms.
@@ -35,7 +35,8 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
 		visible, err = holdScript.Run(ctx, rdb, keys, m.version, b.cfg.ReadGrace.Milliseconds()).Bool()
 		var refusal redis.Error
-		// A former master refuses, too, but its successor takes writes: retry there.
+		// A former master also refuses the script. That error is retried, because the new master
+		// accepts writes.
 		if errors.As(err, &refusal) && !redis.IsReadOnlyError(err) {
 			// Redis refuses writes, for example because its disk is full, so the object cannot be
 			// replaced either.

@@ -12,10 +12,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// A listing scans all keys of the database twice: strings, which are objects
-// up to PartSize or foreign, and then metadata of larger objects. An object that
-// was large once stays in the second pass. Otherwise both passes would miss one
-// that is replaced by a small version between them.
+// A listing scans the database in two passes. The first finds strings, which are foreign
+// values or objects up to PartSize. The second finds the metadata of larger objects. An
+// object that was once large is always listed in the second pass. Otherwise it would be
+// missed if a small version replaced it between the passes.
 const (
 	passStrings = "s"
 	passLarge   = "m"
@@ -127,7 +127,7 @@ func (b *Backend) scan(ctx context.Context, at position, opts objects.ListOption
 	return infos, next, err
 }
 
-// scanOnce calls SCAN, and asks the same connection which server that was.
+// scanOnce calls SCAN and reads the server's run ID on the same connection.
 func scanOnce(ctx context.Context, rdb *redis.Client, at position, match string, count int64, kind string) ([]string, position, error) {
 	p := rdb.Pipeline()
 	info := p.Info(ctx, "server")
@@ -141,7 +141,8 @@ func scanOnce(ctx context.Context, rdb *redis.Client, at position, match string,
 	return names, position{at.pass, cursor, id}, nil
 }
 
-// describe fetches the metadata of scanned keys, and trusts it if the sizes match.
+// describe fetches the metadata of scanned keys. It trusts the metadata if the recorded
+// size matches the length of the value.
 func describe(ctx context.Context, rdb *redis.Client, pass string, names []string) ([]objects.Info, error) {
 	names = slices.DeleteFunc(names, func(n string) bool { return pass == passStrings && strings.HasPrefix(n, reserved) })
 	if len(names) == 0 {

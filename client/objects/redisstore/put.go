@@ -107,8 +107,9 @@ func (b *Backend) releaseBuffer(buf []byte) {
 	}
 }
 
-// store appends a block to the last part or starts a new part. A part that is shorter than
-// expected was lost. One that is longer by this block got it from an earlier attempt.
+// store appends a block to the last part or starts a new part. If the part is shorter than
+// expected, Redis has lost data. If it is longer by exactly this block, an earlier attempt
+// has already written the block.
 func (u *upload) store(ctx context.Context, block []byte) error {
 	if len(block) == 0 {
 		return nil
@@ -240,14 +241,14 @@ func encodeUser(user map[string]string) string {
 	if len(user) == 0 {
 		return ""
 	}
-	text, _ := json.Marshal(user) // of a map of strings: cannot fail
+	text, _ := json.Marshal(user) // cannot fail for a map of strings
 	return string(text)
 }
 
 // abandonWithin limits the cleanup after a failed upload.
 const abandonWithin = 2 * time.Second
 
-// abandon drops the parts; if it fails, they expire.
+// abandon deletes the uploaded parts. If that fails, they expire after UploadTTL.
 func (u *upload) abandon(ctx context.Context) {
 	if len(u.parts) == 0 {
 		return

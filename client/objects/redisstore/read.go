@@ -19,7 +19,7 @@ type meta struct {
 	version string
 	info    objects.Info
 	parts   int
-	part    int64  // bytes of each
+	part    int64  // size of each part in bytes
 	sums    string // 16 bytes for each block
 	// wasLarge says that an earlier version of the object was stored in parts.
 	wasLarge bool
@@ -67,7 +67,7 @@ func timeOf(ms string) time.Time {
 
 // found is the result of look.
 type found struct {
-	meta  *meta // nil when there is none
+	meta  *meta // nil if the key has no metadata
 	kind  string
 	size  int64  // of the string
 	first string // its first block
@@ -149,7 +149,7 @@ func damaged(key objects.Key) error {
 	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: checksum mismatch", key)
 }
 
-// fresh asks Redis whether the value is the one that was stored.
+// fresh reports whether the value still matches the size and probe in its metadata.
 func (b *Backend) fresh(ctx context.Context, key objects.Key) (bool, error) {
 	answer, err := b.state(ctx, key)
 	return err == nil && answer[0] == "whole", err
@@ -163,8 +163,8 @@ func (b *Backend) state(ctx context.Context, key objects.Key) (answer []string, 
 	return answer, err
 }
 
-// Stat reads the metadata and checks the probe. It reads the bytes only of a foreign
-// value, to compute the checksum.
+// Stat reads the metadata and compares its probe (see common) with the value. It fetches
+// the bytes only for a foreign value, to compute the checksum.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if err := checkKey(key); err != nil {
 		return objects.Info{}, err
@@ -232,7 +232,7 @@ func (m *meta) good(n int64, block []byte) bool {
 	return m.sums[16*n:16*n+16] == string(sum[:]) && int64(len(block)) == min(BlockSize, m.info.Size-n*BlockSize)
 }
 
-// object reads blocks.
+// object is an open object that is read block by block.
 type object struct {
 	b     *Backend
 	meta  *meta

@@ -64,10 +64,11 @@ end
 
 // putScript makes an object visible.
 //
-// KEYS: the key, its metadata, its answer, then the parts that were uploaded.
-// ARGV: version, size, sum, sums of blocks, content type, user, TTL in ms,
-// condition, known, grace in ms, part size, done ms, and the bytes when there
-// are no parts. It answers {state, created, modified, expires} or {why not, …}.
+// KEYS: the key, its metadata, the commit's result, then the uploaded parts. ARGV:
+// version, size, checksum, block checksums, content type, user metadata, TTL in ms,
+// condition, known (see refuses in common), ReadGrace in ms, part size, doneFor in ms, and
+// the bytes if there are no parts. It returns {"done", created, modified, expires} on
+// success, and {reason, …} otherwise.
 var putScript = redis.NewScript(common + `
 local done = redis.call('GET', KEYS[3])
 if done then return cjson.decode(done) end
@@ -119,8 +120,8 @@ end
 return answer
 `)
 
-// deleteScript removes an object. KEYS: the key, its metadata, its result. ARGV:
-// condition, known, grace in ms, done ms.
+// deleteScript removes an object. KEYS: the key, its metadata, the commit's result. ARGV:
+// condition, known (see refuses in common), ReadGrace in ms, doneFor in ms.
 var deleteScript = redis.NewScript(common + `
 if redis.call('GET', KEYS[3]) then return {'done'} end
 local state, h, n, p = look(KEYS[1], KEYS[2])

@@ -23,14 +23,14 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	return &object{b: b, info: info, end: info.Size}, nil
 }
 
-// object downloads with one request. If that is interrupted, a new request resumes the
-// download or reports the cause.
+// object is an open object that is downloaded in one request. If the download is
+// interrupted, a new request resumes it or reports the cause.
 type object struct {
 	b    *Backend
 	info objects.Info
 	off  int64 // next byte
 	end  int64
-	body io.ReadCloser // nil until there is one
+	body io.ReadCloser // nil unless a download is in progress
 	buf  []byte
 	idle int // consecutive reads without data
 }
@@ -74,7 +74,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 func (o *object) ask(ctx context.Context) error {
 	res, err := o.b.do(ctx, http.MethodGet, o.info.Key, func(req *http.Request) {
 		req.Header.Set("If-Match", o.info.Sum.ETag())
-		req.Header.Set("Accept-Encoding", "identity") // else Go's client decodes what is stored encoded
+		req.Header.Set("Accept-Encoding", "identity") // keep net/http from decompressing an object that is stored compressed
 		if o.off > 0 || o.end < o.info.Size {
 			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", o.off, o.end-1))
 		}

@@ -60,7 +60,7 @@ func putHeaders(h http.Header, opts objects.PutOptions) {
 // the request.
 type body struct {
 	ctx     context.Context // from Put
-	mu      sync.Mutex      // held while it reads
+	mu      sync.Mutex      // held during Read
 	src     *objects.Source
 	trailer http.Header
 	ended   bool
@@ -76,7 +76,7 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	n, err := b.src.Read(p)
 	if b.ctx.Err() != nil && b.err == nil {
-		err = b.ctx.Err() // so that the agent sees no end
+		err = b.ctx.Err() // keep the agent from seeing a complete body
 	}
 	switch {
 	case err == io.EOF:

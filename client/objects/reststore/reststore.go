@@ -89,7 +89,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 
 // CopyFrom asks the agent to copy an object from instance id to this one.
 //
-// Errors: as objects.Copy.
+// Errors: those of objects.Copy.
 func (b *Backend) CopyFrom(ctx context.Context, to objects.Key, id wire.FrameDBID, from objects.Key, cond objects.Condition) (info objects.Info, err error) {
 	res, err := b.do(ctx, http.MethodPut, to, func(req *http.Request) {
 		setCondition(req.Header, cond)
@@ -131,7 +131,7 @@ func (b *Backend) do(ctx context.Context, method string, key objects.Key, with f
 
 // send returns a successful response, whose body the caller must close.
 //
-// Errors: the agent's; errNoAnswer, which is an ErrUnavailable.
+// Errors: any error from the agent; errNoAnswer, which is an ErrUnavailable.
 func (b *Backend) send(req *http.Request) (*http.Response, error) {
 	res, err := b.http.Do(req)
 	if err != nil {
@@ -153,7 +153,7 @@ func failureOf(res *http.Response) error {
 		f.Error.RetryAfter = time.Duration(f.RetryAfterMS) * time.Millisecond
 		return &f.Error
 	}
-	if code := wire.Code(res.Header.Get(wire.HeaderCode)); code != "" { // of HEAD
+	if code := wire.Code(res.Header.Get(wire.HeaderCode)); code != "" { // a HEAD response has no body
 		e := wire.Errorf(code, "the agent answers %s", code)
 		e.Field = res.Header.Get(wire.HeaderField)
 		return e
@@ -237,7 +237,7 @@ func infoOf(key objects.Key, res *http.Response) (info objects.Info, err error) 
 	return info, nil
 }
 
-// stored reads the answer to a change.
+// stored decodes the object's metadata from the response to a put or copy.
 func stored(res *http.Response) (info objects.Info, err error) {
 	defer res.Body.Close()
 	if err := json.NewDecoder(res.Body).Decode(&info); err != nil {

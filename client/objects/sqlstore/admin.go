@@ -22,7 +22,7 @@ type About struct {
 // Ask opens a new connection and queries the server's version. The database need not
 // exist.
 //
-// Errors: ErrForbidden (it does not take the password), ErrUnavailable, those of
+// Errors: ErrForbidden (the server rejects the password), ErrUnavailable, those of
 // Backend, ctx.Err().
 func (s Server) Ask(ctx context.Context) (About, error) {
 	s.Database = ""
@@ -68,7 +68,7 @@ type Passwords struct {
 
 // SetPassword changes the passwords of s.User.
 //
-// Errors: as Ask.
+// Errors: those of Ask.
 func (s Server) SetPassword(ctx context.Context, to Passwords) error {
 	about, err := s.Ask(ctx)
 	if err != nil {

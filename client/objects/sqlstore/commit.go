@@ -30,14 +30,14 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 	waits := b.waiting(ctx)
 	ctx, cancel := b.finishing(ctx)
 	defer cancel()
-	var before version // what the first run found
+	var before version // the version that the previous attempt found
 	err := b.inTx(ctx, waits, "put", func(ctx context.Context, tx *sql.Tx, unsure bool) error {
 		h, err := b.hold(ctx, tx, key)
 		if err != nil {
 			return err
 		}
 		switch {
-		case h.version == m.version: // an earlier run was committed
+		case h.version == m.version: // an earlier attempt was committed
 			*m = h.meta
 			return nil
 		case unsure && h.version != before:
@@ -174,7 +174,7 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 		switch {
 		case err != nil:
 			return err
-		case unsure && st == absent: // an earlier run was committed
+		case unsure && st == absent: // an earlier attempt was committed
 			return h.drop(ctx)
 		case unsure && (h.version != before || st == foreign):
 			return wire.Errorf(wire.CodeOutcomeUnknown, "delete %q: another writer changed the object meanwhile", key)

@@ -22,10 +22,10 @@ type Config struct {
 	// statement. Default 8.
 	PoolSize int
 	// Exclusive declares that no other program writes to data_table. A changed row is then
-	// reported as ErrCorrupt. Otherwise it is served as Foreign, because an old client's
-	// UPDATE looks the same as an accidental one; only the database's own checksums then
-	// protect it at rest. Rows that were never stored through this package are served in both
-	// cases.
+	// reported as ErrCorrupt. Without Exclusive, a changed row is served as Foreign, because
+	// an old client's UPDATE looks the same as an accidental change. In that case only the
+	// database's own checksums protect stored rows. Rows that were never stored through this
+	// package are always served.
 	Exclusive bool
 	// Patience is how long a call without a deadline waits for an unavailable database, for
 	// example during a restart. Other calls wait until their deadline. Open does not wait.
@@ -40,7 +40,7 @@ const (
 	dialTimeout     = 5 * time.Second
 	answerTimeout   = 30 * time.Second
 	idleTimeout     = 2 * time.Minute
-	lifeTime        = 10 * time.Minute // of a connection, so that none stays with a former primary
+	lifeTime        = 10 * time.Minute // limits how long a connection stays with a former primary
 	lockWait        = "5"              // seconds
 	defaultPoolSize = 8
 	defaultPatience = 15 * time.Second
@@ -51,8 +51,7 @@ const (
 // compared by bytes, matched instead of changed rows, and timeouts where the
 // DSN has none.
 //
-// Errors: ErrInvalidArgument; it does not repeat the DSN, which holds a
-// password.
+// Errors: ErrInvalidArgument. The message omits the DSN, which contains a password.
 func Connector(dsn string) (driver.Connector, error) {
 	cfg, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -68,9 +67,9 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 		return nil, errNoDSN
 	}
 	cfg.ClientFoundRows = true
-	// The driver sends larger parameters ahead, in pieces of this size. That takes one copy
-	// instead of two. Every supported server accepts this size, so the driver need not query
-	// it.
+	// The driver sends larger parameters before it executes the statement, in pieces of this
+	// size. That copies the data once instead of twice. Every supported server accepts this
+	// size, so the driver need not query the server's limit.
 	cfg.MaxAllowedPacket = minPacket - 1
 	cfg.Collation = "utf8mb4_bin"
 	cfg.InterpolateParams = false
@@ -100,9 +99,9 @@ func setDefault(d *time.Duration, v time.Duration) {
 	}
 }
 
-// Backend keeps objects in one database. Its goroutines are those of
-// database/sql, which end with Close, and one for each object that is being
-// read, which ends with that object's Close.
+// Backend keeps objects in one database. The goroutines of database/sql end with Close. An
+// object that is read in parts has read-ahead goroutines, which end when that object is
+// closed.
 type Backend struct {
 	db        *sql.DB
 	stmt      statements

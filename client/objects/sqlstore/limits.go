@@ -17,7 +17,7 @@ type Limits struct {
 	// and of one transaction, 0 where there are none.
 	Packet, Entry, Txn int64
 
-	// Row is the largest object that is one row of data_table.
+	// Row is the size of the largest object that is stored as one row of data_table.
 	Row int
 	// Chunk is the size of a part of a larger object. Batch is the total size of the parts in
 	// one transaction.
@@ -31,9 +31,9 @@ const (
 	maxBatch = 8 << 20
 	rowSpare = 4 << 10
 
-	minPacket = 64 << 10 // with less no useful part fits
+	minPacket = 64 << 10 // a smaller packet cannot hold a part of useful size
 
-	maxList = 200 // keys of one statement, which fit into minPacket
+	maxList = 200 // keys per statement; this many fit into minPacket
 )
 
 // derive computes Row, Chunk and Batch. TiDB's defaults are 6 MiB per row, 100 MiB per
@@ -100,7 +100,7 @@ func limitsOf(vars map[string]string) (Limits, error) {
 		}
 	}
 	if n, err := strconv.ParseInt(vars["tidb_txn_entry_size_limit"], 10, 64); err == nil && n > 0 {
-		l.Entry = n // 0 leaves it to the configuration
+		l.Entry = n // 0 means that the limit in tidb_config applies
 	}
 	if l.Packet < minPacket || l.Entry > 0 && l.Entry < minPacket || l.Txn > 0 && l.Txn < minPacket {
 		return l, wire.Errorf(wire.CodeConflict,

@@ -80,7 +80,8 @@ func (b *Backend) listMeta(ctx context.Context, op, from string, limit int) (met
 	return metas, now, rows.Err()
 }
 
-// merge combines both ranges, and stops where either may be incomplete.
+// merge combines the sorted row keys and metadata into a page. It stops at the end of
+// either list if the query's limit may have truncated that list.
 type merge struct {
 	order  keyOrder
 	prefix string
@@ -118,7 +119,7 @@ func (m *merge) run(rows []string, metas []listed) {
 		if meta != nil {
 			metas = metas[1:]
 		}
-		if strings.HasPrefix(key, m.prefix) { // "a" is among the rows that begin with "a "
+		if strings.HasPrefix(key, m.prefix) { // with a padding collation, the prefix "a " also selects the row "a"
 			m.add(key, row, meta)
 		}
 		m.last = key
@@ -128,8 +129,8 @@ func (m *merge) run(rows []string, metas []listed) {
 	}
 }
 
-// add follows the rules of resolve, but trusts a row's metadata. Checking it would read
-// every row.
+// add appends the key's object to the page. It follows the rules of resolve, but trusts a
+// row's metadata, because verifying the metadata would read every row.
 func (m *merge) add(key string, row bool, l *listed) {
 	inRow := l != nil && l.chunks == 0
 	switch {

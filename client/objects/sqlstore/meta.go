@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 )
 
-// version names the bytes of one Put. The zero value is none.
+// version identifies the bytes of one Put. The zero value means that there is no object.
 type version [16]byte
 
 func newVersion() version {
@@ -64,11 +64,11 @@ const (
 	parts         // chunks
 )
 
-// resolve determines the state of a key. Other programs change only data_table, so it wins
-// over metadata that disagrees. A row next to parts is newer than they are, because a Put
-// of parts deletes the row. A missing row was deleted, and a row with another size or
-// CRC-32 was overwritten. A padded row belongs to another key, but may still hold the
-// object if an earlier version of FrameDB wrote it there.
+// resolve determines the state of a key. Other programs change only data_table, so that
+// table takes precedence over the metadata. If a key has both a row and parts, the row is
+// newer, because a Put of parts deletes the row. A missing row was deleted, and a row with
+// another size or CRC-32 was overwritten. A padded row (see isPadded) belongs to another
+// key, but may still hold the object if an earlier version of FrameDB wrote it there.
 func resolve(m *meta, r row, now int64) state {
 	switch {
 	case r.there && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:

@@ -78,7 +78,7 @@ func errMeta() error {
 	return wire.Errorf(wire.CodeCorrupt, "the metadata of the object in the database is damaged, or newer than this program")
 }
 
-// plausible keeps arithmetic on sizes safe.
+// plausible reports whether the sizes are consistent, so that arithmetic on them is safe.
 func (m *meta) plausible() bool {
 	if m.chunks == 0 {
 		return m.size >= 0

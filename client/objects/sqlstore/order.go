@@ -12,8 +12,8 @@ import (
 // programs' rows can have such keys. Valid object keys sort bytewise in both cases.
 type keyOrder struct{ pads bool }
 
-// compare orders the row "a " before the object "a", whose bytes may be in
-// parts.
+// compare compares keys in data_table's order. Where padding makes two keys equal, the
+// longer comes first: the row "a " precedes the object "a", which may be stored in parts.
 func (o keyOrder) compare(a, b string) int {
 	n := min(len(a), len(b))
 	c := strings.Compare(a[:n], b[:n])

@@ -29,7 +29,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 		if !errors.Is(err, wire.ErrTooLarge) {
 			return info, err
 		}
-		// The server's limit is lower than it said, or was lowered since.
+		// The server's limit is lower than it reported to Open, or has been lowered since.
 		b.log.Warn("row too large for the server; storing the object in parts", "bytes", len(u.buf), "error", err)
 	}
 	info, err := u.putParts(ctx)
@@ -52,7 +52,7 @@ type upload struct {
 	chunks int    // parts that were stored
 }
 
-// fill reads until there is a whole batch, or the end.
+// fill reads from src until buf holds a whole batch or src ends.
 func (u *upload) fill() error {
 	batch := u.b.limits.Batch
 	if u.buf == nil {
@@ -202,15 +202,15 @@ func (u *upload) putBatch(ctx context.Context) error {
 		return nil
 	})
 	if errors.Is(err, wire.ErrOutcomeUnknown) {
-		// Whatever became of these parts: the object is not visible.
+		// The object is not visible, whether or not these parts were committed.
 		return wire.Errorf(wire.CodeUnavailable, "the database does not answer: %v", err)
 	}
 	u.chunks += stored
 	return err
 }
 
-// enter registers the upload with its first batch, and refreshes its timestamp with later
-// ones. The row lock excludes a sweep until the transaction ends.
+// enter registers the upload for the first batch, and refreshes the upload's timestamp for
+// later batches. The row lock blocks a sweep until the transaction ends.
 func (u *upload) enter(ctx context.Context, tx *sql.Tx) (sql.Result, error) {
 	stmt := u.b.stmt.touch
 	if u.chunks == 0 {

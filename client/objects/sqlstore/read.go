@@ -16,7 +16,7 @@ type found struct {
 	now  int64
 	meta meta
 	row  row
-	data []byte // of the row, when it was asked for
+	data []byte // the row's bytes; set only by readRow
 }
 
 // look reads a key's metadata and its row's size and CRC-32 in one statement.
@@ -74,7 +74,7 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err er
 		}
 		return rows.Close()
 	})
-	if err == nil && f.meta.expires > 0 { // only what expires needs the clock
+	if err == nil && f.meta.expires > 0 { // the server's time is needed only to check expiry
 		err = b.withRetries(ctx, "read the clock", func(ctx context.Context) error {
 			return b.stmt.now.QueryRowContext(ctx).Scan(&f.now)
 		})
@@ -155,8 +155,8 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 type rowObject struct {
 	b    *Backend
 	info objects.Info
-	data []byte // what is left of it
-	buf  []byte // all of it
+	data []byte // the unread bytes
+	buf  []byte // the whole buffer, which Close returns to rowBufs
 }
 
 func (o *rowObject) Info() objects.Info { return o.info }
@@ -233,8 +233,9 @@ func (o *partsObject) Next(ctx context.Context) ([]byte, error) {
 	return part[from:to], nil
 }
 
-// loadBytes is the size of one load, and loads the number in memory. All except the one
-// being consumed are fetched concurrently, each on its own connection.
+// loadBytes is the size of one load, and loads is the number of loads kept in memory. All
+// loads except the one being consumed are fetched concurrently, each on its own
+// connection.
 const (
 	loadBytes = 4 << 20
 	loads     = 2
@@ -266,8 +267,8 @@ func (o *partsObject) load(ctx context.Context) error {
 	return nil
 }
 
-// begin reads the next parts, if there are any, in a goroutine, which ends with
-// the statement; Close waits for it.
+// begin starts a goroutine that reads the next parts, if there are any. The goroutine ends
+// with its query, and Close waits for it.
 func (o *partsObject) begin(ctx context.Context, l *load) {
 	first, last := o.next, int((o.end-1)/o.meta.chunkSize)+1
 	if first == last {

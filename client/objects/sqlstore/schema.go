@@ -9,16 +9,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The tables. data_table is that of the first FrameDB and of its clients; no
-// column may be added to it, because they may write without naming columns.
+// tables holds the statements that create the tables. data_table is shared with the
+// original FrameDB and its clients. Do not add columns to it, because those clients may
+// insert rows without naming the columns.
 var tables = [...]string{
 	"CREATE TABLE IF NOT EXISTS data_table (" +
 		"`key` VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL PRIMARY KEY, data LONGBLOB)",
 
-	// The metadata of each object. version is new with each Put; zero is never committed.
-	// expires is in Unix milliseconds by the server's clock, or 0 for never. meta packs all
-	// metadata, including these two (metaformat.go), because separate columns slow down small
-	// reads.
+	// The metadata of each object. Each Put has a new version; a zero version is never
+	// committed. expires is in Unix milliseconds by the server's clock, or 0 for never. meta
+	// packs all metadata, including version and expires (see metaformat.go), because separate
+	// columns slow down small reads.
 	"CREATE TABLE IF NOT EXISTS framedb_objects (" +
 		"k VARBINARY(255) NOT NULL PRIMARY KEY, version BINARY(16) NOT NULL, expires BIGINT NOT NULL, meta BLOB NOT NULL," +
 		" INDEX by_expiry (expires))",
@@ -38,8 +39,8 @@ var tables = [...]string{
 // byteCollations compare bytewise, except for trailing spaces; see keyOrder.
 var byteCollations = [...]string{mayPad, "utf8mb4_0900_bin", "utf8mb4_nopad_bin", "binary"}
 
-// mayPad ignores spaces at the end in MySQL, MariaDB, and TiDB unless that was
-// set up without new_collations_enabled_on_first_bootstrap.
+// mayPad is the collation that ignores trailing spaces in MySQL, MariaDB and TiDB. The
+// exception is a TiDB set up without new_collations_enabled_on_first_bootstrap.
 const mayPad = "utf8mb4_bin"
 
 // createTables creates the missing tables and returns data_table's sort order.
@@ -83,7 +84,7 @@ type statements struct {
 	putRow, dropRow, setMeta       *sql.Stmt
 	dropMeta                       *sql.Stmt
 	begin, touch, finish, retire   *sql.Stmt
-	putChunk, putChunks            *sql.Stmt // one, and chunksAtOnce
+	putChunk, putChunks            *sql.Stmt // insert one part and chunksAtOnce parts, respectively
 }
 
 func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {

@@ -93,7 +93,7 @@ func StartFar(t testing.TB) *API { return start(t, true) }
 
 func start(t testing.TB, far bool) *API {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "f") // short, for the socket
+	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}

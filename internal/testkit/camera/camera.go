@@ -32,14 +32,15 @@ type camera struct {
 
 func (c *camera) key(n uint64) wire.FrameKey { return wire.NewFrameKey(c.source, 0, c.restarts, n) }
 
-// picture is what frame n shows.
+// picture returns the content of frame n.
 func picture(n uint64) []byte {
 	sum := sha256.Sum256([]byte{byte(n), byte(n >> 8), byte(n >> 16), byte(n >> 24)})
 	return bytes.Repeat(sum[:], frameBytes/len(sum))
 }
 
-// write stores frames in sequence. Each waits for a replica, so it must survive the
-// master's death. An unacknowledged frame is written again before the reader learns of it.
+// write stores frames in sequence. Each write waits for a replica, so an acknowledged
+// frame must survive the master's death. A failed write is retried, and the reader learns
+// only of acknowledged frames.
 func (c *camera) write(ctx context.Context) {
 	for n := uint64(0); ; n++ {
 		for {
@@ -106,7 +107,7 @@ func (c *camera) readOne(ctx context.Context, n uint64) bool {
 	c.journal.read(f.Missing, !f.Missing && !bytes.Equal(f.Data, picture(n)), master, socket)
 	_, err = c.reader.DecrBatchKeys(ctx, c.source, []wire.Decrement{{Key: c.key(n).Count(), By: 1, Sizes: []string{size}}})
 	if err != nil {
-		c.failed("count down", n, err) // it stays until the cluster goes
+		c.failed("count down", n, err) // the frame stays until the cluster is removed
 	}
 	return true
 }

@@ -27,7 +27,7 @@ func main() {
 	go serve(log, j)
 	writer, err := open(ctx, log)
 	if err != nil {
-		return // it was told to end
+		return // a signal stopped the program
 	}
 	defer writer.Close()
 	reader, err := open(ctx, log)

@@ -1,5 +1,5 @@
-// Package fieldtest builds values in which every field is set. Tests pass them
-// through hand-written encoders and copies to find fields that those drop.
+// Package fieldtest builds values in which every field is set. Tests use these values to
+// find fields that hand-written encoders and copy functions drop.
 package fieldtest
 
 import (

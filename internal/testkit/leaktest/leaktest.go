@@ -33,7 +33,7 @@ func Main(m *testing.M) {
 
 func find(patience time.Duration) error {
 	for deadline := time.Now().Add(patience); ; {
-		runtime.GC() // client-go ends what reloads certificates when the client is collected
+		runtime.GC() // client-go stops its certificate reloader when the client is collected
 		err := goleak.Find()
 		if err == nil || time.Now().After(deadline) {
 			return err

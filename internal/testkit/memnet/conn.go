@@ -209,8 +209,8 @@ func (s *stream) take(b []byte) (int, reason, error) {
 	return n, wait, nil
 }
 
-// put writes as much as fits, or says what to wait for. A cut hides that the reader has
-// closed.
+// put writes as much as fits, or says what to wait for. While the network is cut, put does
+// not report that the reader has closed.
 func (s *stream) put(b []byte) (int, reason, error) {
 	cut, delay, faults := s.net.faults(s.way)
 	s.mu.Lock()
@@ -246,7 +246,8 @@ type deadline struct {
 	next  chan struct{}
 }
 
-// channels close when the deadline has passed, and when it moves.
+// channels returns two channels: past closes when the deadline passes, and moved closes
+// when the deadline changes.
 func (d *deadline) channels() (past, moved <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -260,7 +261,7 @@ func (d *deadline) fillLocked() {
 	}
 }
 
-// set moves the deadline; the zero time is never.
+// set moves the deadline. The zero time means no deadline.
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,12 +1,11 @@
-// Package mysqltest starts real mariadbd processes for tests and ends them
-// with the test. What runs against them are MySQL-protocol tests: MariaDB is
-// not TiDB and has none of its limits.
+// Package mysqltest starts real mariadbd processes and stops them when the test ends. Such
+// tests cover only the MySQL protocol: MariaDB has none of TiDB's limits.
 //
 //	s := mysqltest.Start(t)         one server, TCP on a free port and a unix socket
 //	s.SocketDSN()                   for github.com/go-sql-driver/mysql, database "framedb"
-//	s.Database()                    the same of an empty database
+//	s.Database()                    the DSN of a new, empty database
 //	s.Settle()                      before the first Kill
-//	s.Kill(), s.Restart()           SIGKILL; again, with its data
+//	s.Kill(), s.Restart()           send SIGKILL; start again with the same data
 //
 // There are no privilege tables: every user may do everything, over loopback.
 package mysqltest
@@ -99,7 +98,7 @@ func (s *Server) Database() string {
 	return s.dsn("unix", s.Socket, name)
 }
 
-// SocketDSN reaches the server over its unix socket.
+// SocketDSN returns the DSN of the database "framedb", over the unix socket.
 func (s *Server) SocketDSN() string { return s.dsn("unix", s.Socket, "framedb") }
 
 func (s *Server) dsn(network, addr, db string) string {

@@ -173,7 +173,7 @@ func testDamage(t *testing.T, e *env) {
 	e.expect(t, "o", data)
 }
 
-// testTwoWriters: of many writers of one key, one whole object stays.
+// testTwoWriters checks that concurrent writes to one key leave one complete object.
 func testTwoWriters(t *testing.T, e *env) {
 	var wg sync.WaitGroup
 	sizes := []int64{100, e.Largest, 200, e.Largest - 5, 3000, 0}
@@ -202,8 +202,8 @@ func testTwoWriters(t *testing.T, e *env) {
 	e.clean(t)
 }
 
-// testIfAbsentRace: of many if-absent writers exactly one succeeds. One that
-// lost its answer cannot tell, once another has tried as well.
+// testIfAbsentRace checks that exactly one of several if-absent writers succeeds. A writer
+// whose reply was lost may not know its outcome if another writer has also tried.
 func testIfAbsentRace(t *testing.T, e *env) {
 	for round := range 5 {
 		key := objects.Key(fmt.Sprint("o", round))
@@ -232,7 +232,7 @@ func testIfAbsentRace(t *testing.T, e *env) {
 	}
 }
 
-// testReadWhileReplaced: a reader gets one whole object or an error.
+// testReadWhileReplaced checks that a reader gets one complete object or an error.
 func testReadWhileReplaced(t *testing.T, e *env) {
 	one, two := randomBytes("1", e.Largest), randomBytes("2", e.Largest)
 	e.put(t, "o", one, objects.PutOptions{})
@@ -246,7 +246,7 @@ func testReadWhileReplaced(t *testing.T, e *env) {
 			t.Fatal(err)
 		}
 		e.put(t, "o", two, objects.PutOptions{})
-		e.clean(t) // takes the old one's parts away
+		e.clean(t) // deletes the old object's parts
 		rest, err := io.ReadAll(r)
 		if err == nil && !bytes.Equal(append(head, rest...), one) {
 			t.Errorf("a reader of the replaced object got %d bytes of no object", at+len(rest))
@@ -281,7 +281,7 @@ func testCopy(t *testing.T, e *env) {
 	wantCode(t, "copy nothing", err, wire.CodeNotFound)
 }
 
-// maxLive is the promise of objects.Store.Put, for one transfer.
+// maxLive is the memory limit that objects.Store.Put documents for one transfer.
 const maxLive = 32 << 20
 
 // testMemory measures the live heap during transfers.

@@ -17,7 +17,7 @@ import (
 type Step struct {
 	Writer, N int
 	Ended     bool
-	Code      wire.Code // of its error
+	Code      wire.Code // the error code; empty on success
 	Why       string
 }
 
@@ -45,7 +45,7 @@ type Ledger struct {
 	t  testing.TB
 	mu sync.Mutex
 	// guarded by mu
-	accounts []account // of the writers
+	accounts []account // one per writer
 	killed   map[Kind]int
 	next     int
 }

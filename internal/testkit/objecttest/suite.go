@@ -1,4 +1,4 @@
-// Package objecttest is the suite that every backend of objects passes.
+// Package objecttest is the test suite that every backend of package objects must pass.
 //
 //	objecttest.Run(t, objecttest.Backend{Open: …, Limits: …, Largest: …})
 //
@@ -33,9 +33,9 @@ type Backend struct {
 	// Largest is the size that tests of large objects use: more than the
 	// largest limit.
 	Largest int64
-	// LosesAnswers is true where answers get lost on purpose: a put that another
-	// writer overtook, and a delete of a foreign object, may then be unable to
-	// tell whether they happened.
+	// LosesAnswers means that the test drops replies on purpose. Two operations may then have
+	// an unknown outcome: a put that another writer overtook, and a delete of a foreign
+	// object.
 	LosesAnswers bool
 }
 
@@ -46,7 +46,8 @@ type Under interface {
 	Remove(t testing.TB, key string)
 	// Read returns the bytes that an old client sees, or nil.
 	Read(t testing.TB, key string) []byte
-	// Damage changes a stored byte of a large object that no old client sees.
+	// Damage corrupts one byte in the parts of a large object. Old clients do not see these
+	// parts.
 	Damage(t testing.TB, key string)
 	// Hidden counts parts that belong to no visible object.
 	Hidden(t testing.TB) int
@@ -129,7 +130,7 @@ func (e *env) absent(t testing.TB, key objects.Key) {
 	}
 }
 
-// clean sweeps until nothing hidden is left.
+// clean sweeps until no orphaned parts remain.
 func (e *env) clean(t testing.TB) {
 	t.Helper()
 	Eventually(t, "no hidden parts are left", func() error {

@@ -36,7 +36,7 @@ type Pair struct {
 // between put and delete.
 var writers = []struct {
 	kind     Kind
-	to, from int // of Pair.Stores
+	to, from int // indexes into Pair.Stores
 }{
 	{Puts, 0, 0}, {Puts, 1, 1},
 	{Deletes, 0, 0}, {Deletes, 0, 0}, {Deletes, 0, 0}, {Deletes, 1, 1}, {Deletes, 1, 1}, {Deletes, 1, 1},
@@ -45,7 +45,7 @@ var writers = []struct {
 
 func keyOf(writer int) objects.Key { return objects.Key(fmt.Sprint("writer-", writer)) }
 
-// kindOf is what the n-th step of a writer does.
+// kindOf returns the kind of a writer's n-th step.
 func kindOf(writer, n int) Kind {
 	if k := writers[writer].kind; k != Deletes || n%2 == 0 {
 		return k
@@ -60,7 +60,7 @@ var (
 	deleteSizes = []int64{700, 90 << 10, 0, 3 << 20}
 )
 
-// sourceOf is the object that the n-th copy copies. Nobody changes it.
+// sourceOf returns the key of the object that step n copies. That object never changes.
 func sourceOf(n int) objects.Key { return objects.Key(fmt.Sprint("source-", n%len(writerSizes))) }
 
 // contentOf returns the content of a writer's key after step n. It is nil for step 0 and
@@ -96,9 +96,9 @@ func (p Pair) Prepare(t testing.TB) {
 	}
 }
 
-// Write runs all writers concurrently until stop is set, numbering their steps from from.
-// It calls hear, concurrently, before and after each step. A writer stops at its first
-// failure.
+// Write runs all writers concurrently until stop is set. from is the number of each
+// writer's first step. Write calls hear, concurrently, before and after each step. A
+// writer stops at its first error other than ErrNotFound.
 func (p Pair) Write(ctx context.Context, from int, stop *atomic.Bool, hear func(Step)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -111,7 +111,7 @@ func (p Pair) Write(ctx context.Context, from int, stop *atomic.Bool, hear func(
 				if err != nil && !errors.Is(err, wire.ErrNotFound) {
 					return
 				}
-				if writers[w].kind == Puts { // a sweep in the middle of everything; it may fail
+				if writers[w].kind == Puts { // sweep while the other writers run; errors are ignored
 					p.Stores[writers[w].to].Sweep(ctx, objects.SweepAges{Abandoned: time.Hour})
 				}
 			}

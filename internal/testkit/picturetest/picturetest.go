@@ -27,7 +27,7 @@ func Noise(w, h int) image.Image {
 
 func must(err error) {
 	if err != nil {
-		panic(err) // into memory
+		panic(err) // writes to memory cannot fail
 	}
 }
 
@@ -48,7 +48,7 @@ func behindSOI(jpeg []byte, segments string) []byte {
 	return append([]byte("\xff\xd8"+segments), jpeg[2:]...)
 }
 
-// WithThumbnail is a JPEG as cameras write it.
+// WithThumbnail returns a JPEG with an Exif thumbnail, as cameras write it.
 func WithThumbnail(w, h int) []byte {
 	return behindSOI(JPEG(w, h), segment(0xe1, "Exif\x00\x00"+string(JPEG(8, 6))))
 }
@@ -66,8 +66,8 @@ func HDR(w, h int) []byte {
 	return append(behindSOI(main, index(len(whole)-10)), gain...) // offsets count from behind SOI, marker, length and "MPF\0"
 }
 
-// WithRestarts is a JPEG of 30x20 with fill bytes in front of restart markers,
-// whose height comes in a DNL segment.
+// WithRestarts returns a 30x20 JPEG with fill bytes before its restart markers. The
+// picture's height is in a DNL segment.
 func WithRestarts() []byte {
 	b := JPEG(30, 20)
 	sof := bytes.Index(b, []byte{0xff, 0xc0})

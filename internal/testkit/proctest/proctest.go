@@ -4,10 +4,10 @@
 //
 //	dir := proctest.TempDir(t)
 //	p := proctest.Start(t, proctest.Config{Name: "redis-server", Dir: dir, Command: …, Ready: …})
-//	p.Kill(), p.Restart()           SIGKILL; again, on its port
-//	p.Log()                         the end of what it wrote
-//	proctest.Listen(t)              a listener whose port is the test's, too
-//	proctest.Serve(t, handler)      the same with an HTTP server
+//	p.Kill(), p.Restart()           send SIGKILL; start again on the same port
+//	p.Log()                         the end of the process's output
+//	proctest.Listen(t)              a listener on a reserved port
+//	proctest.Serve(t, handler)      an HTTP server on a reserved port
 //	proctest.Loopback()             an address for servers that choose their ports
 package proctest
 

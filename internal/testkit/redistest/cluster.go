@@ -23,7 +23,7 @@ const DownAfter = 500 * time.Millisecond
 // Cluster is one master with its replicas and a Sentinel for each.
 type Cluster struct {
 	Servers []*Server // Servers[0] is the first master
-	Sentry  []*Server // the Sentinel beside each
+	Sentry  []*Server // Sentry[i] is the Sentinel of Servers[i]
 	t       testing.TB
 }
 
@@ -150,7 +150,7 @@ func (c *Cluster) Sentinels() []wire.Endpoint {
 	return eps
 }
 
-// Members are the servers as FrameDB's store knows them.
+// Members returns the servers as instances of the named cluster.
 func (c *Cluster) Members(name wire.ClusterName) []wire.Instance {
 	var members []wire.Instance
 	for i, s := range c.Servers {

@@ -32,9 +32,9 @@ type Proxy struct {
 	target string
 
 	mu    sync.Mutex
-	conns map[net.Conn]struct{} // nil after the end
-	word  string                // whose replies are lost
-	left  int                   // how many more
+	conns map[net.Conn]struct{} // nil once the test has ended
+	word  string                // replies to requests with this word are dropped
+	left  int                   // how many more replies to drop
 	lost  int
 	done  sync.WaitGroup
 }
@@ -88,8 +88,8 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// end closes a connection so that the peer notices at once. Close alone does not while a
-// read is in progress.
+// end closes a connection so that the peer notices at once. Close alone is not enough
+// while a read is in progress.
 func end(c net.Conn) {
 	c.(*net.TCPConn).CloseWrite()
 	c.Close()

@@ -33,7 +33,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// Password is that of every server and Sentinel.
+// Password is the password of every server and Sentinel.
 const Password = "redistest"
 
 // within limits every wait. It allows for a busy machine; only a failing test waits this

@@ -59,11 +59,11 @@ func (s *Server) newProxy() *Proxy {
 	return &Proxy{pass: &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(to)
-			r.Out.Host = r.In.Host // it is signed
+			r.Out.Host = r.In.Host // the signature covers the Host header
 		},
 		Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true},
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) {
-			panic(http.ErrAbortHandler) // no server, no answer
+			panic(http.ErrAbortHandler) // if the server is down, send no response
 		},
 	}}
 }

@@ -23,8 +23,8 @@ func Length(t testing.TB) time.Duration {
 	return d
 }
 
-// Random returns the test's random numbers. The seed is FRAMEDB_TEST_SEED, else a new one
-// under make soak, else fixed.
+// Random returns the test's random number generator, seeded with FRAMEDB_TEST_SEED. If
+// that variable is unset, the seed is random under make soak and fixed otherwise.
 func Random(t testing.TB) *rand.Rand {
 	t.Helper()
 	seed, err := uint64(1), error(nil)
