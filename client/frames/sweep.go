@@ -115,7 +115,8 @@ func (s *Sweeper) Round(ctx context.Context, rules map[wire.SourceID]SourceRule)
 	for source, sizes := range r.sizes {
 		seen[source] = bounded(sizes)
 	}
-	if err := s.c.Learn(ctx, seen); err != nil {
+	// A full Redis refuses to record sizes, and needs the deletions below all the more.
+	if err := s.c.Learn(ctx, seen); err != nil && wire.CodeOf(err) != wire.CodeOverloaded {
 		return r.done, err
 	}
 	if !s.cfg.DryRun {

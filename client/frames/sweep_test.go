@@ -347,3 +347,20 @@ func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
 		wantCount(t, rdb, n, "10")
 	}
 }
+
+func TestASweepWorksWhenRedisIsFull(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	orphan := key(1).Data("8x8")
+	put(t, c, orphan, "data")
+	if err := rdb.ConfigSet(t.Context(), "maxmemory", "1").Err(); err != nil {
+		t.Fatal(err)
+	}
+	s, clock := newSweeper(c, frames.SweepConfig{})
+	mustSweep(t, s, nil)
+	clock.advance(2 * frames.DefaultGrace)
+	mustSweep(t, s, nil)
+	if n, err := rdb.Exists(t.Context(), orphan).Result(); n != 0 || err != nil {
+		t.Errorf("%d orphans are left, %v", n, err)
+	}
+}
