@@ -185,6 +185,9 @@ func (l *partition) endLocked(e *entry, err error, spooled bool, s frames.Stored
 	e.finished = true
 	if !e.acked() {
 		e.call.report(e.frame, err, spooled, s)
+	} else if err != nil && permanent(err) {
+		l.log.Error("dropping a frame that was acknowledged as received: its destination refuses it", "frame", e.key.String(), "err", err)
+		l.service.metrics.dropped.Inc()
 	}
 	l.dropLocked(e)
 }

@@ -126,7 +126,7 @@ func (l *partition) problemLocked() error {
 	case l.full != nil:
 		return l.full
 	case l.trouble == nil && l.service.pressure.paused(l.key.source, l.target.NodeTag):
-		return fmt.Errorf("a bp_on or bp_source_on on %s asks the source's writers to wait: publish bp_off on that channel to resume", wire.RoutingChannel(l.key.source))
+		return fmt.Errorf("a bp_on or bp_source_on on %s asks the source's writers to wait: publish the matching bp_off or bp_source_off on that channel to resume", wire.RoutingChannel(l.key.source))
 	}
 	return l.trouble
 }
