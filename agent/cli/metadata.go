@@ -44,6 +44,9 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 			return nil, usagef(cmd, "--metadata is not a JSON object: %v", err)
 		}
 	}
+	if object == nil { // the JSON was null
+		object = map[string]json.RawMessage{}
+	}
 	if err := checkSizes(cmd, "sizes", m.sizes); err != nil {
 		return nil, err
 	}

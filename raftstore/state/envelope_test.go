@@ -49,3 +49,11 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestTheLongestPartIsCut(t *testing.T) {
+	b := make([]byte, 300)
+	b[0] = 255
+	if part, rest, ok := cutPart(b); !ok || len(part) != 255 || len(rest) != 44 {
+		t.Errorf("got %d and %d bytes, %v", len(part), len(rest), ok)
+	}
+}

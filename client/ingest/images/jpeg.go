@@ -116,7 +116,7 @@ func (p *jpegParser) segment(marker byte) error {
 	}
 	if at, certain := another(whole); certain {
 		p.resume = start + at
-		return p.broken("it is truncated by the next pictures header")
+		return p.broken("its header is truncated by the next picture")
 	} else if at >= 0 && p.doubt == 0 {
 		p.doubt = start + at
 	}

@@ -111,6 +111,7 @@ func notBytes(key objects.Key) error {
 }
 
 func hexSum(s string) (sum objects.Sum, ok bool) {
-	n, err := hex.Decode(sum[:], []byte(s))
-	return sum, err == nil && n == len(sum)
+	b, err := hex.DecodeString(s)
+	copy(sum[:], b)
+	return sum, err == nil && len(b) == len(sum)
 }
