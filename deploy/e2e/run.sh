@@ -25,7 +25,7 @@ export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar" KUBELAB_GRACE=${KUBEL
 export E2E_BINARY="$work/framedb" E2E_AUDIT_LOG="$work/audit.log"
 export KUBELAB_APISERVER_ARGS="--audit-policy-file=$PWD/audit.yaml --audit-log-path=$E2E_AUDIT_LOG --audit-log-maxsize=1000 ${KUBELAB_APISERVER_ARGS:-}"
 if [ -n "${E2E_SHELL:-}" ]; then lab/lab.sh 3 -- bash; exit; fi
-flags=(-test.timeout 35m) # an idle machine needs about 15
+flags=(-test.timeout 35m) # an idle machine needs about 18 minutes
 for f in "$@"; do flags+=("${f/#-/-test.}"); done
 # The driver's own tests, with a real API server instead of client-go's fake.
 cat >"$work/inside.sh" <<S

@@ -7,7 +7,7 @@ import (
 
 func TestASumOfTheWrongLengthIsRefused(t *testing.T) {
 	for digits := range 100 {
-		if sum, ok := hexSum(strings.Repeat("a", digits)); ok != (digits == 2*len(sum)) {
+		if _, ok := hexSum(strings.Repeat("a", digits)); ok != (digits == 32) {
 			t.Errorf("%d digits: accepted is %v", digits, ok)
 		}
 	}
