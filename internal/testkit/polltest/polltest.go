@@ -1,0 +1,52 @@
+// Package polltest waits for conditions in tests.
+package polltest
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+// Patience limits a wait. It allows for a busy machine; only a failing test waits this long.
+const Patience = 2 * time.Minute
+
+// The pause between checks doubles from firstPause to longestPause, so that a short wait ends
+// promptly and a long one leaves the processors to the servers.
+const (
+	firstPause   = time.Millisecond
+	longestPause = 50 * time.Millisecond
+)
+
+// Try calls check until it returns nil. After the given time, it returns check's last error.
+func Try(within time.Duration, check func() error) error {
+	deadline := time.Now().Add(within)
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("not within %v: %w", within, err)
+		}
+		<-time.After(pause)
+	}
+}
+
+// Until calls check until it returns nil, and fails the test after Patience.
+func Until(t testing.TB, what string, check func() error) {
+	t.Helper()
+	if err := Try(Patience, check); err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// Holds adapts a condition for Try and Until.
+func Holds(condition func() bool) func() error {
+	return func() error {
+		if !condition() {
+			return errors.New("the condition is false")
+		}
+		return nil
+	}
+}
