@@ -21,8 +21,10 @@ QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/rou
 	agent/doctor client/certs client/ingest/... client/internal/... client/token \
 	deploy deploy/external deploy/kustomize deploy/redisconf deploy/tidbconf internal/findings internal/textfile raftstore/peer raftstore/state
 
-# Omit gin's msgpack codec, which is unused and makes up a tenth of the binary.
-export GOFLAGS := -buildvcs=false -tags=nomsgpack
+# deploy/build.sh explains the flags. Only the race detector needs cgo; all other targets share one build cache.
+export GOFLAGS     := $(file <deploy/goflags)
+export CGO_ENABLED := 0
+test soak: export CGO_ENABLED := 1
 
 .PHONY: help
 help: ## Print this list
@@ -34,7 +36,7 @@ setup: ## Install what is missing: Redis and a C compiler, by the system's packa
 
 .PHONY: build
 build: ## Build bin/framedb
-	go build -trimpath -ldflags "-X github.com/framedb/framedb/agent.version=$(VERSION)" -o bin/framedb ./agent/cmd/framedb
+	deploy/build.sh $(VERSION) bin/framedb
 
 .PHONY: install
 install: build ## Install the agent as a service of systemd (root; PREFIX=/usr, DESTDIR= for a package)
@@ -69,7 +71,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 
 .PHONY: test
 test: setup ## Set up and run all tests with the race detector
-	@deploy/dev/setup-browser.sh
+	@deploy/dev/require.sh chromium chromium
 	deploy/dev/summarize.sh go test -race -timeout 20m ./...
 	@$(MAKE) --no-print-directory python
 
@@ -79,19 +81,21 @@ test-short: ## Run the quick packages' tests, without servers and without the ra
 
 .PHONY: python
 python: setup ## Test the Python package alone, with the oldest and the newest Python that there are
-	@go build -o .cache/python/framedb ./agent/cmd/framedb
+	@deploy/build.sh dev .cache/python/framedb
 	@python3 client/python/check.py test
 
 .PHONY: e2e
-e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (root; E2E_ARGS="-v -run TestScale")
+e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (root, micromamba; E2E_ARGS="-v -run TestScale")
 	@deploy/dev/summarize.sh deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint
-lint: ## Check formatting, go.mod, vet, staticcheck; ruff and mypy for Python
+lint: ## Check formatting, go.mod, vet, staticcheck; ruff and mypy for Python; shell, Lua and JavaScript
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	go mod tidy -diff
 	go vet ./...
+	go vet -tags e2e ./deploy/e2e
 	go run $(STATICCHECK) ./...
+	@deploy/dev/lint-scripts.sh
 	@python3 client/python/check.py lint
 
 .PHONY: bench

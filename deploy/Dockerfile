@@ -6,9 +6,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=dev
-RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -tags nomsgpack \
-      -ldflags "-s -w -X github.com/framedb/framedb/agent.version=${VERSION}" \
-      -o /out/usr/bin/framedb ./agent/cmd/framedb
+RUN deploy/build.sh "${VERSION}" /out/usr/bin/framedb
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

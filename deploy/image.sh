@@ -12,8 +12,9 @@ out=$(cd "$3" && pwd)
 install -m 644 "$certs" "$out/ca-certificates.crt"
 cd "$(dirname "$0")/.."
 
-export GOFLAGS="-buildvcs=false -trimpath -tags=nomsgpack" GOWORK=off CGO_ENABLED=0
-GOOS=linux go build -ldflags "-s -w -X github.com/framedb/framedb/agent.version=$1" -o "$out/framedb" ./agent/cmd/framedb
+GOFLAGS=$(<deploy/goflags)
+export GOFLAGS GOWORK=off CGO_ENABLED=0
+GOOS=linux deploy/build.sh "$1" "$out/framedb"
 chmod 755 "$out/framedb"
 env -u GOOS -u GOARCH go -C deploy/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
   -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' \

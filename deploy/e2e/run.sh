@@ -4,20 +4,21 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 root=../..
-skip() { echo "e2e: SKIPPED: $1" >&2; exit 0; }
-[ "$(id -u)" = 0 ] || skip "it needs root: the lab makes namespaces, mounts and cgroups"
-[ -e /sys/fs/cgroup/cpuset/tasks ] || skip "it needs cgroup v1 below /sys/fs/cgroup"
-# Where nothing is cached, this takes up to half an hour on two cores. 0 means no limit.
-timeout "${E2E_BUILD_SECONDS:-0}" lab/build.sh || { echo "e2e: FAILED: this machine can run the lab, but its build failed or timed out: see above" >&2; exit 1; }
+if [ "${E2E_SKIP:-}" = 1 ]; then echo "e2e: SKIPPED, because E2E_SKIP=1" >&2; exit 0; fi
+fail() { echo "e2e: FAILED: $1. To go without the Kubernetes tests, set E2E_SKIP=1" >&2; exit 1; }
+[ "$(id -u)" = 0 ] || fail "the lab needs root, because it makes namespaces, mounts and cgroups"
+[ -e /sys/fs/cgroup/cpuset/tasks ] || fail "the lab needs cgroup v1 below /sys/fs/cgroup"
+lab/build.sh || fail "the lab's programs could not be installed; see above"
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
 # The lab has no network, so everything is built first. The agents run the image of `make image`.
-export GOFLAGS="-buildvcs=false -trimpath -tags=nomsgpack" GOWORK=off CGO_ENABLED=0
+GOFLAGS=$(<../goflags)
+export GOFLAGS GOWORK=off CGO_ENABLED=0
 ../image.sh e2e localhost/framedb:e2e "$work" >&2
 (cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
 (cd "$root" && go test -c -o "$work/kubernetes.test" ./deploy/kubernetes)
-go test -c -o "$work/e2e.test" .
+go test -c -tags e2e -o "$work/e2e.test" .
 KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
 
 export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1

@@ -1,8 +1,10 @@
+//go:build e2e
+
 package e2e
 
 import (
 	"bytes"
-	"crypto/rand"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +15,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
 )
 
 // measures says that figures are wanted: E2E_MEASURE=1.
@@ -29,14 +34,26 @@ func newFleet(prefix string, n int) fleet {
 	return f
 }
 
-// each does something with all of them at once.
-func (f fleet) each(t *testing.T, what string, do func(name string) error) {
+// each makes a call for every cluster, all at once. The load can cost the leader its place;
+// the client retries during the election.
+func (f fleet) each(t *testing.T, what string, do func(context.Context, *client.Client, wire.ClusterName) error) {
 	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // t.Context has ended in a cleanup
+	defer cancel()
+	var agents []string
+	for _, ip := range nodeIPs() {
+		agents = append(agents, ip+":5000")
+	}
+	db, err := client.New(client.Config{Addrs: agents, RetryFor: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
 	problems := make([]error, len(f))
 	var work sync.WaitGroup
 	for i, name := range f {
 		work.Go(func() {
-			if _, err := poll(30*time.Second, func() error { return do(name) }); err != nil {
+			if err := do(ctx, db, wire.ClusterName(name)); err != nil {
 				problems[i] = fmt.Errorf("%s: %w", name, err)
 			}
 		})
@@ -70,10 +87,9 @@ func (f fleet) ready(t *testing.T, members int, within time.Duration) {
 func (f fleet) create(t *testing.T, on string, replicas int) {
 	t.Helper()
 	t.Cleanup(func() { f.remove(t) })
-	key := rand.Text()
-	f.each(t, "create", func(name string) error {
-		_, err := request(nodeIPs()[0], "POST", "/v1/clusters?wait=0s",
-			fmt.Sprintf(`{"name": %q, "node_tag": %q, "replicas": %d, "quorum": 1}`, name, on, replicas), key+name)
+	spec := wire.ClusterSpec{NodeTag: wire.NodeTag(on), Replicas: replicas, Quorum: 1}
+	f.each(t, "create", func(ctx context.Context, db *client.Client, name wire.ClusterName) error {
+		_, err := db.CreateCluster(ctx, wire.CreateCluster{Name: name, ClusterSpec: spec}, 0)
 		return err
 	})
 }
@@ -81,9 +97,9 @@ func (f fleet) create(t *testing.T, on string, replicas int) {
 // remove removes the clusters and ignores those that are already gone.
 func (f fleet) remove(t *testing.T) {
 	t.Helper()
-	f.each(t, "remove", func(name string) error {
-		_, err := api("DELETE", "/v1/clusters/"+name+"?wait=0s", "")
-		if err != nil && strings.Contains(err.Error(), "not_found") {
+	f.each(t, "remove", func(ctx context.Context, db *client.Client, name wire.ClusterName) error {
+		_, err := db.RemoveCluster(ctx, name, 0)
+		if errors.Is(err, wire.ErrNotFound) {
 			return nil
 		}
 		return err
@@ -126,7 +142,10 @@ func (f fleet) left() error {
 
 // TestFleet: many clusters at once come, grow and go, and leave nothing.
 func TestFleet(t *testing.T) {
-	const n = 30
+	n := 10
+	if measures() {
+		n = 30 // sixty members saturate two cores
+	}
 	f := newFleet("fleet", n)
 	if err := f.left(); err != nil {
 		t.Fatal(err)
@@ -136,8 +155,8 @@ func TestFleet(t *testing.T) {
 	f.ready(t, 1, 5*time.Minute)
 	t.Logf("%d clusters created → ready: %v", n, time.Since(began).Round(100*time.Millisecond))
 	began = time.Now()
-	f.each(t, "scale", func(name string) error {
-		_, err := api("PATCH", "/v1/clusters/"+name+"?wait=0s", `{"replicas": 2}`)
+	f.each(t, "scale", func(ctx context.Context, db *client.Client, name wire.ClusterName) error {
+		_, err := db.UpdateCluster(ctx, name, wire.UpdateCluster{Replicas: new(2)}, 0)
 		return err
 	})
 	f.ready(t, 2, 5*time.Minute)
@@ -155,8 +174,7 @@ func TestFleet(t *testing.T) {
 // it has room for 27 clusters of one, by what they request of its processors.
 func TestFiguresOfAnIdleAgent(t *testing.T) {
 	if !measures() {
-		t.Log("E2E_MEASURE is not set: no figures")
-		return
+		t.Skip("set E2E_MEASURE=1 to measure")
 	}
 	const n, on, watched = 50, "idle", 3 * time.Minute
 	nodes := []string{"node2", "node3"}
@@ -282,8 +300,7 @@ spec:
 // TestFiguresOfACluster compares a cluster's startup with that of bare Redis pods.
 func TestFiguresOfACluster(t *testing.T) {
 	if !measures() {
-		t.Log("E2E_MEASURE is not set: no figures")
-		return
+		t.Skip("set E2E_MEASURE=1 to measure")
 	}
 	yaml := file(t, bare)
 	for i := range 5 {

@@ -52,7 +52,7 @@ func open(t testing.TB, width, height int, flags ...string) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Fatalf("%v: deploy/dev/setup-browser.sh installs it", err)
+		t.Fatalf("%v: make test installs it", err)
 	}
 	dir, err := os.MkdirTemp("", "framedb-chromium")
 	if err != nil {

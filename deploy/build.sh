@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# build.sh VERSION FILE builds the static binary. GOOS and GOARCH select the platform.
+#
+# deploy/goflags has the flags of every build and test. Its tags omit gin's msgpack codec and
+# kustomize's plugins. Both are unused, and plugins keep the linker from dropping unused methods.
+set -euo pipefail
+[ $# = 2 ] || { echo "usage: build.sh VERSION FILE" >&2; exit 2; }
+out=$(realpath -m "$2")
+cd "$(dirname "$0")/.."
+GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 \
+  go build -ldflags "-s -w -X github.com/framedb/framedb/agent.version=$1" -o "$out" ./agent/cmd/framedb

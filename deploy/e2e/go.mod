@@ -1,3 +1,0 @@
-module github.com/framedb/framedb/deploy/e2e
-
-go 1.26.0
