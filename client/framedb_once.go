@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // StoreOnce is an idempotent batch form of [FrameDB.PutFrame]. It skips a frame if the
@@ -88,7 +89,7 @@ func (s *storeOnce) run(ctx context.Context, ts targets) error {
 
 // plan returns the frames for each target, leaving out invalid ones.
 func (s *storeOnce) plan(ts targets) ([]part, error) {
-	metas := make([]frameMetadata, len(ts))
+	metas := make([]metadata.Fields, len(ts))
 	for i, t := range ts {
 		var err error
 		if metas[i], err = metadataOf(t); err != nil {
@@ -121,7 +122,7 @@ func (s *storeOnce) plan(ts targets) ([]part, error) {
 }
 
 // pairs returns a frame's keys and values for each target.
-func (s *storeOnce) pairs(f *ingest.Frame, ts targets, metas []frameMetadata) ([][]frames.Pair, error) {
+func (s *storeOnce) pairs(f *ingest.Frame, ts targets, metas []metadata.Fields) ([][]frames.Pair, error) {
 	if f.Key == (wire.FrameKey{}) {
 		return nil, wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "the key is missing: set one, or use Ingest to have an agent assign it"))
 	}

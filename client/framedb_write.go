@@ -1,10 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // OutputSerializer converts outputs to the values to store. It must not modify its
@@ -53,48 +53,17 @@ func (db *FrameDB) PushSync(ctx context.Context, source wire.SourceID, outputs m
 	})
 }
 
-// frameMetadata is the part of a mapping's metadata that writers use.
-type frameMetadata struct {
-	Sizes    []string `json:"sizes"`
-	RefCount *int64   `json:"ref_count"`
-	Groups   bool     `json:"groups"` // all consumer groups share one reference of ref_count
-}
-
-func metadataOf(t target) (frameMetadata, error) {
-	var m frameMetadata
-	if err := readMetadata(t, &m); err != nil {
-		return m, err
-	}
-	if m.RefCount != nil && *m.RefCount < 0 {
-		return m, invalidMetadata(t, fmt.Errorf("ref_count: %d is negative", *m.RefCount))
-	}
-	return m, checkSizes(t, m.Sizes)
+// metadataOf returns a mapping's metadata, or an error if a writer cannot use them.
+func metadataOf(t target) (metadata.Fields, error) {
+	m := metadata.Parse(t.Metadata)
+	return m, invalidMetadata(t, cmp.Or(m.SizesErr, m.RefCountErr, m.GroupsErr))
 }
 
 // sizesOf returns the sizes in a mapping's metadata. It ignores the other fields, so that
 // an error in them does not block decrements.
 func sizesOf(t target) ([]string, error) {
-	var m struct {
-		Sizes []string `json:"sizes"`
-	}
-	if err := readMetadata(t, &m); err != nil {
-		return nil, err
-	}
-	return m.Sizes, checkSizes(t, m.Sizes)
-}
-
-func readMetadata(t target, into any) error {
-	if len(t.Metadata) == 0 {
-		return nil
-	}
-	return invalidMetadata(t, json.Unmarshal(t.Metadata, into))
-}
-
-func checkSizes(t target, sizes []string) error {
-	if err := frames.CheckSizes(sizes...); err != nil {
-		return invalidMetadata(t, fmt.Errorf("sizes: %w", err))
-	}
-	return nil
+	m := metadata.Parse(t.Metadata)
+	return m.Sizes, invalidMetadata(t, m.SizesErr)
 }
 
 // invalidMetadata wraps a problem with a mapping's metadata. It returns nil for nil.
@@ -206,12 +175,10 @@ func (p *framePut) settled(tag wire.NodeTag) bool {
 
 // framePairs returns the keys and values for one node tag, count first, or nil if the
 // count is 0. A nil count selects the count in the metadata.
-func framePairs(t target, meta frameMetadata, frame wire.FrameKey, sizes map[string][]byte, count *int64) ([]frames.Pair, error) {
-	n := int64(1)
+func framePairs(t target, meta metadata.Fields, frame wire.FrameKey, sizes map[string][]byte, count *int64) ([]frames.Pair, error) {
+	n := meta.RefCount
 	if count != nil {
 		n = *count
-	} else if meta.RefCount != nil {
-		n = *meta.RefCount
 	}
 	if n == 0 {
 		return nil, nil

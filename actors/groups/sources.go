@@ -1,11 +1,11 @@
 package groups
 
 import (
-	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -65,12 +65,11 @@ func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources
 			plain[m.Source] = m.CreateIndex
 			continue
 		}
-		var metadata struct {
-			RefCount int `json:"ref_count"`
+		fields := metadata.Parse(m.Metadata)
+		s := Source{history: fields.History, enabled: t.sources[m.Source].enabled}
+		if fields.HasRefCount { // otherwise only the groups hold a reference
+			s.refCount = int(fields.RefCount)
 		}
-		json.Unmarshal(m.Metadata, &metadata) // without ref_count, only the groups hold a reference
-		s := Source{refCount: metadata.RefCount, enabled: t.sources[m.Source].enabled}
-		s.history, _ = wire.HistoryOf(m.Metadata)
 		if t.plain[m.Source] == m.CreateIndex {
 			s.enabled = now
 		}

@@ -2,7 +2,6 @@ package instance
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -75,23 +75,26 @@ func (s *counter) run(ctx context.Context) error {
 	if s.removing(view) {
 		return nil
 	}
-	members := s.members(view)
-	cluster := frames.New(frames.Config{
+	pool := clusterpool.New(frames.Config{
 		Password: s.cfg.Driver.Password(), Sentinels: s.cfg.Sentinels, PoolSize: refcountPool, Logger: s.cfg.Logger,
-	}, s.cfg.Cluster, members)
-	defer cluster.Close()
+	}, nil)
+	defer pool.Close()
+	cluster, err := pool.Get(view, s.cfg.Cluster)
+	if err != nil {
+		return err
+	}
 	var following sync.WaitGroup
 	defer following.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	following.Go(func() {
 		defer stop()
-		s.follow(ctx, cluster, members)
+		s.follow(ctx, pool)
 	})
 	keeper := groups.Keeper{Cluster: cluster, Sources: func() groups.Sources { return s.grouped.Read(s.cfg.Store.View(), s.cfg.Cluster) }, Logger: s.cfg.Logger, Registerer: s.cfg.Counts.Registerer}
 	following.Go(func() { keeper.Run(ctx) })
 	rules := ruleBook{cluster: s.cfg.Cluster}
-	err := refcount.New(refcount.Config{
+	err = refcount.New(refcount.Config{
 		Cluster: s.cfg.Cluster, Frames: cluster, Sweeper: frames.NewSweeper(cluster, s.cfg.Counts.Sweep),
 		Sources: func() map[wire.SourceID]frames.SourceRule { return rules.read(s.cfg.Store.View()) },
 		Timing:  s.cfg.Counts.Timing, Logger: s.cfg.Logger, Registerer: s.cfg.Counts.Registerer, Counters: s.cfg.Counts.Counters,
@@ -104,15 +107,14 @@ func (s *counter) run(ctx context.Context) error {
 
 // follow passes changes of the members to cluster until ctx ends or the cluster is being
 // removed.
-func (s *counter) follow(ctx context.Context, cluster *frames.Cluster, known []wire.Instance) {
+func (s *counter) follow(ctx context.Context, pool *clusterpool.Pool) {
 	for {
 		view := s.cfg.Store.View()
 		if s.removing(view) {
 			return
 		}
-		if now := s.members(view); !slices.Equal(now, known) {
-			cluster.SetMembers(now)
-			known = now
+		if _, err := pool.Get(view, s.cfg.Cluster); err != nil {
+			return
 		}
 		if view.Changed(ctx) != nil {
 			return
@@ -123,13 +125,4 @@ func (s *counter) follow(ctx context.Context, cluster *frames.Cluster, known []w
 func (s *counter) removing(view *state.View) bool {
 	row, found := view.Cluster(s.cfg.Cluster)
 	return !found || row.Status.Phase == wire.PhaseRemoving
-}
-
-func (s *counter) members(view *state.View) []wire.Instance {
-	rows := view.InstancesOf(s.cfg.Cluster)
-	members := make([]wire.Instance, len(rows))
-	for i, row := range rows {
-		members[i] = *row
-	}
-	return members
 }

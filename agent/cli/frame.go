@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -24,20 +23,6 @@ SOURCE?<update counter>?<restart counter> and frame number n:
 
 On a node this goes to Redis directly; from elsewhere it goes through the agent.`
 	return cmd
-}
-
-// writerMetadata holds the fields of a mapping's metadata that writers use.
-type writerMetadata struct {
-	Sizes    []string `json:"sizes"`
-	RefCount int64    `json:"ref_count"`
-}
-
-// metadataOf parses a mapping's metadata. It ignores fields that are missing or have the
-// wrong type.
-func metadataOf(m *wire.Mapping) writerMetadata {
-	var w writerMetadata
-	_ = json.Unmarshal(m.Metadata, &w)
-	return w
 }
 
 func (a *app) frameGet() *cobra.Command {

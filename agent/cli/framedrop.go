@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 func (a *app) frameDecr() *cobra.Command {
@@ -26,7 +27,7 @@ If a frame does not exist, the others are decremented and the exit code is 3.`,
 		Example: "  framedb frame decr camera-001 'ref__camera-001?0?0__7' --by 1",
 	}, func(ctx context.Context, s *session, mapping wire.Mapping, args []string) error {
 		if len(sizes) == 0 {
-			sizes = metadataOf(&mapping).Sizes
+			sizes = metadata.Parse(mapping.Metadata).Sizes
 		}
 		if len(sizes) > wire.MaxIngestSizes && !s.cmd.Flags().Changed("sizes") {
 			sizes = nil // too many for one decrement; nil means all known sizes

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // putOptions are the flags of frame put.
@@ -84,7 +85,7 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 	case s.cmd.Flags().Changed("count") && o.count < 1:
 		return usagef(s.cmd, "--count must be at least 1")
 	case o.count == 0:
-		o.count = max(metadataOf(&mapping).RefCount, 1)
+		o.count = max(metadata.Parse(mapping.Metadata).RefCount, 1)
 	}
 	if !s.cmd.Flags().Changed("frame") {
 		o.frame = uint64(time.Now().UnixMilli())
@@ -94,7 +95,7 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 		return err
 	}
 	all, err := s.writeFiles(ctx, store, source, files, o)
-	s.noteOtherSizes(all, metadataOf(&mapping).Sizes)
+	s.noteOtherSizes(all, metadata.Parse(mapping.Metadata).Sizes)
 	if len(all) == 0 && err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // metadataFlags are the ways to give a mapping's metadata.
@@ -70,15 +71,15 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 }
 
 func (a *app) sourceMetadata() *cobra.Command {
-	var metadata metadataFlags
+	var flags metadataFlags
 	cmd := a.withMapping(&cobra.Command{
 		Use:   "metadata SOURCE",
 		Short: "Show a mapping's metadata, or change it",
 		Long: `Show a mapping's metadata. With --sizes or --ref-count, change that part of it;
 with --metadata, replace all of it.`,
 	}, func(ctx context.Context, s *session, m wire.Mapping, _ []string) error {
-		if metadata.given(s.cmd) {
-			object, err := metadata.merge(s.cmd, m.Metadata)
+		if flags.given(s.cmd) {
+			object, err := flags.merge(s.cmd, m.Metadata)
 			if err != nil {
 				return err
 			}
@@ -94,20 +95,20 @@ with --metadata, replace all of it.`,
 		}
 		return s.print(m.Metadata, func() { fmt.Fprintln(s.out, string(m.Metadata)) })
 	})
-	metadata.add(cmd)
+	flags.add(cmd)
 	return cmd
 }
 
 // count sets "groups" and "ref_count". All groups together hold one reference to each
 // frame, in addition to those of programs that decrement the count themselves.
 func (m *metadataFlags) count(cmd *cobra.Command, object map[string]json.RawMessage) error {
-	var old struct {
-		RefCount *int `json:"ref_count"`
-		Groups   bool `json:"groups"`
-	}
 	whole, _ := json.Marshal(object) // cannot fail: all values are valid JSON
-	if err := json.Unmarshal(whole, &old); err != nil {
-		return usagef(cmd, `"ref_count" must be a number, and "groups" true or false: %v`, err)
+	old := metadata.Parse(whole)
+	if err := old.GroupsErr; err != nil {
+		return usagef(cmd, "%v", err)
+	}
+	if err := old.RefCountErr; err != nil && !cmd.Flags().Changed("ref-count") {
+		return usagef(cmd, "%v, or correct it with --ref-count", err)
 	}
 	own, groups := 0, old.Groups
 	switch {
@@ -115,10 +116,10 @@ func (m *metadataFlags) count(cmd *cobra.Command, object map[string]json.RawMess
 		own = m.refCount
 	case !cmd.Flags().Changed("groups"):
 		return nil
-	case old.RefCount != nil && old.Groups:
-		own = *old.RefCount - 1
-	case old.RefCount != nil:
-		own = *old.RefCount
+	case old.HasRefCount && old.Groups:
+		own = int(old.RefCount) - 1
+	case old.HasRefCount:
+		own = int(old.RefCount)
 	}
 	if cmd.Flags().Changed("groups") {
 		groups = m.groups

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 const (
@@ -138,14 +139,9 @@ func (s *stage) idleGroups(ctx context.Context) error {
 
 // onlyGroups reports whether the metadata lets a frame be deleted as soon as all consumer
 // groups are done with it.
-func onlyGroups(metadata json.RawMessage) bool {
-	var m struct {
-		Sizes    []string `json:"sizes"`
-		RefCount *int     `json:"ref_count"`
-		Groups   bool     `json:"groups"`
-	}
-	err := json.Unmarshal(metadata, &m)
-	return err == nil && m.Groups && len(m.Sizes) == 0 && (m.RefCount == nil || *m.RefCount == 1)
+func onlyGroups(text json.RawMessage) bool {
+	m := metadata.Parse(text)
+	return m.Err() == nil && m.Groups && len(m.Sizes) == 0 && m.RefCount == 1
 }
 
 // tearDown removes what the run created, even if ctx has ended. With Keep it only prints a

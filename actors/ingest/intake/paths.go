@@ -10,16 +10,15 @@ import (
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// paths keeps one client for each cluster that is a target or holds a queue.
+// paths keeps one destination for each cluster that is a target or holds a queue.
 type paths struct {
-	cfg Config
-
-	mu     sync.Mutex
-	known  map[wire.ClusterName]*path // guarded by mu
-	closed bool                       // guarded by mu
+	mu    sync.Mutex
+	pool  *clusterpool.Pool          // used under mu
+	known map[wire.ClusterName]*path // guarded by mu
 
 	index   uint64                            // guarded by mu: the state that targets was resolved from
 	targets map[wire.SourceID][]ingest.Target // guarded by mu
@@ -31,7 +30,6 @@ type paths struct {
 type path struct {
 	*ingest.Memory
 	cluster *frames.Cluster
-	members []wire.Instance // guarded by paths.mu: last passed to cluster
 
 	mu      sync.Mutex
 	learned map[wire.SourceID]map[string]time.Time // guarded by mu: when each size was recorded
@@ -42,11 +40,15 @@ var (
 	_ ingest.Messenger   = (*path)(nil)
 )
 
-func newPaths(cfg Config) *paths { return &paths{cfg: cfg, known: map[wire.ClusterName]*path{}} }
+func newPaths(cfg Config) *paths {
+	ps := &paths{known: map[wire.ClusterName]*path{}}
+	ps.pool = clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, ps.forgetLocked)
+	return ps
+}
 
 // to returns the client of a cluster, updated with the members in v.
 //
-// Errors: ErrUnavailable after close.
+// Errors: those of [clusterpool.Pool.Get].
 func (ps *paths) to(v *state.View, name wire.ClusterName) (*path, error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -54,49 +56,29 @@ func (ps *paths) to(v *state.View, name wire.ClusterName) (*path, error) {
 }
 
 func (ps *paths) toLocked(v *state.View, name wire.ClusterName) (*path, error) {
-	rows := v.InstancesOf(name)
-	if ps.closed {
-		return nil, wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
+	c, err := ps.pool.Get(v, name)
+	if err != nil {
+		return nil, err
 	}
 	p := ps.known[name]
-	if p != nil && slices.EqualFunc(p.members, rows, func(a wire.Instance, b *wire.Instance) bool { return a == *b }) {
-		return p, nil
+	if p == nil {
+		p = &path{Memory: ingest.NewMemory(c), cluster: c, learned: map[wire.SourceID]map[string]time.Time{}}
+		ps.known[name] = p
 	}
-	clear(ps.targets)
-	members := make([]wire.Instance, len(rows))
-	for i, row := range rows {
-		members[i] = *row
-	}
-	if p != nil {
-		p.cluster.SetMembers(members)
-		p.members = members
-		return p, nil
-	}
-	ps.forgetLocked(v)
-	c := frames.New(frames.Config{Password: ps.cfg.Password, Sentinels: ps.cfg.Sentinels, Logger: ps.cfg.Logger}, name, members)
-	p = &path{Memory: ingest.NewMemory(c), cluster: c, members: members, learned: map[wire.SourceID]map[string]time.Time{}}
-	ps.known[name] = p
 	return p, nil
 }
 
-// forgetLocked closes the clients of deleted clusters. A writer that still uses one gets
-// an error and resolves its route again.
-func (ps *paths) forgetLocked(v *state.View) {
-	for name, p := range ps.known {
-		if _, exists := v.Cluster(name); !exists {
-			p.cluster.Close()
-			delete(ps.known, name)
-		}
-	}
+// forgetLocked drops the destination of a removed cluster. A writer that still uses it
+// gets an error and resolves its route again.
+func (ps *paths) forgetLocked(name wire.ClusterName) {
+	delete(ps.known, name)
+	clear(ps.targets)
 }
 
 func (ps *paths) close() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.closed = true
-	for _, p := range ps.known {
-		p.cluster.Close()
-	}
+	ps.pool.Close()
 	clear(ps.known)
 	clear(ps.targets)
 }
@@ -182,7 +164,7 @@ func (p *path) note(source wire.SourceID, sizes []string, at time.Time) {
 // Cluster returns the shared client of a cluster. It is closed with the Intake, or when
 // the cluster is deleted.
 //
-// Errors: ErrUnavailable when the Intake was closed.
+// Errors: ErrNotFound if v has no such cluster, ErrUnavailable when the Intake was closed.
 func (i *Intake) Cluster(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {
 	p, err := i.paths.to(v, name)
 	if err != nil {

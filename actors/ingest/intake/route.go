@@ -1,13 +1,11 @@
 package intake
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest"
-	"github.com/framedb/framedb/client/frames"
-	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -64,38 +62,19 @@ func (ps *paths) targetsOf(v *state.View, source wire.SourceID) ([]ingest.Target
 func (ps *paths) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, error) {
 	to, err := ps.toLocked(v, m.Cluster)
 	t := ingest.Target{Name: ingest.OfTag(m.NodeTag), NodeTag: m.NodeTag, Destination: to}
-	t.Sizes, t.RefCount = metadataOf(m.Metadata)
-	t.BackPressure = wantsPressure(m.Metadata)
+	// Unusable values have their defaults here, and the agent reports them as a finding.
+	fields := metadata.Parse(m.Metadata)
+	if fields.SizesErr == nil {
+		t.Sizes = fields.Sizes
+	}
+	if fields.HasRefCount {
+		t.RefCount = &fields.RefCount
+	}
+	t.BackPressure = fields.BackPressure
 	if c, found := v.Cluster(m.Cluster); found {
 		t.Replicas = int(c.Replicas) - 1
 	}
 	return t, err
-}
-
-// metadataOf returns the sizes and reference count in a mapping's metadata. Metadata are
-// free-form, so invalid values are ignored.
-func metadataOf(text json.RawMessage) (sizes []string, refCount *int64) {
-	var s struct {
-		Sizes []string `json:"sizes"`
-	}
-	if json.Unmarshal(text, &s) == nil && frames.CheckSizes(s.Sizes...) == nil {
-		sizes = s.Sizes
-	}
-	var c struct {
-		RefCount *int64 `json:"ref_count"`
-	}
-	if json.Unmarshal(text, &c) == nil && c.RefCount != nil && *c.RefCount >= 0 && *c.RefCount <= client.MaxCount {
-		refCount = c.RefCount
-	}
-	return sizes, refCount
-}
-
-// wantsPressure reports whether the metadata contain "back_pressure": true.
-func wantsPressure(text json.RawMessage) bool {
-	var m struct {
-		BackPressure bool `json:"back_pressure"`
-	}
-	return json.Unmarshal(text, &m) == nil && m.BackPressure
 }
 
 // learnAgain is the interval at which sizes are recorded again. A cluster loses them when
