@@ -2064,6 +2064,7 @@ components:
         lost: {type: integer, description: gone from Redis before they were read}
         redelivered: {type: integer}
         without_size: {type: integer, description: without the size that the consumer asked for}
+        unreported: {type: integer, description: missed frames that the next delivery reports as dropped}
     ClusterName: {type: string, minLength: 1, maxLength: 40, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'}
     FrameDBID: {type: string, minLength: 1, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'}
     NodeTag: {type: string, minLength: 1, maxLength: 63, pattern: '^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$'}

@@ -2,14 +2,15 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"syscall"
 	"time"
@@ -149,7 +150,7 @@ func (s *session) describe(f *client.Frame) error {
 
 // keepFrame writes a frame to a file atomically. A redelivered frame overwrites its file.
 func (s *session) keepFrame(dir string, f *client.Frame) error {
-	name := filepath.Join(dir, f.ID+"."+extension(f.Format))
+	name := filepath.Join(dir, fileName(f.ConsumedFrame))
 	temporary, err := os.CreateTemp(dir, ".frame-*")
 	if err != nil {
 		return err
@@ -170,11 +171,19 @@ func (s *session) keepFrame(dir string, f *client.Frame) error {
 	return err
 }
 
-func extension(format string) string {
-	if format == "jpeg" {
-		return "jpg"
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_]{1,16}$`)
+
+// fileName names a frame's file. The writer chooses the format, so only a plain word
+// becomes the extension. The ID consists of a valid source name and a number; escaping it
+// guards against an agent that sends anything else.
+func fileName(f wire.ConsumedFrame) string {
+	extension := "bin"
+	if f.Format == "jpeg" {
+		extension = "jpg"
+	} else if plainWord.MatchString(f.Format) {
+		extension = f.Format
 	}
-	return cmp.Or(format, "bin")
+	return url.PathEscape(f.ID) + "." + extension
 }
 
 const (

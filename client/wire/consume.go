@@ -60,7 +60,14 @@ const (
 	LeastAckWithin = 100
 	// MaxMeta bounds the writer's metadata for a frame, in bytes of JSON.
 	MaxMeta = 4 << 10
+	// MaxDelay bounds ConsumeRequest.Delay.
+	MaxDelay = 10 * time.Minute
 )
+
+// AllFrames stands in ConsumeRequest.Nack for every frame that the agent has delivered,
+// including those whose answer the consumer has not read. It is meant for a consumer that
+// is about to disconnect: the frames' shared memory stays in use until that is closed.
+const AllFrames = "*"
 
 // Consume is a consumer's first message. It describes the subscription.
 type Consume struct {
@@ -162,6 +169,10 @@ type Consuming struct {
 	Sources int `json:"sources"`
 	// Notes are warnings, for example about a pattern that matches nothing yet.
 	Notes []string `json:"notes,omitempty"`
+	// Movable means that the consumer may connect to another agent before it closes this
+	// connection. An agent that does not set it removes the consumer from its group when the
+	// connection closes, wherever the consumer is by then.
+	Movable bool `json:"movable,omitempty"`
 }
 
 // ConsumeRequest acknowledges frames, returns frames to the group and requests new ones,
@@ -169,12 +180,32 @@ type Consuming struct {
 type ConsumeRequest struct {
 	Ack  []string `json:"ack,omitempty"`
 	Nack []string `json:"nack,omitempty"`
+	// Unused means that the frames in Nack are not at fault, so this delivery does not count
+	// towards their limit of three.
+	Unused bool `json:"unused,omitempty"`
+	// Delay pauses the sources of the frames in Nack for this many milliseconds, unless those
+	// frames are dropped first. It has no effect with Unused.
+	Delay int64 `json:"delay_ms,omitempty"`
+	// Idle means that the program has stopped asking for frames. After a second, its sources
+	// go to other consumers of the group, until a request sets Take.
+	Idle bool `json:"idle,omitempty"`
 	// Take is the maximum number of frames to deliver. It may be 0.
 	Take int `json:"take,omitempty"`
 	// Wait is how long to wait for the first frame, in milliseconds (at most 30,000). Linger
 	// is how long to wait for more frames after the first.
 	Wait   int64 `json:"wait_ms,omitempty"`
 	Linger int64 `json:"linger_ms,omitempty"`
+}
+
+// Validate returns an ErrInvalidArgument that names the first invalid field.
+func (r *ConsumeRequest) Validate() error {
+	switch {
+	case r.Take < 0 || r.Take > MaxTake:
+		return InField("take", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Take, MaxTake))
+	case r.Delay < 0 || r.Delay > MaxDelay.Milliseconds():
+		return InField("delay_ms", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Delay, MaxDelay.Milliseconds()))
+	}
+	return nil
 }
 
 // ConsumeAnswer is the response to a [ConsumeRequest].
@@ -199,12 +230,13 @@ type ConsumedFrame struct {
 	// is unknown.
 	Format string          `json:"format,omitempty"`
 	Meta   json.RawMessage `json:"meta,omitempty"`
-	// Dropped counts the source's frames that the group missed before this one.
+	// Dropped counts the source's frames that the group has missed, for any reason, and that
+	// no other frame reports. If this frame is returned, its report passes to the next delivery.
 	Dropped int64 `json:"dropped,omitempty"`
 	// Deliveries counts the deliveries of this frame to the group, including this one.
 	Deliveries int `json:"deliveries"`
-	// Restarted marks the first frame after the group had ended or was lost with its cluster's
-	// data.
+	// Restarted marks a source's first frame after the group had ended or was lost with its
+	// cluster's data. It is repeated until a frame that has it is acknowledged.
 	Restarted bool  `json:"restarted,omitempty"`
 	Length    int64 `json:"length"` // of the data, in bytes
 	// Memory locates the data in shared memory, where it is valid until the frame is

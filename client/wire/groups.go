@@ -116,6 +116,8 @@ type GroupSource struct {
 	Lost         int64 `json:"lost"`
 	Redelivered  int64 `json:"redelivered"`
 	WithoutSize  int64 `json:"without_size"`
+	// Unreported counts the missed frames that the next delivery reports as dropped.
+	Unreported int64 `json:"unreported,omitempty"`
 }
 
 // UnreadSource is a source that no group reads.

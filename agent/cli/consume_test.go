@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func TestConsumeDirIgnoresPathsInFields(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ id, format, want string }{
+		{"cam:1@a-7", "jpeg", "cam:1@a-7.jpg"},
+		{"cam-7", "yuv420p", "cam-7.yuv420p"},
+		{"cam-7", "", "cam-7.bin"},
+		{"cam-7", "/../../notes.txt", "cam-7.bin"},
+		{"cam-7", "image/png", "cam-7.bin"},
+		{"cam-7", strings.Repeat("x", 300), "cam-7.bin"},
+		{"../notes", "txt", "..%2Fnotes.txt"},
+	} {
+		parent := t.TempDir()
+		dir := filepath.Join(parent, "rec")
+		if err := os.Mkdir(dir, 0o777); err != nil {
+			t.Fatal(err)
+		}
+		s := session{app: &app{}, out: io.Discard}
+		err := s.keepFrame(dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: c.id, Format: c.format}, Data: []byte("data")})
+		data, _ := os.ReadFile(filepath.Join(dir, c.want))
+		if outside, _ := os.ReadDir(parent); err != nil || string(data) != "data" || len(outside) != 1 {
+			t.Errorf("%+v: got %q, %v; the parent directory has %v", c, data, err, outside)
+		}
+	}
+}
