@@ -61,6 +61,9 @@ func (n GroupName) Anonymous() bool { return n != "" && n[0] == '~' }
 // GroupList is the response to GET /v1/groups.
 type GroupList struct {
 	Groups []Group `json:"groups"`
+	// Records lists the named groups that the deployment has recorded, with or without
+	// sources.
+	Records []GroupRecord `json:"records,omitempty"`
 	// Unread lists the sources that have consumer groups enabled and have written frames, but
 	// that no group reads.
 	Unread []UnreadSource `json:"unread,omitempty"`
@@ -77,6 +80,8 @@ type Group struct {
 	NodeTag  NodeTag     `json:"node_tag"`
 	KeepLast int         `json:"keep_last"`
 	Spread   bool        `json:"spread,omitempty"`
+	// Permanent is set if the group never ends; see [CreateGroup].
+	Permanent bool `json:"permanent,omitempty"`
 	// EndsIn is the time until a group without a consumer ends, in milliseconds.
 	EndsIn    int64           `json:"ends_in_ms,omitempty"`
 	Consumers []GroupConsumer `json:"consumers"`

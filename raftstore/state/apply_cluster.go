@@ -108,7 +108,9 @@ func (c RemoveCluster) apply(t *tx) (any, error) {
 		row.Status.Phase, row.Status.Reason = wire.PhaseRemoving, ""
 		t.putCluster(&row)
 	}
-	return t.moveAll(old), nil
+	res := t.moveAll(old)
+	t.loseGroupsOn(old.Name)
+	return res, nil
 }
 
 // moveAll moves every source of a cluster to the least loaded other cluster on

@@ -45,7 +45,8 @@ type UpdateCluster struct {
 
 // RemoveCluster puts the cluster into PhaseRemoving and moves each of its sources to the
 // least loaded remaining cluster on the node tag (see View.LeastLoaded). If no cluster
-// remains, the mappings are deleted. The command is idempotent.
+// remains, the mappings are deleted. Recorded groups get a report for each source whose
+// frames may have waited there (see Handover). The command is idempotent.
 //
 // Result: wire.RemovedCluster.
 // Errors: ErrNotFound.

@@ -25,6 +25,28 @@ type mappings struct {
 	// changed.
 	wakes   [wakeGroups]*wake
 	touched map[int]bool // the groups that this clone has changed
+	// recent lists all changes after the index floor. Clones share its array: each only
+	// appends, beyond what earlier ones see.
+	recent []sourceChange
+	floor  uint64
+}
+
+// sourceChange says that a command changed a mapping of a source.
+type sourceChange struct {
+	index  uint64
+	source wire.SourceID
+}
+
+// maxRecent bounds mappings.recent.
+const maxRecent = 1024
+
+// changed adds a change to recent, and forgets the older half if that is full.
+func (m *mappings) changed(index uint64, s wire.SourceID) {
+	if len(m.recent) == maxRecent {
+		m.floor = m.recent[maxRecent/2-1].index
+		m.recent = append(make([]sourceChange, 0, maxRecent), m.recent[maxRecent/2:]...)
+	}
+	m.recent = append(m.recent, sourceChange{index, s})
 }
 
 const (
@@ -58,7 +80,7 @@ func compareIDs(a, b *wire.Mapping) int {
 
 // clone returns a writable copy. Only the single writer may call it.
 func (m *mappings) clone() *mappings {
-	return &mappings{byID: m.byID.Clone(), byCluster: m.byCluster.Clone(), wakes: m.wakes, touched: map[int]bool{}}
+	return &mappings{byID: m.byID.Clone(), byCluster: m.byCluster.Clone(), wakes: m.wakes, touched: map[int]bool{}, recent: m.recent, floor: m.floor}
 }
 
 // put replaces old with row. old is nil for a new mapping.

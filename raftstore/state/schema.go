@@ -14,6 +14,8 @@ import (
 // Internal tables. Unlike wire.Tables, they produce no events.
 const (
 	tableCounters  = "counters"
+	tableGroups    = "groups"
+	tableHandovers = "handovers"
 	tableLeftovers = "leftovers"
 	tableLoads     = "loads"
 	tableMappings  = "mapping trees" // one row, see mappings
@@ -26,7 +28,7 @@ const (
 const (
 	byID      = "id"
 	byTag     = "tag"     // clusters, loads, nodes
-	byCluster = "cluster" // instances
+	byCluster = "cluster" // instances, handovers
 	byOwner   = "owner"   // clusters, persistent
 	byIndex   = "index"   // requests, oldest first
 )
@@ -91,6 +93,11 @@ func schema() *memdb.DBSchema {
 			index(byID, by[mappings](func(*mappings) []byte { return key(tableMappings) }))),
 		tableCounters: table(tableCounters,
 			index(byID, by[counter](func(c *counter) []byte { return key(c.Name) }))),
+		tableGroups: table(tableGroups,
+			index(byID, by[Group](func(g *Group) []byte { return key(string(g.Name)) }))),
+		tableHandovers: table(tableHandovers,
+			index(byID, by[Handover](handoverKey)),
+			index(byCluster, by[Handover](handoverClusterKey))),
 		tableLeftovers: table(tableLeftovers,
 			index(byID, by[Leftover](leftoverKey))),
 		tableLoads: table(tableLoads,

@@ -35,10 +35,11 @@ type snapshotLine struct {
 
 // snapshotTables are the tables that a snapshot holds, in this order: clusters
 // before the mappings that count towards them. Counters and loads are derived.
+// An empty table leaves no trace, so agents that lack it can read the snapshot.
 var snapshotTables = []string{
 	string(wire.TableNodes), string(wire.TableClusters), string(wire.TableInstances),
 	string(wire.TablePersistent), string(wire.TableMappings), string(wire.TableIngestions),
-	tableSecrets, tableLeftovers, tableRequests,
+	tableSecrets, tableLeftovers, tableGroups, tableHandovers, tableRequests,
 }
 
 // Snapshot captures the current state. Writing the snapshot does not block Apply.
@@ -134,6 +135,7 @@ func (s *State) Restore(r io.Reader) error {
 	fresh := newDB()
 	t := newTx(fresh)
 	t.begin(header.Index)
+	t.own.floor = header.Index
 	if err := t.restoreRows(lines); err != nil {
 		t.txn.Abort()
 		return err
@@ -301,6 +303,8 @@ var rowReaders = map[string]func(json.RawMessage) (any, error){
 	string(wire.TableIngestions): readRow[wire.Ingestion],
 	tableSecrets:                 readRow[Secret],
 	tableLeftovers:               readRow[Leftover],
+	tableGroups:                  readRow[Group],
+	tableHandovers:               readRow[Handover],
 	tableRequests:                readRow[request],
 }
 

@@ -190,6 +190,11 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	ReportStorage{}.Type():    read[ReportStorage],
 	PutIngestion{}.Type():     read[PutIngestion],
 	DeleteIngestion{}.Type():  read[DeleteIngestion],
+	CreateGroup{}.Type():      read[CreateGroup],
+	UpdateGroup{}.Type():      read[UpdateGroup],
+	RemoveGroup{}.Type():      read[RemoveGroup],
+	JoinGroup{}.Type():        read[JoinGroup],
+	ReportGroups{}.Type():     read[ReportGroups],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {

@@ -88,7 +88,7 @@ func (t *tx) commit() {
 		t.insert(tableCounters, &counter{Name: name, N: n})
 	}
 	var over []*wake
-	if len(t.own.touched) > 0 {
+	if len(t.own.touched) > 0 || t.own.floor == t.index { // the second after a Restore
 		over = t.own.seal()
 		t.insert(tableMappings, t.own)
 	}
@@ -118,6 +118,7 @@ func (t *tx) peekCounter(name string) uint64 {
 // putMapping stores a mapping and updates the counters and loads. old is the mapping that
 // m replaces, or nil if m is new.
 func (t *tx) putMapping(old, m *wire.Mapping) {
+	t.handOver(old, m)
 	var before any
 	if old != nil {
 		before = old
@@ -132,6 +133,7 @@ func (t *tx) putMapping(old, m *wire.Mapping) {
 	t.wrote = true
 	t.note(Change{wire.TableMappings, rowKey(m), before, m})
 	t.own.put(old, m)
+	t.own.changed(t.index, m.Source)
 	t.addLoad(m.Cluster, 1)
 }
 
@@ -144,9 +146,11 @@ func (t *tx) mapped(source wire.SourceID) bool {
 }
 
 func (t *tx) deleteMapping(m *wire.Mapping) {
+	t.handOver(m, nil)
 	t.wrote = true
 	t.note(Change{wire.TableMappings, rowKey(m), m, nil})
 	t.own.delete(m)
+	t.own.changed(t.index, m.Source)
 	t.addLoad(m.Cluster, -1)
 	t.count(countMappings, -1)
 	if !t.mapped(m.Source) {

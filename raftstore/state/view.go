@@ -278,6 +278,24 @@ func (v *View) SourcesAfter(prefix string, after wire.SourceID, limit int) []wir
 	return found
 }
 
+// SourcesChanged returns the sources whose mappings changed after an index, sorted. It
+// returns false if that is too long ago to tell. It watches all mappings.
+func (v *View) SourcesChanged(after uint64) (sources []wire.SourceID, known bool) {
+	v.TableIndex(wire.TableMappings)
+	all := v.mappings()
+	if after < all.floor {
+		return nil, false
+	}
+	for _, c := range slices.Backward(all.recent) {
+		if c.index <= after {
+			break
+		}
+		sources = append(sources, c.source)
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources), true
+}
+
 // CountMappingsTo counts the mappings that lead to a cluster.
 func (v *View) CountMappingsTo(c wire.ClusterName) int {
 	l, ok := one[load](v, tableLoads, byID, string(c))

@@ -1,0 +1,200 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// maxPatterns bounds the patterns that consumers add to one group.
+const maxPatterns = 10_000
+
+// editGroup returns a copy of a group's record that may be modified, or a new record.
+func (t *tx) editGroup(name wire.GroupName) (g *Group, existed bool) {
+	old, ok := t.Group(name)
+	if !ok {
+		return &Group{Name: name, CreateIndex: t.index}, false
+	}
+	row := *old
+	row.Patterns, row.Clusters = slices.Clone(old.Patterns), slices.Clone(old.Clusters)
+	return &row, true
+}
+
+func (t *tx) putGroup(g *Group) {
+	g.ModifyIndex = t.index
+	t.insert(tableGroups, g)
+}
+
+func (t *tx) deleteGroup(g *Group) {
+	for _, h := range t.Handovers(g.Name) {
+		t.remove(tableHandovers, h)
+	}
+	t.remove(tableGroups, g)
+}
+
+func (c CreateGroup) apply(t *tx) (any, error) {
+	g, _ := t.editGroup(c.Name)
+	if g.Permanent {
+		return nil, wire.InField("group", wire.Errorf(wire.CodeAlreadyExists, "group %q exists already: change it with framedb group update", c.Name))
+	}
+	g.Permanent, g.KeepLast, g.Spread = true, c.KeepLast, c.Spread
+	g.declare(c.Sources, c.NodeTag, t.index)
+	t.putGroup(g)
+	return g.Record(), nil
+}
+
+func (c UpdateGroup) apply(t *tx) (any, error) {
+	g, _ := t.editGroup(c.Name)
+	if !g.Permanent {
+		return nil, wire.Errorf(wire.CodeNotFound, "no permanent group is named %q: framedb group create %s SOURCE...", c.Name, c.Name)
+	}
+	g.KeepLast, g.Spread = *cmp.Or(c.KeepLast, &g.KeepLast), *cmp.Or(c.Spread, &g.Spread)
+	if c.Sources == nil {
+		c.Sources = g.Record().Sources
+	}
+	g.declare(c.Sources, *cmp.Or(c.NodeTag, &g.NodeTag), t.index)
+	t.putGroup(g)
+	return g.Record(), nil
+}
+
+// declare replaces the permanent patterns. Patterns that the group has keep their index,
+// and with it their copies.
+func (g *Group) declare(sources []string, tag wire.NodeTag, index uint64) {
+	g.NodeTag = tag
+	for _, s := range sources {
+		if !g.Has(s, tag) {
+			g.Patterns = append(g.Patterns, Pattern{Sources: s, NodeTag: tag, Index: index})
+		}
+	}
+	declared := func(p Pattern) bool { return p.NodeTag == tag && slices.Contains(sources, p.Sources) }
+	g.Patterns = slices.DeleteFunc(g.Patterns, func(p Pattern) bool {
+		return !declared(p) && (p.Permanent || tag != "" && p.NodeTag != tag)
+	})
+	for i, p := range g.Patterns {
+		g.Patterns[i].Permanent = declared(p)
+	}
+}
+
+func (c RemoveGroup) apply(t *tx) (any, error) {
+	g, ok := t.Group(c.Name)
+	if !ok {
+		return nil, wire.Errorf(wire.CodeNotFound, "group %q is unknown", c.Name)
+	}
+	if c.ModifyIndex != 0 && c.ModifyIndex != g.ModifyIndex {
+		return nil, wire.Errorf(wire.CodeConflict, "group %q has changed since index %d", c.Name, c.ModifyIndex)
+	}
+	t.deleteGroup(g)
+	return wire.RemovedGroup{Name: c.Name}, nil
+}
+
+func (c JoinGroup) apply(t *tx) (any, error) {
+	g, existed := t.editGroup(c.Name)
+	if !existed || c.Accepted && !g.Permanent {
+		g.KeepLast, g.Spread = c.KeepLast, c.Spread
+	}
+	tag := cmp.Or(g.NodeTag, c.NodeTag)
+	for _, s := range c.Sources {
+		if !g.Has(s, tag) {
+			g.Patterns = append(g.Patterns, Pattern{Sources: s, Index: t.index, NodeTag: tag, Near: c.Near, Last: c.Last})
+		}
+	}
+	if len(g.Patterns) > maxPatterns {
+		return nil, wire.InField("sources", wire.Errorf(wire.CodeTooLarge, "group %q would have more than %d names and patterns: use wildcards", c.Name, maxPatterns))
+	}
+	t.putGroup(g)
+	return nil, nil
+}
+
+func (c ReportGroups) apply(t *tx) (any, error) {
+	if _, err := t.openCluster(c.Cluster); err != nil {
+		return nil, nil // the removal has settled everything
+	}
+	for _, r := range c.Reports {
+		switch r.Kind {
+		case GroupStarted, GroupEnded:
+			t.placeGroup(r.Group, c.Cluster, r.Kind == GroupStarted)
+		case SourceAbandoned:
+			t.abandon(r.Group, r.Source)
+		case SourceRetired:
+			if h, ok := one[Handover](t.View, tableHandovers, byCluster, string(c.Cluster), string(r.Group), string(r.Source)); ok && h.Index == r.Index {
+				t.endHandover(h, r.Dropped, r.Restarted)
+			}
+		case ReportPassed:
+			for _, h := range many[Handover](t.View, tableHandovers, byID, string(r.Group), string(r.Source), "") {
+				if h.Index == r.Index {
+					t.remove(tableHandovers, h)
+				}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// placeGroup records whether a group exists on a cluster.
+func (t *tx) placeGroup(name wire.GroupName, cluster wire.ClusterName, there bool) {
+	g, ok := t.editGroup(name)
+	if !ok || slices.Contains(g.Clusters, cluster) == there {
+		return
+	}
+	g.Clusters = slices.DeleteFunc(g.Clusters, func(c wire.ClusterName) bool { return c == cluster })
+	if there {
+		g.Clusters = append(g.Clusters, cluster)
+	}
+	t.putGroup(g)
+}
+
+func (t *tx) abandon(name wire.GroupName, source wire.SourceID) {
+	g, _ := t.editGroup(name)
+	before := len(g.Patterns)
+	g.Patterns = slices.DeleteFunc(g.Patterns, func(p Pattern) bool { return !p.Permanent && source.Matches(p.Sources) })
+	switch len(g.Patterns) {
+	case before:
+	case 0:
+		t.deleteGroup(g)
+	default:
+		t.putGroup(g)
+	}
+}
+
+// handOver maintains the handovers before old is replaced with m. Either may be nil.
+// Without recorded groups it writes nothing, as in the agents that know none.
+func (t *tx) handOver(old, m *wire.Mapping) {
+	had, has := old != nil && wire.HasGroups(old.Metadata), m != nil && wire.HasGroups(m.Metadata)
+	if had == has && (!had || old.Cluster == m.Cluster) {
+		return
+	}
+	var mappings []*wire.Mapping
+	if had {
+		mappings = t.GroupedMappings(old.Source)
+	}
+	for _, g := range t.Groups() {
+		if slices.ContainsFunc(g.Copies(mappings), func(c Copy) bool { return c.NodeTag == old.NodeTag }) {
+			t.insert(tableHandovers, &Handover{Group: g.Name, Source: old.Source, Cluster: old.Cluster, NodeTag: old.NodeTag, Index: t.index})
+		}
+		if !has {
+			continue
+		}
+		if back, ok := one[Handover](t.View, tableHandovers, byCluster, string(m.Cluster), string(g.Name), string(m.Source)); ok {
+			t.remove(tableHandovers, back)
+		}
+	}
+}
+
+func (t *tx) endHandover(h *Handover, dropped int64, restarted bool) {
+	t.remove(tableHandovers, h)
+	if dropped > 0 || restarted {
+		t.insert(tableHandovers, &Handover{Group: h.Group, Source: h.Source, NodeTag: h.NodeTag, Index: t.index, Dropped: dropped, Restarted: restarted})
+	}
+}
+
+// loseGroupsOn records that the queues on a cluster are destroyed. Its sources must have
+// left it.
+func (t *tx) loseGroupsOn(cluster wire.ClusterName) {
+	for _, h := range t.HandoversOn(cluster) {
+		t.endHandover(h, 0, true)
+	}
+	for _, g := range t.Groups() {
+		t.placeGroup(g.Name, cluster, false)
+	}
+}
