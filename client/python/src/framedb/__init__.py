@@ -9,7 +9,7 @@
 """
 
 from ._consumer import Consumer
-from ._db import Cluster, FrameDB, Mapping, StoredFrame, connect, consume
+from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume
 from ._errors import (
     ConflictError,
     Error,
@@ -31,6 +31,7 @@ __all__ = [
     "Frame",
     "FrameDB",
     "FrameData",
+    "Group",
     "InvalidArgumentError",
     "Mapping",
     "NotFoundError",

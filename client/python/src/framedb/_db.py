@@ -49,6 +49,17 @@ class Cluster:
     reason: str = ""
 
 
+@dataclass(frozen=True)
+class Group:
+    """The settings of a permanent consumer group."""
+
+    name: str
+    sources: tuple[str, ...]
+    keep_last: int
+    spread: bool = False
+    tag: str = ""
+
+
 class FrameDB:
     """A thread-safe client of a deployment, returned by `framedb.connect`."""
 
@@ -147,14 +158,12 @@ class FrameDB:
         """
         if not isinstance(keep_last, int) or keep_last < 1:
             raise invalid("keep_last", f"{keep_last!r} is out of range: give 1 (always the newest frame) to 1000000")
-        if not all(isinstance(source, str) for source in sources):
-            raise invalid("sources", "give each name as an argument of its own: consume(*names)")
         if ack_within is not None and (ack_within < 0.1 or not group):
             raise invalid(
                 "ack_within", "give at least 0.1 seconds, and a group: without one nobody else gets the frames"
             )
         spec = {
-            "sources": sources,
+            "sources": _names(sources),
             "group": group,
             "transient": transient,
             "size": size,
@@ -255,6 +264,38 @@ class FrameDB:
         """Return the groups with their backlogs and consumers, as `GET /v1/groups` does."""
         return list(self._client.ask("GET", path("groups")).json()["groups"])
 
+    def create_group(self, name: str, *sources: str, keep_last: int = 1, spread: bool = False, tag: str = "") -> Group:
+        """Declare a permanent group, which gets the frames of its sources even while it has no consumer.
+
+        The arguments are those of `consume`, and override a consumer's. A group that consumers made becomes
+        permanent and keeps its frames. Raises ConflictError if it is permanent already.
+        """
+        body = {"group": name, "sources": _names(sources), "keep_last": keep_last, "spread": spread, "node_tag": tag}
+        return _group(self._client.ask("POST", path("groups"), json_body=body).json())
+
+    def update_group(
+        self, name: str, *sources: str, keep_last: int | None = None, spread: bool | None = None, tag: str | None = None
+    ) -> Group:
+        """Change the given settings of a permanent group. `sources` replace its sources, and `tag=""` clears its tag.
+
+        Raises NotFoundError if there is no permanent group of that name.
+        """
+        given = {"sources": _names(sources) or None, "keep_last": keep_last, "spread": spread, "node_tag": tag}
+        body = {k: v for k, v in given.items() if v is not None}
+        return _group(self._client.ask("PATCH", path("groups", name), json_body=body).json())
+
+    def remove_group(self, name: str) -> int:
+        """Remove a named group, and return the number of waiting frames that it released.
+
+        Raises NotFoundError, and ConflictError while the group has consumers.
+        """
+        return int(self._client.ask("DELETE", path("groups", name)).json().get("frames", 0))
+
+    def permanent_groups(self) -> list[Group]:
+        """Return the permanent groups, also those without a mapped source."""
+        records = self._client.ask("GET", path("groups")).json().get("records") or ()
+        return [_group(record) for record in records if record.get("permanent")]
+
     def status(self) -> dict[str, Any]:
         """Return the deployment's status, as `GET /v1/status` does."""
         return dict(self._client.ask("GET", path("status")).json())
@@ -269,6 +310,17 @@ class FrameDB:
 
     def __exit__(self, kind: type[BaseException] | None, e: BaseException | None, at: TracebackType | None) -> None:
         self.close()
+
+
+def _names(sources: tuple[str, ...]) -> tuple[str, ...]:
+    if not all(isinstance(source, str) for source in sources):
+        raise invalid("sources", "give each name as an argument of its own: *names")
+    return sources
+
+
+def _group(told: dict[str, Any]) -> Group:
+    spread, tag = told.get("spread", False), told.get("node_tag", "")
+    return Group(told["group"], tuple(told["sources"]), told["keep_last"], spread, tag)
 
 
 def _mapping(told: dict[str, Any]) -> Mapping:
