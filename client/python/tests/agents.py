@@ -11,6 +11,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -43,6 +44,14 @@ def is_gone(db: framedb.FrameDB, key: str) -> bool:
     except framedb.NotFoundError:
         return True
     return False
+
+
+def counts(db: framedb.FrameDB, group: str) -> Counter[str]:
+    """Return the sums of a group's counters over its sources."""
+    total: Counter[str] = Counter()
+    for row in (row for g in db.groups() if g["group"] == group for row in g["sources"]):
+        total.update({name: n for name, n in row.items() if isinstance(n, int)})
+    return total
 
 
 class Agent:

@@ -5,9 +5,10 @@ import pickle
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from agents import eventually
+from agents import counts, eventually
 
 import framedb
 
@@ -88,6 +89,36 @@ def test_batches_have_frames_of_several_sources(
         batch = next(iter(frames.batches(8, linger=0.2)))
         assert sorted(f.source for f in batch) == halls
         assert [f.dropped for f in batch] == [2, 2, 2]
+
+
+@pytest.mark.parametrize("length", [10, 300 << 10])
+@pytest.mark.parametrize("shared", [True, False])
+def test_batch_with_one_key_twice(
+    db: framedb.FrameDB, source: str, group: str, length: int, shared: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A writer restarts its numbering while the batch lingers."""
+    if not shared:
+        monkeypatch.delattr("socket.SOCK_SEQPACKET")
+
+    def batch_with_first_frame() -> list[framedb.Frame]:
+        """The first frame is lost if it is overwritten before the agent has read it."""
+        db._data._number = 0
+        db.put(source, {"1x1": b"a" * length})
+        with ThreadPoolExecutor() as pool:
+            batch = pool.submit(next, batches)
+            eventually(lambda: counts(db, group)["pending"] and not counts(db, group)["waiting"], "nothing is taken")
+            db._data._number = 0
+            db.put(source, {"1x1": b"b" * length})
+            eventually(lambda: counts(db, group)["waiting"] == 0, "the second frame is not taken")
+            while counts(db, group)["pending"] < 2 and not batch.done():
+                db.put(source, {"1x1": b"c"})
+            frames = batch.result()
+        return frames if len({f.key for f in frames}) < len(frames) else []
+
+    with db.consume(source, group=group, keep_last=10) as consumer:
+        batches = consumer.batches(2, linger=25)
+        first, second = eventually(batch_with_first_frame, "no batch has a key twice")
+    assert (set(first.data), set(second.data)) == ({ord("a")}, {ord("b")})
 
 
 def test_consumers_of_a_group_share_sources(

@@ -385,9 +385,7 @@ class Data:
         """Drop the parent's connections in a forked child, and number frames anew."""
         self._lock = threading.Lock()
         self._prefix, self._sharer = "", Sharer()
-        if self._memory:
-            self._memory.forget()
-            self._memory = None
+        self._memory = None
         for cluster in self._clusters.values():
             cluster.after_fork()
 

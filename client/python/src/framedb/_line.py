@@ -119,10 +119,10 @@ class Line:
 
     def _frames(self, told: list[dict[str, Any]]) -> list[tuple[dict[str, Any], memoryview]]:
         """Read the frame data that follows the response, or locate it in shared memory."""
-        data = {t["key"]: self._data(t) for t in told if "memory" not in t}
-        if self._memory and len(data) < len(told):
-            data |= self._memory.frames([t for t in told if "memory" in t], self._master_of)
-        return [(t, data[t["key"]]) for t in told]
+        sent = iter([self._data(t) for t in told if "memory" not in t])
+        shared = [t for t in told if "memory" in t]
+        lent = iter(self._memory.frames(shared, self._master_of) if shared and self._memory else ())
+        return [(t, next(lent if "memory" in t else sent)) for t in told]
 
     def _data(self, told: dict[str, Any]) -> memoryview:
         length = told["length"]
@@ -158,5 +158,3 @@ class Line:
         self.broken = True
         with contextlib.suppress(OSError):
             os.close(self._socket.detach())
-        if self._memory:
-            self._memory.forget()

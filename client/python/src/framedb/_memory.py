@@ -15,17 +15,20 @@ import os
 import secrets
 import socket
 import struct
-import sys
 import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, NamedTuple
+
+from ._fork import register
+from ._pin import Pin
 
 _VERSION = 1
 _MAX_PACKET = 64 << 10
 MAX_KEYS = 128
+_MAX_KEY = 400  # bytes, so that MAX_KEYS keys fit into a packet
 _MAX_RELEASED = 1024
 _DESCRIPTORS = 253
 _WITHIN = 1.0  # seconds for an answer, where the caller can read from Redis instead
@@ -53,6 +56,8 @@ class Master(NamedTuple):
 
 def dial(agent_socket: str, token: str, number: int, within: float) -> socket.socket:
     """Connect as the reader with this number. Raises OSError when shared memory is unavailable."""
+    if not hasattr(socket, "AF_UNIX") or not hasattr(socket, "SOCK_SEQPACKET"):
+        raise ConnectionError("this system has no sockets for shared memory")
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         connection.settimeout(within)
@@ -81,32 +86,31 @@ class Memory:
         self._released: deque[int] = deque()
         self._failed = False
         self._socket = dial(agent_socket, token, self.number, within)
+        register(self)
 
-    def frames(
-        self, told: Iterable[dict[str, Any]], master_of: Callable[[str], Master | None]
-    ) -> dict[str, memoryview]:
-        """Return the data of a consumer's unacknowledged frames, by key."""
-        places: dict[str, Place] = {}
-        large: dict[Master, list[str]] = {}
+    def frames(self, told: list[dict[str, Any]], master_of: Callable[[str], Master | None]) -> list[memoryview]:
+        """Return the data of a consumer's unacknowledged frames, in order. Two of them may have the same key."""
+        places: list[Place] = []
+        large: dict[Master, list[tuple[str, Place]]] = {}
         for frame in told:
-            key, at = frame["key"], frame["memory"]
-            places[key] = Place(at["segment"], at["offset"], frame["length"])
-            if frame["length"] >= _COPY_BELOW and (master := master_of(frame["source"])):
-                large.setdefault(master, []).append(key)
-        views: dict[str, memoryview] = {}
-        for master, keys in large.items():
-            for start in range(0, len(keys), MAX_KEYS):
-                views |= self._pin(master, keys[start : start + MAX_KEYS], places)
-        return {k: views[k] if k in views else memoryview(bytes(self._at(place))) for k, place in places.items()}
+            key, at, length = frame["key"], frame["memory"], frame["length"]
+            places.append(Place(at["segment"], at["offset"], length))
+            if length >= _COPY_BELOW and len(key.encode()) <= _MAX_KEY and (master := master_of(frame["source"])):
+                large.setdefault(master, []).append((key, places[-1]))
+        views: dict[Place, memoryview] = {}
+        for master, lent in large.items():
+            for start in range(0, len(lent), MAX_KEYS):
+                views |= self._pin(master, lent[start : start + MAX_KEYS])
+        return [views[place] if place in views else memoryview(bytes(self._at(place))) for place in places]
 
-    def _pin(self, master: Master, keys: list[str], places: dict[str, Place]) -> dict[str, memoryview]:
-        """Pin frames where possible. Each returned view stays valid while it or a derived view exists."""
+    def _pin(self, master: Master, lent: list[tuple[str, Place]]) -> dict[Place, memoryview]:
+        """Pin the frames that still have their keys. A view stays valid while it or a derived view exists."""
         views = {}
-        for key, (status, pin, place) in zip(keys, self._ask(keys, master, []), strict=True):
+        for (_, wanted), (status, pin, place) in zip(lent, self._ask([k for k, _ in lent], master, []), strict=True):
             if status == _IN_MEMORY:
-                pinned = _Pin(self, pin, self._at(place))
-                if place == places[key] and (view := pinned.view()) is not None:
-                    views[key] = view
+                pinned = Pin(self.release, pin, self._at(place))
+                if place == wanted and (view := pinned.view()) is not None:
+                    views[place] = view
         return views
 
     def get(self, master: Master, keys: list[str], fresh: bool) -> dict[str, memoryview | None]:
@@ -122,7 +126,7 @@ class Memory:
                 if status == _MISSING:
                     views[key] = None if fresh else self.get(master, [key], fresh=True).get(key)
                 elif status == _IN_MEMORY:
-                    pinned = _Pin(self, pin, self._at(place))
+                    pinned = Pin(self.release, pin, self._at(place))
                     view = pinned.view() if place.length >= _COPY_BELOW else None
                     views[key] = memoryview(bytes(self._at(place))) if view is None else view
         return views
@@ -196,9 +200,9 @@ class Memory:
         if hasattr(self, "_socket"):
             self._socket.close()
 
-    def forget(self) -> None:
+    def after_fork(self) -> None:
         """Close a child process's copy of the connection, which its parent goes on to use."""
-        self._failed = True
+        self._failed, self._lock, self._segments = True, threading.Lock(), {}
         self._socket.close()
 
 
@@ -208,39 +212,6 @@ def _tidy(memory: weakref.ref[Memory]) -> None:
             it.tidy()
         del it
         time.sleep(TIDY)
-
-
-class _Pin:
-    """Keeps a frame in shared memory while any view, slice or reshaped array refers to it.
-
-    A finalizer on the view would run too early, because slices refer to the underlying buffer.
-    """
-
-    def __init__(self, memory: Memory, number: int, data: memoryview) -> None:
-        self._memory, self._number, self._data = memory, number, data
-
-    def __buffer__(self, flags: int) -> memoryview:
-        return self._data
-
-    @property
-    def __array_interface__(self) -> dict[str, Any]:
-        import numpy as np
-
-        address = np.frombuffer(self._data, np.uint8).__array_interface__["data"][0]
-        return {"version": 3, "shape": (len(self._data),), "typestr": "|u1", "data": (address, True)}
-
-    def view(self) -> memoryview | None:
-        """Return a view that refers to this pin; None where Python is too old and numpy is missing."""
-        if sys.version_info >= (3, 12):
-            return memoryview(self)
-        try:
-            import numpy as np
-        except ImportError:
-            return None
-        return memoryview(np.asarray(self))
-
-    def __del__(self) -> None:
-        self._memory.release(self._number)
 
 
 def text(value: str) -> bytes:
