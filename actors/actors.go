@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -73,6 +74,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Registerer gets the metrics while Run runs; nil for none.
 	Registerer prometheus.Registerer
+	// Crashes records the crashes of actors; nil for none.
+	Crashes *crashlog.Log
 	// Timing holds the reconciliation intervals. The zero value means instance.DefaultTiming.
 	Timing instance.Timing
 	// Restarts is the policy for crashed actors. The zero value means DefaultRestarts.

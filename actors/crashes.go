@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -67,12 +68,13 @@ var _ crashListener = crashReporter{}
 func (r crashReporter) crashed(child *actor.PID, n int, rests time.Duration, reason any) {
 	r.metrics.restarts.Inc()
 	item, part, ok := itemOf(child)
+	r.cfg.Crashes.Record(part, subject(item), reason)
 	if !ok || rests == 0 {
 		return
 	}
 	text := fmt.Sprintf("its %s actor crashed %d times in a short time and will restart in %s: %v", part, n, rests, reason)
 	r.crashes.set(child.Id, crash{item, text})
-	if part != childActor {
+	if managesItem(part) {
 		r.jobs.Go(func() { r.reportCrash(r.ctx, item, text) })
 	}
 }
@@ -80,39 +82,48 @@ func (r crashReporter) crashed(child *actor.PID, n int, rests time.Duration, rea
 // restarted clears the record of a child actor. An item's own actor keeps its record until
 // a round succeeds.
 func (r crashReporter) restarted(child *actor.PID) {
-	if _, part, ok := itemOf(child); ok && part == childActor {
+	if _, part, ok := itemOf(child); ok && !managesItem(part) {
 		r.crashes.clear(child.Id)
 	}
 }
 
-// Kinds of actors.
-const (
-	instanceActor = "instance" // of a cluster
-	storageActor  = "storage"  // of a persistent instance
-	childActor    = "child"
-)
+// managesItem reports whether part is an item's own actor, the one that runs its rounds.
+func managesItem(part crashlog.Part) bool {
+	return part == crashlog.Instance || part == crashlog.Storage
+}
+
+// subject names an item in messages. It is empty for the zero Item.
+func subject(i state.Item) string {
+	switch {
+	case i.Storage != "":
+		return "persistent instance " + string(i.Storage)
+	case i.Cluster != "":
+		return "cluster " + string(i.Cluster)
+	}
+	return ""
+}
 
 // actorName is the name of an item's actor below the node actor.
 func actorName(i state.Item, n int64) string {
 	if i.Storage != "" {
-		return fmt.Sprintf("%s.%s@%d", storageActor, i.Storage, n)
+		return fmt.Sprintf("%s.%s@%d", crashlog.Storage, i.Storage, n)
 	}
-	return fmt.Sprintf("%s.%s@%d", instanceActor, i.Cluster, n)
+	return fmt.Sprintf("%s.%s@%d", crashlog.Instance, i.Cluster, n)
 }
 
-// itemOf parses an actor ID of the form "<node actor>/<actorName>[/<child>]".
-func itemOf(pid *actor.PID) (i state.Item, part string, ok bool) {
-	_, rest, _ := strings.Cut(pid.Id, "/")
-	own, rest, _ := strings.Cut(rest, "/")
-	full, _, _ := strings.Cut(own, "@")
-	part, name, ok := strings.Cut(full, ".")
-	if part == storageActor {
-		i.Storage = wire.FrameDBID(name)
-	} else {
-		i.Cluster = wire.ClusterName(name)
-	}
-	if rest != "" {
-		part = childActor
+// itemOf parses an actor's ID. It is a path below the node actor, whose elements are an
+// item's actorName or "<part>@<id>". ok is false if the actor belongs to no item.
+func itemOf(pid *actor.PID) (i state.Item, part crashlog.Part, ok bool) {
+	part = crashlog.Node
+	for _, element := range strings.Split(pid.Id, "/")[1:] {
+		full, _, _ := strings.Cut(element, "@")
+		kind, name, named := strings.Cut(full, ".")
+		switch part = crashlog.Part(kind); {
+		case named && part == crashlog.Storage:
+			i.Storage, ok = wire.FrameDBID(name), true
+		case named:
+			i.Cluster, ok = wire.ClusterName(name), true
+		}
 	}
 	return i, part, ok
 }

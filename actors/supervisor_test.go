@@ -36,13 +36,13 @@ func TestItemOf(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]string{
 		"$1": "",
-		"$1/" + actorName(state.Item{Cluster: "alpha"}, 7):         `cluster "alpha" instance`,
-		"$1/" + actorName(state.Item{Cluster: "a-b"}, 7) + "/$12":  `cluster "a-b" child`,
-		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):         `persistent FrameDB "alpha" storage`,
-		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/$1": `persistent FrameDB "disk" child`,
+		"$1/" + actorName(state.Item{Cluster: "alpha"}, 7):                 `cluster "alpha" instance`,
+		"$1/" + actorName(state.Item{Cluster: "a-b"}, 7) + "/keeper@$12":   `cluster "a-b" keeper`,
+		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):                 `persistent FrameDB "alpha" storage`,
+		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/sweeper@$1": `persistent FrameDB "disk" sweeper`,
 	} {
 		item, part, ok := itemOf(actor.NewPID("here", id))
-		if got := item.String() + " " + part; ok != (want != "") || ok && got != want {
+		if got := item.String() + " " + string(part); ok != (want != "") || ok && got != want {
 			t.Errorf("%s is of %q (%v), want %q", id, got, ok, want)
 		}
 	}

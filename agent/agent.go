@@ -34,6 +34,7 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore"
 )
 
@@ -57,6 +58,7 @@ type agent struct {
 	log      *slog.Logger
 	metrics  *prometheus.Registry
 	counters *refcount.Counters
+	crashes  *crashlog.Log
 	started  time.Time
 	life     lifecycle
 
@@ -107,6 +109,9 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 	a.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	var err error
 	if a.counters, err = refcount.NewCounters(a.metrics); err == nil {
+		a.crashes, err = crashlog.New(a.metrics)
+	}
+	if err == nil {
 		err = a.start(ctx)
 	}
 	if err == nil {
@@ -320,7 +325,7 @@ func (a *agent) startActors(context.Context) error {
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters},
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions,
-		Logger:       a.log, Registerer: a.metrics,
+		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes,
 	})
 	if err != nil {
 		return err

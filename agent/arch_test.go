@@ -30,12 +30,13 @@ var layers = []struct {
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/clusterpool", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
+	{"actors", []string{"client", "deploy", "internal/clusterpool", "internal/crashlog", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
 	{"httpapi", []string{"client", "internal/backup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},
 	{"internal/clusterpool", []string{"client", "raftstore/state"}, "it gives clients the members that the store has"},
+	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
 	{"internal/metadata", []string{"client/frames", "client/ingest", "client/wire"}, "programs and agents read metadata by the same rules"},
 	{"internal/retry", nil, "every package may import it"},
@@ -43,7 +44,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/findings", "internal/metadata", "internal/textfile"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/backup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/textfile", "raftstore"}, "the composition root"},
 }
 
 // keepers restricts libraries to the directories that may import them. Test support

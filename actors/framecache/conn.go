@@ -129,7 +129,7 @@ func (c *conn) release(pins []uint32) error {
 	}
 	s := c.server.store
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	for _, n := range pins {
 		if int(n) >= len(c.pins) || c.pins[n] == nil {
 			return errPin
@@ -151,7 +151,7 @@ func (c *conn) releaseLocked(n uint32) {
 func (c *conn) releaseAll() {
 	s := c.server.store
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	for n, f := range c.pins {
 		if f != nil {
 			c.releaseLocked(uint32(n))
@@ -183,7 +183,7 @@ func (c *conn) open() (fds []int, err error) {
 func (c *conn) exchangeSegments(wanted []sharedmem.SegmentID) (fds []int, err error) {
 	s := c.server.store
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	there := map[sharedmem.SegmentID]bool{}
 	for segment := range s.arena.Segments() {
 		there[segment.ID] = true

@@ -23,7 +23,7 @@ func (l *Loan) Location() sharedmem.Location { return l.at }
 func (l *Loan) Start(n int) []byte {
 	s := l.server.store
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	return s.arena.Bytes(l.frame.block)[:min(uint64(n), l.at.Length)]
 }
 
@@ -76,7 +76,7 @@ func (l *Loan) End() {
 
 func (s *Store) endLoan(l *Loan) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	l.reader.quota.give(l.frame.block.Size())
 	s.unpinLocked(l.frame)
 }

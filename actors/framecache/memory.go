@@ -43,7 +43,7 @@ func (s *Store) growLocked() {
 	s.work.Go(func() {
 		segment, err := arena.Make(size)
 		s.mu.Lock()
-		defer s.mu.Unlock()
+		defer s.unlock()
 		s.growing = false
 		if err != nil {
 			s.arena.Forget(size)
@@ -83,7 +83,7 @@ func (s *Store) shrink() {
 // reports whether any segments remain.
 func (s *Store) shrinkOnce() (unused *arena.Segment, more bool) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	peak := s.peak
 	s.peak = s.arena.Used()
 	// Leave enough room that allocLocked does not grow the arena again.

@@ -35,16 +35,23 @@ func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
 	if err := offer.Parse(packet); err != nil {
 		return err
 	}
+	err := c.cache(ctx, &offer, fd)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		_, err = c.readCommit() // too late: the result is ignored
+	}
+	return err
+}
+
+// cache publishes the offered values if the writer has stored them. Otherwise, also after a
+// panic, it withdraws them, because readers wait for them.
+func (c *conn) cache(ctx context.Context, offer *sharedmem.Offer, fd int) error {
 	store := c.server.store
-	reserved := store.reserve(&offer)
+	reserved := store.reserve(offer)
+	defer func() { store.withdraw(ctx, reserved) }()
 	result, err := c.receive(reserved, fd)
 	if err == nil && result.Stored {
 		store.publish(reserved, result.Mark)
-		return nil
-	}
-	store.withdraw(ctx, reserved)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		_, err = c.readCommit() // too late: the result is ignored
+		reserved = nil
 	}
 	return err
 }
@@ -86,7 +93,7 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 	now := time.Now() // read before sharedmem.Now, so that a delay can only make the frame expire earlier
 	age := sharedmem.Now() - offer.Sent
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	if session == nil || session.ended || session.master != offer.Master || age < 0 || age >= offeredFor {
 		return nil
 	}
@@ -118,7 +125,7 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 // publish makes frames visible after Redis has acknowledged them.
 func (s *Store) publish(reserved []reservation, mark int64) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	for _, r := range reserved {
 		f := r.frame
 		f.mark = mark
@@ -132,8 +139,17 @@ func (s *Store) publish(reserved []reservation, mark int64) {
 // withdraw discards the writer's bytes. Frames for which readers are already waiting are
 // read from Redis instead.
 func (s *Store) withdraw(ctx context.Context, reserved []reservation) {
-	var awaited []*frame
+	if len(reserved) == 0 {
+		return
+	}
+	if awaited := s.discard(reserved); len(awaited) > 0 {
+		awaited[0].of.fill(ctx, awaited)
+	}
+}
+
+func (s *Store) discard(reserved []reservation) (awaited []*frame) {
 	s.mu.Lock()
+	defer s.unlock()
 	for _, r := range reserved {
 		f := r.frame
 		s.arena.Free(f.block)
@@ -144,17 +160,14 @@ func (s *Store) withdraw(ctx context.Context, reserved []reservation) {
 			s.dropLocked(f)
 		}
 	}
-	s.mu.Unlock()
-	if len(awaited) > 0 {
-		awaited[0].of.fill(ctx, awaited)
-	}
+	return awaited
 }
 
 // expireOffered frees writers' frames that are no longer served.
 func (s *session) expireOffered() {
 	now := time.Now()
 	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
+	defer s.store.unlock()
 	s.offered = slices.DeleteFunc(s.offered, func(f *frame) bool {
 		if f.expired(now) {
 			s.store.dropLocked(f)

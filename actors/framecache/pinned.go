@@ -10,6 +10,6 @@ func (s *Server) Pinned(id uint64) (pinned, quota int64) {
 		return 0, 0
 	}
 	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
+	defer s.store.unlock()
 	return r.quota.pinned, r.quota.limit
 }

@@ -71,7 +71,7 @@ func (s *Server) Serve() error {
 		if s.add(nc) {
 			s.work.Go(func() {
 				defer s.remove(nc)
-				s.serve(nc)
+				s.store.contain(func() { s.serve(nc) })
 			})
 		}
 	}
@@ -108,19 +108,21 @@ func (s *Server) remove(nc *net.UnixConn) {
 	nc.Close()
 }
 
-// serve answers one connection. A malformed packet ends it.
+// serve answers one connection. A malformed packet ends it. After a panic, the reader's
+// pins and loans are never released, because it may still use its views.
 func (s *Server) serve(nc *net.UnixConn) {
 	c := &conn{server: s, nc: nc, packet: make([]byte, sharedmem.MaxPacket), control: make([]byte, unix.CmsgSpace(4)), sent: map[sharedmem.SegmentID]bool{}}
 	hello, err := c.greet()
 	if err != nil {
 		return
 	}
+	s.store.log.Debug("a program has connected to shared memory", "reader", hello.Reader)
 	c.reader = s.enter(hello.Reader)
-	defer s.leave(hello.Reader)
-	defer c.releaseAll()
 	for err == nil {
 		err = c.next(context.Background())
 	}
+	c.releaseAll()
+	s.leave(hello.Reader)
 }
 
 func (s *Server) enter(id uint64) *reader {

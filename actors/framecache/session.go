@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -52,7 +53,7 @@ type session struct {
 // one in the background.
 func (s *Store) session(name wire.ClusterName) *session {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	c := s.clusters[name]
 	if c == nil {
 		if s.closed {
@@ -69,7 +70,8 @@ func (s *Store) session(name wire.ClusterName) *session {
 // follow maintains a session with the cluster's master until the cluster is idle.
 func (c *cluster) follow() {
 	for c.wanted() {
-		err := c.serve(c.store.ctx)
+		var err error
+		c.store.contain(func() { err = c.serve(c.store.ctx) })
 		if errors.Is(err, wire.ErrNotFound) {
 			c.forget()
 		}
@@ -86,7 +88,7 @@ func (c *cluster) follow() {
 // wanted reports whether the cluster had a recent request, and forgets it otherwise.
 func (c *cluster) wanted() bool {
 	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
+	defer c.store.unlock()
 	if c.store.clusters[c.name] == c && time.Since(c.asked) < idleAfter {
 		return true
 	}
@@ -97,7 +99,7 @@ func (c *cluster) wanted() bool {
 // forget removes a cluster that does not exist. The next request starts over.
 func (c *cluster) forget() {
 	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
+	defer c.store.unlock()
 	c.forgetLocked()
 }
 
@@ -164,13 +166,13 @@ func (c *cluster) watch(ctx context.Context, s *session) error {
 
 func (c *cluster) use(s *session) {
 	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
+	defer c.store.unlock()
 	c.session = s
 }
 
 func (c *cluster) drop(s *session) {
 	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
+	defer c.store.unlock()
 	c.session, s.ended = nil, true
 	s.dropAllLocked()
 }
@@ -185,7 +187,7 @@ func (s *session) dropAllLocked() {
 // frames.
 func (s *session) changed(keys []string) {
 	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
+	defer s.store.unlock()
 	if keys == nil {
 		s.dropAllLocked()
 	}
@@ -210,25 +212,35 @@ func (s *session) answers(ctx context.Context, q query) bool {
 	return s.tracker.Confirm(ctx) == nil
 }
 
-// fill reads frames from Redis. All of them are ready when it returns.
+// fill reads frames from Redis. All of them are ready when it returns or panics.
 func (s *session) fill(ctx context.Context, frames []*frame) {
-	for len(frames) > 0 {
-		some := frames[:min(len(frames), keysAtOnce)]
-		frames = frames[len(some):]
+	ready := 0
+	defer func() {
+		if ready < len(frames) { // a panic has interrupted an answer
+			s.fail(frames[ready:])
+			s.tracker.Close()
+		}
+	}()
+	for some := range slices.Chunk(frames, keysAtOnce) {
 		reads := make([]tracking.Read, len(some))
 		for i, f := range some {
 			reads[i] = tracking.Read{Key: f.key, Mark: f.count}
 		}
-		filled := 0
+		end := ready + len(some)
 		s.tracker.Get(ctx, reads, func(i int, v tracking.Value) []byte {
 			return s.store.place(some[i], v)
 		}, func(i int, mark int64) {
 			s.store.filled(some[i], mark)
-			filled++
+			ready++
 		})
-		for _, f := range some[filled:] {
-			s.store.failed(f)
-		}
+		s.fail(frames[ready:end])
+		ready = end
+	}
+}
+
+func (s *session) fail(frames []*frame) {
+	for _, f := range frames {
+		s.store.failed(f)
 	}
 }
 
@@ -236,7 +248,7 @@ func (s *session) fill(ctx context.Context, frames []*frame) {
 // is missing or does not fit.
 func (s *Store) place(f *frame, v tracking.Value) []byte {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	f.missing, f.expires = v.Size < 0, v.Expires
 	if f.missing {
 		return nil
@@ -260,7 +272,7 @@ const fullFor = 100 * time.Millisecond
 // filled completes a frame and wakes its waiters.
 func (s *Store) filled(f *frame, mark int64) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	f.mark = mark
 	switch {
 	case f.missing:
@@ -276,7 +288,7 @@ func (s *Store) filled(f *frame, mark int64) {
 // failed ends the wait for a frame that could not be read.
 func (s *Store) failed(f *frame) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	f.missing = false
 	s.dropLocked(f)
 	if f.block.Size() > 0 { // it was partly read

@@ -16,8 +16,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/framecache/arena"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
 )
 
 // Masters finds the current master of a cluster.
@@ -36,6 +38,8 @@ type Config struct {
 	Password   string // of Redis
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// Crashes records the panics that close a connection; nil for none.
+	Crashes *crashlog.Log
 }
 
 // Store holds frames in shared memory. Safe for concurrent use.
@@ -75,6 +79,23 @@ func (s *Store) Close() {
 	s.mu.Unlock()
 	s.stop()
 	s.work.Wait()
+}
+
+// unlock releases s.mu; call it with defer. A panic while s.mu is held ends the agent,
+// because a half-updated arena could give one frame's memory to another.
+func (s *Store) unlock() {
+	if value := recover(); value != nil {
+		job.Fatal(value)
+	}
+	s.mu.Unlock()
+}
+
+// contain calls f, and reports its panic instead of passing it on.
+func (s *Store) contain(f func()) {
+	if p := job.Catch(f); p != nil {
+		s.log.Error("a shared-memory connection crashed", "panic", p)
+		s.cfg.Crashes.Record(crashlog.SharedMemory, "", p)
+	}
 }
 
 // MaxAge bounds staleness for requests that do not set Fresh: a served frame was still in
@@ -129,7 +150,7 @@ func (s *Store) find(ctx context.Context, q query) []found {
 		<-f.ready // cannot block forever: filling from Redis or from a writer has a deadline
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	for i, f := range frames {
 		all[i] = s.foundLocked(f, q.mark(i).At, q.quota)
 	}
@@ -145,7 +166,7 @@ func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
 		return nil, nil
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	if session.ended {
 		return nil, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
@@ -26,9 +27,9 @@ type Consumer struct {
 	me   frames.Consumer
 	log  *slog.Logger
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // ends with Close, or when a worker panics
 	stop    context.CancelFunc
-	workers sync.WaitGroup
+	workers *job.Group
 	opened  chan struct{} // closed when Open has succeeded
 	ready   chan struct{} // signals that frames may be waiting
 	moving  chan struct{} // signals that sources may be held back after a move
@@ -80,12 +81,16 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 		return nil, wire.Consuming{}, err
 	}
 	c := h.newConsumer(in)
+	defer func() {
+		if !c.isOpen() { // after an error or a panic
+			c.Close(in.Resumed)
+		}
+	}()
 	var notes []string
 	if err = c.place(view, f); err == nil {
 		notes, err = c.joinAll(ctx)
 	}
 	if err != nil {
-		c.Close(in.Resumed)
 		return nil, wire.Consuming{}, err
 	}
 	if in.Last > c.spec.KeepLast {
@@ -116,6 +121,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 		c.claimed[id] = true
 	}
 	c.ctx, c.stop = context.WithCancel(h.ctx)
+	c.workers = job.WithCancel(c.stop)
 	h.metrics.consumers.Inc()
 	return c
 }
@@ -125,7 +131,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 	seats := c.all()
 	errs := make([]error, len(seats))
-	var joining sync.WaitGroup
+	var joining job.Group
 	for i, s := range seats {
 		joining.Go(func() { errs[i] = c.sync(ctx, s) })
 	}
@@ -210,9 +216,9 @@ func (c *Consumer) all() []*seat {
 // minute.
 func (c *Consumer) Close(stays bool) {
 	c.stop()
-	c.workers.Wait()
+	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
-	var leaving sync.WaitGroup
+	var leaving job.Group
 	for _, s := range c.all() {
 		if !s.member {
 			continue
@@ -231,7 +237,7 @@ func (c *Consumer) Close(stays bool) {
 			}
 		})
 	}
-	leaving.Wait()
+	c.hub.contain(leaving.Wait)
 }
 
 func (c *Consumer) warn(what string, err error) {

@@ -13,6 +13,8 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -30,7 +32,7 @@ const (
 	patience = 3 * time.Second
 )
 
-// Config configures a Hub. All fields except Memory and Registerer are required.
+// Config configures a Hub. All fields except Memory, Registerer and Crashes are required.
 type Config struct {
 	Node wire.NodeName
 	View func() *state.View
@@ -41,6 +43,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Registerer gets the metrics; nil for none.
 	Registerer prometheus.Registerer
+	// Crashes records the panics that close a connection; nil for none.
+	Crashes *crashlog.Log
 }
 
 // Hub serves the consumers that are connected to this agent. Safe for concurrent
@@ -88,7 +92,11 @@ func (h *Hub) listen(to *frames.Cluster) *listener {
 		h.listeners[to] = l
 		var ctx context.Context
 		ctx, l.end = context.WithCancel(h.ctx)
-		h.work.Go(func() { l.run(ctx) })
+		h.work.Go(func() {
+			for more := true; more; more = retry.Sleep(ctx, pollEvery) {
+				h.contain(func() { l.run(ctx) })
+			}
+		})
 	}
 	l.users++
 	return l

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -33,22 +34,22 @@ type Keeper struct {
 	Registerer prometheus.Registerer
 }
 
-// Run maintains the groups until ctx ends.
+// Run maintains the groups until ctx ends. A panic in one of its goroutines is raised again
+// in Run.
 func (k *Keeper) Run(ctx context.Context) {
 	log := k.Logger.With("cluster", k.Cluster.Name())
 	metrics := newGroupMetrics(k.Cluster.Name())
 	announcer := &announcer{to: k.Cluster, sources: k.Sources, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		announcer.run(ctx)
-	}()
 	if k.Registerer != nil {
 		if err := k.Registerer.Register(metrics); err != nil {
 			log.Warn("cannot register consumer group metrics", "err", err)
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
+	job.Run(ctx, announcer.run, func(ctx context.Context) { k.maintain(ctx, log, metrics) })
+}
+
+func (k *Keeper) maintain(ctx context.Context, log *slog.Logger, metrics *groupMetrics) {
 	census := census{cluster: k.Cluster, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
 	reached := time.Now() // when the master last became reachable
 	for failed, inUse := false, true; retry.Sleep(ctx, tend); {
@@ -76,7 +77,6 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		failed = err != nil
 	}
-	<-done
 }
 
 func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) error {

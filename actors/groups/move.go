@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
@@ -118,7 +119,7 @@ func (c *Consumer) backlogs() map[wire.SourceID][]backlog {
 	}
 	all := map[wire.SourceID][]backlog{}
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var asking job.Group
 	for tag := range used {
 		for _, cluster := range v.ClustersOnTag(tag) {
 			to, err := c.hub.cfg.Path(v, cluster.Name)

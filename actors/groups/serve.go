@@ -5,9 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"net"
-	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -33,6 +33,10 @@ func (h *Hub) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 		return
 	}
 	defer h.serving.Done()
+	h.contain(func() { h.serve(ctx, conn, in) })
+}
+
+func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 	watchPeer(conn)
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLine)
@@ -53,6 +57,7 @@ func (h *Hub) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 		return
 	}
 	defer func() { c.Close(ctx.Err() != nil) }()
+	defer context.AfterFunc(c.ctx, func() { conn.Close() })() // when a worker panics
 	if send(conn, answer, nil) == nil {
 		c.converse(ctx, conn, lines)
 	}
@@ -157,7 +162,7 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequ
 func (c *Consumer) takeUntil(ctx context.Context, w Want, requests <-chan request) (got *Frames, next *request, err error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var watching sync.WaitGroup
+	var watching job.Group
 	watching.Go(func() {
 		select {
 		case r, more := <-requests:

@@ -68,9 +68,7 @@ func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 }
 
 func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
-	c.mu.Lock()
-	c.endLocked(w.Done, nil) // sent with the request for frames, which saves a round trip
-	c.mu.Unlock()
+	c.locked(func() { c.endLocked(w.Done, nil) }) // sent with the request for frames, which saves a round trip
 	all := &Frames{}
 	until := time.NewTimer(w.Wait)
 	defer until.Stop()

@@ -7,10 +7,13 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/framedb/framedb/actors/groups"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/actors/routing"
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
 )
 
 // Instance is the actor of one cluster. A restart resets its fields, so lasting state is
@@ -47,18 +50,20 @@ func (i *Instance) Receive(c actor.Context) {
 }
 
 func (i *Instance) spawn(c actor.Context) {
-	i.watch = c.Spawn(actor.PropsFromProducer(func() actor.Actor { return newWatch(i.cfg) }))
-	i.publisher = c.Spawn(actor.PropsFromProducer(func() actor.Actor { return routing.NewPublisher(i.publisherConfig()) }))
+	i.watch = job.Spawn(c, crashlog.Watch, func() actor.Actor { return newWatch(i.cfg) })
+	i.publisher = job.Spawn(c, crashlog.Publisher, func() actor.Actor { return routing.NewPublisher(i.publisherConfig()) })
 	if i.cfg.Objects != nil {
-		c.Spawn(actor.PropsFromProducer(func() actor.Actor {
+		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
 				Context: i.cfg.Context, Jobs: i.cfg.Jobs, ID: wire.FrameDBID(i.cfg.Cluster), Objects: i.cfg.Objects,
 				Every: sweep.DefaultEvery, Logger: i.cfg.Logger,
 			})
-		}))
+		})
 	}
 	if i.cfg.Counts != nil {
-		c.Spawn(actor.PropsFromProducer(func() actor.Actor { return newCounter(i.cfg) }))
+		sources := new(groups.SourceTracker)
+		job.Spawn(c, crashlog.Counter, func() actor.Actor { return newCounter(i.cfg) })
+		job.Spawn(c, crashlog.Keeper, func() actor.Actor { return newKeeper(i.cfg, sources) })
 	}
 }
 

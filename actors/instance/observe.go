@@ -7,10 +7,10 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"sync"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisconf"
@@ -31,7 +31,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 	}
 	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName,
 		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName)
-	var asking sync.WaitGroup
+	var asking job.Group
 	asking.Go(func() { w.askSentinels(ctx, &o) })
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Redis.Running {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -24,6 +25,7 @@ func (follow) IgnoreDeadLetterLogging() {}
 type watch struct {
 	cfg    Config
 	to     follow
+	jobs   *job.Jobs
 	cancel context.CancelFunc // stops the listening goroutines; nil if none run
 }
 
@@ -31,9 +33,12 @@ func newWatch(cfg Config) *watch { return &watch{cfg: cfg} }
 
 // Receive never blocks: listening is done in goroutines.
 func (w *watch) Receive(c actor.Context) {
+	w.jobs.Receive(c)
 	switch msg := c.Message().(type) {
-	case *actor.Stopping, *actor.Restarting:
-		w.stop()
+	case *actor.Started:
+		w.jobs = job.Start(w.cfg.Context, c, w.cfg.Jobs)
+	case *actor.Restarting:
+		w.cfg.Record.Poke() // the round tells the new watch what to follow
 	case follow:
 		if !slices.Equal(w.to.sentinels, msg.sentinels) || !slices.Equal(w.to.members, msg.members) {
 			w.stop()
@@ -52,19 +57,19 @@ func (w *watch) stop() {
 func (w *watch) listen(to follow) {
 	w.to = to
 	var ctx context.Context
-	ctx, w.cancel = context.WithCancel(w.cfg.Context)
+	ctx, w.cancel = context.WithCancel(w.jobs.Context())
 	if len(to.sentinels) > 0 {
-		w.cfg.Jobs.Go(func() {
+		w.jobs.Go(func(context.Context) {
 			// WatchFailovers reconnects by itself and returns only ctx's error.
 			_ = w.cfg.Sentinels.WatchFailovers(ctx, to.sentinels, w.cfg.Record.Poke, func(old wire.Endpoint, promoted bool) {
 				if slices.Contains(to.members, old) {
-					w.cfg.Jobs.Go(func() { w.hold(ctx, old, promoted) })
+					w.jobs.Go(func(context.Context) { w.hold(ctx, old, promoted) })
 				}
 			})
 		})
 	}
 	for _, member := range to.members {
-		w.cfg.Jobs.Go(func() { w.watchMember(ctx, member) })
+		w.jobs.Go(func(context.Context) { w.watchMember(ctx, member) })
 	}
 }
 
@@ -94,6 +99,7 @@ func (w *watch) watchMember(ctx context.Context, member wire.Endpoint) {
 			continue
 		}
 		untilClosed(ctx, conn)
+		w.cfg.Logger.Debug("the idle connection to a member has closed", "cluster", w.cfg.Cluster, "member", address(member))
 		w.cfg.Record.Poke()
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
@@ -119,7 +119,7 @@ func New(cfg Config) *Service {
 // Run works until ctx ends and all loops have stopped. Redis may still finish a command
 // that was in flight. Every step is safe if two agents run it concurrently, so the service
 // needs no lease: cancel ctx when ownership ends, and a short delay is harmless. Call Run
-// only once.
+// only once. A panic in one loop stops the others and is raised again in Run.
 //
 // It returns ctx's error, or an error from registering the metrics.
 func (s *Service) Run(ctx context.Context) error {
@@ -129,11 +129,11 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 	defer unregister()
 	defer s.cfg.Counters.Forget(s.cfg.Cluster, byQueue, byDelQueue, byLease, bySweep)
-	var loops sync.WaitGroup
+	var loops []func(context.Context)
 	for _, l := range s.loops() {
-		loops.Go(func() { s.repeat(ctx, l) })
+		loops = append(loops, func(ctx context.Context) { s.repeat(ctx, l) })
 	}
-	loops.Wait()
+	job.Run(ctx, loops...)
 	return ctx.Err()
 }
 

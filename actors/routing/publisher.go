@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -50,8 +51,6 @@ type (
 	done   struct { // one run of the sender ended
 		by  *Publisher
 		err error
-		// crash is the panic value, if any.
-		crash any
 	}
 )
 
@@ -67,8 +66,7 @@ type Publisher struct {
 	cfg    Config
 	sender sender
 
-	ctx     context.Context
-	cancel  context.CancelFunc
+	jobs    *job.Jobs
 	master  wire.Endpoint // zero until it is known
 	running bool
 	again   bool
@@ -87,6 +85,7 @@ func NewPublisher(cfg Config) *Publisher {
 
 // Receive never blocks: sending happens in a goroutine, one at a time.
 func (p *Publisher) Receive(c actor.Context) {
+	p.jobs.Receive(c)
 	switch msg := c.Message().(type) {
 	case *actor.Started:
 		p.start(c)
@@ -105,14 +104,13 @@ func (p *Publisher) Receive(c actor.Context) {
 }
 
 func (p *Publisher) start(c actor.Context) {
-	p.ctx, p.cancel = context.WithCancel(p.cfg.Context)
+	p.jobs = job.Start(p.cfg.Context, c, p.cfg.Jobs)
 	root, self := c.ActorSystem().Root, c.Self()
 	p.cfg.Outbox.OnWork(func() { root.Send(self, work{}) })
 }
 
 func (p *Publisher) stop() {
 	p.cfg.Outbox.OnWork(nil)
-	p.cancel()
 	stopTimer(p.timer)
 	stopTimer(p.repeat)
 }
@@ -148,15 +146,10 @@ func (p *Publisher) send(c actor.Context) {
 	}
 	p.running, p.again = true, false
 	root, self, rdb := c.ActorSystem().Root, c.Self(), p.cfg.Redis(p.master)
-	p.cfg.Jobs.Go(func() {
-		end := done{by: p}
-		defer func() {
-			end.crash = recover()
-			root.Send(self, end)
-		}()
-		n, err := p.sender.run(p.ctx, rdb)
+	p.jobs.Go(func(ctx context.Context) {
+		n, err := p.sender.run(ctx, rdb)
 		p.cfg.Sent(n)
-		end.err = err
+		root.Send(self, done{p, err})
 	})
 }
 
@@ -166,9 +159,7 @@ func (p *Publisher) finish(c actor.Context, end done) {
 	}
 	p.running = false
 	switch {
-	case end.crash != nil:
-		panic(end.crash)
-	case end.err != nil && p.ctx.Err() == nil:
+	case end.err != nil && p.jobs.Context().Err() == nil:
 		p.cfg.Logger.Warn("routing changes could not be sent, will retry", "cluster", p.cfg.Cluster, "err", end.err)
 		root, self := c.ActorSystem().Root, c.Self()
 		p.timer = time.AfterFunc(p.pause.NextBackOff(), func() { root.Send(self, resend{}) })

@@ -7,8 +7,10 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/actors/sweep"
+	"github.com/framedb/framedb/internal/crashlog"
 )
 
 // Storage is the actor of one persistent instance. A restart loses its fields, so lasting
@@ -34,12 +36,12 @@ func New(cfg Config) *Storage {
 // Receive never blocks: a round runs in a goroutine, one at a time.
 func (s *Storage) Receive(c actor.Context) {
 	if _, starts := c.Message().(*actor.Started); starts && s.cfg.Objects != nil {
-		c.Spawn(actor.PropsFromProducer(func() actor.Actor {
+		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
 				Context: s.cfg.Context, Jobs: s.cfg.Jobs, ID: s.cfg.ID, Objects: s.cfg.Objects,
 				Every: sweep.DefaultEvery, Logger: s.cfg.Logger,
 			})
-		}))
+		})
 	}
 	s.loop.Receive(c)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -48,10 +49,9 @@ func (swept) IgnoreDeadLetterLogging() {}
 // Sweeper is the actor that sweeps one instance. It needs no lease, because concurrent
 // sweeps are harmless.
 type Sweeper struct {
-	cfg    Config
-	ctx    context.Context
-	cancel context.CancelFunc
-	timer  *time.Timer
+	cfg   Config
+	jobs  *job.Jobs
+	timer *time.Timer
 }
 
 // New returns a Sweeper that schedules its first sweep when it receives actor.Started.
@@ -59,16 +59,16 @@ func New(cfg Config) *Sweeper { return &Sweeper{cfg: cfg} }
 
 // Receive never blocks: a sweep runs in a goroutine, one at a time.
 func (s *Sweeper) Receive(c actor.Context) {
+	s.jobs.Receive(c)
 	switch msg := c.Message().(type) {
 	case *actor.Started:
-		s.ctx, s.cancel = context.WithCancel(s.cfg.Context)
+		s.jobs = job.Start(s.cfg.Context, c, s.cfg.Jobs)
 		s.rest(c, rand.N(s.cfg.Every+1)) // spread the sweeps of different instances
 	case *actor.Stopping, *actor.Restarting:
-		s.cancel()
 		s.timer.Stop()
 	case due:
 		root, self := c.ActorSystem().Root, c.Self()
-		s.cfg.Jobs.Go(func() {
+		s.jobs.Go(func(context.Context) {
 			s.sweep()
 			root.Send(self, swept{s})
 		})
@@ -85,11 +85,11 @@ func (s *Sweeper) rest(c actor.Context, pause time.Duration) {
 }
 
 func (s *Sweeper) sweep() {
-	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Every)
+	ctx, cancel := context.WithTimeout(s.jobs.Context(), s.cfg.Every)
 	defer cancel()
 	freed, err := s.cfg.Objects.Sweep(ctx, s.cfg.ID)
 	switch {
-	case s.ctx.Err() != nil:
+	case s.jobs.Context().Err() != nil:
 	case err != nil:
 		s.cfg.Logger.Warn("objects could not be swept, will try again", "framedb_id", s.cfg.ID, "in", s.cfg.Every, "err", err)
 	case freed != objects.Swept{}:

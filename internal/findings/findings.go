@@ -26,8 +26,9 @@ const (
 	FrameDBs = "framedbs" // a cluster or persistent instance is unhealthy
 	Frames   = "frames"   // a cluster has lost its frames
 	Ingest   = "ingest"   // frames cannot be fetched or stored
-	Sources  = "sources"  // a source is silent
+	Sources  = "sources"  // a source is silent, or its metadata are unusable
 	Groups   = "groups"   // a consumer group is behind, abandoned or stuck
+	Crashes  = "crashes"  // a part of an agent has panicked
 )
 
 // Agent is the part of client.Client that Fetch uses.
