@@ -32,6 +32,7 @@ var layers = []struct {
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/clusterpool", "internal/crashlog", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
 	{"httpapi", []string{"client", "internal/backup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"internal/testkit/agenttest", []string{"agent", "internal/testkit"}, "it runs the framedb command in tests"},
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},

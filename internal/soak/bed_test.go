@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // The sources. cam-1 uses no queue, cam-2 also uses a list, and cam-3 also uses a stream.
@@ -45,7 +46,8 @@ const patience = 2 * time.Minute
 // bed is an agent with one cluster of three members, and a client of each kind. A
 // second agent could take the cluster over, and must not.
 type bed struct {
-	*node
+	*agenttest.Agent
+	t       *testing.T
 	gossip  *gossip
 	api     *client.Client
 	db      *client.FrameDB
@@ -83,7 +85,7 @@ func newBed(t *testing.T) *bed {
 			t.Fatal(err)
 		}
 	}
-	b := &bed{node: newNode(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[0]), gossip: g}
+	b := &bed{t: t, Agent: startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[0]), gossip: g}
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -102,9 +104,9 @@ func newBed(t *testing.T) *bed {
 	_, err = b.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, patience)
 	must(err)
 	// Start the second agent only after the cluster has an owner.
-	other := newNode(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1], "FRAMEDB_NODE_NAME=zz-other", "FRAMEDB_EXPECT=0",
-		"FRAMEDB_JOIN="+net.JoinHostPort(b.host, gossipPort), "FRAMEDB_PASSWORD_FILE="+filepath.Join(b.dir, "password"))
-	g.nodes = []*node{b.node, other}
+	other := startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1], "FRAMEDB_NODE_NAME=zz-other", "FRAMEDB_EXPECT=0",
+		"FRAMEDB_JOIN="+b.Gossip(), "FRAMEDB_PASSWORD_FILE="+filepath.Join(b.Dir, "password"))
+	g.nodes = []*agenttest.Agent{b.Agent, other}
 	for _, s := range sources {
 		_, err = b.api.CreateMapping(ctx, s, wire.CreateMapping{NodeTag: "node-1"})
 		must(err)
@@ -123,9 +125,34 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
+func startAgent(t *testing.T, env ...string) *agenttest.Agent {
+	t.Helper()
+	a := agenttest.New(t, env...)
+	if err := up(a); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// up starts an agent and waits until it is ready.
+func up(a *agenttest.Agent) error {
+	if err := a.Start(); err != nil {
+		return err
+	}
+	return a.WaitReady()
+}
+
+// eventually polls until f returns nil.
+func eventually(what string, within time.Duration, f func() error) error {
+	if err := polltest.Try(within, f); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
+}
+
 // open creates new clients.
 func (b *bed) open() (*client.Client, *client.FrameDB, error) {
-	db, err := client.Open(b.t.Context(), client.Config{Addrs: []string{"unix://" + b.socket()}, AddrsOnly: true, RetryFor: patience})
+	db, err := client.Open(b.t.Context(), client.Config{Addrs: []string{"unix://" + b.Socket()}, AddrsOnly: true, RetryFor: patience})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -283,10 +310,10 @@ func (b *bed) masterPID(ctx context.Context) (int, error) {
 // killAgent kills the agent and starts it again.
 func (b *bed) killAgent() error {
 	b.life.Add(1)
-	b.kill()
+	b.Kill()
 	b.life.Add(1)
 	b.stats.agents.Add(1)
-	return b.up()
+	return up(b.Agent)
 }
 
 // killMaster kills the master's process. Unreplicated writes are lost.
@@ -306,8 +333,8 @@ func (b *bed) killReplica(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, pid := range b.redisPIDs() {
-		if pid != master && !isSentinel(pid) {
+	for _, pid := range b.RedisPIDs() {
+		if pid != master {
 			b.stats.replicas.Add(1)
 			return syscall.Kill(pid, syscall.SIGKILL)
 		}

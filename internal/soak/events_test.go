@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // This file simulates operator actions and a full Redis. These events must not lose
@@ -88,7 +89,7 @@ func (b *bed) fill(ctx context.Context, while time.Duration) error {
 // gossip rotates the gossip keys of two running agents.
 type gossip struct {
 	files []string // key file of each agent
-	nodes []*node
+	nodes []*agenttest.Agent
 	key   int // current encryption key
 }
 
@@ -108,13 +109,13 @@ func (g *gossip) change() error {
 	old, next := g.key, g.key+1
 	for _, step := range [][]int{{old, next}, {next, old}, {next}} {
 		for i, n := range g.nodes {
-			n.log.readKeys.Store(false)
+			n.Log.Mark()
 			if err := g.write(i, step...); err != nil {
 				return err
 			}
 		}
 		for i, n := range g.nodes {
-			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), patience, n.hasKeys); err != nil {
+			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), patience, func() error { return hasKeys(n) }); err != nil {
 				return err
 			}
 		}
@@ -125,8 +126,8 @@ func (g *gossip) change() error {
 
 // hasKeys returns nil if the agent has logged that it read the new key file. The agent
 // checks the file every 5 s.
-func (n *node) hasKeys() error {
-	if !n.log.readKeys.Load() {
+func hasKeys(a *agenttest.Agent) error {
+	if !a.Log.Since("gossip keys changed") {
 		return errors.New("it has not read them yet")
 	}
 	return nil

@@ -108,7 +108,7 @@ func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
-	pids := slices.DeleteFunc(b.redisPIDs(), func(pid int) bool { return pid == master || isSentinel(pid) })
+	pids := slices.DeleteFunc(b.RedisPIDs(), func(pid int) bool { return pid == master })
 	for _, pid := range pids {
 		err = errors.Join(err, syscall.Kill(pid, syscall.SIGSTOP))
 	}

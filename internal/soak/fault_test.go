@@ -93,11 +93,11 @@ func (b *bed) strike(ctx context.Context, r *rand.Rand, what fault, p *progress)
 			return errors.Join(b.killMaster(ctx), b.killAgent())
 		}
 		b.life.Add(1)
-		b.kill()
+		b.Kill()
 		b.life.Add(1)
 		b.stats.agents.Add(1)
 		err := b.killMaster(ctx)
-		return errors.Join(err, b.up())
+		return errors.Join(err, up(b.Agent))
 	}
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9/logging"
 	"pgregory.net/rapid"
 
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 )
 
@@ -25,10 +25,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv(childEnv) != "" {
-		os.Exit(child())
-	}
-	logging.Disable()
+	agenttest.RunCommand()
 	// Command-line flags override these defaults. Shrinking is of little use, because failures
 	// depend on timing.
 	for name, value := range map[string]string{"rapid.checks": "2", "rapid.shrinktime": "1s", "rapid.nofailfile": "true"} {

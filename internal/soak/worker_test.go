@@ -46,7 +46,7 @@ type worker struct {
 func newWorker(b *bed, id int) (*worker, error) {
 	w := &worker{id: id, bed: b, holds: map[*frame]*hold{}, slots: make([]*record, 3), versions: []int{1, 1, 1}}
 	w.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", b.socket())
+		return new(net.Dialer).DialContext(ctx, "unix", b.Socket())
 	}}}
 	return w, w.connect()
 }
