@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -72,6 +73,7 @@ func TestImportsPointDownwards(t *testing.T) {
 			}
 			checkLayer(t, file, folder, path)
 			checkKeeper(t, file, folder, path)
+			checkAPI(t, file, folder, path)
 		}
 	}
 }
@@ -92,6 +94,32 @@ func checkLayer(t *testing.T, file, folder, path string) {
 		}
 		t.Errorf("%s imports %s, but %s imports only %v: %s", file, to, l.folder, l.may, l.why)
 		return
+	}
+}
+
+// apiBasics lists the packages below httpapi/internal that others there may import, lowest
+// first. Every other package there is an area, which only the table of routes imports.
+var apiBasics = []string{"web", "control", "activity", "thumbnail"}
+
+// checkAPI keeps the areas of the API apart, and Redis commands out of their handlers.
+func checkAPI(t *testing.T, file, folder, path string) {
+	if !below(folder, "httpapi") || strings.HasSuffix(file, "_test.go") {
+		return
+	}
+	if below(path, "github.com/redis/go-redis") && folder != "httpapi/internal/activity" {
+		t.Errorf("%s imports %s, but only httpapi/internal/activity sends Redis commands", file, path)
+	}
+	from, inside := strings.CutPrefix(folder, "httpapi/internal/")
+	from, _, _ = strings.Cut(from, "/")
+	if !inside || !below(path, module+"httpapi") || below(path, module+"httpapi/internal/"+from) {
+		return
+	}
+	may := apiBasics
+	if i := slices.Index(may, from); i >= 0 {
+		may = may[:i]
+	}
+	if !slices.Contains(may, strings.TrimPrefix(path, module+"httpapi/internal/")) {
+		t.Errorf("%s imports %s, but of the API's packages %s imports only %v: areas do not know each other", file, path, from, may)
 	}
 }
 

@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"context"
 	"net"
 	"sync"
 	"syscall"
+
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // maxConnections is the default limit of open connections per listener. It leaves room for
@@ -75,4 +78,12 @@ func (c *boundedConn) CloseWrite() error {
 		return half.CloseWrite()
 	}
 	return nil
+}
+
+// withPeer records once per connection who is at the other end of a unix socket.
+func withPeer(ctx context.Context, c net.Conn) context.Context {
+	if b, ok := c.(*boundedConn); ok {
+		c = b.Conn
+	}
+	return web.WithPeer(ctx, c)
 }

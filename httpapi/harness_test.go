@@ -419,7 +419,7 @@ func decoded[T any](t testing.TB, r answer) T {
 	return v
 }
 
-// result is a seed answer's result.
+// result is the result in an envelope of the first FrameDB.
 func result[T any](t testing.TB, r answer) T {
 	t.Helper()
 	e := decoded[struct {

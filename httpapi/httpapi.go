@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -17,77 +16,16 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/raftstore/state"
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much
 // shorter deadlines.
 const (
 	readHeaderTimeout = 10 * time.Second
-	// writeTimeout limits a whole request, in case the client does not read a small response.
-	// It covers the longest wait, a proposal and a margin.
-	writeTimeout   = maxWait + 5*time.Minute
-	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 64 << 10
+	idleTimeout       = 2 * time.Minute
+	maxHeaderBytes    = 64 << 10
 )
-
-// Store is the part of raftstore.Store that the handlers use.
-type Store interface {
-	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
-	View() *state.View
-	Deployment() string
-	Subscribe(index uint64, tables ...wire.Table) *state.Subscription
-	// CatchUp waits until View contains all changes that any agent acknowledged before the
-	// call.
-	CatchUp(ctx context.Context) error
-	// Staleness returns the time since the last contact with the leader.
-	Staleness() time.Duration
-}
-
-// Raft provides the operator's Raft actions.
-type Raft interface {
-	RaftStatus() wire.RaftStatus
-	// TransferLeadership makes a voter the leader. If to is empty, it picks the most
-	// up-to-date one.
-	TransferLeadership(ctx context.Context, to wire.NodeName) error
-	// Forget removes a permanently lost agent from Raft.
-	Forget(ctx context.Context, name wire.NodeName) error
-}
-
-// Synchronizer is the part of actors.Actors that the handlers use.
-type Synchronizer interface {
-	Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error)
-	SynchronizeCluster(ctx context.Context, name wire.ClusterName) error
-	// Failover promotes a member to master. If to is empty, any replica may be chosen.
-	Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
-	Degraded() []string
-}
-
-// Nodes gives access to the nodes, labels and pods that Kubernetes keeps outside the
-// store.
-type Nodes interface {
-	// Nodes lists all nodes by name, also those without an agent.
-	Nodes(ctx context.Context) ([]KubeNode, error)
-	// LabelNode sets a node's tag, or removes it if tag is empty. The node's agent copies the
-	// change into the store.
-	LabelNode(ctx context.Context, name wire.NodeName, tag wire.NodeTag) (KubeNode, error)
-	// PodsOn lists the members on a node by name, with their addresses.
-	PodsOn(ctx context.Context, name wire.NodeName) ([]KubePod, error)
-}
-
-// KubeNode is a Kubernetes node. Tag is derived from Labels.
-type KubeNode struct {
-	Name              wire.NodeName
-	Tag               wire.NodeTag
-	Labels, Info      map[string]string
-	Address, Hostname string
-}
-
-// KubePod is a member's pod.
-type KubePod struct {
-	Name wire.FrameDBID
-	IP   string
-}
 
 // Config configures a Server. Fields are required unless noted otherwise.
 type Config struct {
@@ -140,73 +78,25 @@ type Config struct {
 
 // Server serves the REST API on any number of listeners.
 type Server struct {
-	cfg     Config
-	http    *http.Server
-	metrics *metrics
-	// wasReady is true once Ready returned nil.
-	wasReady atomic.Bool
-	// refusalLogged is when refused frames were last logged.
-	refusalLogged atomic.Pointer[time.Time]
-	paths         *dataPaths
-	budget        *budget // bytes of frames in transit
-	answers       *budget // bytes of large answers
-	listings      *budget // lists of frames
-	sweeps        *budget // sweeps of clusters
-	streams       *budget // event streams
-
-	transfers      *budget // bytes of memory for object transfers
-	objectListings *budget // lists of objects
-	backupWork     *budget // backups, restores and verifications
-	ingestStreams  *budget // streams of frames
-
-	progressEvery time.Duration // tests change it
-
-	activities *activities // cached cluster activity
-	rates      rates
-	storage    storageUses
-	pictures   pictures
-
-	others *http.Client                // sends requests to other agents
-	origin *http.CrossOriginProtection // used by checkBrowser
-	// stopping is canceled when Shutdown begins, which ends streams and blocking requests.
-	stopping context.Context
-	stop     context.CancelFunc
+	cfg  Config
+	http *http.Server
+	shared
+	areas
 }
 
 // New builds the routes; it starts nothing. It fails when the metrics are
 // registered already, or when AuditFile cannot be written.
 func New(cfg Config) (*Server, error) {
-	if cfg.AuditFile != "" {
-		if err := appendAudit(cfg.AuditFile, nil); err != nil {
-			return nil, wire.InField("audit_file", wire.Errorf(wire.CodeInvalidArgument, "%v: give a file that the agent may write to", err))
-		}
-	}
-	m, err := newMetrics(cfg.Registerer)
-	if err != nil {
+	s := &Server{cfg: cfg}
+	var err error
+	if s.shared, err = newShared(&s.cfg); err != nil {
 		return nil, err
 	}
-	if cfg.Counters == nil {
-		cfg.Counters = noCounters{}
-	}
-	s := &Server{
-		cfg: cfg, metrics: m, paths: newDataPaths(cfg),
-		budget: newBudget(maxFrameBytes), answers: newBudget(maxAnswerBytes), listings: newBudget(maxListings), sweeps: newBudget(maxSweeps),
-		streams:   newBudget(min(maxStreams, int64(cfg.connections())/2)),
-		transfers: newBudget(maxTransferMemory), objectListings: newBudget(maxObjectListings), backupWork: newBudget(maxBackupWork),
-		progressEvery: progressEvery,
-		ingestStreams: newBudget(min(maxIngestStreams, int64(cfg.connections())/2)),
-		others: &http.Client{
-			Transport:     &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect, and the token must not leak
-		},
-		origin: http.NewCrossOriginProtection(),
-	}
-	s.activities, s.pictures = newActivities(s), newPictures()
-	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.areas = newAreas(&s.cfg, &s.shared)
 	s.http = &http.Server{
 		Handler:           s.engine(),
 		ReadHeaderTimeout: readHeaderTimeout,
-		WriteTimeout:      writeTimeout,
+		WriteTimeout:      web.WriteTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       withPeer,
@@ -233,10 +123,10 @@ func (s *Server) engine() *gin.Engine {
 		panic(err) // nil is always allowed
 	}
 	for _, r := range s.routes() {
-		e.Handle(r.method, r.path, s.audited(r, s.serve(r)))
+		e.Handle(r.Method, r.Path, s.web.Audited(r, s.web.Serve(r)))
 	}
-	e.NoRoute(s.serve(route{role: anyone, path: "unknown", early: true, handle: s.noRoute}))
-	e.NoMethod(s.serve(route{role: anyone, path: "unknown", early: true, handle: noMethod}))
+	e.NoRoute(s.web.Serve(web.Route{Role: web.Anyone, Path: "unknown", Early: true, Handle: s.noRoute}))
+	e.NoMethod(s.web.Serve(web.Route{Role: web.Anyone, Path: "unknown", Early: true, Handle: noMethod}))
 	return e
 }
 
@@ -259,7 +149,19 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	if err != nil {
 		s.http.Close()
 	}
-	s.paths.close()
+	s.clusters.Close()
 	s.others.CloseIdleConnections()
 	return err
 }
+
+// Limits on the work in progress for all clients together. Higher limits serve more
+// clients at once, but take memory and processor time from the node's Redis.
+const (
+	// maxFrameBytes limits the frames being uploaded or downloaded.
+	maxFrameBytes = 4 * wire.MaxFrame
+	// maxListings limits concurrent frame listings. Each scans all keys of a cluster, on the
+	// Redis thread that also serves readers and writers.
+	maxListings = 2
+	// maxStreams bounds the event streams.
+	maxStreams = 4096
+)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -24,7 +26,7 @@ var _ pool.Locator = Locator{}
 //
 // Errors: see pool.Locator.
 func (l Locator) Locate(_ context.Context, id wire.FrameDBID) (pool.Place, error) {
-	if err := check("framedb_id", id); err != nil {
+	if err := web.Check("framedb_id", id); err != nil {
 		return pool.Place{}, err
 	}
 	v := l.View()
@@ -46,9 +48,9 @@ func (l Locator) memory(v *state.View, id wire.FrameDBID, name wire.ClusterName)
 	if row, found := v.Cluster(name); found && row.Status.Phase == wire.PhaseRemoving {
 		return pool.Place{}, beingRemoved(id)
 	}
-	members := rowsOf(v.InstancesOf(name))
+	members := web.RowsOf(v.InstancesOf(name))
 	if len(members) == 0 {
-		return pool.Place{}, later(wire.CodeUnavailable, "FrameDB %q does not run yet", id)
+		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "FrameDB %q does not run yet", id)
 	}
 	return pool.Place{ID: id, Kind: wire.KindMemory, Cluster: name, Members: members, Passwords: []string{l.Password}}, nil
 }
@@ -59,10 +61,10 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	case p.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, beingRemoved(p.ID)
 	case err != nil || u.Host == "":
-		return pool.Place{}, later(wire.CodeUnavailable, "FrameDB %q does not run yet: %s", p.ID, p.Status.Reason)
+		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "FrameDB %q does not run yet: %s", p.ID, p.Status.Reason)
 	}
 	place := pool.Place{
-		ID: p.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: p.Exclusive, Passwords: l.passwords(v, p.ID),
+		ID: p.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: p.Exclusive, Passwords: control.StoragePasswords(v, p.ID, l.Password),
 		User: wire.DefaultStorageUser, Database: wire.DefaultDatabase,
 	}
 	if p.External != nil {
@@ -72,26 +74,6 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		place.Socket = p.Status.Socket
 	}
 	return place, nil
-}
-
-// passwords returns an instance's password, followed by the former one during a change.
-// Each defaults to the deployment's password.
-func (l Locator) passwords(v *state.View, id wire.FrameDBID) []string {
-	secret, found := v.Secret(id)
-	if !found {
-		return []string{l.Password}
-	}
-	own := func(password string) string {
-		if password == "" {
-			return l.Password
-		}
-		return password
-	}
-	list := []string{own(secret.Password)}
-	if secret.Changing {
-		list = append(list, own(secret.Former))
-	}
-	return list
 }
 
 func beingRemoved(id wire.FrameDBID) error {

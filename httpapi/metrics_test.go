@@ -16,8 +16,9 @@ import (
 
 // counters records its calls.
 type counters struct {
-	mu   sync.Mutex
-	told []string
+	forgotten []wire.ClusterName
+	mu        sync.Mutex
+	told      []string
 }
 
 func (c *counters) Decremented(cluster wire.ClusterName, by string, results []wire.Decremented) {
@@ -26,7 +27,9 @@ func (c *counters) Decremented(cluster wire.ClusterName, by string, results []wi
 	c.told = append(c.told, fmt.Sprint(cluster, " ", by, " ", results))
 }
 
-func (c *counters) Forget(wire.ClusterName, ...string) {}
+func (c *counters) Forget(cluster wire.ClusterName, _ ...string) {
+	c.forgotten = append(c.forgotten, cluster)
+}
 
 // Decrements are counted however they come, and failed ones are not.
 func TestDecrementsAreCounted(t *testing.T) {

@@ -12,6 +12,9 @@ import (
 	"sync"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // pageFiles holds the web page at /. The files are served unchanged; there is no build
@@ -51,7 +54,7 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 
 // noRoute handles unmatched requests. It serves the page's files, and the page itself to
 // browsers. Everything else gets 404.
-func (s *Server) noRoute(c *gin.Context) (reply, error) {
+func (s *Server) noRoute(c *gin.Context) (web.Reply, error) {
 	if c.Request.Method != http.MethodGet && c.Request.Method != http.MethodHead {
 		return noRoute(c)
 	}
@@ -69,7 +72,7 @@ func asksForPage(r *http.Request) bool {
 	return strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
-func (f pageFile) send(c *gin.Context) (reply, error) {
+func (f pageFile) send(c *gin.Context) (web.Reply, error) {
 	h := c.Writer.Header()
 	h.Set("Content-Security-Policy", pagePolicy)
 	h.Set("Referrer-Policy", "no-referrer")
@@ -81,7 +84,15 @@ func (f pageFile) send(c *gin.Context) (reply, error) {
 	h.Set("ETag", f.etag)
 	h.Set("Vary", "Accept")
 	if c.Request.Header.Get("If-None-Match") == f.etag {
-		return emptyReply(c, http.StatusNotModified)
+		return web.EmptyReply(c, http.StatusNotModified)
 	}
-	return reply{status: http.StatusOK, contentType: f.contentType, raw: f.body}, nil // overrides gin's preset 404
+	return web.Reply{Status: http.StatusOK, ContentType: f.contentType, Raw: f.body}, nil // overrides gin's preset 404
+}
+
+func noRoute(c *gin.Context) (web.Reply, error) {
+	return web.Reply{}, wire.Errorf(wire.CodeNotFound, "there is no route %s: see /openapi.json", web.Clip(c.Request.URL.Path))
+}
+
+func noMethod(c *gin.Context) (web.Reply, error) {
+	return web.Reply{}, wire.Errorf(wire.CodeMethod, "%s is not allowed here: use %s", web.Clip(c.Request.Method), c.Writer.Header().Get("Allow"))
 }

@@ -308,7 +308,8 @@ func TestTheNearestMappingIsTaken(t *testing.T) {
 // The data paths of removed clusters do not accumulate.
 func TestDataPathsOfGoneClustersAreClosed(t *testing.T) {
 	t.Parallel()
-	a, _ := withRedis(t, 1)
+	var c counters
+	a, _ := withRedis(t, 1, func(cfg *httpapiConfig) { cfg.Counters = &c })
 	for i := range 3 {
 		name := wire.ClusterName(fmt.Sprintf("c-%d", i))
 		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: "node-2", Replicas: 1, Quorum: 1}})
@@ -317,8 +318,8 @@ func TestDataPathsOfGoneClustersAreClosed(t *testing.T) {
 		a.store.must(t, state.RemoveCluster{Name: name})
 		a.store.must(t, state.PurgeCluster{Name: name})
 	}
-	if n := a.server.DataPaths(); n != 1 {
-		t.Errorf("%d data paths are kept", n)
+	if got := fmt.Sprint(c.forgotten); got != "[c-0 c-1]" {
+		t.Errorf("closed: %s", got)
 	}
 }
 
@@ -328,4 +329,15 @@ func TestFramesTooLarge(t *testing.T) {
 	at := "/v1/frames/cam/cam%3F0%3F0__1/8x8"
 	a.do("PUT", at, strings.Repeat("x", wire.MaxFrame+1)).want(t, 413).refused(t, wire.CodeTooLarge, "")
 	a.do("PUT", at, strings.Repeat("x", wire.MaxBody+1)).want(t, 201)
+}
+
+func TestPutFrameReadsEachSpellingOfRefCount(t *testing.T) {
+	t.Parallel()
+	a, _ := withRedis(t, 1)
+	for spelling, want := range map[string]int64{`2`: 2, `2.0`: 2, `"2"`: 2, `0`: 1, `"many"`: 1} {
+		a.store.must(t, state.UpdateMetadata{Source: "cam", NodeTag: "node-1", Metadata: []byte(`{"ref_count":` + spelling + `}`)})
+		if put := decoded[wire.PutFrame](t, a.do("PUT", "/v1/frames/cam/cam%3F0%3F0__1/8x8", "x").want(t, 201)); put.Count != want {
+			t.Errorf("ref_count %s gives the count %d, want %d", spelling, put.Count, want)
+		}
+	}
 }

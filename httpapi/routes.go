@@ -1,197 +1,175 @@
 package httpapi
 
 import (
-	"net/http"
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/compat"
+	"github.com/framedb/framedb/httpapi/internal/resources"
+	"github.com/framedb/framedb/httpapi/internal/status"
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // routes lists the whole API. Each entry starts with the required role. Changing a mapping
 // needs admin rather than writer, because the first FrameDB's writers only read and follow
 // their mapping. Also, a mapping's metadata holds the number of consumers, which writers
 // do not know.
-func (s *Server) routes() []route {
-	return slices.Concat(s.seedRoutes(), s.v1Routes(), s.agentRoutes())
+func (s *Server) routes() []web.Route {
+	return slices.Concat(s.compatRoutes(), s.v1Routes(), s.agentRoutes())
 }
 
-// seedRoutes lists the first FrameDB's routes with their required fields. All use POST,
+// compatRoutes lists the first FrameDB's routes with their required fields. All use POST,
 // except getNodes and the later routes under /framedb.
-func (s *Server) seedRoutes() []route {
-	routes := []route{
-		admin.post("/cluster/createCluster", lenient(s.seedCreateCluster, specFields("clusterName")...)),
-		admin.post("/cluster/removeCluster", lenient(s.seedRemoveCluster, "clusterName")),
-		reader.post("/cluster/getClusterInfo", lenient(s.seedClusterInfo, "clusterName")),
-		admin.post("/cluster/synchronize", lenient(s.seedSynchronize, "synchronize")),
-		admin.post("/cluster/synchronizeCluster", lenient(s.seedSynchronizeCluster, "clusterName")),
-		admin.post("/cluster/createClusters", lenient(s.seedCreateClusters, specFields("clusterPrefix", "startIndex", "nClusters")...)),
-		admin.post("/cluster/removeClusters", lenient(s.seedRemoveClusters, "clusterList")),
-		admin.post("/replication/createReplication", lenient(s.seedCreateReplication, "clusterId", "replicas")),
+func (s *Server) compatRoutes() []web.Route {
+	routes := []web.Route{
+		web.Admin.Post("/cluster/createCluster", web.Lenient(s.compat.CreateCluster, compat.SpecFields("clusterName")...)),
+		web.Admin.Post("/cluster/removeCluster", web.Lenient(s.compat.RemoveCluster, "clusterName")),
+		web.Reader.Post("/cluster/getClusterInfo", web.Lenient(s.compat.ClusterInfo, "clusterName")),
+		web.Admin.Post("/cluster/synchronize", web.Lenient(s.compat.Synchronize, "synchronize")),
+		web.Admin.Post("/cluster/synchronizeCluster", web.Lenient(s.compat.SynchronizeCluster, "clusterName")),
+		web.Admin.Post("/cluster/createClusters", web.Lenient(s.compat.CreateClusters, compat.SpecFields("clusterPrefix", "startIndex", "nClusters")...)),
+		web.Admin.Post("/cluster/removeClusters", web.Lenient(s.compat.RemoveClusters, "clusterList")),
+		web.Admin.Post("/replication/createReplication", web.Lenient(s.compat.CreateReplication, "clusterId", "replicas")),
 
-		reader.post("/discovery/getMaster", lenient(s.seedGetMaster, "framedb_id")),
-		reader.post("/discovery/getSlaves", lenient(s.seedGetSlaves, "framedb_id")),
-		reader.post("/discovery/getClusterInfo", lenient(s.seedTopology, "framedb_id")),
-		reader.post("/discovery/getClusterMaster", lenient(s.seedClusterMaster, "clusterName")),
+		web.Reader.Post("/discovery/getMaster", web.Lenient(s.compat.GetMaster, "framedb_id")),
+		web.Reader.Post("/discovery/getSlaves", web.Lenient(s.compat.GetSlaves, "framedb_id")),
+		web.Reader.Post("/discovery/getClusterInfo", web.Lenient(s.compat.Topology, "framedb_id")),
+		web.Reader.Post("/discovery/getClusterMaster", web.Lenient(s.compat.ClusterMaster, "clusterName")),
 
-		reader.post("/routing/getMapping", lenient(s.seedGetMapping, "sourceId")),
-		admin.post("/routing/createMapping", lenient(s.seedCreateMapping, "sourceId", "nodeTag")),
-		admin.post("/routing/removeMapping", lenient(s.seedRemoveMapping, "sourceId", "nodeTag")),
-		admin.post("/routing/updateMapping", lenient(s.seedUpdateMapping, "sourceId", "nodeTag")),
-		reader.post("/routing/getSourcesByInstance", lenient(s.seedSourcesByInstance, "framedb")),
-		reader.post("/routing/getSourcesByNode", lenient(s.seedSourcesByNode, "nodeTag")),
-		admin.post("/routing/reassignInstance", lenient(s.seedReassignInstance, "nodeTag", "framedb")),
-		admin.post("/routing/reassignSource", lenient(s.seedReassignSource, "sourceId", "nodeTag", "framedb")),
-		admin.post("/routing/ressignSource", lenient(s.seedReassignSource, "sourceId", "nodeTag", "framedb")), // sic
-		reader.post("/routing/getLeastAssignedInstance", lenient(s.seedLeastAssigned, "nodeTag")),
-		reader.post("/routing/getMaxAssignedInstance", lenient(s.seedMaxAssigned, "nodeTag")),
-		admin.post("/routing/updateMetadata", lenient(s.seedUpdateMetadata, "sourceId", "nodeTag", "metadata")),
-		reader.post("/routing/getMappingMetadata", lenient(s.seedGetMetadata, "sourceId", "nodeTag")),
+		web.Reader.Post("/routing/getMapping", web.Lenient(s.compat.GetMapping, "sourceId")),
+		web.Admin.Post("/routing/createMapping", web.Lenient(s.compat.CreateMapping, "sourceId", "nodeTag")),
+		web.Admin.Post("/routing/removeMapping", web.Lenient(s.compat.RemoveMapping, "sourceId", "nodeTag")),
+		web.Admin.Post("/routing/updateMapping", web.Lenient(s.compat.UpdateMapping, "sourceId", "nodeTag")),
+		web.Reader.Post("/routing/getSourcesByInstance", web.Lenient(s.compat.SourcesByInstance, "framedb")),
+		web.Reader.Post("/routing/getSourcesByNode", web.Lenient(s.compat.SourcesByNode, "nodeTag")),
+		web.Admin.Post("/routing/reassignInstance", web.Lenient(s.compat.ReassignInstance, "nodeTag", "framedb")),
+		web.Admin.Post("/routing/reassignSource", web.Lenient(s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")),
+		web.Admin.Post("/routing/ressignSource", web.Lenient(s.compat.ReassignSource, "sourceId", "nodeTag", "framedb")), // sic
+		web.Reader.Post("/routing/getLeastAssignedInstance", web.Lenient(s.compat.LeastAssigned, "nodeTag")),
+		web.Reader.Post("/routing/getMaxAssignedInstance", web.Lenient(s.compat.MaxAssigned, "nodeTag")),
+		web.Admin.Post("/routing/updateMetadata", web.Lenient(s.compat.UpdateMetadata, "sourceId", "nodeTag", "metadata")),
+		web.Reader.Post("/routing/getMappingMetadata", web.Lenient(s.compat.GetMetadata, "sourceId", "nodeTag")),
 
-		admin.post("/backpressure/enable", lenient(s.seedPressure(true), "sourceId")),
-		admin.post("/backpressure/disable", lenient(s.seedPressure(false), "sourceId")),
-		admin.post("/backpressure/nodeEnable", lenient(s.seedNodePressure(true), "nodeTag")),
-		admin.post("/backpressure/nodeDisable", lenient(s.seedNodePressure(false), "nodeTag")),
-		admin.post("/backpressure/instanceEnable", lenient(s.seedInstancePressure(true), "framedb")),
-		admin.post("/backpressure/instanceDisable", lenient(s.seedInstancePressure(false), "framedb")),
+		web.Admin.Post("/backpressure/enable", web.Lenient(s.compat.Pressure(true), "sourceId")),
+		web.Admin.Post("/backpressure/disable", web.Lenient(s.compat.Pressure(false), "sourceId")),
+		web.Admin.Post("/backpressure/nodeEnable", web.Lenient(s.compat.NodePressure(true), "nodeTag")),
+		web.Admin.Post("/backpressure/nodeDisable", web.Lenient(s.compat.NodePressure(false), "nodeTag")),
+		web.Admin.Post("/backpressure/instanceEnable", web.Lenient(s.compat.InstancePressure(true), "framedb")),
+		web.Admin.Post("/backpressure/instanceDisable", web.Lenient(s.compat.InstancePressure(false), "framedb")),
 
-		reader.get("/nodes/getNodes", s.seedGetNodes),
-		admin.post("/nodes/labelFramedbNode", lenient(s.seedLabelNode, "nodeName", "framedbName")),
-		admin.post("/nodes/unlabelFramedbNode", lenient(s.seedUnlabelNode, "nodeName")),
-		reader.post("/nodes/getFramedbPods", lenient(s.seedGetPods, "nodeName")),
-		reader.post("/nodes/getFramedbNodes", lenient(s.seedGetFramedbNodes, "nodeTag")),
+		web.Reader.Get("/nodes/getNodes", s.compat.GetNodes),
+		web.Admin.Post("/nodes/labelFramedbNode", web.Lenient(s.compat.LabelNode, "nodeName", "framedbName")),
+		web.Admin.Post("/nodes/unlabelFramedbNode", web.Lenient(s.compat.UnlabelNode, "nodeName")),
+		web.Reader.Post("/nodes/getFramedbPods", web.Lenient(s.compat.GetPods, "nodeName")),
+		web.Reader.Post("/nodes/getFramedbNodes", web.Lenient(s.compat.GetFramedbNodes, "nodeTag")),
 
-		reader.get("/framedb/persistent-instances", s.seedListStorage),
-		admin.post("/framedb/persistent-instances", lenient(s.seedCreateStorage, "framedb_id")),
-		reader.get("/framedb/persistent-instances/:framedb_id", s.seedGetStorage),
-		admin.delete("/framedb/persistent-instances/:framedb_id", s.seedRemoveStorage),
-		admin.post("/framedb/persistent-instances/:framedb_id/update", lenient(s.seedUpdateStorage)),
-		reader.get("/framedb/instances", s.seedListMemory),
-		admin.post("/framedb/instances", lenient(s.seedCreateMemory, "framedb_id")),
-		reader.get("/framedb/instances/:framedb_id", s.seedGetMemory),
-		admin.delete("/framedb/instances/:framedb_id", s.seedRemoveMemory),
-		admin.post("/framedb/instances/:framedb_id/config", s.seedConfigMemory()),
-		admin.post("/framedb/instances/:framedb_id/update", s.seedConfigMemory()),
+		web.Reader.Get("/framedb/persistent-instances", s.compat.ListStorage),
+		web.Admin.Post("/framedb/persistent-instances", web.Lenient(s.compat.CreateStorage, "framedb_id")),
+		web.Reader.Get("/framedb/persistent-instances/:framedb_id", s.compat.GetStorage),
+		web.Admin.Delete("/framedb/persistent-instances/:framedb_id", s.compat.RemoveStorage),
+		web.Admin.Post("/framedb/persistent-instances/:framedb_id/update", web.Lenient(s.compat.UpdateStorage)),
+		web.Reader.Get("/framedb/instances", s.compat.ListMemory),
+		web.Admin.Post("/framedb/instances", web.Lenient(s.compat.CreateMemory, "framedb_id")),
+		web.Reader.Get("/framedb/instances/:framedb_id", s.compat.GetMemory),
+		web.Admin.Delete("/framedb/instances/:framedb_id", s.compat.RemoveMemory),
+		web.Admin.Post("/framedb/instances/:framedb_id/config", s.compat.ConfigMemory()),
+		web.Admin.Post("/framedb/instances/:framedb_id/update", s.compat.ConfigMemory()),
 	}
 	for i := range routes {
-		routes[i].seed = true
+		routes[i] = compat.Dialect(routes[i])
 	}
 	return routes
 }
 
-func (s *Server) v1Routes() []route {
-	return []route{
-		reader.get("/v1/clusters", s.reads(s.v1ListClusters, wire.TableClusters)),
-		admin.post("/v1/clusters", strict(s.v1CreateCluster, "name", "node_tag", "replicas", "quorum")),
-		reader.get("/v1/clusters/:name", s.reads(s.v1GetCluster, wire.TableClusters)),
-		admin.patch("/v1/clusters/:name", strict(s.v1UpdateCluster)),
-		admin.delete("/v1/clusters/:name", s.v1RemoveCluster),
-		reader.get("/v1/clusters/:name/topology", s.v1Topology),
-		admin.post("/v1/clusters/:name/sync", s.v1SyncCluster),
-		admin.post("/v1/clusters/:name/failover", strict(s.v1FailoverCluster)),
-		admin.post("/v1/clusters/:name/sweep", strict(s.v1SweepCluster)),
-		admin.post("/v1/sync", strict(s.v1Sync, "adopt")),
+func (s *Server) v1Routes() []web.Route {
+	return []web.Route{
+		web.Reader.Get("/v1/clusters", s.control.Reads(s.resources.ListClusters, wire.TableClusters)),
+		web.Admin.Post("/v1/clusters", web.Strict(s.resources.CreateCluster, "name", "node_tag", "replicas", "quorum")),
+		web.Reader.Get("/v1/clusters/:name", s.control.Reads(s.resources.GetCluster, wire.TableClusters)),
+		web.Admin.Patch("/v1/clusters/:name", web.Strict(s.resources.UpdateCluster)),
+		web.Admin.Delete("/v1/clusters/:name", s.resources.RemoveCluster),
+		web.Reader.Get("/v1/clusters/:name/topology", s.resources.Topology),
+		web.Admin.Post("/v1/clusters/:name/sync", s.resources.SyncCluster),
+		web.Admin.Post("/v1/clusters/:name/failover", web.Strict(s.resources.FailoverCluster)),
+		web.Admin.Post("/v1/clusters/:name/sweep", web.Strict(s.frames.SweepCluster)),
+		web.Admin.Post("/v1/sync", web.Strict(s.resources.Sync, "adopt")),
 
-		reader.get("/v1/instances", s.reads(s.v1ListInstances, wire.TableInstances, wire.TablePersistent)),
-		reader.get("/v1/instances/:framedb_id", s.v1GetInstance()),
+		web.Reader.Get("/v1/instances", s.control.Reads(s.resources.ListInstances, wire.TableInstances, wire.TablePersistent)),
+		web.Reader.Get("/v1/instances/:framedb_id", s.resources.GetInstance()),
 
-		reader.get("/v1/storage", s.reads(s.v1ListStorage, wire.TablePersistent)),
-		admin.post("/v1/storage", strict(s.v1CreateStorage, "framedb_id", "node_tag")),
-		reader.get("/v1/storage/:framedb_id", s.reads(s.v1GetStorage, wire.TablePersistent)),
-		admin.patch("/v1/storage/:framedb_id", strict(s.v1UpdateStorage)),
-		admin.delete("/v1/storage/:framedb_id", s.v1RemoveStorage),
+		web.Reader.Get("/v1/storage", s.control.Reads(s.resources.ListStorage, wire.TablePersistent)),
+		web.Admin.Post("/v1/storage", web.Strict(s.resources.CreateStorage, "framedb_id", "node_tag")),
+		web.Reader.Get("/v1/storage/:framedb_id", s.control.Reads(s.resources.GetStorage, wire.TablePersistent)),
+		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.resources.UpdateStorage)),
+		web.Admin.Delete("/v1/storage/:framedb_id", s.resources.RemoveStorage),
 
-		reader.get("/v1/ingestions", s.reads(s.v1ListIngestions, wire.TableIngestions)),
-		reader.get("/v1/ingestions/:source", s.reads(s.v1GetIngestion, wire.TableIngestions)),
-		admin.put("/v1/ingestions/:source", strict(s.v1PutIngestion)),
-		admin.delete("/v1/ingestions/:source", s.v1DeleteIngestion),
+		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
+		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
+		web.Admin.Put("/v1/ingestions/:source", web.Strict(s.ingest.PutIngestion)),
+		web.Admin.Delete("/v1/ingestions/:source", s.ingest.DeleteIngestion),
 
-		reader.get("/v1/ingest", s.v1IngestStatus),
-		writer.post("/v1/ingest/:source", s.v1Ingest),
+		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus),
+		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest),
 
-		reader.get("/v1/sources", s.reads(s.v1ListSources, wire.TableMappings)),
-		reader.get("/v1/sources/:source", s.reads(s.v1GetSource, wire.TableMappings, wire.TableInstances)),
-		admin.post("/v1/sources/:source/mappings", quick(plainMapping, s.v1CreateMapping, "node_tag")),
-		admin.patch("/v1/sources/:source/mappings/:tag", strict(s.v1UpdateMapping)),
-		admin.delete("/v1/sources/:source/mappings/:tag", s.v1RemoveMapping),
+		web.Reader.Get("/v1/sources", s.control.Reads(s.resources.ListSources, wire.TableMappings)),
+		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.resources.GetSource, wire.TableMappings, wire.TableInstances)),
+		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(resources.PlainMapping, s.resources.CreateMapping, "node_tag")),
+		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.resources.UpdateMapping)),
+		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.resources.RemoveMapping),
 
-		reader.get("/v1/frames/:source", s.v1ListFrames),
-		reader.get("/v1/frames/:source/picture", s.v1Picture),
-		reader.get("/v1/frames/:source/recent", s.v1RecentFrames),
-		reader.get("/v1/frames/:source/:key", s.v1GetFrame),
-		writer.put("/v1/frames/:source/:frame/:size", s.v1PutFrame),
-		writer.post("/v1/frames/:source/decr", quick(wire.ReadDecrementFrames, s.v1Decrement, "decrements")),
-		writer.post("/v1/frames/:source/retain", strict(s.v1Retain, "uses")),
+		web.Reader.Get("/v1/frames/:source", s.frames.ListFrames),
+		web.Reader.Get("/v1/frames/:source/picture", s.frames.Picture),
+		web.Reader.Get("/v1/frames/:source/recent", s.frames.RecentFrames),
+		web.Reader.Get("/v1/frames/:source/:key", s.frames.GetFrame),
+		web.Writer.Put("/v1/frames/:source/:frame/:size", s.frames.PutFrame),
+		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")),
+		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")),
 
-		writer.get("/v1/consume", s.v1Consume),
-		reader.get("/v1/groups", s.v1ListGroups),
+		web.Writer.Get("/v1/consume", s.groups.Consume),
+		web.Reader.Get("/v1/groups", s.groups.ListGroups),
 
-		reader.get("/v1/leases", s.v1ListLeases),
-		writer.post("/v1/leases/:lease", strict(s.v1TakeLease, "ttl_ms", "uses")),
-		writer.post("/v1/leases/:lease/renew", strict(s.v1RenewLease, "ttl_ms")),
-		writer.post("/v1/leases/:lease/put-back", strict(s.v1PutBack, "decrements")),
-		writer.post("/v1/leases/:lease/release", strict(s.v1ReleaseLease)),
+		web.Reader.Get("/v1/leases", s.frames.ListLeases),
+		web.Writer.Post("/v1/leases/:lease", web.Strict(s.frames.TakeLease, "ttl_ms", "uses")),
+		web.Writer.Post("/v1/leases/:lease/renew", web.Strict(s.frames.RenewLease, "ttl_ms")),
+		web.Writer.Post("/v1/leases/:lease/put-back", web.Strict(s.frames.PutBack, "decrements")),
+		web.Writer.Post("/v1/leases/:lease/release", web.Strict(s.frames.ReleaseLease)),
 
-		reader.get("/v1/framedbs/:framedb_id/objects", s.v1ListObjects),
-		reader.get("/v1/framedbs/:framedb_id/objects/*key", s.v1GetObject),
-		reader.head("/v1/framedbs/:framedb_id/objects/*key", s.v1HeadObject),
-		writer.put("/v1/framedbs/:framedb_id/objects/*key", s.v1PutObject),
-		writer.delete("/v1/framedbs/:framedb_id/objects/*key", s.v1DeleteObject),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject),
+		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject),
+		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject),
+		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject),
 
-		reader.get("/v1/backup-targets", s.v1ListBackupTargets),
-		reader.get("/v1/framedbs/:framedb_id/backups", s.v1ListBackups),
-		admin.post("/v1/framedbs/:framedb_id/backups", strict(s.v1CreateBackup, "target")),
-		admin.delete("/v1/framedbs/:framedb_id/backups/:backup", s.v1DeleteBackup),
-		admin.post("/v1/framedbs/:framedb_id/backups/:backup/restore", strict(s.v1RestoreBackup, "target")),
-		admin.post("/v1/framedbs/:framedb_id/backups/:backup/verify", strict(s.v1VerifyBackup, "target")),
+		web.Reader.Get("/v1/backup-targets", s.objects.ListBackupTargets),
+		web.Reader.Get("/v1/framedbs/:framedb_id/backups", s.objects.ListBackups),
+		web.Admin.Post("/v1/framedbs/:framedb_id/backups", web.Strict(s.objects.CreateBackup, "target")),
+		web.Admin.Delete("/v1/framedbs/:framedb_id/backups/:backup", s.objects.DeleteBackup),
+		web.Admin.Post("/v1/framedbs/:framedb_id/backups/:backup/restore", web.Strict(s.objects.RestoreBackup, "target")),
+		web.Admin.Post("/v1/framedbs/:framedb_id/backups/:backup/verify", web.Strict(s.objects.VerifyBackup, "target")),
 
-		reader.get("/v1/nodes", s.reads(s.v1ListNodes, wire.TableNodes)),
-		admin.put("/v1/nodes/:name/label", strict(s.v1LabelNode, "label")),
-		admin.put("/v1/nodes/:name/drain", strict(s.v1DrainNode, "draining")),
-		admin.delete("/v1/nodes/:name", s.v1RemoveNode),
+		web.Reader.Get("/v1/nodes", s.control.Reads(s.resources.ListNodes, wire.TableNodes)),
+		web.Admin.Put("/v1/nodes/:name/label", web.Strict(s.resources.LabelNode, "label")),
+		web.Admin.Put("/v1/nodes/:name/drain", web.Strict(s.resources.DrainNode, "draining")),
+		web.Admin.Delete("/v1/nodes/:name", s.resources.RemoveNode),
 
-		reader.get("/v1/raft", s.v1Raft),
-		admin.post("/v1/raft/transfer", strict(s.v1TransferLeadership)),
+		web.Reader.Get("/v1/raft", s.resources.RaftStatus),
+		web.Admin.Post("/v1/raft/transfer", web.Strict(s.resources.TransferLeadership)),
 	}
 }
 
-func (s *Server) agentRoutes() []route {
-	return []route{
-		reader.get("/v1/status", s.v1Status),
-		reader.get("/v1/findings", s.v1Findings),
-		reader.get(nodeFindingsPath, s.v1NodeFindings),
-		reader.get("/v1/activity", s.v1Activity),
-		reader.get("/v1/newest", s.v1Newest),
-		reader.get("/v1/session", s.v1Session),
-		reader.get("/v1/events", s.v1Events),
-		anyone.get("/v1/credentials", s.v1Credentials),
-		early("/healthz", s.health),
-		early("/readyz", s.ready),
-		early("/metrics", s.metricsPage()),
-		early("/openapi.json", openapiPage()),
+func (s *Server) agentRoutes() []web.Route {
+	return []web.Route{
+		web.Reader.Get("/v1/status", s.status.Status),
+		web.Reader.Get("/v1/findings", s.status.Findings),
+		web.Reader.Get(status.NodeFindingsPath, s.status.NodeFindings),
+		web.Reader.Get("/v1/activity", s.status.Activity),
+		web.Reader.Get("/v1/newest", s.status.Newest),
+		web.Reader.Get("/v1/session", s.status.Session),
+		web.Reader.Get("/v1/events", s.resources.Events),
+		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
+		web.Early("/healthz", s.status.Health),
+		web.Early("/readyz", s.status.Ready),
+		web.Early("/metrics", s.status.MetricsPage()),
+		web.Early("/openapi.json", openapiPage()),
 	}
-}
-
-func early(path string, h handler) route {
-	r := anyone.get(path, h)
-	r.early = true
-	return r
-}
-
-func (r role) get(path string, h handler) route {
-	return route{role: r, method: http.MethodGet, path: path, handle: h}
-}
-func (r role) head(path string, h handler) route {
-	return route{role: r, method: http.MethodHead, path: path, handle: h}
-}
-func (r role) put(path string, h handler) route {
-	return route{role: r, method: http.MethodPut, path: path, handle: h}
-}
-func (r role) post(path string, h handler) route {
-	return route{role: r, method: http.MethodPost, path: path, handle: h}
-}
-func (r role) patch(path string, h handler) route {
-	return route{role: r, method: http.MethodPatch, path: path, handle: h}
-}
-func (r role) delete(path string, h handler) route {
-	return route{role: r, method: http.MethodDelete, path: path, handle: h}
 }

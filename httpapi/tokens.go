@@ -2,238 +2,42 @@ package httpapi
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"log/slog"
-	"maps"
-	"net/http"
-	"slices"
-	"strings"
-	"sync/atomic"
-	"time"
+	"net"
 
-	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
-// role is a caller's permission level. Each role includes the lower ones.
-type role int
-
-const (
-	anyone role = iota + 1 // without a token
-	reader                 // read-only requests
-	writer                 // data: frames, their counts and leases, objects
-	admin                  // configuration and placement
-)
-
-// roleNames lists the roles that a token can have.
-var roleNames = map[string]role{"reader": reader, "writer": writer, "admin": admin}
-
-func (r role) String() string {
-	for name, named := range roleNames {
-		if named == r {
-			return name
-		}
-	}
-	return "anyone"
-}
-
-const (
-	// tokensCheck is the reload interval. A shorter one revokes tokens sooner but costs more
-	// work.
-	tokensCheck = 5 * time.Second
-	// minToken is the minimum token length in bytes. A random token of this length cannot be
-	// guessed.
-	minToken = 16
-)
-
-// Tokens holds the API tokens from a file. Only their hashes stay in memory.
-type Tokens struct {
-	file string
-	log  *slog.Logger
-	now  atomic.Pointer[callers]
-}
-
-// callers holds the tokens of the last valid file.
-type callers struct {
-	known map[[sha256.Size]byte]caller
-	// failure is why the latest reload failed, or "".
-	failure string
-}
-
-type caller struct {
-	name string // of the token
-	role role
-}
+// Tokens holds the API tokens from a file. A nil *Tokens disables authentication.
+type Tokens struct{ file *web.Tokens }
 
 // OpenTokens reads a file with one NAME ROLE TOKEN per line. If file is empty it returns
 // nil, which disables authentication.
 //
 // Errors: ErrInvalidArgument with the file and line number, but never the line's content.
 func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
-	if file == "" {
-		return nil, nil
+	t, err := web.OpenTokens(file, log)
+	if t == nil {
+		return nil, err
 	}
-	t := &Tokens{file: file, log: log}
-	lines, err := readTokens(file)
-	if err != nil {
-		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
-	}
-	t.now.Store(&callers{known: hashed(lines)})
-	return t, nil
+	return &Tokens{t}, nil
 }
 
 // Follow reloads the file periodically until ctx ends.
-func (t *Tokens) Follow(ctx context.Context) {
-	for retry.Sleep(ctx, tokensCheck) {
-		t.reload()
-	}
+func (t *Tokens) Follow(ctx context.Context) { t.inner().Follow(ctx) }
+
+// Admit authenticates a program on a unix socket of the agent other than the API's. If err
+// is nil, the program may read frames, and mayWrite reports whether it may also write
+// them. As on the API's socket, root and the agent's own user need no token.
+//
+// Errors: ErrUnauthorized (missing or unknown token).
+func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
+	return t.inner().Admit(from, token)
 }
 
-func (t *Tokens) reload() {
-	before, now := t.now.Load(), &callers{}
-	lines, err := readTokens(t.file)
-	if err != nil {
-		now.known, now.failure = before.known, err.Error()
-	} else {
-		now.known = hashed(lines)
-	}
-	if now.failure != "" && now.failure != before.failure {
-		t.log.Error("cannot reload api_tokens_file; keeping the previous tokens", "err", err)
-	}
-	if !maps.Equal(now.known, before.known) {
-		t.log.Info("API tokens changed", "tokens", len(now.known))
-	}
-	t.now.Store(now)
-}
-
-// failure returns why the latest reload failed, or "".
-func (t *Tokens) failure() string {
+func (t *Tokens) inner() *web.Tokens {
 	if t == nil {
-		return ""
-	}
-	return t.now.Load().failure
-}
-
-// line is one token of the file.
-type line struct {
-	caller
-	token string
-}
-
-func hashed(lines []line) map[[sha256.Size]byte]caller {
-	known := make(map[[sha256.Size]byte]caller, len(lines))
-	for _, l := range lines {
-		known[sha256.Sum256([]byte(l.token))] = l.caller
-	}
-	return known
-}
-
-// readTokens parses the file. Errors never quote a line, because the token may be in any
-// column of a malformed one.
-func readTokens(file string) ([]line, error) {
-	text, err := textfile.Read(file)
-	if err != nil {
-		return nil, err
-	}
-	var lines []line
-	seen := map[string]int{} // line numbers of names and tokens
-	for i, row := range strings.Split(string(text), "\n") {
-		words := strings.Fields(row)
-		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
-			continue
-		}
-		if wrong := checkToken(words, seen); wrong != "" {
-			return nil, fmt.Errorf("%s: line %d: %s", file, i+1, wrong)
-		}
-		seen[words[0]], seen[words[2]] = i+1, i+1
-		lines = append(lines, line{caller{words[0], roleNames[words[1]]}, words[2]})
-	}
-	if len(lines) == 0 {
-		return nil, fmt.Errorf("%s: the file has no token: give one on each line, as NAME ROLE TOKEN", file)
-	}
-	return lines, nil
-}
-
-// checkToken returns what is wrong with a line and how to fix it, or "" if the line is
-// valid.
-func checkToken(words []string, seen map[string]int) string {
-	const another = "give another one, for instance from: head -c 32 /dev/urandom | base64"
-	switch {
-	case len(words) != 3:
-		return fmt.Sprintf("it has %d words: give NAME ROLE TOKEN", len(words))
-	case roleNames[words[1]] == 0:
-		return "the second word is not a role: give reader, writer or admin"
-	case len(words[2]) < minToken:
-		return fmt.Sprintf("the token is shorter than %d bytes: %s", minToken, another)
-	case strings.ContainsFunc(words[2], func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "the token is not visible ASCII: " + another
-	case seen[words[0]] > 0:
-		return fmt.Sprintf("the name is already used in line %d: give another one", seen[words[0]])
-	case seen[words[2]] > 0:
-		return fmt.Sprintf("the token is already used in line %d: %s", seen[words[2]], another)
-	}
-	return ""
-}
-
-// authorization is the header that a token comes in, as "Bearer TOKEN".
-const authorization = "Authorization"
-
-// callerOf authenticates a request. On the unix socket, root and the agent's user need no
-// token, but a token that they send is used.
-//
-// Errors: ErrUnauthorized.
-func (t *Tokens) callerOf(r *http.Request) (caller, error) {
-	given := r.Header[authorization]
-	if len(given) == 0 {
-		if trusted(r) {
-			return caller{role: admin}, nil
-		}
-		return caller{}, wire.Errorf(wire.CodeUnauthorized, "this agent requires a token: send the header Authorization: Bearer TOKEN; "+
-			"framedb and Go programs take it from the file that FRAMEDB_TOKEN_FILE names")
-	}
-	scheme, token, _ := strings.Cut(given[0], " ")
-	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if !known || !strings.EqualFold(scheme, "Bearer") {
-		return caller{}, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or revoked: ask your FrameDB operator for a valid one")
-	}
-	return who, nil
-}
-
-// checkRole rejects a caller without the required role.
-//
-// Errors: ErrUnauthorized, ErrForbidden.
-func (s *Server) checkRole(r *http.Request, need role) error {
-	if s.cfg.Tokens == nil || need == anyone {
 		return nil
 	}
-	who, err := s.cfg.Tokens.callerOf(r)
-	if err == nil && who.role < need {
-		return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and the token %q has the role %s", need, clip(who.name), who.role)
-	}
-	return err
-}
-
-// logged returns the name of the request's token as a log attribute.
-func (t *Tokens) logged(r *http.Request) slog.Attr {
-	if t == nil {
-		return slog.Attr{}
-	}
-	who, _ := t.callerOf(r)
-	return slog.String("token", who.name)
-}
-
-// passOn returns the Authorization header for a request to another agent on behalf of r.
-// An admin on the unix socket needs no token, but the other agent requires one. If r has
-// no token, passOn therefore uses the token with the highest role in the file.
-func (t *Tokens) passOn(r *http.Request) []string {
-	if given := r.Header[authorization]; t == nil || len(given) > 0 {
-		return given
-	}
-	lines, _ := readTokens(t.file) // without a token, the other agent reports the error
-	if len(lines) == 0 {
-		return nil
-	}
-	return []string{"Bearer " + slices.MaxFunc(lines, func(a, b line) int { return int(a.role - b.role) }).token}
+	return t.file
 }

@@ -1,0 +1,142 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/compat"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/frameapi"
+	"github.com/framedb/framedb/httpapi/internal/groupapi"
+	"github.com/framedb/framedb/httpapi/internal/ingestapi"
+	"github.com/framedb/framedb/httpapi/internal/objectapi"
+	"github.com/framedb/framedb/httpapi/internal/resources"
+	"github.com/framedb/framedb/httpapi/internal/status"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/clusterpool"
+)
+
+// The parts of the agent that the handlers use. Each is documented where it is declared.
+type (
+	// Store is the part of raftstore.Store that the handlers use.
+	Store = control.Store
+	// Raft provides the operator's Raft actions.
+	Raft = resources.Raft
+	// Synchronizer is the part of actors.Actors that the handlers use.
+	Synchronizer = control.Synchronizer
+	// Specs reports which cluster specs the deployment supports.
+	Specs = control.Specs
+	// Nodes gives access to the nodes, labels and pods that Kubernetes keeps.
+	Nodes = control.Nodes
+	// KubeNode is a Kubernetes node.
+	KubeNode = control.KubeNode
+	// KubePod is a member's pod.
+	KubePod = control.KubePod
+	// Objects opens the object stores of instances.
+	Objects = objectapi.Objects
+	// Backups gives access to the agent's configured backup targets.
+	Backups = control.Backups
+	// Ingest is the ingestion service.
+	Ingest = ingestapi.Ingest
+	// Hold is memory reserved for frames.
+	Hold = ingestapi.Hold
+	// Consumers is the part of groups.Hub that the handlers use.
+	Consumers = groupapi.Consumers
+	// Counters records the results of decrement batches.
+	Counters = frameapi.Counters
+)
+
+// shared holds what several areas use.
+type shared struct {
+	web      *web.Server
+	control  *control.Service
+	clusters *clusterpool.Pool
+	others   *http.Client // sends requests to other agents
+
+	frameMemory  *web.Budget // bytes of frames in transit
+	objectMemory *web.Budget // bytes of memory for object transfers
+	answers      *web.Budget // bytes of large answers
+	listings     *web.Budget // scans of all keys of a cluster
+
+	// stopping is canceled when Shutdown begins, which ends streams and blocking requests.
+	stopping context.Context
+	stop     context.CancelFunc
+}
+
+func newShared(cfg *Config) (s shared, err error) {
+	s = shared{
+		clusters: clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, cfg.forget),
+		others: &http.Client{
+			Transport:     &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect, and the token must not leak
+		},
+		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewBudget(web.MaxTransferMemory),
+		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
+	}
+	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.control = control.New(control.Config{
+		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
+		Nodes: cfg.Nodes, Consumers: cfg.Consumers, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
+		Clusters: s.clusters, Others: s.others, Stopping: s.stopping,
+	})
+	s.web, err = web.New(web.Config{
+		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
+		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer,
+		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen,
+		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
+	})
+	return s, err
+}
+
+// forget drops the metrics of a removed cluster.
+func (cfg *Config) forget(name wire.ClusterName) {
+	if cfg.Counters != nil {
+		cfg.Counters.Forget(name)
+	}
+}
+
+// areas holds the handlers. Each area gets only what it uses, and none knows another.
+type areas struct {
+	compat    *compat.Service
+	resources *resources.Service
+	status    *status.Service
+	frames    *frameapi.Service
+	groups    *groupapi.Service
+	ingest    *ingestapi.Service
+	objects   *objectapi.Service
+}
+
+func newAreas(cfg *Config, s *shared) areas {
+	samples := activity.NewCache(s.clusters, s.listings)
+	return areas{
+		compat: compat.New(compat.Config{
+			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: cfg.Nodes, Control: s.control, Clusters: s.clusters,
+		}),
+		resources: resources.New(resources.Config{
+			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, Web: s.web, Control: s.control, Stopping: s.stopping,
+		}),
+		status: status.New(status.Config{
+			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
+			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
+			Members: cfg.Members, Findings: cfg.Findings, Ready: cfg.Ready, Gatherer: cfg.Gatherer,
+			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Activity: samples, Others: s.others, Stopping: s.stopping,
+		}),
+		frames: frameapi.New(frameapi.Config{
+			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples,
+			Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
+		}),
+		groups: groupapi.New(groupapi.Config{
+			Store: cfg.Store, Consumers: cfg.Consumers, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
+		}),
+		ingest: ingestapi.New(ingestapi.Config{
+			Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
+			Connections: cfg.connections(), Stopping: s.stopping,
+		}),
+		objects: objectapi.New(objectapi.Config{
+			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Stopping: s.stopping,
+		}),
+	}
+}

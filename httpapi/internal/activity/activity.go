@@ -1,0 +1,155 @@
+// Package activity samples what happens in a cluster: its memory, its groups, the newest
+// frames of its sources, and rates. It has the only Redis commands of the API.
+package activity
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// Timeout limits one activity query to a cluster.
+	Timeout = 3 * time.Second
+	// minFresh is the minimum time for which a result is cached.
+	minFresh = 800 * time.Millisecond
+	// loadShare limits the load on a master: a result is cached for loadShare times as long as
+	// its query took.
+	loadShare = 20
+	// parallelQueries bounds the clusters that are asked at the same time.
+	parallelQueries = 16
+)
+
+// Cache caches the latest activity of each cluster. Redis is queried on demand, once
+// for all concurrent callers. There is no timer.
+type Cache struct {
+	clusters *clusterpool.Pool
+	listings *web.Budget
+
+	mu      sync.Mutex
+	entries map[wire.ClusterName]*entry // guarded by mu
+}
+
+// entry is the cache entry of one cluster.
+type entry struct {
+	mu   sync.Mutex // held while Redis is asked
+	last Sample     // guarded by mu
+}
+
+// Sample is an immutable sample of one cluster.
+type Sample struct {
+	at      time.Time
+	took    time.Duration
+	Sources map[wire.SourceID]Frame
+	scanned scan
+	groups  map[wire.GroupName]frames.GroupState
+	ends    []frames.GroupEnd
+	// Used and limit are the master's memory in bytes. A limit of 0 means unlimited.
+	Used, Limit int64
+	// Err is why the query failed. The other fields then keep their previous values.
+	Err error
+}
+
+// validFor returns how long the sample is cached. A failure is cached for as long as the
+// failed query took, so callers wait for an unreachable cluster at most half of the time.
+func (a *Sample) validFor() time.Duration {
+	if a.Err != nil {
+		return a.took
+	}
+	return max(minFresh, loadShare*a.took)
+}
+
+// Frame is the frame that a source wrote last.
+type Frame struct {
+	Frame wire.FrameKey
+	// At is the capture time, or the time at which a key scan first found the frame. It is
+	// zero for frames that the first scan found.
+	At     time.Time
+	Sizes  map[string]int64 // the length in bytes of each size
+	Format string           // the format that the writer announced
+}
+
+func (n *Frame) bytes() (all int64) {
+	for _, size := range n.Sizes {
+		all += size
+	}
+	return all
+}
+
+// NewCache returns an empty cache. Each scan of all keys takes one unit of listings.
+func NewCache(clusters *clusterpool.Pool, listings *web.Budget) *Cache {
+	return &Cache{clusters: clusters, listings: listings, entries: map[wire.ClusterName]*entry{}}
+}
+
+// Of returns a cluster's activity, and queries the cluster if the cache is stale.
+func (a *Cache) Of(ctx context.Context, v *state.View, name wire.ClusterName) Sample {
+	w := a.entry(v, name)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.last.at) < w.last.validFor() {
+		return w.last
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	begin := time.Now()
+	next, err := a.query(ctx, v, name, w.last)
+	if errors.Is(err, context.Canceled) {
+		return w.last // the caller has gone; the next one asks again
+	}
+	if err != nil {
+		next = w.last
+		next.Err = err
+	}
+	next.at = time.Now()
+	next.took = next.at.Sub(begin)
+	w.last = next
+	return next
+}
+
+// entry returns the cluster's cache entry and drops the entries of removed clusters.
+func (a *Cache) entry(v *state.View, name wire.ClusterName) *entry {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	w := a.entries[name]
+	if w != nil {
+		return w
+	}
+	for other := range a.entries {
+		if _, exists := v.Cluster(other); !exists {
+			delete(a.entries, other)
+		}
+	}
+	w = &entry{}
+	a.entries[name] = w
+	return w
+}
+
+// All returns the activity of all clusters, querying several at a time.
+func (a *Cache) All(ctx context.Context, v *state.View) map[wire.ClusterName]Sample {
+	var (
+		queries errgroup.Group
+		mu      sync.Mutex
+		samples = map[wire.ClusterName]Sample{}
+	)
+	queries.SetLimit(parallelQueries)
+	for _, c := range v.Clusters() {
+		queries.Go(func() error {
+			one := a.Of(ctx, v, c.Name)
+			mu.Lock()
+			defer mu.Unlock()
+			samples[c.Name] = one
+			return nil
+		})
+	}
+	queries.Wait() // each sample has its own error
+	return samples
+}

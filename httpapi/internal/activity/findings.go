@@ -1,0 +1,139 @@
+package activity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// silentAfter is how long a source may send nothing before it is reported.
+	silentAfter = 30 * time.Second
+	// behindAfter is how long a frame may wait for a group before the group is reported.
+	behindAfter = 10 * time.Second
+	// stuckAfter is how long a consumer may hold a frame before the consumer is reported. No
+	// model or encoder takes that long.
+	stuckAfter = time.Minute
+	// fullAt is the percentage of its memory limit at which a cluster is reported as full.
+	fullAt = 90
+)
+
+// Findings returns the problems of a cluster's master, sources and groups.
+func (a *Sample) Findings(v *state.View, cluster *wire.Cluster, now time.Time) []wire.Finding {
+	name := cluster.Name
+	if a.Err != nil {
+		if phase := cluster.Status.Phase; phase == wire.PhaseCreating || phase == wire.PhaseRemoving {
+			return nil
+		}
+		reason := wire.AsError(a.Err).Message
+		return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.FrameDBs, Cluster: name, What: fmt.Sprintf("cluster %s does not answer: %s", name, reason),
+			Remedy: cmp.Or(findings.RedisRemedy(reason), "Wait for a failover. If it does not come, look at the cluster's members."), Command: "framedb cluster info " + string(name)}}
+	}
+	var list []wire.Finding
+	evicts := strings.HasPrefix(cluster.MaxMemoryPolicy, "allkeys-") // such a cluster is normally full
+	if a.Limit > 0 && a.Used*100 >= a.Limit*fullAt && !evicts {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Memory, Cluster: name, What: fmt.Sprintf("cluster %s is %d %% full", name, a.Used*100/a.Limit),
+			Remedy:  "Frames are refused when it is full. Start more consumers for groups that are behind, or raise the limit.",
+			Command: fmt.Sprintf("framedb cluster update %s --max-memory %dMiB", name, a.Limit*3/2>>20)})
+	}
+	for _, end := range a.ends {
+		list = append(list, stuckConsumers(DescribeGroup(cluster, end, a.groups[end.Group], a.at))...)
+	}
+	return slices.Concat(list, a.silentSources(v, name, now), a.groupFindings(name, now))
+}
+
+// stuckConsumers reports each consumer once, even if it holds frames of many sources.
+func stuckConsumers(g wire.Group) (list []wire.Finding) {
+	for _, c := range g.Consumers {
+		i := slices.IndexFunc(g.Sources, func(s wire.GroupSource) bool { return s.Consumer == c.ID && s.PendingMS >= stuckAfter.Milliseconds() })
+		if i < 0 {
+			continue
+		}
+		s := g.Sources[i]
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Groups, Cluster: g.Cluster, Group: g.Name, Source: s.Source, Age: s.PendingMS,
+			What: fmt.Sprintf("consumer %q on %s of group %s has held %s of %s for %s",
+				c.Client, c.Node, g.Name, findings.Count(int(s.Pending), "frame"), s.Source, rounded(time.Duration(s.PendingMS)*time.Millisecond)),
+			Remedy: "Stop the program if it hangs. The other consumers of the group then get its frames.", Command: "framedb group list"})
+	}
+	return list
+}
+
+// eachSource is the maximum number of silent sources that are reported individually. If
+// there are more, they share one finding.
+const eachSource = 5
+
+func (a *Sample) silentSources(v *state.View, cluster wire.ClusterName, now time.Time) []wire.Finding {
+	var list []wire.Finding
+	for _, m := range v.MappingsTo(cluster) {
+		newest, found := a.Sources[m.Source]
+		if age := now.Sub(newest.At); found && !newest.At.IsZero() && age > silentAfter {
+			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Source: m.Source, Cluster: cluster, Age: age.Milliseconds(),
+				What:    fmt.Sprintf("source %s has sent nothing for %s", m.Source, rounded(age)),
+				Remedy:  fmt.Sprintf("Look at the camera, its network and the program that writes its frames. Cluster %s answers.", cluster),
+				Command: "framedb source show " + string(m.Source)})
+		}
+	}
+	if len(list) <= eachSource {
+		return list
+	}
+	latest := slices.MinFunc(list, func(a, b wire.Finding) int { return cmp.Compare(a.Age, b.Age) })
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Cluster: cluster, Age: latest.Age, Sources: len(list),
+		What:    fmt.Sprintf("%d sources have sent nothing for %s or more", len(list), rounded(time.Duration(latest.Age)*time.Millisecond)),
+		Remedy:  fmt.Sprintf("Look at what they have in common, such as a switch or a program. Cluster %s answers.", cluster),
+		Command: "framedb source list"}}
+}
+
+// groupFindings reports each lagging group with the source on which it lags most.
+func (a *Sample) groupFindings(cluster wire.ClusterName, now time.Time) []wire.Finding {
+	var list []wire.Finding
+	for _, end := range a.ends {
+		g := a.groups[end.Group]
+		f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Groups, Group: end.Group, Cluster: cluster, Command: "framedb group list"}
+		for _, s := range g.Sources {
+			age := now.Sub(s.Oldest)
+			if s.Waiting == 0 || s.Oldest.IsZero() || age < behindAfter {
+				continue
+			}
+			f.Sources++
+			if age.Milliseconds() > f.Age {
+				f.Age, f.Source = age.Milliseconds(), s.Source
+			}
+		}
+		if f.Sources == 0 {
+			continue
+		}
+		of := "source " + string(f.Source)
+		if f.Sources > 1 {
+			of = fmt.Sprintf("%d sources", f.Sources)
+		}
+		if len(g.Consumers) == 0 {
+			f.What = fmt.Sprintf("group %s has no consumer, and frames of %s wait for it", end.Group, of)
+			f.Remedy = fmt.Sprintf("Start its program again. Without a consumer the group ends in %s.", rounded(end.In))
+		} else {
+			f.Notice = true
+			f.What = fmt.Sprintf("group %s is %s behind %s", end.Group, rounded(time.Duration(f.Age)*time.Millisecond), of)
+			f.Remedy = "Start more consumers for it, or lower its keep_last."
+		}
+		list = append(list, f)
+	}
+	return list
+}
+
+// rounded formats d in a single unit, such as "41 s" or "3 h".
+func rounded(d time.Duration) string {
+	switch {
+	case d < 100*time.Second:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < 90*time.Minute:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}

@@ -1,0 +1,170 @@
+package activity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// pipelined is how many commands go to Redis at once.
+const pipelined = 1000
+
+// query asks a cluster's master for its memory use, its consumer groups and each
+// source's newest frame. If a source announces its frames in a Redis list, query reads that
+// list. For other sources it scans the keys.
+func (a *Cache) query(ctx context.Context, v *state.View, name wire.ClusterName, last Sample) (Sample, error) {
+	to, err := a.clusters.Get(v, name)
+	if err != nil {
+		return Sample{}, err
+	}
+	next := Sample{Sources: map[wire.SourceID]Frame{}, scanned: last.scanned}
+	// This call comes first because it reconnects after a restart; the plain client does not.
+	if next.ends, next.groups, err = groupsOf(ctx, to); err != nil {
+		return Sample{}, err
+	}
+	rdb, err := to.Redis(ctx)
+	if err != nil {
+		return Sample{}, err
+	}
+	info, err := rdb.Info(ctx, "memory").Result()
+	if err != nil {
+		return Sample{}, err
+	}
+	next.Used, next.Limit = infoNumber(info, "used_memory"), infoNumber(info, "maxmemory")
+	var quiet []wire.SourceID
+	for part := range slices.Chunk(v.MappingsTo(name), pipelined) {
+		silent, err := announced(ctx, rdb, part, next.Sources)
+		if err != nil {
+			return Sample{}, err
+		}
+		quiet = append(quiet, silent...)
+	}
+	if len(quiet) > 0 {
+		if next.scanned, err = a.scan(ctx, rdb, last.scanned); err != nil {
+			return Sample{}, err
+		}
+		for _, source := range quiet {
+			if frame, found := next.scanned.newest[source]; found {
+				frame.Sizes = maps.Clone(frame.Sizes) // measure writes it while requests read the previous result
+				next.Sources[source] = frame
+			}
+		}
+	}
+	return next, measure(ctx, rdb, maps.Values(next.Sources))
+}
+
+// infoNumber returns a numeric field of an INFO reply, or 0 if it is missing.
+func infoNumber(info, name string) int64 {
+	_, rest, _ := strings.Cut(info, "\n"+name+":")
+	text, _, _ := strings.Cut(rest, "\r")
+	n, _ := strconv.ParseInt(text, 10, 64)
+	return n
+}
+
+func groupsOf(ctx context.Context, to *frames.Cluster) ([]frames.GroupEnd, map[wire.GroupName]frames.GroupState, error) {
+	ends, err := to.Groups(ctx)
+	states := map[wire.GroupName]frames.GroupState{}
+	for _, g := range ends {
+		if err == nil {
+			states[g.Group], err = to.GroupState(ctx, g.Group)
+		}
+	}
+	return ends, states, err
+}
+
+// announced puts the newest frame of each source into found, and returns the sources that
+// have announced none.
+func announced(ctx context.Context, rdb *redis.Client, mappings []*wire.Mapping, found map[wire.SourceID]Frame) (quiet []wire.SourceID, err error) {
+	newest := make([]*redis.StringCmd, len(mappings))
+	_, err = rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for i, m := range mappings {
+			newest[i] = p.LIndex(ctx, frames.WaitingKey("", m.Source), -1)
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, redis.Nil) {
+		return nil, err
+	}
+	for i, m := range mappings {
+		if frame, ok := parseEntry(newest[i].Val()); ok {
+			found[m.Source] = frame
+		} else {
+			quiet = append(quiet, m.Source)
+		}
+	}
+	return quiet, nil
+}
+
+// parseEntry reads an element of a list of announced frames.
+func parseEntry(entry string) (Frame, bool) {
+	d, err := frames.ParseEntry(entry)
+	sizes := map[string]int64{}
+	for _, size := range d.Sizes {
+		sizes[size] = 0
+	}
+	return Frame{Frame: d.Frame, At: d.Time, Sizes: sizes, Format: d.Format}, err == nil
+}
+
+// measure fills in how many bytes each size has.
+func measure(ctx context.Context, rdb *redis.Client, found iter.Seq[Frame]) error {
+	type size struct {
+		of     map[string]int64
+		name   string
+		length *redis.IntCmd
+	}
+	var asked []size
+	pipe := rdb.Pipeline()
+	flush := func() error {
+		if len(asked) == 0 {
+			return nil
+		}
+		_, err := pipe.Exec(ctx)
+		for _, a := range asked {
+			if a.of[a.name] = a.length.Val(); a.length.Val() == 0 {
+				delete(a.of, a.name)
+			}
+		}
+		asked = asked[:0]
+		return err
+	}
+	for f := range found {
+		for name := range f.Sizes {
+			asked = append(asked, size{f.Sizes, name, pipe.StrLen(ctx, f.Frame.Data(name))})
+		}
+		if len(asked) >= pipelined {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return flush()
+}
+
+// CompareWritten orders the frames of a source by when they were written.
+func CompareWritten(a, b wire.FrameKey) int {
+	if a.Prefix == b.Prefix {
+		return cmp.Compare(a.Number, b.Number)
+	}
+	updatesA, restartsA := countersOf(a)
+	updatesB, restartsB := countersOf(b)
+	return cmp.Or(cmp.Compare(updatesA, updatesB), cmp.Compare(restartsA, restartsB))
+}
+
+func countersOf(k wire.FrameKey) (updates, restarts uint64) {
+	_, counters, _ := strings.Cut(k.Prefix, "?")
+	one, two, _ := strings.Cut(counters, "?")
+	updates, _ = strconv.ParseUint(one, 10, 64)
+	restarts, _ = strconv.ParseUint(two, 10, 64)
+	return updates, restarts
+}

@@ -1,0 +1,27 @@
+// Package compat serves the routes of the first FrameDB, with its field names and envelopes.
+package compat
+
+import (
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/internal/clusterpool"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Driver    string
+	Namespace string
+	Store     control.Store
+	Nodes     control.Nodes
+	Control   *control.Service
+	Clusters  *clusterpool.Pool
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg Config
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
+}

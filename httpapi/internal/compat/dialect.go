@@ -1,0 +1,62 @@
+package compat
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// envelope is the first FrameDB's format of a successful response.
+type envelope struct {
+	Success bool `json:"success"`
+	Result  any  `json:"result"`
+	// Data repeats a Result that is a list, and Port repeats an instance's port. Clients of
+	// /framedb expect these fields at the top level.
+	Data any `json:"data,omitempty"`
+	Port int `json:"port,omitempty"`
+}
+
+// wrap puts an answer into its envelope.
+func wrap(c *gin.Context, body any) envelope {
+	e := envelope{Success: true, Result: body}
+	if strings.HasPrefix(c.FullPath(), web.FramedbPrefix) {
+		switch body := body.(type) {
+		case []memoryInfo, []storageInfo:
+			e.Data = body
+		case memoryInfo:
+			e.Port = body.Port
+		case storageInfo:
+			e.Port = body.port()
+		}
+	}
+	return e
+}
+
+// fieldSpelling maps field names in the store's errors to the first FrameDB's spelling.
+var fieldSpelling = map[string]string{
+	"name":      "clusterName",
+	"node_tag":  "nodeTag",
+	"source_id": "sourceId",
+	"cluster":   "framedb",
+	"label":     "framedbName",
+}
+
+// Dialect gives a route the first FrameDB's conventions: a result is wrapped in an envelope,
+// and an error uses that version's field names.
+func Dialect(r web.Route) web.Route {
+	handle := r.Handle
+	r.Compat = true
+	r.Handle = func(c *gin.Context) (web.Reply, error) {
+		rep, err := handle(c)
+		if _, coded := errors.AsType[*wire.Error](err); coded {
+			return web.Reply{}, web.Respell(err, fieldSpelling)
+		}
+		rep.Body = wrap(c, rep.Body)
+		return rep, err
+	}
+	return r
+}

@@ -1,0 +1,167 @@
+package control
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// CreateClusters atomically creates clusters with one spec. It waits until they are ready
+// or ?wait= has passed; creation then continues in the background.
+func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec wire.ClusterSpec, metadata json.RawMessage) ([]wire.Cluster, error) {
+	p, cancel, err := s.PauseOf(c)
+	if err != nil {
+		return nil, err
+	}
+	defer cancel()
+	spec.ApplyDefaults()
+	for _, name := range names {
+		if err := checkNewCluster(name); err != nil {
+			return nil, err
+		}
+	}
+	if err := web.FirstError(spec.Validate(), spec.CheckNew()); err != nil {
+		return nil, err
+	}
+	v := s.cfg.Store.View()
+	if !slices.ContainsFunc(names, func(n wire.ClusterName) bool { return taken(v, wire.FrameDBID(n)) }) {
+		if err := s.checkAlive(v, spec.NodeTag); err != nil {
+			return nil, err
+		}
+	}
+	asked := state.CreateClusters{Names: names, Spec: spec, Metadata: metadata}
+	cmd := asked
+	cmd.Spec = withBound(v, spec)
+	if err := s.checkSupported(&spec, &cmd.Spec); err != nil {
+		return nil, err
+	}
+	res, err := s.applyAs(c, asked, cmd) // a retry is recognized even if the default has changed
+	if err != nil {
+		return nil, err
+	}
+	s.catchUp(c.Request.Context(), res.Index)
+	var list []wire.Cluster
+	if err := json.Unmarshal(res.Value, &list); err != nil {
+		return nil, err
+	}
+	return s.awaitReady(p, list)
+}
+
+// checkNewCluster validates the name of a new cluster. It rejects a name in the form of a
+// member ID, because the name would resolve to another cluster once that member existed.
+func checkNewCluster(name wire.ClusterName) error {
+	if _, _, member := wire.FrameDBID(name).SplitMember(); member {
+		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a member ID: choose another name", name))
+	}
+	return web.Check("name", name)
+}
+
+// taken reports whether a cluster or persistent instance has the name. The store then
+// rejects the request, or repeats its result if this is a retry.
+func taken(v *state.View, id wire.FrameDBID) bool {
+	_, memory := v.Cluster(wire.ClusterName(id))
+	_, storage := v.Persistent(id)
+	return memory || storage
+}
+
+// checkAlive rejects a tag that no live node carries, since a new instance there would
+// have no owner.
+func (s *Service) checkAlive(v *state.View, tag wire.NodeTag) error {
+	for _, n := range v.NodesWithTag(tag) {
+		if s.Alive(n.Name) {
+			return nil
+		}
+	}
+	return wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode, "no live node carries %q: label one, or start an agent with that tag", tag))
+}
+
+// Alive reports whether gossip considers a node alive.
+func (s *Service) Alive(name wire.NodeName) bool {
+	for _, m := range s.cfg.Members() {
+		if m.Name == name {
+			return m.Alive
+		}
+	}
+	return false
+}
+
+// UpdateCluster changes a spec. It waits until the change takes effect or ?wait= has
+// passed; the update then continues in the background.
+func (s *Service) UpdateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.Cluster, error) {
+	p, cancel, err := s.PauseOf(c)
+	if err != nil {
+		return wire.Cluster{}, err
+	}
+	defer cancel()
+	var now wire.ClusterSpec
+	if row, found := s.cfg.Store.View().Cluster(cmd.Name); found {
+		now = row.ClusterSpec
+	}
+	if err := cmd.CheckFor(&now); err != nil {
+		return wire.Cluster{}, err
+	}
+	var requested wire.ClusterSpec
+	cmd.ApplyTo(&requested)
+	cmd.ApplyTo(&now)
+	if err := s.checkSupported(&requested, &now); err != nil {
+		return wire.Cluster{}, err
+	}
+	row, _, err := Propose[wire.Cluster](s, c, cmd)
+	if err != nil {
+		return wire.Cluster{}, err
+	}
+	err = s.awaitOne(p, &row)
+	return row, err
+}
+
+// awaitReady waits until each cluster is ready at its generation in list or later, or
+// until p ends. It returns the current rows, and the last known row of a removed cluster.
+func (s *Service) awaitReady(p pause, list []wire.Cluster) ([]wire.Cluster, error) {
+	for i := range list {
+		if err := s.awaitOne(p, &list[i]); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (s *Service) awaitOne(p pause, c *wire.Cluster) error {
+	generation, created := c.Generation, c.CreateIndex
+	return s.await(p, func(v *state.View) bool {
+		now, found := v.Cluster(c.Name)
+		if !found || now.CreateIndex != created {
+			return true // the cluster was removed
+		}
+		*c = *now
+		return c.Status.Phase == wire.PhaseRemoving || isReady(c, generation)
+	})
+}
+
+func isReady(c *wire.Cluster, generation uint64) bool {
+	return c.Status.Phase == wire.PhaseReady && c.Status.ObservedGeneration >= generation
+}
+
+// RemoveCluster starts a cluster's removal and returns where its sources moved. See
+// AwaitGone.
+func (s *Service) RemoveCluster(c *gin.Context, name wire.ClusterName) (res wire.RemovedCluster, index uint64, err error) {
+	if err := web.Check("name", name); err != nil {
+		return res, 0, err
+	}
+	return Propose[wire.RemovedCluster](s, c, state.RemoveCluster{Name: name})
+}
+
+// AwaitGone waits until a cluster whose removal was applied at index is gone,
+// or the pause is over.
+func (s *Service) AwaitGone(p pause, name wire.ClusterName, index uint64) (gone bool, err error) {
+	err = s.await(p, func(v *state.View) bool {
+		now, found := v.Cluster(name)
+		gone = !found || now.CreateIndex > index
+		return gone
+	})
+	return gone, err
+}

@@ -1,0 +1,80 @@
+// Package control holds the operations on the store that several areas of the API share:
+// proposals, waits and blocking queries, changes of clusters and persistent instances,
+// questions to Sentinel, and requests to other agents.
+package control
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/framedb/framedb/client/sentinel"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Backups gives access to the agent's configured backup targets.
+type Backups interface {
+	// Targets describes the targets, without secrets.
+	Targets() []wire.BackupTarget
+	// Repository returns the repository of a target.
+	//
+	// Errors: ErrNotFound with Field "target"; the message lists the known targets.
+	Repository(wire.BackupTargetName) (*backup.Repository, error)
+}
+
+// Store is the part of raftstore.Store that the handlers use.
+type Store interface {
+	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
+	View() *state.View
+	Deployment() string
+	Subscribe(index uint64, tables ...wire.Table) *state.Subscription
+	// CatchUp waits until View contains all changes that any agent acknowledged before the
+	// call.
+	CatchUp(ctx context.Context) error
+	// Staleness returns the time since the last contact with the leader.
+	Staleness() time.Duration
+}
+
+// Synchronizer is the part of actors.Actors that the handlers use.
+type Synchronizer interface {
+	Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterName, error)
+	SynchronizeCluster(ctx context.Context, name wire.ClusterName) error
+	// Failover promotes a member to master. If to is empty, any replica may be chosen.
+	Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
+	Degraded() []string
+}
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Node      wire.NodeName
+	Store     Store
+	Sync      Synchronizer
+	Specs     Specs
+	Sentinels *sentinel.Client
+	Backups   Backups
+	Nodes     Nodes
+	Consumers Mover
+	Tokens    *web.Tokens
+	Members   func() []wire.Member
+
+	Clusters *clusterpool.Pool
+	// Others sends requests to other agents.
+	Others *http.Client
+	// Stopping is canceled when the shutdown begins, which ends all waits.
+	Stopping context.Context
+}
+
+// Mover is told about a source before it moves to another cluster.
+type Mover interface {
+	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
+}
+
+// Service runs the operations. It is safe for concurrent use.
+type Service struct{ cfg Config }
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service { return &Service{cfg} }

@@ -1,0 +1,39 @@
+package control
+
+import (
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// withBound sets the default max_memory of a new cluster: a quarter of its smallest node's
+// memory, divided among the members on one node. If unread frames pile up, Redis then
+// refuses writes before the machine runs out of memory. The cluster gets no limit if any
+// agent has not registered its memory, because that agent may not know MaxMemoryDefault.
+func withBound(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec {
+	spec.MaxMemoryDefault = false
+	if spec.MaxMemory != 0 {
+		return spec
+	}
+	for _, n := range v.Nodes() {
+		if n.Memory == 0 {
+			return spec
+		}
+	}
+	nodes := v.NodesWithTag(spec.NodeTag)
+	if len(nodes) == 0 {
+		return spec
+	}
+	least := nodes[0].Memory
+	for _, n := range nodes {
+		least = min(least, n.Memory)
+	}
+	together := int64(spec.Replicas) // processes are all on the owner's node
+	if n := int64(len(nodes)); nodes[0].Driver == "kubernetes" {
+		together = (together + n - 1) / n // pods are spread
+	}
+	spec.MaxMemory, spec.MaxMemoryDefault = max(least/4/together, leastBound), true
+	return spec
+}
+
+// leastBound is the smallest valid max_memory.
+const leastBound = 1 << 20

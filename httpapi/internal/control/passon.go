@@ -1,0 +1,130 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// An agent can see only its own processes, so it forwards requests about other processes
+// to the agent that runs them. It adds ?local to prevent further forwarding.
+
+// passOnTimeout limits a forwarded request.
+const passOnTimeout = 2 * time.Minute
+
+// isLocal reports whether the request must be handled here, without forwarding.
+func isLocal(c *gin.Context) (bool, error) {
+	q, err := web.QueryOf(c)
+	return q.Has("local"), err
+}
+
+// SynchronizeCluster runs the synchronization on the cluster's owner.
+func (s *Service) SynchronizeCluster(c *gin.Context, name wire.ClusterName) error {
+	local, err := isLocal(c)
+	if err != nil {
+		return err
+	}
+	row, known := s.cfg.Store.View().Cluster(name)
+	if local || !known || row.Status.Owner == "" || row.Status.Owner == s.cfg.Node {
+		return s.cfg.Sync.SynchronizeCluster(c.Request.Context(), name)
+	}
+	var synced wire.Cluster
+	if err := s.passOn(c.Request, row.Status.Owner, "/v1/clusters/"+url.PathEscape(string(name))+"/sync", nil, &synced); err != nil {
+		return err
+	}
+	return s.Follow(c.Request.Context(), synced.ModifyIndex)
+}
+
+// Synchronize runs on every live agent and merges the results. The error names unreachable
+// agents; the results of the others are still returned.
+func (s *Service) Synchronize(c *gin.Context, adopt bool) ([]wire.ClusterName, error) {
+	found, err := s.cfg.Sync.Synchronize(c.Request.Context(), adopt)
+	local, badQuery := isLocal(c)
+	if local || badQuery != nil {
+		return found, web.FirstError(badQuery, err)
+	}
+	problems := []error{err}
+	for _, m := range s.cfg.Members() {
+		if !m.Alive || m.Name == s.cfg.Node {
+			continue
+		}
+		var theirs SyncResult
+		if err := s.passOn(c.Request, m.Name, "/v1/sync", SyncBody{adopt}, &theirs); err != nil {
+			problems = append(problems, err)
+		}
+		found = append(found, theirs.Clusters...)
+	}
+	slices.Sort(found)
+	return slices.Compact(found), errors.Join(problems...)
+}
+
+// passOn forwards a request to another agent on behalf of caller. It returns that agent's
+// error or ErrUnavailable.
+func (s *Service) passOn(caller *http.Request, to wire.NodeName, path string, body, answer any) error {
+	node, known := s.cfg.Store.View().Node(to)
+	if !known {
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is not registered", to)
+	}
+	ctx, cancel := context.WithTimeout(caller.Context(), passOnTimeout)
+	defer cancel()
+	text, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	if body == nil {
+		text = nil
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node.Address+path+"?local", bytes.NewReader(text))
+	if err != nil {
+		return err
+	}
+	req.Header.Set(wire.HeaderDeployment, s.cfg.Store.Deployment())
+	req.Header[web.Authorization] = s.cfg.Tokens.Forwarded(caller)
+	res, err := s.cfg.Others.Do(req)
+	if err != nil {
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q does not answer: %v", to, err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode < http.StatusMultipleChoices {
+		return json.NewDecoder(res.Body).Decode(answer)
+	}
+	var failure wire.Failure
+	if json.NewDecoder(res.Body).Decode(&failure) != nil || failure.Code == "" {
+		return wire.Errorf(wire.CodeUnavailable, "node %q answers with status %d", to, res.StatusCode)
+	}
+	switch failure.Code { // these errors are not the caller's fault
+	case wire.CodeWrongDeployment:
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
+	case wire.CodeUnauthorized, wire.CodeForbidden:
+		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q has other API tokens: give all agents the same ones (%s)", to, failure.Message)
+	}
+	return &failure.Error
+}
+
+// SyncCluster updates the stored state of a cluster to match its running members.
+func (s *Service) SyncCluster(c *gin.Context, name wire.ClusterName) (*wire.Cluster, error) {
+	if err := s.SynchronizeCluster(c, name); err != nil {
+		return nil, err
+	}
+	return ClusterIn(s.cfg.Store.View(), name)
+}
+
+// SyncBody is the body of POST /v1/sync.
+type SyncBody struct {
+	Adopt bool `json:"adopt"`
+}
+
+// SyncResult lists the clusters that POST /v1/sync found.
+type SyncResult struct {
+	Clusters []wire.ClusterName `json:"clusters"`
+}

@@ -1,0 +1,124 @@
+package control
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// proposeTimeout limits the time to apply one command, including the store's forwarding
+// and retries.
+const proposeTimeout = 30 * time.Second
+
+// Propose is like change, but also waits until the local view contains the change.
+func Propose[R any](s *Service, c *gin.Context, cmd state.Command) (value R, index uint64, err error) {
+	if value, index, err = change[R](s, c, cmd); err != nil {
+		return value, 0, err
+	}
+	s.catchUp(c.Request.Context(), index)
+	return value, index, nil
+}
+
+// ProposeMapping applies a mapping command and responds with the store's encoded result.
+// It waits like Propose, unless the client sends HeaderMinIndex. Such a client passes the
+// indexes of its writes to its reads, so it need not wait for a follower to catch up.
+func (s *Service) ProposeMapping(c *gin.Context, cmd state.Command) (web.Reply, error) {
+	res, err := s.apply(c, cmd)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if len(c.Request.Header[wire.HeaderMinIndex]) == 0 {
+		s.catchUp(c.Request.Context(), res.Index)
+	}
+	return web.Reply{ContentType: web.ContentJSON, Raw: res.Value}, nil
+}
+
+// change applies cmd, sets HeaderIndex and decodes the result.
+func change[R any](s *Service, c *gin.Context, cmd state.Command) (value R, index uint64, err error) {
+	res, err := s.apply(c, cmd)
+	if err != nil {
+		return value, 0, err
+	}
+	if len(res.Value) > 0 {
+		err = json.Unmarshal(res.Value, &value)
+	}
+	return value, res.Index, err
+}
+
+// apply proposes cmd and sets HeaderIndex.
+//
+// The request ID is a hash of the Idempotency-Key and the command. A request with several
+// commands can therefore be retried, and a key that is reused by mistake does not return
+// another request's result.
+func (s *Service) apply(c *gin.Context, cmd state.Command) (state.Result, error) {
+	return s.applyAs(c, cmd, cmd)
+}
+
+// applyAs applies cmd, but derives the request ID from asked, the command before the
+// server added its defaults.
+func (s *Service) applyAs(c *gin.Context, asked, cmd state.Command) (state.Result, error) {
+	key, err := web.RequestID(c)
+	if err != nil {
+		return state.Result{}, err
+	}
+	id, err := commandID(key, asked)
+	if err != nil {
+		return state.Result{}, err
+	}
+	ctx, cancel := context.WithTimeout(c.Request.Context(), proposeTimeout)
+	defer cancel()
+	res, err := s.cfg.Store.Propose(ctx, id, cmd)
+	if err != nil {
+		return state.Result{}, err
+	}
+	c.Set(web.Changed, true)
+	SetIndex(c, res.Index)
+	return res, nil
+}
+
+// catchUp waits until the local view contains index, so that the response and the client's
+// next read reflect the change. After a timeout the response may be stale, but the change
+// is still committed.
+func (s *Service) catchUp(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	for {
+		v := s.cfg.Store.View()
+		if v.Index() >= index {
+			return
+		}
+		v.WatchIndex()
+		if v.Changed(ctx) != nil {
+			return
+		}
+	}
+}
+
+func commandID(key wire.RequestID, cmd state.Command) (wire.RequestID, error) {
+	if key == "" {
+		return "", nil
+	}
+	return DerivedID(key, string(cmd.Type()), cmd)
+}
+
+// DerivedID hashes the client's key together with the content of the request.
+func DerivedID(key wire.RequestID, what string, body any) (wire.RequestID, error) {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return "", err
+	}
+	h := sha256.New()
+	for _, part := range [][]byte{[]byte(key), []byte(what), text} {
+		h.Write(part)
+		h.Write([]byte{0})
+	}
+	return wire.RequestID(hex.EncodeToString(h.Sum(nil))), nil
+}

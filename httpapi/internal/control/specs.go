@@ -1,0 +1,26 @@
+package control
+
+import (
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Specs reports which cluster specs the deployment supports.
+type Specs interface {
+	// Versions returns the wire.SpecVersion of each agent that gossip has seen.
+	Versions() map[wire.NodeName]int
+	// Check returns an error that names a field if the driver cannot deploy the spec.
+	Check(*wire.ClusterSpec) error
+}
+
+// checkSupported refuses a change that the driver cannot deploy, or that sets a field that
+// an older agent would drop. requested holds only the fields that the caller set; result
+// is the whole spec after the change.
+func (s *Service) checkSupported(requested, result *wire.ClusterSpec) error {
+	if s.cfg.Specs == nil {
+		return nil
+	}
+	if err := s.cfg.Specs.Check(result); err != nil {
+		return err
+	}
+	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
+}

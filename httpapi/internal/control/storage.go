@@ -1,0 +1,128 @@
+package control
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// CreateStorage creates a persistent instance. It waits until the instance is ready or
+// ?wait= has passed; creation then continues in the background.
+func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.PersistentInstance, error) {
+	p, cancel, err := s.PauseOf(c)
+	if err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	defer cancel()
+	in.ApplyDefaults()
+	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password)); err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	if v := s.cfg.Store.View(); !taken(v, in.ID) {
+		if err := s.checkAlive(v, in.NodeTag); err != nil {
+			return wire.PersistentInstance{}, err
+		}
+	}
+	return s.changeStorage(c, p, state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password})
+}
+
+// UpdateStorage changes a spec or the password, and waits like CreateStorage.
+func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.UpdateStorage) (wire.PersistentInstance, error) {
+	p, cancel, err := s.PauseOf(c)
+	if err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	defer cancel()
+	if err := s.checkPlan(in.Backup); err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	return s.changeStorage(c, p, state.UpdateStorage{ID: id, UpdateStorage: in})
+}
+
+// changeStorage proposes cmd and waits until it takes effect, the instance's removal
+// begins, or p ends.
+func (s *Service) changeStorage(c *gin.Context, p pause, cmd state.Command) (wire.PersistentInstance, error) {
+	row, _, err := Propose[wire.PersistentInstance](s, c, cmd)
+	if err != nil {
+		return row, err
+	}
+	generation, created := row.Generation, row.CreateIndex
+	return row, s.await(p, func(v *state.View) bool {
+		now, found := v.Persistent(row.ID)
+		if !found || now.CreateIndex != created {
+			return true
+		}
+		row = *now
+		reached := row.Status.Phase == wire.PhaseReady && row.Status.ObservedGeneration >= generation
+		return reached || row.Status.Phase == wire.PhaseRemoving
+	})
+}
+
+// RemoveStorage removes a persistent instance with its data, and waits until it is gone or
+// ?wait= has passed. It returns the instance's last row.
+func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.PersistentInstance, gone bool, err error) {
+	p, cancel, err := s.PauseOf(c)
+	if err != nil {
+		return row, false, err
+	}
+	defer cancel()
+	row, index, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: id})
+	if err != nil {
+		return row, false, err
+	}
+	err = s.await(p, func(v *state.View) bool {
+		now, found := v.Persistent(id)
+		gone = !found || now.CreateIndex > index
+		return gone
+	})
+	return row, gone, err
+}
+
+// PersistentIn finds a persistent instance, or returns ErrNotFound.
+func PersistentIn(v *state.View, id wire.FrameDBID) (*wire.PersistentInstance, error) {
+	row, found := v.Persistent(id)
+	if !found {
+		return nil, wire.Errorf(wire.CodeNotFound, "persistent FrameDB %q is unknown", id)
+	}
+	return row, nil
+}
+
+// checkPlan validates the schedule and the target, which the store cannot do.
+func (s *Service) checkPlan(plan *wire.BackupPlan) error {
+	if plan == nil || plan.Schedule == "" {
+		return nil // the store rejects an incomplete plan
+	}
+	if _, err := backup.ParseSchedule(plan.Schedule); err != nil {
+		return web.Respell(err, map[string]string{"schedule": "backup.schedule"})
+	}
+	if plan.Target == "" || s.cfg.Backups == nil {
+		return nil
+	}
+	if _, err := s.cfg.Backups.Repository(wire.BackupTargetName(plan.Target)); err != nil {
+		return wire.InField("backup.target", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
+	}
+	return nil
+}
+
+// StoragePasswords returns an instance's password, followed by the former one during a change.
+// Each defaults to the deployment's password.
+func StoragePasswords(v *state.View, id wire.FrameDBID, deployment string) []string {
+	secret, found := v.Secret(id)
+	if !found {
+		return []string{deployment}
+	}
+	own := func(password string) string {
+		if password == "" {
+			return deployment
+		}
+		return password
+	}
+	list := []string{own(secret.Password)}
+	if secret.Changing {
+		list = append(list, own(secret.Former))
+	}
+	return list
+}

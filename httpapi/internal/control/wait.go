@@ -1,0 +1,71 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// await waits until done returns true or p ends.
+func (s *Service) await(p pause, done func(*state.View) bool) error {
+	for {
+		v := s.cfg.Store.View()
+		if done(v) {
+			return nil
+		}
+		if v.Changed(p) != nil {
+			return p.over()
+		}
+	}
+}
+
+// Explain returns an error that says why p ended. If p has not ended, it returns err.
+func (p pause) Explain(err error, name wire.ClusterName) error {
+	switch {
+	case p.over() != nil:
+		return p.over()
+	case errors.Is(p.Err(), context.DeadlineExceeded):
+		return wire.Errorf(wire.CodeTimeout, "cluster %q has no new master yet: see framedb cluster info %s, then retry", name, name)
+	case p.Err() != nil:
+		return wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
+	}
+	return err
+}
+
+// PauseOf returns the context in which a request waits for its change to take effect.
+// ?wait= sets the timeout.
+func (s *Service) PauseOf(c *gin.Context) (pause, context.CancelFunc, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return pause{}, nil, err
+	}
+	wait, err := web.ParseWait(q, web.DefaultWait)
+	if err != nil {
+		return pause{}, nil, err
+	}
+	p, cancel := s.pause(c.Request.Context(), wait)
+	return p, cancel, nil
+}
+
+// pause is the context of a blocking request. It ends on timeout, on shutdown, or when the
+// client disconnects.
+type pause struct {
+	context.Context
+	caller context.Context
+}
+
+func (s *Service) pause(caller context.Context, wait time.Duration) (pause, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(caller, wait)
+	stop := context.AfterFunc(s.cfg.Stopping, cancel)
+	return pause{ctx, caller}, func() { stop(); cancel() }
+}
+
+// over returns the error for an ended pause, which is nil unless the client has
+// disconnected.
+func (p pause) over() error { return p.caller.Err() }

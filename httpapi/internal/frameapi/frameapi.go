@@ -1,0 +1,43 @@
+// Package frameapi serves the v1 routes for frames in memory: reading, writing, pictures,
+// reference counts, leases and sweeps.
+package frameapi
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/thumbnail"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/clusterpool"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Store    control.Store
+	Counters Counters
+
+	Control  *control.Service
+	Clusters *clusterpool.Pool
+	Activity *activity.Cache
+	// Memory counts the bytes of frames in transit.
+	Memory *web.Budget
+	// Listings counts the scans of all keys of a cluster.
+	Listings *web.Budget
+	Stopping context.Context
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg      Config
+	sweeps   *web.Budget
+	pictures thumbnail.Scaler
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	if cfg.Counters == nil {
+		cfg.Counters = noCounters{}
+	}
+	return &Service{cfg: cfg, sweeps: web.NewBudget(maxSweeps), pictures: thumbnail.NewScaler()}
+}

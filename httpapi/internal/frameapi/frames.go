@@ -1,0 +1,261 @@
+package frameapi
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/metadata"
+)
+
+// frameList is the default page size for frames. Each frame costs a few Redis calls.
+const frameList = 100
+
+// destination is the cluster that holds a request's frames, with their source and mapping.
+type destination struct {
+	source  wire.SourceID
+	mapping *wire.Mapping
+	*frames.Cluster
+}
+
+// destinationOf returns the destination of the source in the URL path. It uses the
+// source's mapping on tag. If tag is empty, it prefers a mapping on a tag that this node
+// carries, and falls back to the first mapping.
+func (s *Service) destinationOf(c *gin.Context, tag wire.NodeTag) (destination, error) {
+	source, err := web.PathName[wire.SourceID](c, "source")
+	if err := web.FirstError(err, web.CheckOptional("node_tag", tag)); err != nil {
+		return destination{}, err
+	}
+	v := s.cfg.Store.View()
+	m, err := s.cfg.Control.Nearest(v, source, tag)
+	if err != nil {
+		return destination{}, err
+	}
+	path, err := s.cfg.Clusters.Get(v, m.Cluster)
+	return destination{source, m, path}, err
+}
+
+func (s *Service) ListFrames(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	limit, err := web.ParseUint(q, "limit", frameList, 1, wire.MaxPage)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	to, err := s.destinationOf(c, wire.NodeTag(q.Get("node_tag")))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	hold, err := s.cfg.Listings.Take(1)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer hold.Release()
+	list, next, err := to.List(c.Request.Context(), to.source, q.Get("cursor"), int(limit))
+	return web.Reply{Body: wire.FramePage{Frames: web.EmptyNotNull(list), Next: next}}, err
+}
+
+func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	key := c.Param("key")
+	if err := checkKey(wire.SourceID(c.Param("source")), key); err != nil {
+		return web.Reply{}, err
+	}
+	to, err := s.destinationOf(c, wire.NodeTag(q.Get("node_tag")))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	data, done, err := s.readValue(c.Request.Context(), to, key)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer done()
+	web.WriteBody(c, 0, web.ContentRaw, data)
+	return web.Reply{Written: true}, nil
+}
+
+// checkKey refuses a key that is not one of the source's.
+func checkKey(source wire.SourceID, key string) error {
+	k, _, isData := wire.ParseDataKey(key)
+	if !isData {
+		var isCount bool
+		if k, isCount = wire.ParseCountKey(key); !isCount {
+			return wire.InField("key", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame key: give <source>?<updates>?<restarts>__<n>__<size>, percent-encoded", web.Clip(key)))
+		}
+	}
+	if k.Source() != source {
+		return wire.InField("key", web.NotOf(k, source))
+	}
+	return nil
+}
+
+func (s *Service) PutFrame(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	key, size, err := parseFrame(wire.SourceID(c.Param("source")), c.Param("frame"), c.Param("size"))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	count, err := web.ParseUint(q, "count", 0, 1, wire.MaxDecrementBy)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	to, err := s.destinationOf(c, wire.NodeTag(q.Get("node_tag")))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if count == 0 {
+		count = uint64(max(metadata.Parse(to.mapping.Metadata).RefCount, 1)) // a frame that was sent here is wanted
+	}
+	opts := frames.PutOptions{Format: q.Get("format"), Meta: c.GetHeader(wire.HeaderFrameMeta)}
+	if at := q.Get("time"); at != "" {
+		if opts.Time, err = time.Parse(time.RFC3339, at); err != nil {
+			return web.Reply{}, wire.InField("time", wire.Errorf(wire.CodeInvalidArgument, "%q is not an RFC 3339 time: give one such as 2026-01-31T23:59:59.123Z", web.Clip(at)))
+		}
+	}
+	return s.storeFrame(c, to, key, size, count, opts)
+}
+
+// storeFrame stores the body and the frame's reference count in one step.
+func (s *Service) storeFrame(c *gin.Context, to destination, key wire.FrameKey, size string, count uint64, opts frames.PutOptions) (web.Reply, error) {
+	hold, _ := s.cfg.Memory.Take(0) // reserving nothing cannot fail
+	defer hold.Release()
+	body, err := web.ReadFrame(c, hold)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if len(body) == 0 {
+		return web.Reply{}, wire.Errorf(wire.CodeMalformed, "the body is empty: send the frame")
+	}
+	err = to.PutFrame(c.Request.Context(), key, []frames.Pair{
+		{Key: key.Data(size), Value: body},
+		{Key: key.Count(), Value: fmt.Append(nil, count)},
+	}, opts, wire.HasGroups(to.mapping.Metadata))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return web.Created(wire.PutFrame{
+		Keys: []string{key.Data(size), key.Count()},
+		Node: to.mapping.NodeTag, To: to.mapping.Cluster, Count: int64(count),
+	})
+}
+
+// parseFrame parses the path parameters {frame} and {size}. A frame has the form
+// <source>?<updates>?<restarts>__<n>.
+func parseFrame(source wire.SourceID, frame, size string) (wire.FrameKey, string, error) {
+	key, isFrame := wire.ParseFrame(frame)
+	if !isFrame {
+		return key, "", wire.InField("frame", wire.Errorf(wire.CodeInvalidArgument, "%q is not a frame: give <source>?<updates>?<restarts>__<n>, percent-encoded", web.Clip(frame)))
+	}
+	if err := frames.CheckSizes(size); err != nil {
+		return key, "", wire.InField("size", err)
+	}
+	if key.Source() != source {
+		return key, "", wire.InField("frame", web.NotOf(key, source))
+	}
+	return key, size, nil
+}
+
+func (s *Service) Decrement(c *gin.Context, in *wire.DecrementFrames) (web.Reply, error) {
+	source := wire.SourceID(c.Param("source"))
+	if len(in.Decrements) == 0 {
+		return web.Reply{}, emptyBatch("decrements")
+	}
+	if err := frames.CheckDecrements(source, in.Decrements); err != nil {
+		return web.Reply{}, err
+	}
+	to, token, err := s.destinationFor(c, "decr", in.NodeTag)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	results, err := to.Decrement(c.Request.Context(), token, in.Decrements)
+	c.Set(web.Changed, err == nil)
+	s.decremented(c, to.Cluster, results)
+	return web.Reply{Body: &wire.DecrementResults{Results: results}}, err
+}
+
+func (s *Service) Retain(c *gin.Context, in *wire.RetainFrames) (web.Reply, error) {
+	if len(in.Uses) == 0 {
+		return web.Reply{}, emptyBatch("uses")
+	}
+	if err := frames.CheckUses(wire.SourceID(c.Param("source")), in.Uses); err != nil {
+		return web.Reply{}, err
+	}
+	to, token, err := s.destinationFor(c, "retain", in.NodeTag)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	used, err := to.Retain(c.Request.Context(), token, in.Uses)
+	c.Set(web.Changed, err == nil)
+	return web.Reply{Body: wire.UseResults{Results: used}}, err
+}
+
+func emptyBatch(field string) error {
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "is empty: give 1 to %d entries", wire.MaxDecrements))
+}
+
+// destinationFor is like destinationOf and also returns the batch's idempotency token.
+func (s *Service) destinationFor(c *gin.Context, what string, tag wire.NodeTag) (destination, wire.RequestID, error) {
+	key, err := web.RequestID(c)
+	if err != nil {
+		return destination{}, "", err
+	}
+	to, err := s.destinationOf(c, tag)
+	if err != nil {
+		return destination{}, "", err
+	}
+	token, err := batchToken(key, what+"/"+string(to.source), tag)
+	return to, token, err
+}
+
+// batchToken derives a token from the client's key and the requested destination. Redis
+// uses the token and the batch's content to detect a repeated batch. If key is empty, the
+// token is random.
+func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, error) {
+	if key == "" {
+		return wire.RequestID(rand.Text()), nil
+	}
+	return control.DerivedID(key, what, where)
+}
+
+// readValue reads a key within the frame budget. done releases the memory.
+func (s *Service) readValue(ctx context.Context, to destination, key string) (data []byte, done func(), err error) {
+	size, err := to.Footprint(ctx, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	hold, err := s.cfg.Memory.Take(size)
+	if err != nil {
+		return nil, nil, err
+	}
+	batch, err := to.Get(ctx, key)
+	if err != nil {
+		hold.Release()
+		return nil, nil, err
+	}
+	done = func() { batch.Release(); hold.Release() }
+	if batch.Frames[0].Missing {
+		done()
+		return nil, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", web.Clip(key))
+	}
+	data = batch.Frames[0].Data
+	if err := hold.Resize(max(size, int64(len(data)))); err != nil { // the value may have grown
+		done()
+		return nil, nil, err
+	}
+	return data, done, nil
+}

@@ -1,0 +1,31 @@
+// Package groupapi serves the v1 routes for consumers and their groups.
+package groupapi
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/clusterpool"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Store     control.Store
+	Consumers Consumers
+
+	Web      *web.Server
+	Control  *control.Service
+	Clusters *clusterpool.Pool
+	Stopping context.Context
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg Config
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
+}

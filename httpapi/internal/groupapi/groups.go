@@ -1,0 +1,120 @@
+package groupapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// askGroupsFor is the timeout of the query for one cluster's groups.
+	askGroupsFor = 3 * time.Second
+	// askGroupsAtOnce bounds the clusters that are asked at the same time.
+	askGroupsAtOnce = 16
+)
+
+// ListGroups asks each cluster for its consumer groups.
+func (s *Service) ListGroups(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	v := s.cfg.Store.View()
+	clusters := v.Clusters()
+	if name := wire.ClusterName(q.Get("cluster")); name != "" {
+		if _, err := s.cfg.Control.RunningCluster("cluster", name); err != nil {
+			return web.Reply{}, err
+		}
+		clusters = slices.DeleteFunc(slices.Clone(clusters), func(c *wire.Cluster) bool { return c.Name != name })
+	}
+	list := groupLister{server: s, view: v, list: wire.GroupList{Groups: []wire.Group{}}}
+	var queries errgroup.Group
+	queries.SetLimit(askGroupsAtOnce)
+	for _, cluster := range clusters {
+		queries.Go(func() error {
+			list.ask(c.Request.Context(), cluster)
+			return nil
+		})
+	}
+	queries.Wait() // the list names the clusters that failed
+	slices.SortFunc(list.list.Groups, func(a, b wire.Group) int {
+		return cmp.Or(strings.Compare(string(a.Name), string(b.Name)), strings.Compare(string(a.Cluster), string(b.Cluster)))
+	})
+	slices.SortFunc(list.list.Unread, func(a, b wire.UnreadSource) int {
+		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Cluster, b.Cluster))
+	})
+	slices.SortStableFunc(list.list.Events, func(a, b wire.GroupEvent) int { return cmp.Compare(a.AtMS, b.AtMS) })
+	return web.Reply{Body: list.list}, nil
+}
+
+type groupLister struct {
+	server *Service
+	view   *state.View
+
+	mu   sync.Mutex
+	list wire.GroupList // guarded by mu
+}
+
+func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, askGroupsFor)
+	defer cancel()
+	to, err := l.server.cfg.Clusters.Get(l.view, cluster.Name)
+	var ends []frames.GroupEnd
+	if err == nil {
+		ends, err = to.Groups(ctx)
+	}
+	read := map[wire.SourceID]bool{}
+	for _, g := range ends {
+		var s frames.GroupState
+		if s, err = to.GroupState(ctx, g.Group); err != nil {
+			break
+		}
+		l.mu.Lock()
+		l.list.Groups = append(l.list.Groups, activity.DescribeGroup(cluster, g, s, time.Now()))
+		l.mu.Unlock()
+		for _, source := range s.Sources {
+			read[source.Source] = true
+		}
+	}
+	if err == nil {
+		err = l.askRest(ctx, cluster, to, read)
+	}
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.list.Unreachable == nil {
+			l.list.Unreachable = map[wire.ClusterName]string{}
+		}
+		l.list.Unreachable[cluster.Name] = err.Error()
+	}
+}
+
+// askRest adds a cluster's events, and its sources that no group reads.
+func (l *groupLister) askRest(ctx context.Context, cluster *wire.Cluster, to *frames.Cluster, read map[wire.SourceID]bool) error {
+	sources, err := to.SourceStates(ctx)
+	if err != nil {
+		return err
+	}
+	events, err := to.GroupEvents(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list.Events = append(l.list.Events, events...)
+	for _, s := range sources {
+		if !read[s.Source] && !s.Newest.IsZero() {
+			l.list.Unread = append(l.list.Unread, wire.UnreadSource{Source: s.Source, Cluster: cluster.Name, NodeTag: cluster.NodeTag, NewestMS: activity.Age(time.Now(), s.Newest)})
+		}
+	}
+	return err
+}

@@ -1,0 +1,142 @@
+package groupapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// boundary separates the parts of a frame stream. In an <img>, browsers show each part as
+// the next picture.
+const boundary = "framedb"
+
+// maxCount bounds ?count=.
+const maxCount = 1 << 30
+
+// consumeStream streams frames over plain HTTP, for curl, browsers and simple programs.
+func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
+	in, count, err := consumeQuery(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	done, err := s.cfg.Web.OpenStream()
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer done()
+	ctx, cancel := context.WithCancel(c.Request.Context())
+	defer cancel()
+	defer context.AfterFunc(s.cfg.Stopping, cancel)()
+	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(web.Unwrap(c.Writer)), count: count}
+	err = s.cfg.Consumers.Each(ctx, in, count, out.frame)
+	if out.n > 0 {
+		return web.Reply{Written: true}, nil // the client sees the end of the stream
+	}
+	if err == nil {
+		err = wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
+	}
+	return web.Reply{}, err
+}
+
+// consumeQuery reads the subscription and the frame count from the query.
+func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return in, 0, err
+	}
+	in = wire.Consume{
+		Group: wire.GroupName(q.Get("group")), Size: q.Get("size"), NodeTag: wire.NodeTag(q.Get("node_tag")), Client: "http " + c.ClientIP(),
+		Consumer: strings.Repeat("x", 16), // placeholder for validation; the agent assigns the ID
+	}
+	for _, list := range q["source"] {
+		in.Sources = append(in.Sources, strings.Split(list, ",")...)
+	}
+	for name, to := range map[string]struct {
+		n    *int
+		most uint64
+	}{"keep_last": {&in.KeepLast, maxCount}, "last": {&in.Last, maxCount}, "count": {&count, maxCount}} {
+		n, err := web.ParseUint(q, name, 0, 0, to.most)
+		if err != nil {
+			return in, 0, err
+		}
+		*to.n = int(n)
+	}
+	if q.Get("keep_last") != "" && in.KeepLast == 0 {
+		return in, 0, wire.InField("keep_last", wire.Errorf(wire.CodeInvalidArgument, "0 is out of range: give 1 (always the newest frame) or more"))
+	}
+	if len(in.Sources) == 0 {
+		return in, 0, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument,
+			"is required: name one, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s", wire.ConsumeProtocol))
+	}
+	return in, count, in.Validate()
+}
+
+// frameWriter writes frames as a multipart response. If count is 1, the frame is the whole
+// body instead.
+type frameWriter struct {
+	w     gin.ResponseWriter
+	rc    *http.ResponseController
+	count int // 0 means unlimited
+	n     int // frames started so far
+}
+
+var mediaTypes = map[string]string{"jpeg": "image/jpeg", "png": "image/png", "gif": "image/gif", "bmp": "image/bmp", "webp": "image/webp"}
+
+func (o *frameWriter) frame(f wire.ConsumedFrame, data []byte) error {
+	about, err := json.Marshal(f)
+	if err != nil {
+		return err
+	}
+	o.n++
+	o.rc.SetWriteDeadline(time.Now().Add(web.FrameGrace + time.Duration(len(data))*time.Second/web.FrameRate))
+	h := http.Header{}
+	h.Set("Content-Type", cmp.Or(mediaTypes[f.Format], "application/octet-stream"))
+	h.Set("Content-Length", strconv.Itoa(len(data)))
+	h.Set(wire.HeaderFrame, wire.ASCII(string(about)))
+	head, tail := o.begin(h)
+	for _, b := range [][]byte{head, data, tail} {
+		if _, err := o.w.Write(b); err != nil {
+			return err
+		}
+	}
+	return o.rc.Flush()
+}
+
+// begin returns the bytes to send before and after a frame's data. tail includes the next
+// boundary, so the client knows at once that the frame is complete.
+func (o *frameWriter) begin(h http.Header) (head, tail []byte) {
+	if o.count == 1 {
+		maps.Copy(o.w.Header(), h)
+		o.start()
+		return nil, nil
+	}
+	var b bytes.Buffer
+	if o.n == 1 {
+		o.w.Header().Set("Content-Type", "multipart/x-mixed-replace; boundary="+boundary)
+		o.start()
+		b.WriteString("--" + boundary + "\r\n")
+	}
+	h.Write(&b)
+	b.WriteString("\r\n")
+	if o.n == o.count {
+		return b.Bytes(), []byte("\r\n--" + boundary + "--\r\n")
+	}
+	return b.Bytes(), []byte("\r\n--" + boundary + "\r\n")
+}
+
+func (o *frameWriter) start() {
+	o.w.Header().Set("Cache-Control", "no-store")
+	o.w.Header().Set("X-Accel-Buffering", "no")
+	o.w.WriteHeaderNow()
+}

@@ -1,0 +1,52 @@
+package ingestapi
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func (s *Service) ListIngestions(*gin.Context) (control.ViewQuery, error) {
+	return func(v *state.View) (any, error) { return web.RowsIn(v.Ingestions()), nil }, nil
+}
+
+func (s *Service) GetIngestion(c *gin.Context) (control.ViewQuery, error) {
+	source, err := web.PathName[wire.SourceID](c, "source")
+	return func(v *state.View) (any, error) {
+		row, found := v.Ingestion(source)
+		if !found {
+			return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion settings and uses the defaults", source)
+		}
+		return row, nil
+	}, err
+}
+
+func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Reply, error) {
+	source, err := web.PathName[wire.SourceID](c, "source")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if d := in.Directory; d != nil && d.Node.Validate() == nil {
+		if _, known := s.cfg.Store.View().Node(d.Node); !known {
+			return web.Reply{}, wire.InField("directory.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", d.Node))
+		}
+	}
+	if d := in.Directory; d != nil && d.Subfolders && (s.cfg.Ingest == nil || !s.cfg.Ingest.KeepSubfolders()) {
+		return web.Reply{}, wire.InField("directory.subfolders", wire.Errorf(wire.CodeConflict,
+			"some agents may not support subfolders: upgrade them, and remove nodes that are gone"))
+	}
+	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in})
+	return web.Reply{Body: row}, err
+}
+
+func (s *Service) DeleteIngestion(c *gin.Context) (web.Reply, error) {
+	source, err := web.PathName[wire.SourceID](c, "source")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.DeleteIngestion{Source: source})
+	return web.Reply{Body: row}, err
+}

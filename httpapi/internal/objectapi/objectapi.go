@@ -1,0 +1,37 @@
+// Package objectapi serves the v1 routes for objects and their backups.
+package objectapi
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Objects Objects
+	Backups control.Backups
+	Logger  *slog.Logger
+
+	Web *web.Server
+	// Memory counts the bytes that transfers of objects hold.
+	Memory   *web.Budget
+	Stopping context.Context
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg            Config
+	objectListings *web.Budget
+	backupWork     *web.Budget // backups, restores and verifications
+	// ProgressEvery is the interval between the progress lines of a backup.
+	ProgressEvery time.Duration
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), ProgressEvery: progressEvery}
+}

@@ -1,0 +1,257 @@
+package objectapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// Objects opens the object stores of instances. pool.Pool implements it.
+type Objects interface {
+	// Store returns an instance's object store. It never fails; the store's methods report an
+	// invalid or unknown ID.
+	Store(wire.FrameDBID) *objects.Store
+	// Usage estimates the bytes that a persistent instance uses.
+	Usage(context.Context, wire.FrameDBID) (int64, error)
+}
+
+const (
+	framedbsPath = "/v1/framedbs/"
+	objectsPath  = "/objects/"
+)
+
+// maxObjectListings limits concurrent listings, which scan all keys of an in-memory
+// instance.
+const maxObjectListings = 8
+
+// objectAt is the object that a path names.
+type objectAt struct {
+	store *objects.Store
+	key   objects.Key
+}
+
+// objectOf takes the key from the path, which net/http has percent-decoded
+// once. gin's own parameter may have been decoded as a query, where '+' is a
+// space.
+func (s *Service) objectOf(c *gin.Context) (objectAt, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return objectAt{}, err
+	}
+	key := objects.Key(strings.TrimPrefix(c.Request.URL.Path, framedbsPath+string(id)+objectsPath))
+	if err := key.Validate(); err != nil {
+		return objectAt{}, err
+	}
+	return objectAt{s.cfg.Objects.Store(id), key}, nil
+}
+
+// objectError translates an error's field to its HTTP name, and distinguishes a missing
+// object from a missing instance.
+func objectError(err error) error {
+	if err == nil || wire.CodeOf(err) == wire.CodeInternal {
+		return err // errors without a code pass through
+	}
+	e := web.Respell(err, map[string]string{
+		"size": "Content-Length", "checksum": wire.HeaderChecksum, "ttl": wire.HeaderTTL,
+		"content_type": "Content-Type", "user": wire.HeaderMetaPrefix + "*",
+	})
+	if e.Code == wire.CodeNotFound && e.Field == "" {
+		missing := *e
+		missing.Field = "key"
+		return &missing
+	}
+	return e
+}
+
+func (s *Service) ListObjects(c *gin.Context) (web.Reply, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	limit, err := web.ParseUint(q, "limit", objects.MaxPage, 1, objects.MaxPage)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	hold, err := s.objectListings.Take(1)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer hold.Release()
+	ask := objects.ListOptions{Prefix: q.Get("prefix"), Cursor: q.Get("cursor"), Limit: int(limit)}
+	if delimiter := q.Get("delimiter"); delimiter != "" {
+		page, err := listFolders(c.Request.Context(), s.cfg.Objects.Store(id), ask, delimiter)
+		return web.Reply{Body: page}, err
+	}
+	page, err := s.cfg.Objects.Store(id).List(c.Request.Context(), ask)
+	page.Objects = web.EmptyNotNull(page.Objects)
+	return web.Reply{Body: page}, err
+}
+
+func (s *Service) HeadObject(c *gin.Context) (web.Reply, error) {
+	at, err := s.objectOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	ask, err := getOptions(c.Request)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	info, err := at.store.Stat(c.Request.Context(), at.key)
+	if err != nil {
+		return web.Reply{}, objectError(err)
+	}
+	if err := (objects.Condition{IfMatch: ask.IfMatch}).Check(true, info.Sum); err != nil || ask.neverMatches {
+		return web.Reply{}, noMatch()
+	}
+	objectHeaders(c.Writer.Header(), &info)
+	if ask.unless.has(info.Sum) {
+		return web.EmptyReply(c, http.StatusNotModified)
+	}
+	c.Writer.Header().Set("Content-Length", strconv.FormatInt(info.Size, 10))
+	return web.EmptyReply(c, http.StatusOK)
+}
+
+func (s *Service) DeleteObject(c *gin.Context) (web.Reply, error) {
+	at, err := s.objectOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	cond, err := conditionOf(c.Request)
+	if err == nil && cond.IfAbsent {
+		err = badHeader("If-None-Match", "cannot be used with DELETE: leave it out")
+	}
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if err := at.store.Delete(c.Request.Context(), at.key, cond); err != nil {
+		return web.Reply{}, objectError(err)
+	}
+	return web.EmptyReply(c, http.StatusNoContent)
+}
+
+func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
+	at, err := s.objectOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if c.Request.Header[wire.HeaderCopySource] != nil {
+		return s.copyObject(c, at)
+	}
+	opts, err := putOptions(c.Request)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	hold, err := s.cfg.Memory.Take(web.UploadMemory(c.Request.ContentLength))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer hold.Release()
+	if err := refuseEarly(c.Request, at, opts.Condition); err != nil {
+		return web.Reply{}, err
+	}
+	if _, announced := c.Request.Trailer[wire.HeaderChecksum]; announced {
+		opts.ChecksumAtEnd = func() (*objects.Sum, error) { return trailerChecksum(c.Request) }
+	}
+	body := web.NewUpload(c.Writer, c.Request)
+	info, err := at.store.Put(c.Request.Context(), at.key, body, opts)
+	return objectStored(c, info, err)
+}
+
+// objectStored responds to an upload or a copy. It renews the write deadline, which a long
+// transfer may have passed.
+func objectStored(c *gin.Context, info objects.Info, err error) (web.Reply, error) {
+	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Now().Add(web.WriteTimeout))
+	if err != nil {
+		return web.Reply{}, objectError(err)
+	}
+	c.Set(web.Changed, true)
+	c.Header("ETag", info.Sum.ETag())
+	if info.Created.Equal(info.Modified) {
+		return web.Created(info)
+	}
+	return web.OK(info)
+}
+
+// eagerObject is the upload size up to which a precondition is checked only on commit. For
+// larger uploads it is also checked before the body is read.
+const eagerObject = 64 << 10
+
+// refuseEarly checks the precondition in advance, to spare the client a futile upload.
+func refuseEarly(r *http.Request, at objectAt, cond objects.Condition) error {
+	small := r.ContentLength >= 0 && r.ContentLength <= eagerObject && r.Header["Expect"] == nil
+	if small || cond.Always() {
+		return nil
+	}
+	info, err := at.store.Stat(r.Context(), at.key)
+	found := err == nil
+	if !found && (!errors.Is(err, wire.ErrNotFound) || wire.AsError(err).Field != "") {
+		return err
+	}
+	return cond.Check(found, info.Sum)
+}
+
+// copyObject copies the object that HeaderCopySource names. There is no request body, so
+// no minimum rate applies.
+func (s *Service) copyObject(c *gin.Context, to objectAt) (web.Reply, error) {
+	from, err := s.copySource(c.Request)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	cond, err := conditionOf(c.Request)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	hold, err := s.cfg.Memory.Take(web.UploadMemory(-1) + web.DownloadMemory)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer hold.Release()
+	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Time{})
+	info, err := objects.Copy(c.Request.Context(), to.store, to.key, from.store, from.key, objects.CopyOptions{Condition: cond})
+	return objectStored(c, info, err)
+}
+
+func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
+	at, err := s.objectOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	ask, err := getOptions(c.Request)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	hold, err := s.cfg.Memory.Take(web.LeastMemory)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer hold.Release()
+	got, err := at.open(c.Request.Context(), ask)
+	if err != nil {
+		if errors.Is(err, wire.ErrRange) {
+			c.Header("Content-Range", "bytes */"+strconv.FormatInt(got.info.Size, 10))
+		}
+		return web.Reply{}, objectError(err)
+	}
+	if got.reader == nil {
+		objectHeaders(c.Writer.Header(), &got.info)
+		return web.EmptyReply(c, http.StatusNotModified)
+	}
+	defer got.reader.Close()
+	if err := hold.Resize(min(got.info.Size+web.LeastMemory, web.DownloadMemory)); err != nil {
+		return web.Reply{}, err
+	}
+	return web.Reply{Written: true}, objectError(got.send(c))
+}

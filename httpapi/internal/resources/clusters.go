@@ -1,0 +1,96 @@
+package resources
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func (s *Service) ListClusters(*gin.Context) (control.ViewQuery, error) {
+	return func(v *state.View) (any, error) { return web.RowsIn(v.Clusters()), nil }, nil
+}
+
+func (s *Service) GetCluster(c *gin.Context) (control.ViewQuery, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	return func(v *state.View) (any, error) { return control.ClusterIn(v, name) }, err
+}
+
+func (s *Service) CreateCluster(c *gin.Context, in *wire.CreateCluster) (web.Reply, error) {
+	list, err := s.cfg.Control.CreateClusters(c, []wire.ClusterName{in.Name}, in.ClusterSpec, in.Metadata)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return web.Created(list[0])
+}
+
+func (s *Service) UpdateCluster(c *gin.Context, in *wire.UpdateCluster) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, err := s.cfg.Control.UpdateCluster(c, state.UpdateCluster{Name: name, UpdateCluster: *in})
+	return web.Reply{Body: row}, err
+}
+
+func (s *Service) RemoveCluster(c *gin.Context) (web.Reply, error) {
+	p, cancel, err := s.cfg.Control.PauseOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer cancel()
+	name := wire.ClusterName(c.Param("name"))
+	res, index, err := s.cfg.Control.RemoveCluster(c, name)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	_, err = s.cfg.Control.AwaitGone(p, name, index)
+	return web.Reply{Body: res}, err
+}
+
+func (s *Service) Topology(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	v := s.cfg.Store.View()
+	if _, err := control.ClusterIn(v, name); err != nil {
+		return web.Reply{}, err
+	}
+	topology, err := s.cfg.Control.Topology(c.Request.Context(), v, name)
+	return web.Reply{Body: topology}, err
+}
+
+func (s *Service) SyncCluster(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, err := s.cfg.Control.SyncCluster(c, name)
+	return web.Reply{Body: row}, err
+}
+
+func (s *Service) Sync(c *gin.Context, in *control.SyncBody) (web.Reply, error) {
+	found, err := s.cfg.Control.Synchronize(c, in.Adopt)
+	return web.Reply{Body: control.SyncResult{web.EmptyNotNull(found)}}, err
+}
+
+// FailoverCluster answers when the cluster has its new master.
+func (s *Service) FailoverCluster(c *gin.Context, in *wire.FailoverCluster) (web.Reply, error) {
+	name, err := web.PathName[wire.ClusterName](c, "name")
+	if err := web.FirstError(err, web.CheckOptional("to", in.To)); err != nil {
+		return web.Reply{}, err
+	}
+	p, cancel, err := s.cfg.Control.PauseOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer cancel()
+	if err := s.cfg.Control.Failover(c, p, name, in); err != nil {
+		return web.Reply{}, p.Explain(err, name)
+	}
+	row, err := control.ClusterIn(s.cfg.Store.View(), name)
+	return web.Reply{Body: row}, err
+}

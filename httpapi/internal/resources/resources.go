@@ -1,0 +1,30 @@
+// Package resources serves the v1 routes for what the store holds: clusters, instances,
+// storage, sources, nodes, Raft, credentials and events.
+package resources
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Password string
+	Store    control.Store
+	Raft     Raft
+	Web      *web.Server
+	Control  *control.Service
+	Stopping context.Context
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg Config
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
+}

@@ -1,0 +1,45 @@
+package resources
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func (s *Service) ListStorage(*gin.Context) (control.ViewQuery, error) {
+	return func(v *state.View) (any, error) { return web.RowsIn(v.PersistentInstances()), nil }, nil
+}
+
+func (s *Service) GetStorage(c *gin.Context) (control.ViewQuery, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	return func(v *state.View) (any, error) { return control.PersistentIn(v, id) }, err
+}
+
+func (s *Service) CreateStorage(c *gin.Context, in *wire.CreateStorage) (web.Reply, error) {
+	row, err := s.cfg.Control.CreateStorage(c, *in)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return web.Created(row)
+}
+
+func (s *Service) UpdateStorage(c *gin.Context, in *wire.UpdateStorage) (web.Reply, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, err := s.cfg.Control.UpdateStorage(c, id, *in)
+	return web.Reply{Body: row}, err
+}
+
+func (s *Service) RemoveStorage(c *gin.Context) (web.Reply, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, _, err := s.cfg.Control.RemoveStorage(c, id)
+	return web.Reply{Body: row}, err
+}

@@ -1,0 +1,155 @@
+package status
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+// NodeFindingsPath is the route at which agents ask each other for their findings.
+const NodeFindingsPath = "/v1/findings/node"
+
+// nodeReport holds information that only the responding agent has.
+type nodeReport struct {
+	Findings []wire.Finding `json:"findings"`
+	// PasswordCheck differs between agents with different Redis passwords.
+	PasswordCheck string `json:"password_check,omitempty"`
+}
+
+// Findings asks all agents and clusters, because the store and gossip take many
+// seconds to notice a failure.
+func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
+	v := s.cfg.Store.View()
+	status := s.statusOf(v, false)
+	ofAgents := make([][]wire.Finding, len(status.Members))
+	var asking sync.WaitGroup
+	for i, m := range status.Members {
+		if m.Alive && m.Name != s.cfg.Node {
+			asking.Go(func() { ofAgents[i] = s.agentFindings(c.Request, &m) })
+		}
+	}
+	activities := s.cfg.Activity.All(c.Request.Context(), v)
+	var ofClusters []wire.Finding
+	for _, cluster := range v.Clusters() {
+		a := activities[cluster.Name]
+		ofClusters = append(ofClusters, a.Findings(v, cluster, time.Now())...)
+	}
+	asking.Wait()
+	return web.OK(findings.Merge(s.knownFindings(&status), slices.Concat(ofAgents...), ofClusters))
+}
+
+func (s *Service) NodeFindings(*gin.Context) (web.Reply, error) {
+	return web.OK(nodeReport{findings.Merge(s.nodeFindings(), findings.OfOwner(s.cfg.Node, s.cfg.Sync.Degraded())), s.passwordCheck(s.cfg.Password)})
+}
+
+// knownFindings returns the findings that need no network requests.
+func (s *Service) knownFindings(status *wire.Status) []wire.Finding {
+	return append(s.nodeFindings(), findings.OfStatus(status, s.cfg.Sync.Degraded())...)
+}
+
+func (s *Service) nodeFindings() (list []wire.Finding) {
+	if s.cfg.Findings != nil {
+		list = s.cfg.Findings()
+	}
+	if why := s.cfg.Tokens.Failure(); why != "" {
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: s.cfg.Node,
+			What:   fmt.Sprintf("the API tokens of node %s could not be reloaded: %s", s.cfg.Node, why),
+			Remedy: "Correct the file. The agent reads it again within seconds."})
+	}
+	return list
+}
+
+// passwordCheck returns a 16-bit hash of password, which is enough to notice a mismatch
+// but too short to identify the password. It returns "" on Kubernetes, where the agents
+// share one Secret.
+func (s *Service) passwordCheck(password string) string {
+	if s.cfg.Kubernetes {
+		return ""
+	}
+	mac := hmac.New(sha256.New, []byte(password))
+	mac.Write([]byte(s.cfg.Store.Deployment()))
+	return hex.EncodeToString(mac.Sum(nil)[:2])
+}
+
+// acceptsPassword reports whether this node's Redis accepts a password whose passwordCheck
+// equals check.
+func (s *Service) acceptsPassword(check string) bool {
+	matches := func(password string) bool { return s.passwordCheck(password) == check }
+	return matches(s.cfg.Password) || s.cfg.OtherPasswords != nil && slices.ContainsFunc(s.cfg.OtherPasswords(), matches)
+}
+
+// agentFindings returns the findings of another agent. It adds a finding if the request
+// fails or if that agent has a different Redis password.
+func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Finding {
+	report, err := s.askNodeReport(caller, m.Address)
+	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: m.Name}
+	var refusal *wire.Error
+	switch {
+	case errors.Is(err, wire.ErrNotFound): // older agents do not have this route
+		return nil
+	case errors.Is(err, wire.ErrUnauthorized):
+		f.Check, f.Remedy = findings.Security, "Give all agents the same api_tokens_file."
+		f.What = fmt.Sprintf("agents %s and %s have different API tokens", s.cfg.Node, m.Name)
+	case errors.As(err, &refusal):
+		f.What = fmt.Sprintf("agent %s is not ready: %s", m.Name, refusal.Message)
+		f.Remedy = fmt.Sprintf("If this persists, run framedb doctor on node %s.", m.Name)
+	case err != nil:
+		f.What = fmt.Sprintf("agent %s is unreachable from %s: %v", m.Name, s.cfg.Node, err)
+		f.Remedy = findings.ConnectionRemedy(err)
+	case !s.acceptsPassword(report.PasswordCheck):
+		f.Check = findings.Security
+		f.What = fmt.Sprintf("agents %s and %s have different Redis passwords, so neither can use the other's clusters", s.cfg.Node, m.Name)
+		f.Remedy = "Copy the password of the node that has clusters to all nodes, name the file in password_file, and restart the agents."
+	default:
+		return report.Findings
+	}
+	return append(report.Findings, f)
+}
+
+// askNodeReport fetches the nodeReport of the agent at addr. The error is a *wire.Error
+// only if that agent responded with an error.
+func (s *Service) askNodeReport(caller *http.Request, addr string) (report nodeReport, err error) {
+	ctx, cancel := context.WithTimeout(caller.Context(), activity.Timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+NodeFindingsPath, nil)
+	if err != nil {
+		return report, err
+	}
+	req.Header[web.Authorization] = s.cfg.Tokens.Forwarded(caller)
+	req.Header.Set(wire.HeaderDeployment, s.cfg.Store.Deployment())
+	req.Close = true // only a new connection shows an expired certificate
+	res, err := s.cfg.Others.Transport.RoundTrip(req)
+	if err != nil {
+		return report, err
+	}
+	defer res.Body.Close()
+	body := json.NewDecoder(io.LimitReader(res.Body, wire.MaxBody))
+	var failure wire.Failure
+	switch {
+	case res.StatusCode == http.StatusOK:
+		err = body.Decode(&report)
+	case res.StatusCode == http.StatusBadRequest:
+		err = findings.ErrNeedsTLS
+	case body.Decode(&failure) != nil || failure.Code == "":
+		err = fmt.Errorf("%s answers with status %d", addr, res.StatusCode)
+	default:
+		err = &failure.Error
+	}
+	return report, err
+}

@@ -1,0 +1,60 @@
+// Package status serves the routes that report how the deployment is doing: health, metrics,
+// status, findings, activity and the caller's session.
+package status
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// Config configures a Service. httpapi.Config describes the fields that it shares.
+type Config struct {
+	Node           wire.NodeName
+	Version        string
+	Driver         string
+	Socket         string
+	SocketDir      string
+	StartedAt      time.Time
+	Password       string
+	OtherPasswords func() []string
+	Store          control.Store
+	Sync           control.Synchronizer
+	Tokens         *web.Tokens
+	Members        func() []wire.Member
+	Findings       func() []wire.Finding
+	Ready          func() error
+	Gatherer       prometheus.Gatherer
+
+	// Kubernetes is true if the agent runs there.
+	Kubernetes bool
+	Objects    Usage
+	Activity   *activity.Cache
+	// Others sends requests to other agents.
+	Others   *http.Client
+	Stopping context.Context
+}
+
+// Service has the handlers, which the table of routes in package httpapi names.
+type Service struct {
+	cfg     Config
+	rates   activity.Rates
+	storage activity.StorageUses
+}
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg}
+}
+
+// Usage estimates the bytes that a persistent instance uses.
+type Usage interface {
+	Usage(context.Context, wire.FrameDBID) (int64, error)
+}

@@ -1,0 +1,31 @@
+package status
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// session describes the caller and the agent, so that a user interface knows which actions
+// to offer.
+type session struct {
+	Node    wire.NodeName `json:"node"`
+	Version string        `json:"version"`
+	// Tokens is true if the agent requires API tokens. Otherwise every caller is an admin.
+	Tokens bool `json:"tokens"`
+	// Name is the token's name, or empty if the caller needs no token.
+	Name string `json:"name,omitempty"`
+	Role string `json:"role"`
+}
+
+func (s *Service) Session(c *gin.Context) (web.Reply, error) {
+	who := web.Caller{Role: web.Admin}
+	if s.cfg.Tokens != nil {
+		var err error
+		if who, err = s.cfg.Tokens.CallerOf(c.Request); err != nil {
+			return web.Reply{}, err
+		}
+	}
+	return web.OK(session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: who.Name, Role: who.Role.String()})
+}

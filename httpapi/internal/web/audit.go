@@ -1,0 +1,89 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/gin-gonic/gin"
+)
+
+// maxAuditValue bounds one value in the audit log, in bytes.
+const maxAuditValue = 4096
+
+// auditEntry is one line of the audit log.
+type auditEntry struct {
+	Time    time.Time      `json:"time"`
+	Token   string         `json:"token,omitempty"` // the token's name
+	UID     *uint32        `json:"uid,omitempty"`   // the caller's user ID, for requests on the unix socket
+	From    string         `json:"from,omitempty"`  // the caller's address, for requests over TCP
+	Method  string         `json:"method"`
+	Path    string         `json:"path"`
+	Request map[string]any `json:"request,omitempty"`
+	Status  int            `json:"status"`
+}
+
+// Audited logs the requests of admin routes and all deletions. Requests without a
+// valid token are left out, so that strangers cannot fill the disk.
+func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
+	if s.cfg.AuditFile == "" || r.Role != Admin && r.Method != http.MethodDelete {
+		return next
+	}
+	return func(c *gin.Context) {
+		e := auditEntry{Time: time.Now().UTC(), Method: r.Method, Path: c.Request.URL.Path, From: c.Request.RemoteAddr}
+		if s.cfg.Tokens != nil {
+			who, err := s.cfg.Tokens.CallerOf(c.Request)
+			if err != nil {
+				next(c)
+				return
+			}
+			e.Token = who.Name
+		}
+		if p, local := c.Request.Context().Value(peerKey{}).(peer); local {
+			e.UID, e.From = &p.uid, ""
+		}
+		var body bytes.Buffer // the handlers read at most wire.MaxBody
+		request := *c.Request
+		request.Body = io.NopCloser(io.TeeReader(request.Body, &body))
+		c.Request = &request
+		next(c)
+		e.Request, e.Status = auditedFields(body.Bytes()), c.Writer.Status()
+		line, _ := json.Marshal(e)
+		if err := appendAudit(s.cfg.AuditFile, append(line, '\n')); err != nil {
+			s.cfg.Logger.Error("cannot write to audit_file", "err", err, "entry", string(line))
+		}
+	}
+}
+
+// auditedFields returns a request's fields. Only names and sizes keep their values,
+// because other fields may hold secrets.
+func auditedFields(body []byte) map[string]any {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(body, &fields) // the status shows that a body was malformed
+	kept := map[string]any{}
+	for name, value := range fields {
+		kept[Clip(name)] = "(omitted)"
+		switch name {
+		case "name", "cluster", "framedb_id", "node_tag", "label", "to", "target", "draining", "replicas", "quorum", "backup", "max_memory",
+			"clusterName", "clusterId", "clusterPrefix", "clusterList", "sourceId", "nodeTag", "nodeName", "framedb", "framedbName":
+			if len(value) <= maxAuditValue {
+				kept[name] = value
+			}
+		}
+	}
+	return kept
+}
+
+// appendAudit opens the file for each line, so that it can be rotated by renaming.
+func appendAudit(file string, line []byte) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(line)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,73 @@
+package web
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// checkBrowser keeps other web sites from using the agent through a visitor's browser. It
+// refuses cross-origin changes (CSRF) and unknown host names (DNS rebinding). It checks only
+// requests with headers that browsers send, so programs are not affected.
+func (s *Server) checkBrowser(r *http.Request) error {
+	if s.origin.Check(r) != nil {
+		return wire.Errorf(wire.CodeForbidden, "a web page of another origin may not change anything here")
+	}
+	if r.Header["Origin"] == nil && r.Header["Sec-Fetch-Site"] == nil || s.isOurs(r.Host) {
+		return nil
+	}
+	return wire.Errorf(wire.CodeForbidden, "browsers may not use the host name %q: add it to page_host in the agent's configuration, or open the agent by its IP address, as localhost or as %q", Clip(hostname(r.Host)), s.cfg.Node)
+}
+
+// isOurs reports whether a Host header is an IP address or a name that no other site can
+// control: localhost, the node's name, a Kubernetes service, or one of Config.PageHosts.
+func (s *Server) isOurs(host string) bool {
+	host = hostname(host)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+	for _, suffix := range []string{".localhost", ".svc", ".svc.cluster.local"} {
+		if strings.HasSuffix(host, suffix) {
+			return true
+		}
+	}
+	if slices.ContainsFunc(s.cfg.PageHosts, func(name string) bool { return hostname(name) == host }) {
+		return true
+	}
+	return host == "localhost" || host == strings.ToLower(string(s.cfg.Node)) || host == s.advertised()
+}
+
+// advertised is the host by which the other agents reach this one.
+func (s *Server) advertised() string {
+	for _, m := range s.cfg.Members() {
+		if m.Name == s.cfg.Node {
+			return hostname(m.Address)
+		}
+	}
+	return ""
+}
+
+// hostname strips the port from host and normalizes it for comparison.
+func hostname(host string) string {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
+}
+
+// checkDeployment rejects a request that is meant for another deployment. That happens
+// when this agent reuses the address of one of that deployment's agents.
+func (s *Server) checkDeployment(r *http.Request) error {
+	meant := r.Header.Get(wire.HeaderDeployment)
+	if meant == "" {
+		return nil
+	}
+	if ours := s.cfg.Deployment(); ours != "" && ours != meant {
+		return wire.Errorf(wire.CodeWrongDeployment, "this agent belongs to deployment %s, but the request is for %s: use another agent", ours, meant)
+	}
+	return nil
+}

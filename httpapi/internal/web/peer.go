@@ -1,0 +1,45 @@
+package web
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"os"
+)
+
+// peer identifies the user at the other end of a unix socket.
+type peer struct{ uid uint32 }
+
+type peerKey struct{}
+
+// WithUID records the user at the other end of a unix socket.
+func WithUID(ctx context.Context, uid uint32) context.Context {
+	return context.WithValue(ctx, peerKey{}, peer{uid})
+}
+
+// OnSocket reports whether r came over the unix socket.
+func OnSocket(r *http.Request) bool {
+	_, local := r.Context().Value(peerKey{}).(peer)
+	return local
+}
+
+// WithPeer records the peer of a connection. A TCP connection has none, and no request
+// header can supply one.
+func WithPeer(ctx context.Context, c net.Conn) context.Context {
+	unix, ok := c.(*net.UnixConn)
+	if !ok {
+		return ctx
+	}
+	uid, err := peerUID(unix)
+	if err != nil {
+		return ctx
+	}
+	return WithUID(ctx, uid)
+}
+
+// Trusted reports whether the caller is root or the agent's own user, on the
+// unix socket.
+func Trusted(r *http.Request) bool {
+	p, ok := r.Context().Value(peerKey{}).(peer)
+	return ok && (p.uid == 0 || int(p.uid) == os.Getuid())
+}

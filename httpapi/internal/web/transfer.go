@@ -1,0 +1,116 @@
+package web
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Memory limits of one object transfer and of all together. They include the buffers of
+// client/objects and the database driver's copies.
+const (
+	LeastMemory       = 64 << 10
+	DownloadMemory    = 16 << 20
+	maxUploadMemory   = 24 << 20
+	MaxTransferMemory = 384 << 20
+)
+
+// UploadMemory returns the memory that an upload needs. A negative length means unknown.
+func UploadMemory(length int64) int64 {
+	if length < 0 || length > maxUploadMemory {
+		return maxUploadMemory
+	}
+	return length + LeastMemory
+}
+
+// An object transfer has no overall deadline, but a slow client ties up the shared memory
+// budget. Each transfer therefore has a time allowance. Time spent waiting for the client
+// is deducted, and every objectRate bytes transferred restore one second. A stalled
+// transfer ends after maxStall, while a transfer that sustains objectRate can run
+// indefinitely. Waiting for the database does not count.
+const (
+	maxStall   = 60 * time.Second
+	objectRate = 64 << 10 // bytes per second
+	// sendPiece is the size of one write.
+	sendPiece = 256 << 10
+)
+
+type allowance struct{ left time.Duration }
+
+func newAllowance() allowance { return allowance{maxStall} }
+
+func (p *allowance) deadline(now time.Time) time.Time { return now.Add(p.left) }
+
+// moved updates the allowance after a transfer of n bytes.
+func (p *allowance) moved(n int, took time.Duration) {
+	p.left = min(p.left-took+time.Duration(n)*time.Second/objectRate, maxStall)
+}
+
+// upload is the body of a PUT.
+type upload struct {
+	req       *http.Request
+	control   *http.ResponseController
+	allowance allowance
+}
+
+// NewUpload returns the body of r, which ends with an error if the client is too slow.
+func NewUpload(w http.ResponseWriter, r *http.Request) *upload {
+	return &upload{req: r, control: http.NewResponseController(Unwrap(w)), allowance: newAllowance()}
+}
+
+// Read implements io.Reader. It returns CodeMalformed if the body is too slow or
+// truncated.
+func (u *upload) Read(p []byte) (int, error) {
+	start := time.Now()
+	u.control.SetReadDeadline(u.allowance.deadline(start))
+	n, err := u.req.Body.Read(p)
+	u.allowance.moved(n, time.Since(start))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, wire.Errorf(wire.CodeMalformed, "the upload stalled: send at least %d bytes per second on average", objectRate)
+	}
+	if err != nil && err != io.EOF {
+		return n, BodyError(err)
+	}
+	return n, err
+}
+
+// sender writes the body of a GET and calls begin before the first bytes.
+type sender struct {
+	w         http.ResponseWriter
+	allowance allowance
+	begin     func()
+	begun     bool
+}
+
+// NewSender returns a writer to w that fails if the client is too slow.
+func NewSender(w http.ResponseWriter, begin func()) *sender {
+	return &sender{w: w, allowance: newAllowance(), begin: begin}
+}
+
+// Begun reports whether begin was called.
+func (s *sender) Begun() bool { return s.begun }
+
+// Write implements io.Writer.
+func (s *sender) Write(b []byte) (written int, err error) {
+	if !s.begun {
+		s.begin()
+		s.begun = true
+	}
+	control := http.NewResponseController(Unwrap(s.w))
+	for len(b) > 0 {
+		start := time.Now()
+		control.SetWriteDeadline(s.allowance.deadline(start))
+		n, err := s.w.Write(b[:min(len(b), sendPiece)])
+		s.allowance.moved(n, time.Since(start))
+		written += n
+		if err != nil {
+			return written, err
+		}
+		b = b[n:]
+	}
+	return written, nil
+}
