@@ -3,39 +3,70 @@ package groups
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
 )
 
-// End acknowledges the frames in ack and requeues those in nack. It ignores frames that
-// the consumer does not hold. If the consumer uses several clusters and one is down, that
-// cluster receives its updates when it recovers.
+// unused returns frames that are not at fault.
+var unused = frames.Return{Unused: true}
+
+// End acknowledges the frames in ack and requeues those in nack, whose deliveries count. It
+// ignores frames that the consumer does not hold. If the consumer uses several clusters and
+// one is down, that cluster receives its updates when it recovers.
 func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.endLocked(ack, nack)
+	c.ackLocked(ack)
+	c.returnLocked(nack, frames.Return{})
 	return c.flushLocked(ctx)
 }
 
-// endLocked forgets the frames and records the pending Redis updates in their seats.
-func (c *Consumer) endLocked(ack, nack []string) {
-	for _, id := range ack {
+// Return is like End for frames that go back to the group as how says.
+func (c *Consumer) Return(ctx context.Context, ids []string, how frames.Return) error {
+	c.noteReturns(ids, how)
+	return c.End(ctx, nil, nil)
+}
+
+func (c *Consumer) noteReturns(ids []string, how frames.Return) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.returnLocked(ids, how)
+}
+
+// ackLocked forgets the frames and notes the acknowledgements in their seats.
+func (c *Consumer) ackLocked(ids []string) {
+	for _, id := range ids {
+		c.endLoan(id)
 		if h, ok := c.forgetLocked(id); ok {
 			h.seat.acks = append(h.seat.acks, h.mark)
 		}
 	}
-	for _, id := range nack {
+}
+
+// returnLocked forgets the frames and notes in their seats that they go back.
+func (c *Consumer) returnLocked(ids []string, how frames.Return) {
+	for _, id := range ids {
+		c.endLoan(id)
+	}
+	if slices.Contains(ids, wire.AllFrames) { // the program may still read them, so their loans stay
+		c.releaseLaterLocked()
+		ids = slices.Collect(maps.Keys(c.held))
+	}
+	for _, id := range ids {
 		if h, ok := c.forgetLocked(id); ok {
-			h.seat.doubt = true
+			h.seat.returns[h.mark] = how
 		}
 	}
 }
 
 func (c *Consumer) forgetLocked(id string) (holding, bool) {
-	c.endLoan(id)
 	h, ok := c.held[id]
 	delete(c.held, id)
 	delete(c.claimed, id)
+	c.later = slices.DeleteFunc(c.later, func(g delivery) bool { return g.id() == id })
 	return h, ok
 }
 
@@ -43,7 +74,7 @@ func (c *Consumer) forgetLocked(id string) (holding, bool) {
 func (c *Consumer) flushLocked(ctx context.Context) error {
 	var errs []error
 	for _, s := range c.seats {
-		if !s.member || len(s.acks) == 0 && !s.doubt || s.down != nil && len(c.seats) > 1 {
+		if !s.member || len(s.acks)+len(s.returns) == 0 && !s.doubt || s.down != nil && len(c.seats) > 1 {
 			continue
 		}
 		ctx, cancel := c.boundLocked(ctx)
@@ -58,25 +89,58 @@ func (c *Consumer) flushLocked(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// reconcileLocked sends a seat's acknowledgements. If s.doubt is set, it also requeues the
-// frames that Redis assigns to the consumer but the consumer does not hold.
+// reconcileLocked sends a seat's updates.
 func (c *Consumer) reconcileLocked(ctx context.Context, s *seat) error {
-	if len(s.acks) > 0 {
-		if _, err := s.to.EndFrames(ctx, c.me, frames.Acknowledged, s.acks); err != nil {
-			return err
-		}
-		s.acks = nil
+	if err := c.updatesLocked(s).send(ctx, s.to, c.me); err != nil {
+		return err
 	}
-	if !s.doubt {
-		return nil
+	s.acks, s.doubt = nil, false
+	clear(s.returns)
+	return nil
+}
+
+// updates is what a cluster has yet to learn about a consumer's frames. It may be sent
+// repeatedly, as long as the consumer takes no frames in between.
+type updates struct {
+	acks    []frames.Mark
+	returns map[frames.Return][]frames.Mark
+	// With doubt, Redis may assign frames to the consumer that it does not hold. All that are
+	// not in held go back.
+	doubt bool
+	held  []frames.Mark
+}
+
+func (c *Consumer) updatesLocked(s *seat) updates {
+	// The frames of an expired seat were forgotten, but they are at fault.
+	u := updates{acks: slices.Clone(s.acks), returns: map[frames.Return][]frames.Mark{}, doubt: s.doubt && !s.expired}
+	for mark, how := range s.returns {
+		u.returns[how] = append(u.returns[how], mark)
 	}
-	var known []frames.Mark
+	if !u.doubt {
+		return u
+	}
 	for _, h := range c.held {
 		if h.seat == s {
-			known = append(known, h.mark)
+			u.held = append(u.held, h.mark)
 		}
 	}
-	_, err := s.to.ReturnOthers(ctx, c.me, known)
-	s.doubt = err != nil
+	return u
+}
+
+func (u updates) send(ctx context.Context, to *frames.Cluster, me frames.Consumer) error {
+	if len(u.acks) > 0 {
+		if _, err := to.EndFrames(ctx, me, frames.Acknowledged, u.acks); err != nil {
+			return err
+		}
+	}
+	for how, marks := range u.returns {
+		if _, err := to.ReturnFrames(ctx, me, marks, how); err != nil {
+			return err
+		}
+	}
+	if !u.doubt {
+		return nil
+	}
+	_, err := to.ReturnUnknown(ctx, me, u.held)
 	return err
 }

@@ -17,6 +17,8 @@ type description struct {
 	Node        wire.NodeName `json:"node"` // of its agent
 	Client      string        `json:"client,omitempty"`
 	PinnedBytes int64         `json:"pinned_bytes,omitempty"`
+	Session     string        `json:"session"` // see frames.Consumer
+	Idle        bool          `json:"idle,omitempty"`
 }
 
 // maxBalances bounds the retries of an assignment when the group changes concurrently.
@@ -40,28 +42,49 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	return wire.Errorf(wire.CodeUnavailable, "group %q changes too often to assign its sources", g)
 }
 
-// assign returns the new owner of each source whose owner changes. A consumer keeps its
-// sources up to its share, the number of sources per consumer rounded up. Each remaining
-// source goes to the subscribed consumer that has the fewest sources.
+// assign returns the new owner of each source whose owner changes. An idle consumer gets
+// only the sources that no other one subscribes to.
 func assign(s frames.GroupState) map[wire.SourceID]string {
-	asked := map[string][]string{}
+	active, idle := map[string][]string{}, map[string][]string{}
 	for id, info := range s.Consumers {
 		var t description
 		json.Unmarshal(info, &t) // a consumer without a description gets no source
-		asked[id] = t.Sources
+		if t.Idle {
+			idle[id] = t.Sources
+		} else {
+			active[id] = t.Sources
+		}
+	}
+	owners := map[wire.SourceID]string{}
+	divide(divide(s.Sources, active, owners), idle, owners)
+	changed := map[wire.SourceID]string{}
+	for _, source := range s.Sources {
+		if owner := owners[source.Source]; owner != cmp.Or(source.Next, source.Owner) {
+			changed[source.Source] = owner
+		}
+	}
+	return changed
+}
+
+// divide records an owner for each source, and returns those that no consumer in asked
+// subscribes to. A consumer keeps its sources up to its share, the number of sources per
+// consumer rounded up. Each remaining source goes to the subscribed consumer that has the
+// fewest sources.
+func divide(sources []frames.GroupSource, asked map[string][]string, owners map[wire.SourceID]string) (unwanted []frames.GroupSource) {
+	if len(asked) == 0 {
+		return sources
 	}
 	ids := slices.Sorted(maps.Keys(asked))
-	share, has := (len(s.Sources)+len(ids)-1)/len(ids), map[string]int{}
+	share, has := (len(sources)+len(ids)-1)/len(ids), map[string]int{}
 	var rest []frames.GroupSource
-	for _, source := range s.Sources {
-		source.Owner = cmp.Or(source.Next, source.Owner)
-		if matches(asked[source.Owner], source.Source) && has[source.Owner] < share {
-			has[source.Owner]++
+	for _, source := range sources {
+		if owner := cmp.Or(source.Next, source.Owner); matches(asked[owner], source.Source) && has[owner] < share {
+			has[owner]++
+			owners[source.Source] = owner
 		} else {
 			rest = append(rest, source)
 		}
 	}
-	changed := map[wire.SourceID]string{}
 	for _, source := range rest {
 		best := ""
 		for _, id := range ids {
@@ -69,10 +92,12 @@ func assign(s frames.GroupState) map[wire.SourceID]string {
 				best = id
 			}
 		}
-		has[best]++
-		if best != source.Owner {
-			changed[source.Source] = best
+		if best == "" {
+			unwanted = append(unwanted, source)
+			continue
 		}
+		has[best]++
+		owners[source.Source] = best
 	}
-	return changed
+	return unwanted
 }

@@ -3,6 +3,7 @@ package groups
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -41,11 +42,14 @@ type Consumer struct {
 	tags      map[wire.SourceID]wire.NodeTag // guarded by mu, never modified: the node tag from which each source is read
 	held      map[string]holding             // guarded by mu; by frame ID
 	claimed   map[string]bool                // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
-	later     []delivery                     // guarded by mu: redeliveries, each returned alone by a later Take
-	restarted bool                           // guarded by mu: sets Restarted on the next frame
+	later     []delivery                     // guarded by mu: frames that have failed before, each returned alone by a later Take
+	exclusive string                         // guarded by mu: the ID of the latest frame that was on its last delivery
 	late      bool                           // guarded by mu: the consumer exceeded AckWithin and has left its group
 
+	idle idleness
+
 	// Used only by the goroutine that answers requests:
+	retryIn time.Duration               // when to ask again for a frame that is held back; 0 if none is
 	largest int                         // bytes of the largest frame so far
 	lent    map[string]*framecache.Loan // by frame ID: what the consumer sees in shared memory
 }
@@ -102,7 +106,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	if in.AckWithin > 0 {
 		c.workers.Go(c.watchAcks)
 	}
-	return c, wire.Consuming{Group: in.Group, Sources: len(f.tags), Notes: append(f.notes, notes...)}, nil
+	return c, wire.Consuming{Group: in.Group, Sources: len(f.tags), Notes: append(f.notes, notes...), Movable: true}, nil
 }
 
 func (h *Hub) newConsumer(in wire.Consume) *Consumer {
@@ -112,7 +116,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 		group = "~" + cmp.Or(group, wire.GroupName(in.Consumer))
 	}
 	c := &Consumer{
-		hub: h, spec: in, me: frames.Consumer{Group: group, ID: in.Consumer},
+		hub: h, spec: in, me: frames.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()},
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
 		opened: make(chan struct{}), ready: make(chan struct{}, 1), moving: make(chan struct{}, 1),
 		seats: map[wire.ClusterName]*seat{}, held: map[string]holding{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
@@ -218,6 +222,7 @@ func (c *Consumer) Close(stays bool) {
 	c.stop()
 	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
+	c.locked(c.releaseLaterLocked)
 	var leaving job.Group
 	for _, s := range c.all() {
 		if !s.member {
@@ -228,11 +233,11 @@ func (c *Consumer) Close(stays bool) {
 			defer cancel()
 			var err error
 			if stays {
-				_, err = s.to.JoinGroup(ctx, c.joining(shutdownTTL))
+				_, err = s.to.JoinGroup(ctx, c.joining(s, shutdownTTL))
 			} else {
 				err = c.depart(ctx, s)
 			}
-			if err != nil {
+			if err != nil && !errors.Is(err, frames.ErrSuperseded) {
 				c.log.Warn("cannot update the group on disconnect; the consumer's frames are redelivered when it expires", "within", consumerTTL, "err", err)
 			}
 		})

@@ -8,7 +8,8 @@ import (
 )
 
 // Each opens a consumer and calls f for count frames, or indefinitely if count is 0. A
-// frame is acknowledged when f returns nil. It is requeued if f fails or ctx ends.
+// frame is acknowledged when f returns nil. It is requeued as unused if f fails or
+// ctx ends.
 //
 // Errors: those of Open and Take, and f's; none when ctx has ended.
 func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame wire.ConsumedFrame, data []byte) error) error {
@@ -25,6 +26,7 @@ func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame
 	var done []string
 	for n := 0; count == 0 || n < count; n += len(done) {
 		if done, err = c.next(ctx, done, f); err != nil || ctx.Err() != nil {
+			c.noteReturns(done, unused) // Close sends them
 			return err
 		}
 	}

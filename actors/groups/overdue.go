@@ -27,8 +27,9 @@ func (c *Consumer) expireIfOverdue() {
 		return
 	}
 	c.log.Warn("a consumer did not acknowledge in time; its frames and sources go to others of its group", "frames", len(c.held), "ack_within_ms", c.spec.AckWithin)
+	c.releaseLaterLocked()
 	clear(c.held)
-	c.later, c.late = nil, true
+	c.late = true
 	for _, s := range c.seats {
 		s.expired = true
 		signal(s.changed)

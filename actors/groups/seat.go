@@ -24,13 +24,14 @@ type seat struct {
 	uneven   chan struct{} // signals that some sources may have no consumer
 
 	// Guarded by Consumer.mu:
-	wanted  map[wire.SourceID]int // the sources that are mapped here, with their Join.Last; never modified
-	member  bool                  // the consumer has joined
-	expired bool                  // the consumer has to leave; see expireIfOverdue
-	down    error                 // why the last call to the cluster failed
-	acks    []frames.Mark         // acknowledged by the consumer, and not yet in Redis
-	doubt   bool                  // Redis may think that the consumer holds more than it does
-	asked   int64                 // listener.made at the last reconciliation
+	wanted  map[wire.SourceID]int         // the sources that are mapped here, with their Join.Last; never modified
+	member  bool                          // the consumer has joined
+	expired bool                          // the consumer has to leave; see expireIfOverdue
+	down    error                         // why the last call to the cluster failed
+	acks    []frames.Mark                 // acknowledged by the consumer, and not yet in Redis
+	returns map[frames.Mark]frames.Return // returned by the consumer, and not yet in Redis
+	doubt   bool                          // Redis may think that the consumer holds more than it does
+	asked   int64                         // listener.made at the last reconciliation
 
 	// Used only by sync:
 	joined map[wire.SourceID]int // the value of wanted last stored in Redis; nil if unknown
@@ -51,7 +52,7 @@ func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
 		c.removeSeatLocked(s) // the cluster was removed and made again
 	}
 	ctx, stop := context.WithCancel(c.ctx)
-	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
+	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, returns: map[frames.Mark]frames.Return{}, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
 	c.seats[name] = s
 	c.workers.Go(func() { c.maintain(ctx, s) })
 	return nil
@@ -139,6 +140,9 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 	if err == nil && !late {
 		err = c.join(ctx, s, wanted)
 	}
+	if errors.Is(err, frames.ErrSuperseded) {
+		c.stop() // closes the connection
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
@@ -151,14 +155,16 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 	return nil
 }
 
-func (c *Consumer) joining(d time.Duration) frames.Join {
-	info, _ := json.Marshal(description{Sources: c.spec.Sources, Node: c.hub.cfg.Node, Client: c.spec.Client, PinnedBytes: c.pinnedBytes()}) // cannot fail
-	return frames.Join{Consumer: c.me, KeepLast: c.spec.KeepLast, Spread: c.spec.Spread, For: d, Info: info}
+func (c *Consumer) joining(s *seat, d time.Duration) frames.Join {
+	info, _ := json.Marshal(description{ // cannot fail
+		Sources: c.spec.Sources, Node: c.hub.cfg.Node, Client: c.spec.Client, PinnedBytes: c.pinnedBytes(), Session: c.me.Session, Idle: c.idle.declared.Load(),
+	})
+	return frames.Join{Consumer: c.me, KeepLast: c.spec.KeepLast, Spread: c.spec.Spread, For: d, Info: info, Born: s.born, Resumed: c.spec.Resumed && !c.isOpen()}
 }
 
 func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
 	made := s.listener.made.Load()
-	j, err := s.to.JoinGroup(ctx, c.joining(consumerTTL))
+	j, err := s.to.JoinGroup(ctx, c.joining(s, consumerTTL))
 	if err != nil {
 		return err
 	}
@@ -169,16 +175,15 @@ func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]i
 			return err
 		}
 	}
-	c.mu.Lock()
-	c.claimLocked(s, held)
-	c.restarted = c.restarted || j.Restarted || !first && j.Born != s.born || j.Created && c.spec.Resumed && !c.isOpen()
-	s.member, s.doubt = true, s.doubt || first
-	unused := j.Empty && len(s.wanted) == 0
-	if unused {
-		c.removeSeatLocked(s)
-	}
-	c.mu.Unlock()
-	if unused {
+	needless := false
+	c.locked(func() {
+		c.claimLocked(s, held)
+		s.member, s.doubt = true, s.doubt || first
+		if needless = j.Empty && len(s.wanted) == 0; needless {
+			c.removeSeatLocked(s)
+		}
+	})
+	if needless {
 		return c.depart(ctx, s)
 	}
 	if j.Entered || j.Born != s.born || made != s.synced { // a new master may lack the last changes
@@ -223,7 +228,7 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.Sour
 			byLast[last] = append(byLast[last], source)
 		}
 	}
-	j := c.joining(consumerTTL)
+	j := c.joining(s, consumerTTL)
 	for last, sources := range byLast {
 		for some := range slices.Chunk(sources, joinAtOnce) {
 			j.Last, j.Sources = last, some
@@ -243,13 +248,10 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.Sour
 // depart leaves the group on one cluster. The remaining consumers get this consumer's
 // frames and sources.
 func (c *Consumer) depart(ctx context.Context, s *seat) error {
-	c.mu.Lock()
-	acks := slices.Clone(s.acks)
-	c.mu.Unlock()
-	if len(acks) > 0 {
-		if _, err := s.to.EndFrames(ctx, c.me, frames.Acknowledged, acks); err != nil {
-			return err
-		}
+	var unsent updates
+	c.locked(func() { unsent = c.updatesLocked(s) })
+	if err := unsent.send(ctx, s.to, c.me); err != nil {
+		return err
 	}
 	held, err := s.to.LeaveGroup(ctx, c.me)
 	if err != nil {
@@ -257,6 +259,7 @@ func (c *Consumer) depart(ctx context.Context, s *seat) error {
 	}
 	c.mu.Lock()
 	s.member, s.expired, s.acks = false, false, nil
+	clear(s.returns)
 	c.mu.Unlock()
 	if c.spec.Group == "" {
 		return nil

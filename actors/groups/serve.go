@@ -2,12 +2,15 @@ package groups
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"time"
 
 	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -19,6 +22,8 @@ const (
 	maxWaiting = 30 * time.Second
 	// helloTimeout bounds the wait for a connection's first line.
 	helloTimeout = 10 * time.Second
+	// drainFor bounds the wait for the remaining requests of a connection that has failed.
+	drainFor = time.Second
 	// slowest is the minimum rate at which a consumer must read its answer, in bytes per
 	// second.
 	slowest = 1 << 20
@@ -53,7 +58,9 @@ func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 		c, answer, err = h.Open(ctx, hello)
 	}
 	if err != nil {
-		send(conn, wire.Consuming{Error: wire.AsError(err)}, nil)
+		if ctx.Err() == nil { // otherwise the consumer must try another agent
+			send(conn, wire.Consuming{Error: wire.AsError(err)}, nil)
+		}
 		return
 	}
 	defer func() { c.Close(ctx.Err() != nil) }()
@@ -105,6 +112,7 @@ func (c *Consumer) converse(ctx context.Context, conn net.Conn, lines *bufio.Sca
 		}
 	})
 	defer conn.Close() // ends the reader
+	defer context.AfterFunc(c.ctx, cancel)()
 	var next *request
 	for {
 		if next == nil {
@@ -124,49 +132,95 @@ func (c *Consumer) converse(ctx context.Context, conn net.Conn, lines *bufio.Sca
 		}
 		var err error
 		if next, err = c.answer(ctx, conn, next.ConsumeRequest, requests); err != nil {
+			if ctx.Err() == nil {
+				c.drain(conn, next, requests)
+			}
 			return
 		}
 	}
 }
 
+// drain notes what the consumer said about its frames after the last request that could be
+// answered. Close sends that to Redis.
+func (c *Consumer) drain(conn net.Conn, next *request, requests <-chan request) {
+	conn.SetReadDeadline(time.Now().Add(drainFor))
+	if next != nil && next.bad == nil {
+		c.note(next.ConsumeRequest)
+	}
+	for r := range requests {
+		if r.bad == nil {
+			c.note(r.ConsumeRequest)
+		}
+	}
+}
+
+// note applies the parts of a request that concern frames which the consumer holds.
+func (c *Consumer) note(r wire.ConsumeRequest) {
+	if r.Validate() != nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ackLocked(r.Ack)
+	c.returnLocked(r.Nack, frames.Return{Unused: r.Unused, Delay: time.Duration(r.Delay) * time.Millisecond})
+}
+
 // answer handles one request. It stops waiting for frames when the consumer disconnects or
 // sends another request, which it then returns.
 func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequest, requests <-chan request) (next *request, err error) {
-	if r.Take < 0 || r.Take > wire.MaxTake {
-		err := wire.InField("take", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Take, wire.MaxTake))
+	if err := r.Validate(); err != nil {
 		return nil, send(conn, wire.ConsumeAnswer{Error: wire.AsError(err)}, nil)
 	}
-	done := r.Ack
-	if r.Take == 0 || len(r.Nack) > 0 {
-		err, done = c.End(ctx, r.Ack, r.Nack), nil
+	c.note(r)
+	if r.Idle {
+		c.Idle()
 	}
-	got := &Frames{}
+	if r.Take == 0 || len(r.Nack) > 0 { // otherwise the request for frames carries the acknowledgements
+		err = c.End(ctx, nil, nil)
+	}
+	got, gone := &Frames{}, false
 	if err == nil && r.Take > 0 {
-		want := Want{Frames: r.Take, Wait: milliseconds(r.Wait), Linger: milliseconds(r.Linger), Done: done}
-		got, next, err = c.takeUntil(ctx, want, requests)
+		want := Want{Frames: r.Take, Wait: milliseconds(r.Wait), Linger: milliseconds(r.Linger)}
+		got, next, gone, err = c.takeUntil(ctx, want, requests)
 	}
 	if err != nil {
+		if ended := cmp.Or(ctx.Err(), c.ctx.Err()); ended != nil { // the consumer repeats the request at another agent
+			return next, ended
+		}
 		return next, send(conn, wire.ConsumeAnswer{Error: wire.AsError(err)}, nil)
 	}
 	defer got.Release()
+	if gone {
+		c.noteReturns(got.ids(), unused)
+		return nil, net.ErrClosed
+	}
+	return next, c.sendFrames(conn, got)
+}
+
+// sendFrames answers with frames. They are unused if nothing could be sent.
+func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
 	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List))}
 	data := make(net.Buffers, len(got.List))
 	for i, f := range got.List {
 		answer.Frames[i], data[i] = f.ConsumedFrame, f.Data
 	}
-	return next, send(conn, answer, data)
+	err := send(conn, answer, data)
+	if errors.Is(err, errNotSent) {
+		c.noteReturns(got.ids(), unused)
+	}
+	return err
 }
 
 // takeUntil is like Take but stops waiting when the next request arrives, and returns that
-// request.
-func (c *Consumer) takeUntil(ctx context.Context, w Want, requests <-chan request) (got *Frames, next *request, err error) {
+// request. It also stops when the consumer is gone.
+func (c *Consumer) takeUntil(ctx context.Context, w Want, requests <-chan request) (got *Frames, next *request, gone bool, err error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var watching job.Group
 	watching.Go(func() {
 		select {
 		case r, more := <-requests:
-			if more {
+			if gone = !more; more {
 				next = &r
 			}
 			cancel()
@@ -176,12 +230,15 @@ func (c *Consumer) takeUntil(ctx context.Context, w Want, requests <-chan reques
 	got, err = c.Take(waiting, w)
 	cancel()
 	watching.Wait()
-	return got, next, err
+	return got, next, gone, err
 }
 
 func milliseconds(n int64) time.Duration {
 	return min(time.Duration(min(max(n, 0), maxWaiting.Milliseconds()))*time.Millisecond, maxWaiting)
 }
+
+// errNotSent is part of send's error if it wrote nothing.
+var errNotSent = errors.New("the answer was not sent")
 
 // send writes an answer, followed by the data.
 func send(conn net.Conn, answer any, data net.Buffers) error {
@@ -195,6 +252,9 @@ func send(conn net.Conn, answer any, data net.Buffers) error {
 		total += len(b)
 	}
 	conn.SetWriteDeadline(time.Now().Add(helloTimeout + time.Duration(total/slowest)*time.Second))
-	_, err = all.WriteTo(conn)
+	n, err := all.WriteTo(conn)
+	if err != nil && n == 0 {
+		return errors.Join(errNotSent, err)
+	}
 	return err
 }

@@ -2,8 +2,10 @@ package groups
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -34,6 +36,14 @@ func (f *Frames) bytes() (n int) {
 	return n
 }
 
+func (f *Frames) ids() []string {
+	ids := make([]string, len(f.List))
+	for i, one := range f.List {
+		ids[i] = one.ID
+	}
+	return ids
+}
+
 // Release frees the frames' data.
 func (f *Frames) Release() {
 	for _, b := range f.batches {
@@ -51,29 +61,25 @@ type Want struct {
 	Done []string
 }
 
-// Take returns waiting frames, or none if Wait expires or ctx ends. A redelivered frame is
-// always returned alone.
+// Take returns waiting frames, or none if Wait expires or ctx ends. A frame that has failed
+// before is always returned alone.
 //
 // Errors: ErrTooLarge (the consumer holds too many frames), ErrUnavailable (none of its
 // clusters can be reached). Take returns no frames with an error.
 func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
+	c.wake()
 	all, err := c.take(ctx, w)
 	if err == nil && len(all.List) > 0 {
-		c.mu.Lock()
-		all.List[0].Restarted, c.restarted = c.restarted, false
-		c.mu.Unlock()
 		c.hub.metrics.note(all.List)
 	}
 	return all, err
 }
 
 func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
-	c.locked(func() { c.endLocked(w.Done, nil) }) // sent with the request for frames, which saves a round trip
+	c.locked(func() { c.ackLocked(w.Done) }) // sent with the request for frames, which saves a round trip
 	all := &Frames{}
 	until := time.NewTimer(w.Wait)
 	defer until.Stop()
-	look := time.NewTicker(pollEvery)
-	defer look.Stop()
 	for {
 		had := len(all.List)
 		full, err := c.collect(c.ctx, all, w.Frames) // not ctx: a started Redis call must finish
@@ -87,7 +93,7 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 		}
 		select {
 		case <-c.ready:
-		case <-look.C:
+		case <-time.After(min(cmp.Or(c.retryIn, pollEvery), pollEvery)):
 		case <-until.C:
 			return all, nil
 		case <-ctx.Done():
@@ -111,7 +117,7 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 		if c.largest > 0 {
 			some = max(1, room/c.largest)
 		}
-		got, err := c.ask(ctx, min(some, n-len(all.List)), len(all.List) == 0, n)
+		got, err := c.ask(ctx, min(some, n-len(all.List)), all.List, n)
 		if len(got) == 0 || err != nil {
 			return false, err
 		}
@@ -121,52 +127,63 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 		for _, f := range all.List {
 			c.largest = max(c.largest, int(f.Length))
 		}
-		if got[0].Deliveries > 1 && len(all.List) > 0 {
+		if got[0].Failures > 0 && len(all.List) > 0 {
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// ask takes up to n frames from Redis. Unless first is set, it defers redeliveries.
-func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]delivery, error) {
+// ask takes up to n frames from Redis to add to batch, whose full size is want.
+func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, want int) ([]delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rejoinLocked()
-	if len(c.seats) > 1 || len(c.later) > 0 {
+	c.retryIn = c.exclusiveForLocked()
+	if c.retryIn > 0 || len(c.later) > 0 || len(c.seats) > 1 {
 		defer c.flushLocked(ctx) // for the seats that are not asked
 	}
-	if len(c.later) > 0 {
-		if !first {
-			return nil, nil
+	if c.retryIn > 0 {
+		return nil, nil
+	}
+	if len(c.later) == 0 {
+		demand := frames.Demand{Frames: n, Most: max(wire.MinHeld, 4*want)}
+		for _, f := range batch {
+			demand.Batch = append(demand.Batch, f.Source)
 		}
-		one := c.later[:1:1]
-		c.later = c.later[1:]
-		return one, nil
+		if got, err := c.askSeatsLocked(ctx, demand); len(got) > 0 || err != nil {
+			return got, err
+		}
 	}
-	seats := make([]*seat, 0, len(c.seats))
-	for _, s := range c.seats {
-		seats = append(seats, s)
+	if len(batch) > 0 {
+		return nil, nil
 	}
+	return c.nextLaterLocked(), nil
+}
+
+// askSeatsLocked asks the clusters until the demand is met. It stops at a frame that has
+// failed before, and adds that to c.later.
+func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand) ([]delivery, error) {
+	seats := slices.Collect(maps.Values(c.seats))
 	rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] }) // for fairness among clusters
 	var got []delivery
 	var errs []error
 	for _, s := range seats {
-		if len(got) >= n {
-			break
-		}
-		some, err := c.askSeatLocked(ctx, s, n-len(got), max(wire.MinHeld, 4*want))
+		some, err := c.askSeatLocked(ctx, s, demand)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		if len(some) == 1 && some[0].Deliveries > 1 && (len(got) > 0 || !first) {
+		if len(some) == 1 && some[0].Failures > 0 {
 			c.later = append(c.later, some[0])
-			break
+			return got, nil
 		}
 		got = append(got, some...)
-		if len(some) == 1 && some[0].Deliveries > 1 {
+		if demand.Frames -= len(some); demand.Frames == 0 {
 			break
+		}
+		for _, g := range some {
+			demand.Batch = append(demand.Batch, g.Frame.Source())
 		}
 	}
 	if len(got) > 0 {
@@ -180,7 +197,7 @@ func (c *Consumer) ask(ctx context.Context, n int, first bool, want int) ([]deli
 	return nil, nil
 }
 
-func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]delivery, error) {
+func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Demand) ([]delivery, error) {
 	if s.down != nil && (len(c.seats) > 1 || errors.Is(s.down, wire.ErrConflict)) {
 		return nil, s.down
 	}
@@ -190,13 +207,16 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]d
 	ctx, cancel := c.boundLocked(ctx)
 	defer cancel()
 	// A new master may not know of the last acknowledgements.
-	if made := s.listener.made.Load(); s.doubt || made != s.asked {
+	if made := s.listener.made.Load(); made != s.asked {
 		s.doubt, s.asked = true, made
+	}
+	if s.doubt || len(s.returns) > 0 {
 		if err := c.reconcileLocked(ctx, s); err != nil {
 			return nil, s.failLocked(err)
 		}
 	}
-	taken, err := s.to.TakeFrames(ctx, c.me, n, most, s.acks...)
+	demand.Done = s.acks
+	taken, err := s.to.Deliver(ctx, c.me, demand)
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
 		signal(s.changed) // makes sync rejoin the group
@@ -205,8 +225,14 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, n, most int) ([]d
 		return nil, s.failLocked(err)
 	}
 	s.acks = s.acks[:0]
-	got := make([]delivery, len(taken))
-	for i, d := range taken {
+	if taken.RetryIn > 0 {
+		c.retryIn = min(cmp.Or(c.retryIn, taken.RetryIn), taken.RetryIn)
+	}
+	if taken.Unreadable > 0 {
+		signal(c.ready) // others may wait behind them
+	}
+	got := make([]delivery, len(taken.List))
+	for i, d := range taken.List {
 		got[i] = delivery{Delivery: d, seat: s}
 		c.held[got[i].id()] = holding{s, d.Mark, time.Now()}
 	}
@@ -230,7 +256,7 @@ func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error 
 	for _, s := range order {
 		if err := c.readSeat(ctx, all, s, bySeat[s]); err != nil {
 			all.List = slices.DeleteFunc(all.List, func(f Frame) bool { return slices.Contains(ids, f.ID) })
-			return errors.Join(err, c.End(context.WithoutCancel(ctx), nil, ids))
+			return errors.Join(err, c.Return(context.WithoutCancel(ctx), ids, unused))
 		}
 	}
 	return nil
@@ -267,12 +293,18 @@ func inOrder(list []Frame, got []delivery) {
 }
 
 // copy reads frames from Redis and appends them to all.List. It returns the deliveries
-// whose data is gone.
+// whose data is gone or too large.
 func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) (lost []delivery, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	batch, current, err := s.to.GetMarked(ctx, keys, marksOf(got))
+	if errors.Is(err, wire.ErrTooLarge) {
+		if i := slices.Index(keys, wire.AsError(err).Field); i >= 0 {
+			lost, err = c.copy(ctx, all, s, slices.Concat(got[:i], got[i+1:]), slices.Concat(keys[:i], keys[i+1:]))
+			return append(lost, got[i]), err
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -347,7 +379,7 @@ func describe(g *delivery, key string, start []byte, length int) wire.ConsumedFr
 	width, height := dimensions(size)
 	f := wire.ConsumedFrame{
 		ID: g.id(), Source: g.Frame.Source(), Key: key, Time: g.Time, Width: width, Height: height, Format: g.Format,
-		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Length: int64(length),
+		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(length),
 	}
 	if f.Format == "" {
 		f.Format = formatOf(start)

@@ -133,12 +133,12 @@ func TestARecorderThatIsAway(t *testing.T) {
 	b.put("cam-1", span(7501, 7600)...)
 	b.must(b.rdb.ZIncrBy(t.Context(), "framedb:ends", -float64((11 * time.Minute).Milliseconds()), "recorder").Err())
 	b.event(wire.GroupEnded)
-	b.awaitKeys("*recorder*", 0)
+	b.awaitKeys("*recorder*", 1) // its positions
 	b.awaitKeys("*cam-1[?]0*", 2)
 	c = b.join(in)
 	defer c.Close(false)
 	b.put("cam-1", 8000, 8001)
-	if first, second := b.want(c, 8000), b.want(c, 8001); !first.Restarted || second.Restarted {
+	if first, second := b.want(c, 8000), b.want(c, 8001); !first.Restarted || first.Dropped != 100 || second.Restarted {
 		t.Errorf("got %+v, then %+v", first, second)
 	}
 }
@@ -281,7 +281,7 @@ func TestNoDropIsSilent(t *testing.T) {
 	}
 	b.write(source, 1, 3)
 	b.keep()
-	if f := b.want(c, 3); f.Dropped != 1 {
+	if f := b.want(c, 3); f.Dropped != 2 {
 		t.Errorf("got %+v", f)
 	}
 	b.join(c.spec).Close(false) // the group's settings are unchanged

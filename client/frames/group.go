@@ -5,6 +5,8 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +25,16 @@ const (
 
 //go:embed group.lua
 var groupScript string
+
+//go:embed group_deliver.lua
+var groupDeliverScript string
+
+//go:embed group_member.lua
+var groupMemberScript string
+
+func groupScripts() string {
+	return keysScript + groupScript + groupDeliverScript + groupMemberScript + groupSourceScript
+}
 
 const (
 	fnGroupAnnounce function = "group_announce"
@@ -110,23 +122,19 @@ func (c *Cluster) announce(ctx context.Context, f function, args []string) (int,
 	return n, err
 }
 
-func (a Announcement) args() []string {
-	at := "0"
-	if !a.Time.IsZero() {
-		at = strconv.FormatInt(max(0, a.Time.UnixMilli()), 10)
-	}
-	sizes := strings.Join(a.Sizes, ",")
-	if a.Guessed {
-		sizes = "?" + sizes
-	}
-	return []string{a.Frame.String(), at, sizes, a.Format + " " + string(a.Meta)}
-}
-
 // Consumer names one consumer of a group.
 type Consumer struct {
 	Group wire.GroupName
 	ID    string // globally unique; letters and digits
+	// Session is optional and identifies one connection of the consumer: letters and digits.
+	// Join.Info must be an object that has it as "session". The session that joined last
+	// supersedes the others; see ErrSuperseded.
+	Session string
 }
+
+// ErrSuperseded is returned, together with ErrUnavailable, when a consumer has joined with
+// a newer session. The former session can only acknowledge frames.
+var ErrSuperseded = errors.New("the consumer has a newer connection")
 
 // Join holds the arguments of [Cluster.JoinGroup].
 type Join struct {
@@ -142,6 +150,11 @@ type Join struct {
 	Last    int
 	Info    json.RawMessage // see GroupState.Consumers
 	Sources []wire.SourceID
+	// Born is Joined.Born of the session's previous call, and empty for its first. Resumed
+	// means that an earlier session had joined. If either shows that the group was lost, the
+	// next frame of each source has Delivery.Restarted.
+	Born    string
+	Resumed bool
 }
 
 // FromStart is the value of Join.Last for a source that was mapped after the consumer
@@ -164,9 +177,9 @@ type Joined struct {
 // renews the consumer and adds new sources.
 //
 // Errors: ErrConflict (the group is in use with a different KeepLast or Spread),
-// ErrUnavailable (the group is being removed).
+// ErrUnavailable (the group is being removed), ErrSuperseded.
 func (c *Cluster) JoinGroup(ctx context.Context, j Join) (Joined, error) {
-	args := []string{string(j.Group), j.ID, strconv.Itoa(j.KeepLast), flag(j.Spread), milliseconds(j.For), strconv.Itoa(j.Last), string(j.Info)}
+	args := []string{string(j.Group), j.ID, strconv.Itoa(j.KeepLast), flag(j.Spread), milliseconds(j.For), strconv.Itoa(j.Last), string(j.Info), j.Born, flag(j.Resumed)}
 	for _, s := range j.Sources {
 		args = append(args, string(s))
 	}
@@ -185,57 +198,6 @@ func flag(b bool) string {
 	return "0"
 }
 
-// Delivery is a frame delivered to a consumer.
-type Delivery struct {
-	Mark       Mark
-	Frame      wire.FrameKey
-	Time       time.Time
-	Sizes      []string
-	Format     string // as announced
-	Meta       json.RawMessage
-	Dropped    int64 // frames of the source that the group missed before this one
-	Deliveries int   // including this one
-}
-
-// TakeFrames acknowledges the frames in done and then delivers up to n waiting frames,
-// without blocking. The most argument limits the total number of frames that the consumer
-// may hold. The acknowledgements also take effect on ErrNotFound and ErrTooLarge.
-//
-// Errors: ErrNotFound (the consumer expired, or Redis lost its data), ErrTooLarge (the
-// limit would be exceeded), ErrOutcomeUnknown (frames may have been delivered; recover
-// with ReturnOthers).
-func (c *Cluster) TakeFrames(ctx context.Context, m Consumer, n, most int, done ...Mark) ([]Delivery, error) {
-	args := withMarks([]string{string(m.Group), m.ID, strconv.Itoa(n), strconv.Itoa(most)}, done)
-	reply, err := c.run(ctx, fnGroupTake, false, nil, args)
-	if err != nil {
-		return nil, err
-	}
-	return parseEntries(reply)
-}
-
-func parseEntries(reply any) ([]Delivery, error) {
-	entries, _ := reply.([]any)
-	taken := make([]Delivery, 0, len(entries))
-	for _, e := range entries {
-		text, _ := e.(string)
-		d, err := ParseEntry(text)
-		if err != nil {
-			return taken, err
-		}
-		taken = append(taken, d)
-	}
-	return taken, nil
-}
-
-// HeldFrames returns a consumer's unacknowledged frames.
-func (c *Cluster) HeldFrames(ctx context.Context, m Consumer) ([]Delivery, error) {
-	reply, err := c.readGroupKey(ctx, "HVALS", "framedb:held:"+m.ID)
-	if err != nil {
-		return nil, err
-	}
-	return parseEntries(reply)
-}
-
 // GroupsKey returns the key of the Redis hash that lists a source's groups.
 func GroupsKey(source wire.SourceID) string { return "framedb:groups:" + string(source) }
 
@@ -246,59 +208,6 @@ func WaitingKey(g wire.GroupName, source wire.SourceID) string {
 	return "framedb:waiting:" + string(g) + ":" + string(source)
 }
 
-// ParseEntry parses a group's record of a frame. group.lua describes the format.
-func ParseEntry(entry string) (Delivery, error) {
-	f := strings.SplitN(entry, " ", 8)
-	if len(f) != 8 {
-		return Delivery{}, wire.Errorf(wire.CodeInternal, "cannot read the entry %.100q of a group", entry)
-	}
-	deliveries, err1 := strconv.Atoi(f[1])
-	dropped, err2 := strconv.ParseInt(f[2], 10, 64)
-	at, err3 := strconv.ParseInt(f[3], 10, 64)
-	frame, ok := wire.ParseFrame(f[4])
-	if err1 != nil || err2 != nil || err3 != nil || !ok {
-		return Delivery{}, wire.Errorf(wire.CodeInternal, "cannot read the entry %.100q of a group", entry)
-	}
-	d := Delivery{Mark: Mark(f[0]), Frame: frame, Time: time.UnixMilli(at), Dropped: dropped, Deliveries: deliveries, Format: f[6]}
-	if f[5] != "" {
-		d.Sizes = strings.Split(f[5], ",")
-	}
-	if f[7] != "" {
-		d.Meta = json.RawMessage(f[7])
-	}
-	return d, nil
-}
-
-// Outcome is the reason why a group is done with a frame.
-type Outcome string
-
-// The outcomes that a consumer can report.
-const (
-	Acknowledged Outcome = "a"
-	Lost         Outcome = "l" // the data no longer exists
-	WithoutSize  Outcome = "z" // the frame lacks the requested size
-)
-
-// EndFrames releases frames that the consumer holds and returns their number. It ignores
-// other marks, so it is idempotent.
-func (c *Cluster) EndFrames(ctx context.Context, m Consumer, why Outcome, marks []Mark) (int, error) {
-	return c.number(ctx, fnGroupAck, withMarks([]string{string(m.Group), m.ID, string(why)}, marks))
-}
-
-// ReturnOthers moves the consumer's frames, except those listed in known, back to the
-// front of the queue and returns their number. A frame that was already delivered three
-// times counts as failed instead.
-func (c *Cluster) ReturnOthers(ctx context.Context, m Consumer, known []Mark) (int, error) {
-	return c.number(ctx, fnGroupNack, withMarks([]string{string(m.Group), m.ID}, known))
-}
-
-func withMarks(args []string, marks []Mark) []string {
-	for _, m := range marks {
-		args = append(args, string(m))
-	}
-	return args
-}
-
 func (c *Cluster) number(ctx context.Context, f function, args []string) (int, error) {
 	reply, err := c.run(ctx, f, true, nil, args)
 	n, _ := reply.(int64)
@@ -306,9 +215,9 @@ func (c *Cluster) number(ctx context.Context, f function, args []string) (int, e
 }
 
 // LeaveGroup removes a consumer, immediately returns its frames to the group and reports
-// their number.
+// their number. It does nothing for a session that was superseded.
 func (c *Cluster) LeaveGroup(ctx context.Context, m Consumer) (int, error) {
-	return c.number(ctx, fnGroupLeave, []string{string(m.Group), m.ID})
+	return c.number(ctx, fnGroupLeave, []string{string(m.Group), m.ID, m.Session})
 }
 
 // ExpireConsumer removes one consumer that was not renewed in time. It returns the
@@ -345,6 +254,8 @@ func refusedByGroup(err error) error {
 	switch resp.CodeOf(err) {
 	case "GONE":
 		return final{wire.InField("consumer", wire.Errorf(wire.CodeNotFound, "the consumer has expired: join the group again"))}
+	case "SUPERSEDED":
+		return final{fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "this connection is out of use"), ErrSuperseded)}
 	case "HOLDS":
 		return final{wire.InField("take", wire.Errorf(wire.CodeTooLarge, "the consumer holds too many frames: acknowledge some first"))}
 	case "ENDING":

@@ -10,22 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Check validates Meta and Format. It returns ErrInvalidArgument or ErrTooLarge.
-func (a *Announcement) Check() error {
-	switch {
-	case len(a.Meta) > wire.MaxMeta:
-		return wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "%d bytes exceed the limit of %d", len(a.Meta), wire.MaxMeta))
-	case len(a.Meta) > 0 && !json.Valid(a.Meta):
-		return wire.InField("meta", wire.Errorf(wire.CodeInvalidArgument, "not valid JSON"))
-	}
-	for _, c := range a.Format {
-		if c <= ' ' || c > '~' {
-			return wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid format: give one of ffmpeg's names, such as bgr24", a.Format))
-		}
-	}
-	return nil
-}
-
 // PutAnnounced stores a frame as Put does, and announces it to the groups of its source
 // in the same step.
 //

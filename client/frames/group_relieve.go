@@ -36,7 +36,9 @@ func (c *Cluster) Relieve(ctx context.Context) (Relieved, error) {
 			if err == nil && (err1 != nil || err2 != nil) {
 				return resp.ErrProtocol
 			}
-			full = most > 0 && used >= fullAt*most
+			// Redis does not count the buffers of a stalled replica against its limit either.
+			uncounted, _ := strconv.ParseFloat(infoField(info, "mem_not_counted_for_evict"), 64)
+			full = most > 0 && used-uncounted >= fullAt*most
 			return err
 		})
 	})

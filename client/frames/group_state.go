@@ -37,7 +37,7 @@ type GroupSource struct {
 	Owner   string // the consumer that gets its frames; empty when there is none
 	Next    string // the consumer that becomes Owner when nothing is pending
 	Waiting int64
-	Oldest  time.Time // capture time of the first waiting frame
+	Oldest  time.Time // when the first waiting frame was announced
 	Pending int64
 	// PendingSince is when the oldest pending frame was delivered.
 	PendingSince time.Time
@@ -48,6 +48,11 @@ type GroupSource struct {
 	Moved time.Time
 
 	Acknowledged, Dropped, Failed, Lost, Redelivered, WithoutSize int64
+	// Unreported counts the missed frames that the next delivery reports.
+	Unreported int64
+	// Skipped is when Failed, Lost or WithoutSize last grew. Reported is when a delivery last
+	// reported missed frames. Both are zero if that never happened.
+	Skipped, Reported time.Time
 }
 
 // Groups lists the groups of the cluster.
@@ -97,14 +102,21 @@ func sourceIn(fields map[string]string, name, waiting, first, newest string) Gro
 		Acknowledged: count("a"), Dropped: count("d"), Failed: count("f"), Lost: count("l"), Redelivered: count("r"), WithoutSize: count("z"),
 	}
 	s.Waiting, _ = strconv.ParseInt(waiting, 10, 64)
-	if d, err := ParseEntry(first); err == nil {
-		s.Oldest = d.Time
+	s.Oldest, s.Newest = announcedAt(first), announcedAt(newest)
+	reported := "s"
+	if name == "pread" { // see reported in group.lua
+		reported = "S"
 	}
-	if d, err := ParseEntry(newest); err == nil {
-		s.Newest = d.Mark.Announced()
+	s.Unreported = max(0, s.Dropped+s.Lost-count(reported))
+	at := func(letter string) time.Time {
+		if ms := count(letter); ms > 0 {
+			return time.UnixMilli(ms)
+		}
+		return time.Time{}
 	}
-	if ms := count("t"); ms > 0 && s.Pending > 0 {
-		s.PendingSince = time.UnixMilli(ms)
+	s.Skipped, s.Reported = at("m"), at("q")
+	if s.Pending > 0 {
+		s.PendingSince = at("t")
 	}
 	return s
 }

@@ -22,7 +22,7 @@ type library struct {
 
 var (
 	countLibrary = &library{name: "framedb", version: "7", script: script, functions: functions}
-	groupLibrary = &library{name: "framedb_groups", version: "6", script: func() string { return keysScript + groupScript + groupSourceScript }, functions: groupFunctions}
+	groupLibrary = &library{name: "framedb_groups", version: "7", script: groupScripts, functions: groupFunctions}
 )
 
 func (l *library) registered() string { return l.name + "_" + l.version }
