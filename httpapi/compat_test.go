@@ -240,7 +240,7 @@ func TestPanicsAreAnswered(t *testing.T) {
 	if strings.Contains(r.body, "fell") || strings.Contains(r.body, ".go") {
 		t.Errorf("the caller hears too much: %s", r.body)
 	}
-	if log := a.log.String(); !strings.Contains(log, "fell over") || !strings.Contains(log, "seed_test.go") {
+	if log := a.log.String(); !strings.Contains(log, "fell over") || !strings.Contains(log, "compat_test.go") {
 		t.Errorf("the log hears too little: %s", log)
 	}
 	a.get("/healthz").want(t, 200)
