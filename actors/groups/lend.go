@@ -8,9 +8,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// formatBytes is how many bytes formatOf needs.
-const formatBytes = 16
-
 // lend appends to all.List the frames that the consumer can read from shared memory. It
 // returns the remaining deliveries with their keys.
 func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) ([]delivery, []string) {
@@ -34,7 +31,7 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []deliver
 			continue
 		}
 		at := loan.Location()
-		f := describe(&got[i], keys[i], loan.Start(formatBytes), int(at.Length))
+		f := describe(&got[i], keys[i], loan.Start(int(at.Length)))
 		f.Memory = &wire.SharedMemory{Segment: uint64(at.Segment), Offset: at.Offset}
 		c.lent[f.ID] = loan
 		all.List = append(all.List, Frame{ConsumedFrame: f})

@@ -1,15 +1,12 @@
 package groups
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
@@ -313,7 +310,7 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []deliver
 		if f := batch.Frames[i]; f.Missing || !current[i] {
 			lost = append(lost, g)
 		} else {
-			all.List = append(all.List, Frame{describe(&g, f.Key, f.Data, len(f.Data)), f.Data})
+			all.List = append(all.List, Frame{describe(&g, f.Key, f.Data), f.Data})
 		}
 	}
 	return lost, nil
@@ -362,40 +359,11 @@ func pick(sizes []string, want string) string {
 	return best
 }
 
-// dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.
-func dimensions(size string) (width, height int) {
-	w, h, _ := strings.Cut(size, "x")
-	width, err1 := strconv.Atoi(w)
-	height, err2 := strconv.Atoi(h)
-	if err1 != nil || err2 != nil || width < 0 || height < 0 || width > 1<<20 || height > 1<<20 {
-		return 0, 0
+// describe returns the description of a frame.
+func describe(g *delivery, key string, data []byte) wire.ConsumedFrame {
+	format, width, height := identify(g, key, data)
+	return wire.ConsumedFrame{
+		ID: g.id(), Source: g.Frame.Source(), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
+		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
 	}
-	return width, height
-}
-
-// describe returns the description of a frame whose data begins with start.
-func describe(g *delivery, key string, start []byte, length int) wire.ConsumedFrame {
-	_, size, _ := wire.ParseDataKey(key)
-	width, height := dimensions(size)
-	f := wire.ConsumedFrame{
-		ID: g.id(), Source: g.Frame.Source(), Key: key, Time: g.Time, Width: width, Height: height, Format: g.Format,
-		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(length),
-	}
-	if f.Format == "" {
-		f.Format = formatOf(start)
-	}
-	return f
-}
-
-// formatOf detects a picture's format from its first bytes.
-func formatOf(data []byte) string {
-	for format, start := range map[string]string{"jpeg": "\xff\xd8\xff", "png": "\x89PNG\r\n\x1a\n", "gif": "GIF8", "bmp": "BM"} {
-		if bytes.HasPrefix(data, []byte(start)) {
-			return format
-		}
-	}
-	if len(data) > 12 && string(data[:4]) == "RIFF" && string(data[8:12]) == "WEBP" {
-		return "webp"
-	}
-	return ""
 }

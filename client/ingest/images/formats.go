@@ -35,6 +35,12 @@ func (s *Scanner) png(img *Image) error {
 			img.Width, img.Height = int(binary.BigEndian.Uint32(b)), int(binary.BigEndian.Uint32(b[4:]))
 			n -= 8
 		}
+		if s.headerOnly && kind == "IDAT" {
+			return errHeaderRead
+		}
+		if s.headerOnly && kind == "eXIf" && s.exif == nil {
+			s.exif = s.data[s.pos:min(int64(s.pos)+n, int64(len(s.data)))]
+		}
 		if err := s.skip(n + 4); err != nil { // and its CRC
 			return err
 		}
@@ -75,6 +81,9 @@ func (s *Scanner) pnm(img *Image) error {
 		return s.broken("its maximum sample value is %d", numbers[2])
 	case numbers[2] > 255:
 		channels *= 2
+	}
+	if s.headerOnly {
+		return errHeaderRead
 	}
 	s.sure = true
 	header := s.pos - s.begin
@@ -138,6 +147,9 @@ func (s *Scanner) bmp(img *Image) error {
 		img.Height = -img.Height // top-down bitmap
 	}
 	s.sure = img.Width > 0 && img.Width < 1<<20 && img.Height > 0 && img.Height < 1<<20
+	if s.headerOnly && s.sure {
+		return errHeaderRead
+	}
 	if err := s.skip(size - 26); err != nil {
 		return err
 	}
@@ -170,6 +182,9 @@ func (s *Scanner) gif(img *Image) error {
 	}
 	s.sure = true
 	img.Width, img.Height = int(binary.LittleEndian.Uint16(b[6:])), int(binary.LittleEndian.Uint16(b[8:]))
+	if s.headerOnly {
+		return errHeaderRead
+	}
 	if err := s.skip(colors(b[10])); err != nil {
 		return err
 	}
@@ -245,6 +260,10 @@ func (s *Scanner) webp(img *Image) error {
 	}
 	if size < 30 {
 		return s.broken("it declares only %d bytes", size)
+	}
+	if s.headerOnly {
+		s.exif = webpEXIF(s.data)
+		return errHeaderRead
 	}
 	if err := s.skip(size - 30); err != nil {
 		return err

@@ -2,7 +2,8 @@
 // pictures: JPEG, PNG, WebP, GIF, PNM and BMP, in any mix. It finds each picture's end and
 // dimensions from its structure, without decoding pixels.
 //
-// A Scanner reads a stream. Pictures and Only parse data in memory.
+// A Scanner reads a stream. Pictures and Only parse data in memory. Probe reads only a
+// header.
 package images
 
 import (
@@ -81,6 +82,9 @@ type Scanner struct {
 	resume int   // offset from begin at which to search if the picture is broken
 	doubt  int   // offset from begin of a possible other picture in the header, or 0
 	credit int64 // how many bytes may be parsed again
+
+	headerOnly bool   // for Probe: the parsers return errHeaderRead before the pixel data
+	exif       []byte // the first EXIF data, if headerOnly
 
 	gap    gap
 	passed int64  // bytes between this picture and the one before

@@ -111,7 +111,7 @@ func (p *jpegParser) segment(marker byte) error {
 		return err
 	}
 	var whole []byte // the window keeps nothing of an oversized picture
-	if !p.over {
+	if !p.over && !p.headerOnly {
 		whole = p.parsed()[start:]
 	}
 	if at, certain := another(whole); certain {
@@ -128,6 +128,15 @@ func (p *jpegParser) segment(marker byte) error {
 		p.img.Height, p.img.Width = int(binary.BigEndian.Uint16(b[1:])), int(binary.BigEndian.Uint16(b[3:]))
 	case marker == dnl && n >= 2 && p.img.Height == 0:
 		p.img.Height = int(binary.BigEndian.Uint16(b))
+		if p.headerOnly {
+			return errHeaderRead
+		}
+	case marker == sos && p.headerOnly && p.img.Height > 0:
+		return errHeaderRead
+	case marker == app1 && p.headerOnly:
+		if p.exif == nil && bytes.HasPrefix(b, []byte(exifStart)) {
+			p.exif = b
+		}
 	case marker == app1:
 		p.items += containerBytes(b)
 	case marker == app2:
