@@ -133,7 +133,7 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 			offered = p.db.offer(ctx, t, todo[i][1:])
 		}
 		mark, err := t.cluster.PutFrameMarked(ctx, p.frame, todo[i], p.opts, grouped[i])
-		offered.Commit(sharedmem.Commit{Stored: err == nil, Mark: mark})
+		offered.Commit(sharedmem.Commit{Stored: err == nil, Formatted: frames.RecordsFormat(p.opts.Format), Mark: mark})
 		switch {
 		case err == nil:
 			p.done = append(p.done, t.Mapping)

@@ -88,7 +88,8 @@ func (c *conn) answer(ctx context.Context) error {
 	if len(r.Keys) > 0 {
 		all := c.server.store.find(ctx, query{cluster: r.Cluster, master: r.Master, fresh: r.Fresh, keys: r.Keys, quota: &c.reader.quota})
 		for _, f := range all {
-			c.reply.Found = append(c.reply.Found, sharedmem.Found{Status: f.status, Pin: c.pin(f), Location: f.at})
+			formatted := r.Formats && f.frame != nil && f.frame.formatted // a served frame does not change
+			c.reply.Found = append(c.reply.Found, sharedmem.Found{Status: f.status, Formatted: formatted, Pin: c.pin(f), Location: f.at})
 		}
 	}
 	fds, err := c.open()

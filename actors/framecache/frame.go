@@ -18,14 +18,15 @@ type frame struct {
 	of    *session
 	ready chan struct{} // closed when filling has succeeded or failed
 
-	pins    int
-	dropped bool // removed from the cache; releasing the last pin frees its memory
-	offered bool // a writer's copy: Redis does not report its changes
-	missing bool
-	block   arena.Block // empty if there was no room
-	size    int
-	mark    int64     // 0 if it is not known
-	expires time.Time // when it stops being served; zero for never
+	pins      int
+	dropped   bool // removed from the cache; releasing the last pin frees its memory
+	offered   bool // a writer's copy: Redis does not report its changes
+	missing   bool
+	formatted bool        // the key has an expiry time, which may record a format
+	block     arena.Block // empty if there was no room
+	size      int
+	mark      int64     // 0 if it is not known
+	expires   time.Time // when it stops being served; zero for never
 
 	older, newer *frame // neighbours in Store.recent
 }

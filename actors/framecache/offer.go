@@ -50,7 +50,7 @@ func (c *conn) cache(ctx context.Context, offer *sharedmem.Offer, fd int) error 
 	defer func() { store.withdraw(ctx, reserved) }()
 	result, err := c.receive(reserved, fd)
 	if err == nil && result.Stored {
-		store.publish(reserved, result.Mark)
+		store.publish(reserved, result)
 		reserved = nil
 	}
 	return err
@@ -123,12 +123,12 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 }
 
 // publish makes frames visible after Redis has acknowledged them.
-func (s *Store) publish(reserved []reservation, mark int64) {
+func (s *Store) publish(reserved []reservation, result sharedmem.Commit) {
 	s.mu.Lock()
 	defer s.unlock()
 	for _, r := range reserved {
 		f := r.frame
-		f.mark = mark
+		f.mark, f.formatted = result.Mark, result.Formatted
 		f.of.offered = append(f.of.offered, f)
 		s.metrics.written.Inc()
 		close(f.ready)

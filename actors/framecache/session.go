@@ -249,7 +249,7 @@ func (s *session) fail(frames []*frame) {
 func (s *Store) place(f *frame, v tracking.Value) []byte {
 	s.mu.Lock()
 	defer s.unlock()
-	f.missing, f.expires = v.Size < 0, v.Expires
+	f.missing, f.expires, f.formatted = v.Size < 0, v.Expires, !v.Expires.IsZero()
 	if f.missing {
 		return nil
 	}

@@ -3,7 +3,6 @@ package frames
 import (
 	"context"
 	"encoding/json"
-	"strconv"
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
@@ -65,7 +64,7 @@ func (c *Cluster) PutFrameMarked(ctx context.Context, frame wire.FrameKey, pairs
 			return 0, wire.InField("meta", wire.Errorf(wire.CodeConflict,
 				"source %s has no consumer groups to deliver metadata to; enable them with: framedb source metadata %[1]s --groups", frame.Source()))
 		}
-		return 0, c.Put(ctx, pairs, opts)
+		return 0, c.write(ctx, pairs, opts, putWithFormat)
 	}
 	a := Announcement{Frame: frame, Time: opts.Time, Format: opts.Format, Meta: json.RawMessage(opts.Meta)}
 	for _, pair := range pairs {
@@ -81,27 +80,16 @@ const unannounced = -1
 
 func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark int64, err error) {
 	cn.Command("MULTI")
-	cn.Begin(1 + 2*len(pairs))
-	cn.Arg("MSET")
-	for _, p := range pairs {
-		cn.Arg(p.Key)
-		cn.Value(p.Value)
-	}
+	appendMSET(cn, pairs)
 	cn.Command(append([]string{"FCALL", fnGroupAnnounce.registered(), "0"}, a.args()...)...)
 	cn.Command("PEXPIRETIME", a.Frame.Count())
+	formats := recordFormat(cn, pairs, a.Format)
 	cn.Command("EXEC")
-	if err := cn.Flush(); err != nil {
+	if err := flushWrite(cn, opts); err != nil {
 		return 0, err
 	}
-	if opts.Replicas > 0 {
-		// Flush WAIT separately, so that Sent is accurate for the write.
-		cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
-		if err := cn.Flush(); err != nil {
-			return 0, err
-		}
-	}
 	var refused error
-	for range 4 {
+	for range 4 + formats {
 		if err := cn.Status(); err != nil && resp.CodeOf(err) == "" {
 			return 0, err
 		} else if err != nil && refused == nil {
@@ -120,7 +108,7 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 		return 0, err
 	}
 	answers, _ := reply.([]any)
-	if len(answers) != 3 {
+	if len(answers) != 3+formats {
 		return 0, resp.ErrProtocol
 	}
 	if _, failed := answers[1].(resp.Error); failed {

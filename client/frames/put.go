@@ -38,7 +38,8 @@ type PutOptions struct {
 	// Time is the capture time. It defaults to the time the frame is stored.
 	Time time.Time
 	// Format is ffmpeg's name for the data's format, such as bgr24. Set it if the format
-	// cannot be detected from the first bytes.
+	// cannot be detected from the first bytes. Readers by key get it too, with or without
+	// groups (see [Cluster.GetWithFormat]).
 	Format string
 	// Meta is user metadata: at most 4 KiB of JSON.
 	Meta string
@@ -60,6 +61,11 @@ type Pair struct {
 // (invalid key), ErrUnavailable (not stored). ErrUnavailable with Field "replicas" means
 // that the master has the write but too few replicas confirmed it in time.
 func (c *Cluster) Put(ctx context.Context, pairs []Pair, opts PutOptions) error {
+	return c.write(ctx, pairs, opts, put)
+}
+
+// write validates pairs and calls send with a connection and a deadline.
+func (c *Cluster) write(ctx context.Context, pairs []Pair, opts PutOptions, send func(*conn, []Pair, PutOptions) error) error {
 	if len(pairs) == 0 {
 		return nil
 	}
@@ -76,7 +82,7 @@ func (c *Cluster) Put(ctx context.Context, pairs []Pair, opts PutOptions) error 
 	}
 	return c.do(ctx, false, func(cn *conn) error {
 		end := cn.Within(ctx, timeout)
-		err := put(cn, pairs, opts)
+		err := send(cn, pairs, opts)
 		if !end() {
 			cn.broken = true
 		}
@@ -103,22 +109,29 @@ func checkPairs(pairs []Pair) (total int, err error) {
 	return total, nil
 }
 
-func put(cn *conn, pairs []Pair, opts PutOptions) error {
+func appendMSET(cn *conn, pairs []Pair) {
 	cn.Begin(1 + 2*len(pairs))
 	cn.Arg("MSET")
 	for _, p := range pairs {
 		cn.Arg(p.Key)
 		cn.Value(p.Value)
 	}
-	if err := cn.Flush(); err != nil {
+}
+
+// flushWrite sends the buffered write, and then WAIT if opts asks for replicas.
+func flushWrite(cn *conn, opts PutOptions) error {
+	if err := cn.Flush(); err != nil || opts.Replicas <= 0 {
 		return err
 	}
-	if opts.Replicas > 0 {
-		// Flush WAIT separately, so that Sent is accurate for the write.
-		cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
-		if err := cn.Flush(); err != nil {
-			return err
-		}
+	// Flush WAIT separately, so that Sent is accurate for the write.
+	cn.Command("WAIT", strconv.Itoa(opts.Replicas), strconv.FormatInt(opts.ReplicaTimeout.Milliseconds(), 10))
+	return cn.Flush()
+}
+
+func put(cn *conn, pairs []Pair, opts PutOptions) error {
+	appendMSET(cn, pairs)
+	if err := flushWrite(cn, opts); err != nil {
+		return err
 	}
 	if err := cn.Status(); err != nil {
 		cn.broken = opts.Replicas > 0 // the reply to WAIT is still unread

@@ -14,12 +14,12 @@ import (
 //
 //	hello    1, u16 version, u64 reader, text token
 //	welcome  2, u16 version, text code, text message
-//	request  3, u8 flags (1 fresh), u16 n, n x u32 pin, text cluster, text host, u16 port, u16 n, n x text key,
+//	request  3, u8 flags (1 fresh, 2 formats), u16 n, n x u32 pin, text cluster, text host, u16 port, u16 n, n x text key,
 //	         u16 n, n x u64 segment
 //	answer   4, u16 n, n x (u64 segment, u64 size), u16 n, n x u64 segment,
-//	         u16 n, n x (u8 status, u32 pin, u64 segment, u64 offset, u64 length)
+//	         u16 n, n x (u8 status (+128 formatted), u32 pin, u64 segment, u64 offset, u64 length)
 //	offer    5, u64 sent (ns), text cluster, text host, u16 port, u16 n, n x (text key, u32 length)
-//	commit   6, u8 stored (0 or 1), u64 mark
+//	commit   6, u8 stored (0, 1, or 2 if also formatted), u64 mark
 const (
 	kindHello   = 1
 	kindWelcome = 2
@@ -29,7 +29,11 @@ const (
 	kindCommit  = 6
 )
 
-const flagFresh = 1
+const (
+	flagFresh       = 1
+	flagFormats     = 2
+	statusFormatted = 128
+)
 
 var order = binary.LittleEndian
 
@@ -70,6 +74,9 @@ func (r *Request) Append(b []byte) []byte {
 	if r.Fresh {
 		flags |= flagFresh
 	}
+	if r.Formats {
+		flags |= flagFormats
+	}
 	b = order.AppendUint16(append(b, kindRequest, flags), uint16(len(r.Released)))
 	for _, pin := range r.Released {
 		b = order.AppendUint32(b, pin)
@@ -93,10 +100,10 @@ func (r *Request) Parse(packet []byte) error {
 	p := parser{rest: packet}
 	p.kind(kindRequest)
 	flags := p.u8()
-	if flags&^flagFresh != 0 {
+	if flags&^(flagFresh|flagFormats) != 0 {
 		p.failed = true
 	}
-	r.Fresh = flags&flagFresh != 0
+	r.Fresh, r.Formats = flags&flagFresh != 0, flags&flagFormats != 0
 	r.Released = r.Released[:0]
 	for range p.count(MaxReleased) {
 		r.Released = append(r.Released, p.u32())
@@ -126,7 +133,11 @@ func (a *Answer) Append(b []byte) []byte {
 	}
 	b = order.AppendUint16(b, uint16(len(a.Found)))
 	for _, f := range a.Found {
-		b = order.AppendUint32(append(b, byte(f.Status)), f.Pin)
+		status := byte(f.Status)
+		if f.Formatted {
+			status |= statusFormatted
+		}
+		b = order.AppendUint32(append(b, status), f.Pin)
 		b = order.AppendUint64(b, uint64(f.Segment))
 		b = order.AppendUint64(b, f.Offset)
 		b = order.AppendUint64(b, f.Length)
@@ -148,7 +159,8 @@ func (a *Answer) Parse(packet []byte) error {
 	}
 	a.Found = a.Found[:0]
 	for range p.count(MaxKeys) {
-		f := Found{Status: Status(p.u8()), Pin: p.u32()}
+		status := p.u8()
+		f := Found{Status: Status(status &^ statusFormatted), Formatted: status&statusFormatted != 0, Pin: p.u32()}
 		f.Location = Location{Segment: SegmentID(p.u64()), Offset: p.u64(), Length: p.u64()}
 		if f.Status < InMemory || f.Status > ReadRedis {
 			p.failed = true
@@ -188,6 +200,9 @@ func (c *Commit) Append(b []byte) []byte {
 	var stored byte
 	if c.Stored {
 		stored = 1
+		if c.Formatted {
+			stored = 2
+		}
 	}
 	return order.AppendUint64(append(b, kindCommit, stored), uint64(c.Mark))
 }
@@ -197,10 +212,10 @@ func (c *Commit) Parse(packet []byte) error {
 	p := parser{rest: packet}
 	p.kind(kindCommit)
 	stored := p.u8()
-	if stored > 1 {
+	if stored > 2 {
 		p.failed = true
 	}
-	*c = Commit{Stored: stored == 1, Mark: int64(p.u64())}
+	*c = Commit{Stored: stored > 0, Formatted: stored == 2, Mark: int64(p.u64())}
 	return p.end("commit")
 }
 

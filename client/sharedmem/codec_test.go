@@ -36,7 +36,8 @@ func packets() *rapid.Generator[packet] {
 				Values:  rapid.SliceOfN(rapid.Make[Value](), 1, MaxKeys).Draw(t, "values"),
 			}
 		case kindCommit:
-			return &Commit{Stored: rapid.Bool().Draw(t, "stored"), Mark: rapid.Int64().Draw(t, "mark")}
+			stored := rapid.Bool().Draw(t, "stored")
+			return &Commit{Stored: stored, Formatted: stored && rapid.Bool().Draw(t, "formatted"), Mark: rapid.Int64().Draw(t, "mark")}
 		case kindHello:
 			return &Hello{Version: rapid.Uint16().Draw(t, "version"), Reader: rapid.Uint64().Draw(t, "reader"), Token: words().Draw(t, "token")}
 		case kindWelcome:
@@ -44,6 +45,7 @@ func packets() *rapid.Generator[packet] {
 		case kindRequest:
 			return &Request{
 				Fresh:    rapid.Bool().Draw(t, "fresh"),
+				Formats:  rapid.Bool().Draw(t, "formats"),
 				Released: rapid.SliceOfN(rapid.Uint32(), 1, 50).Draw(t, "released"),
 				Cluster:  wire.ClusterName(words().Draw(t, "cluster")),
 				Master:   wire.Endpoint{Host: words().Draw(t, "host"), Port: int(rapid.Uint16().Draw(t, "port"))},
@@ -55,7 +57,7 @@ func packets() *rapid.Generator[packet] {
 			Opened: []Segment{{ID: SegmentID(rapid.Uint64().Draw(t, "opened")), Size: rapid.Uint64().Draw(t, "size")}},
 			Closed: []SegmentID{SegmentID(rapid.Uint64().Draw(t, "closed"))},
 			Found: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Found {
-				return Found{Status: Status(rapid.IntRange(1, 3).Draw(t, "status")), Pin: rapid.Uint32().Draw(t, "pin"), Location: locations.Draw(t, "at")}
+				return Found{Status: Status(rapid.IntRange(1, 3).Draw(t, "status")), Formatted: rapid.Bool().Draw(t, "formatted"), Pin: rapid.Uint32().Draw(t, "pin"), Location: locations.Draw(t, "at")}
 			}), 1, MaxKeys).Draw(t, "found"),
 		}
 	})

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -21,6 +19,7 @@ type conn struct {
 	control   []byte
 	answer    Answer
 	outbox    outbox
+	version   uint16 // of the protocol
 
 	pins atomic.Int64 // views that are not released
 
@@ -44,7 +43,7 @@ func dial(ctx context.Context, c *Client) (*conn, error) {
 	}
 	cn := &conn{
 		client: c, nc: nc.(*net.UnixConn), interrupt: func() { nc.SetDeadline(time.Unix(1, 0)) },
-		packet: make([]byte, MaxPacket), control: make([]byte, unix.CmsgSpace(maxDescriptors*4)),
+		packet: make([]byte, MaxPacket), control: make([]byte, controlSpace(maxDescriptors)),
 	}
 	hello, welcome := Hello{Version: Version, Reader: c.reader, Token: c.token()}, Welcome{}
 	n, _, err := cn.exchange(ctx, hello.Append(cn.packet[:0]))
@@ -58,6 +57,7 @@ func dial(ctx context.Context, c *Client) (*conn, error) {
 		nc.Close()
 		return nil, err
 	}
+	cn.version = welcome.Version
 	return cn, nil
 }
 
@@ -118,18 +118,8 @@ func Receive(nc *net.UnixConn, packet, control []byte) (n int, fds []int, err er
 	if err != nil || controls == 0 {
 		return n, nil, err
 	}
-	messages, err := unix.ParseSocketControlMessage(control[:controls])
-	if err != nil {
-		return 0, nil, err
-	}
-	for _, m := range messages {
-		some, err := unix.ParseUnixRights(&m)
-		if err != nil {
-			return 0, nil, err
-		}
-		fds = append(fds, some...)
-	}
-	return n, fds, nil
+	fds, err = parseRights(control[:controls])
+	return n, fds, err
 }
 
 // release queues a pin for release with the next request.
@@ -179,6 +169,6 @@ func (cn *conn) closeLocked() bool {
 
 func closeAll(fds []int) {
 	for _, fd := range fds {
-		unix.Close(fd)
+		closeFile(fd)
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -39,7 +37,7 @@ func (c *Client) Offer(ctx context.Context, cluster wire.ClusterName, master wir
 	if err = cn.outbox.fill(values, total); err == nil {
 		offer.Sent = Now()
 		cn.nc.SetDeadline(time.Now().Add(offerWithin))
-		_, _, err = cn.nc.WriteMsgUnix(offer.Append(cn.packet[:0]), unix.UnixRights(cn.outbox.fd), nil)
+		_, _, err = cn.nc.WriteMsgUnix(offer.Append(cn.packet[:0]), rights(cn.outbox.fd), nil)
 	}
 	if err != nil {
 		c.fail(cn, err)
@@ -55,6 +53,7 @@ func (o Offered) Commit(result Commit) {
 	if cn == nil {
 		return
 	}
+	result.Formatted = result.Formatted && cn.version >= versionFormats
 	cn.nc.SetDeadline(time.Now().Add(offerWithin))
 	_, err := cn.nc.Write(result.Append(cn.packet[:0]))
 	if err == nil {
@@ -69,13 +68,6 @@ func (o Offered) Commit(result Commit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wakeLocked(idleAfter)
-}
-
-// Now reads CLOCK_MONOTONIC, which the processes of a machine share.
-func Now() time.Duration {
-	var now unix.Timespec
-	unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // fails for a wrong argument only
-	return time.Duration(now.Nano())
 }
 
 // outbox is the memory file in which one connection passes values to the agent.
@@ -102,7 +94,7 @@ func (o *outbox) fill(values [][]byte, total int) (err error) {
 func (o *outbox) close() {
 	if o.mem != nil {
 		Unmap(o.mem)
-		unix.Close(o.fd)
+		closeFile(o.fd)
 		o.mem = nil
 	}
 }

@@ -35,7 +35,10 @@ import (
 
 // Version is the newest protocol version that this package supports. A connection uses the
 // lower of both sides' versions.
-const Version = 1
+const Version = 2
+
+// versionFormats is the first version with Request.Formats and Commit.Formatted.
+const versionFormats = 2
 
 // Bounds of the protocol.
 const (
@@ -76,6 +79,8 @@ type Request struct {
 	// Fresh asks for frames as they are in Redis after the request was sent.
 	// Without it they may be up to MaxAge old.
 	Fresh bool
+	// Formats asks for Found.Formatted. It needs version 2.
+	Formats bool
 	// Released lists pins from earlier answers on this connection that are no longer needed.
 	Released []uint32
 	// Cluster and Master say where the client would read the keys itself. If the
@@ -119,6 +124,8 @@ type Value struct {
 type Commit struct {
 	// Stored reports that Redis has acknowledged the write.
 	Stored bool
+	// Formatted reports that the writer recorded a format with the stored values.
+	Formatted bool
 	// Mark is the expiry time of the frame's reference count key, read in the transaction that
 	// announced the frame to its consumer groups. It is 0 without groups.
 	Mark int64
@@ -158,6 +165,9 @@ const (
 // Found is the answer for one key. Pin and Location are set if it is InMemory.
 type Found struct {
 	Status Status
-	Pin    uint32
+	// Formatted reports that Redis may have a format for the key (see
+	// frames.Cluster.GetWithFormat). Readers of other keys save that round trip.
+	Formatted bool
+	Pin       uint32
 	Location
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -43,12 +41,12 @@ func (s *segments) openOne(o Segment, fd int) error {
 		seg.closed = false // already mapped through another connection
 		return nil
 	}
-	var info unix.Stat_t
-	if err := unix.Fstat(fd, &info); err != nil {
+	size, err := fileSize(fd)
+	if err != nil {
 		return err
 	}
-	if o.Size == 0 || o.Size%HugePage != 0 || uint64(info.Size) != o.Size {
-		return wire.Errorf(wire.CodeMalformed, "a segment of %d bytes has a file of %d", o.Size, info.Size)
+	if o.Size == 0 || o.Size%HugePage != 0 || uint64(size) != o.Size {
+		return wire.Errorf(wire.CodeMalformed, "a segment of %d bytes has a file of %d", o.Size, size)
 	}
 	mem, err := Map(fd, o.Size, false)
 	if err != nil {

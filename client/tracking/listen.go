@@ -84,7 +84,7 @@ func (t *Tracker) pong() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for r := range t.readers {
-		if r.gone() {
+		if r.Gone() {
 			return fmt.Errorf("the server has closed a reading connection")
 		}
 	}

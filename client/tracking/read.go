@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
@@ -14,10 +13,7 @@ import (
 const stall = 5 * time.Second
 
 // reader is a connection whose reads are tracked.
-type reader struct {
-	*resp.Conn
-	raw syscall.RawConn
-}
+type reader struct{ *resp.Conn }
 
 // dial connects, authenticates and sends the commands.
 func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []any, error) {
@@ -27,12 +23,7 @@ func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []an
 	if err != nil {
 		return nil, nil, err
 	}
-	raw, err := nc.(syscall.Conn).SyscallConn()
-	if err != nil {
-		nc.Close()
-		return nil, nil, err
-	}
-	r := &reader{resp.NewConn(nc), raw}
+	r := &reader{resp.NewConn(nc)}
 	end := r.Within(ctx, dialWithin)
 	replies, err := r.Login(t.cfg.Password, commands...)
 	if !end() && err == nil {
@@ -43,18 +34,6 @@ func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []an
 		return nil, nil, err
 	}
 	return r, replies, nil
-}
-
-// gone reports whether the server has closed the connection. It may be called while the
-// connection is in use.
-func (r *reader) gone() bool {
-	closed := true
-	err := r.raw.Control(func(fd uintptr) {
-		var next [1]byte
-		n, _, err := syscall.Recvfrom(int(fd), next[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		closed = n <= 0 && err != syscall.EAGAIN && err != syscall.EINTR
-	})
-	return err != nil || closed
 }
 
 // take returns an idle reading connection, or a new one.

@@ -43,8 +43,8 @@ type Conn struct {
 
 	// These are allocated once, so that calls do not allocate.
 	interrupt func()           // ends a read or write under way
-	peek      func(fd uintptr) // sets quiet if the socket is open and has nothing to read
-	quiet     bool
+	peek      func(fd uintptr) // sets state
+	state     socketState
 	peeked    [1]byte
 }
 
@@ -71,10 +71,7 @@ func NewConn(nc net.Conn) *Conn {
 	if sys, ok := nc.(syscall.Conn); ok {
 		c.raw, _ = sys.SyscallConn()
 	}
-	c.peek = func(fd uintptr) {
-		_, _, err := syscall.Recvfrom(int(fd), c.peeked[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		c.quiet = err == syscall.EAGAIN
-	}
+	c.peek = func(fd uintptr) { c.state = peek(fd, c.peeked[:]) }
 	return c
 }
 
@@ -205,15 +202,4 @@ func (c *Conn) forget() {
 	if cap(c.head) > maxKeptHead {
 		c.head = nil
 	}
-}
-
-// Alive reports whether an idle connection is still open and has no unexpected input.
-func (c *Conn) Alive() bool {
-	if c.r != c.w {
-		return false
-	}
-	if c.raw == nil {
-		return true
-	}
-	return c.raw.Control(c.peek) == nil && c.quiet
 }

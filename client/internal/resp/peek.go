@@ -1,0 +1,25 @@
+package resp
+
+// socketState is what a read from a socket would find.
+type socketState int
+
+const (
+	quiet socketState = iota
+	readable
+	closed
+)
+
+// Alive reports whether an idle connection is still open and has no unexpected input.
+func (c *Conn) Alive() bool {
+	if c.r != c.w {
+		return false
+	}
+	return c.raw == nil || c.raw.Control(c.peek) == nil && c.state == quiet
+}
+
+// Gone reports whether the server has closed the connection. It may be called while the
+// connection is in use.
+func (c *Conn) Gone() bool {
+	state := closed
+	return c.raw != nil && (c.raw.Control(func(fd uintptr) { state = peek(fd, make([]byte, 1)) }) != nil || state == closed)
+}
