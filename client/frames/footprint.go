@@ -2,8 +2,8 @@ package frames
 
 import (
 	"context"
-	"math/bits"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/internal/resp"
 )
 
@@ -31,5 +31,5 @@ func (c *Cluster) Footprint(ctx context.Context, key string) (int64, error) {
 	if err != nil || length == 0 {
 		return 0, err
 	}
-	return 1 << max(bits.Len64(uint64(length-1)), minClass), nil
+	return buffers.Size(length), nil
 }

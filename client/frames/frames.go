@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -51,7 +52,7 @@ type Cluster struct {
 	ownSentinels bool
 	resolving    chan struct{} // semaphore; its holder may set link
 	watchers     sync.WaitGroup
-	buffers      buffers
+	buffers      buffers.Pool
 	lengths      lengths
 	listings     listings
 

@@ -3,6 +3,7 @@ package frames
 import (
 	"context"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -26,8 +27,8 @@ type Frame struct {
 // Batch holds the result of Get, in key order.
 type Batch struct {
 	Frames []Frame
-	held   []*buffer
-	pool   *buffers
+	held   []*buffers.Buffer
+	pool   *buffers.Pool
 }
 
 // Release returns the buffers to the pool and invalidates all Data. It is safe to call
@@ -38,7 +39,7 @@ func (b *Batch) Release() {
 	for i, buf := range held {
 		if buf != nil {
 			b.Frames[i].Data = nil
-			b.pool.put(buf)
+			b.pool.Put(buf)
 		}
 	}
 }
@@ -60,7 +61,7 @@ func (b *Batch) Take(other *Batch, at []int) {
 //
 // Errors: ErrTooLarge (a value exceeds wire.MaxFrame; Field is its key).
 func (c *Cluster) Get(ctx context.Context, keys ...string) (*Batch, error) {
-	b := &Batch{Frames: make([]Frame, len(keys)), held: make([]*buffer, len(keys)), pool: &c.buffers}
+	b := &Batch{Frames: make([]Frame, len(keys)), held: make([]*buffers.Buffer, len(keys)), pool: &c.buffers}
 	read := 0 // a retry resumes here
 	for read < len(keys) {
 		from := read
@@ -141,11 +142,11 @@ func (b *Batch) read(cn *conn, i int, key string, size int) error {
 		cn.broken = true
 		return final{wire.InField(key, wire.Errorf(wire.CodeTooLarge, "value of %d bytes exceeds the frame limit of %d", size, wire.MaxFrame))}
 	}
-	buf := b.pool.get(size)
-	if err := cn.Read(buf.bytes[:size]); err != nil {
-		b.pool.put(buf)
+	buf := b.pool.Get(size)
+	if err := cn.Read(buf.Bytes[:size]); err != nil {
+		b.pool.Put(buf)
 		return err
 	}
-	b.held[i], f.Data = buf, buf.bytes[:size:size]
+	b.held[i], f.Data = buf, buf.Bytes[:size:size]
 	return nil
 }

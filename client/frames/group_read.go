@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -49,7 +50,7 @@ func (c *Cluster) getOneMarked(ctx context.Context, key string, of Marked) (*Bat
 	var b *Batch
 	current := make([]bool, 1)
 	err := c.do(ctx, true, func(cn *conn) (err error) {
-		b = &Batch{Frames: make([]Frame, 1), held: make([]*buffer, 1), pool: &c.buffers}
+		b = &Batch{Frames: make([]Frame, 1), held: make([]*buffers.Buffer, 1), pool: &c.buffers}
 		end := cn.Within(ctx, stall+wire.MaxFrame/slowest*time.Second)
 		current[0], err = b.readMarked(cn, key, of)
 		if !end() || err != nil && resp.CodeOf(err) == "" {

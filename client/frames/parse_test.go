@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -73,7 +74,7 @@ func FuzzMGETReply(f *testing.F) {
 				server.Write([]byte(reply))
 			}
 		}()
-		b := &Batch{Frames: make([]Frame, 2), held: make([]*buffer, 2), pool: &buffers{}}
+		b := &Batch{Frames: make([]Frame, 2), held: make([]*buffers.Buffer, 2), pool: &buffers.Pool{}}
 		n, err := b.fill(context.Background(), &conn{Conn: resp.NewConn(client)}, []string{"a", "b"}, 0)
 		if err == nil && n != 2 || n > 2 {
 			t.Errorf("read %d, %v", n, err)
@@ -90,17 +91,6 @@ func FuzzMGETReply(f *testing.F) {
 func TestGlobCharactersAreEscaped(t *testing.T) {
 	if got := escapeGlob(`a*b?c[d]e\f-g^h.i:j@k`); got != `a\*b\?c\[d\]e\\f\-g\^h.i:j@k` {
 		t.Errorf("got %s", got)
-	}
-}
-
-func TestBuffersAreOfTheRightSize(t *testing.T) {
-	var p buffers
-	for _, n := range []int{0, 1, 512, 513, 1 << 20, 1<<20 + 1, wire.MaxFrame} {
-		b := p.get(n)
-		if len(b.bytes) < n+spare || n > 512 && len(b.bytes) > 2*n+spare {
-			t.Errorf("%d bytes for %d", len(b.bytes), n)
-		}
-		p.put(b)
 	}
 }
 

@@ -40,7 +40,7 @@ type Backend interface {
 }
 
 // Object is an open object. It yields the version that was opened or an error, never a mix
-// of versions. It is not safe for concurrent use.
+// of versions. It is not safe for concurrent use. See MaxBuffered for its memory.
 type Object interface {
 	Info() Info
 	// Checked reports whether all bytes are in memory and were verified against Info, so that
@@ -57,30 +57,21 @@ type Object interface {
 	Close() error
 }
 
-// ListOptions asks for a page of objects.
-type ListOptions struct {
-	// Prefix of the keys; empty for all.
-	Prefix string
-	// Cursor is Page.Next of the previous page, or empty for the first.
-	Cursor string
-	// Limit bounds the page, 1 to MaxPage; 0 means MaxPage.
-	Limit int
+// Sorter is a Backend that supports Store.ListSorted. It gets no Cursor.
+type Sorter interface {
+	ListSorted(ctx context.Context, opts ListOptions) (Page, error)
 }
 
-// MaxPage is the maximum number of objects per page.
-const MaxPage = 1000
+// Hider is a Backend that supports Store.Hidden. Its Sweep covers both key spaces, and its
+// Close closes both.
+type Hider interface {
+	Hidden(ctx context.Context) (Backend, error)
+}
 
-// Page is a part of a listing.
-type Page struct {
-	// Objects is sorted by key within the page. Foreign objects have a zero Sum, and an object
-	// that another program overwrote may show its old size and checksum. Stat is exact.
-	Objects []Info `json:"objects"`
-	// Next is the cursor of the next page, or empty on the last. A short or empty page is not
-	// necessarily the last.
-	Next string `json:"next,omitempty"`
-	// Server identifies the Redis process that produced the page. It changes after a failover
-	// or restart, which may lose objects. It is empty for a persistent instance and over REST.
-	Server string `json:"-"`
+// RangeOpener is a Backend that opens an object more cheaply if it knows the range. Store
+// still calls Section, and OpenRange accepts a range outside the object.
+type RangeOpener interface {
+	OpenRange(ctx context.Context, key Key, r Range) (Object, error)
 }
 
 // SweepAges says how old something must be to be swept.
@@ -91,6 +82,9 @@ type SweepAges struct {
 	// Replaced is how long replaced and deleted objects are kept for their current readers.
 	// Default 10 min.
 	Replaced time.Duration
+	// Quick skips the steps that examine every key, so that the sweep costs only what it
+	// frees and can run every few seconds.
+	Quick bool
 }
 
 // DefaultSweepAges returns the default ages.

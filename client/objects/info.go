@@ -81,7 +81,14 @@ type Info struct {
 	// Foreign is true if another program wrote the value directly to the database. It has no
 	// metadata. Its Sum is computed when it is read, so it cannot reveal earlier damage.
 	Foreign bool `json:"foreign,omitempty"`
+	// Damaged is true in a listing if the object's metadata cannot be read. Only Key is set
+	// then. Reading the object returns ErrCorrupt, but it can be replaced or deleted.
+	Damaged bool `json:"damaged,omitempty"`
 }
+
+// IsFrame reports whether the value is a frame's data or reference count. Frames share the
+// key space with objects. An object that was put under such a key is not a frame.
+func (i Info) IsFrame() bool { return i.Foreign && i.Key.NamesFrame() }
 
 // Bounds of metadata.
 const (

@@ -49,3 +49,10 @@ func (k Key) Validate() error {
 	}
 	return nil
 }
+
+// NamesFrame reports whether k has the form of a frame's data key or count key.
+func (k Key) NamesFrame() bool {
+	_, _, data := wire.ParseDataKey(string(k))
+	_, count := wire.ParseCountKey(string(k))
+	return data || count
+}

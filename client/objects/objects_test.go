@@ -23,7 +23,7 @@ func TestRangeResolve(t *testing.T) {
 		{Range{0, -1}, 0, 0, 0, false}, {Range{0, 0}, 0, 0, 0, true}, {Range{1 << 62, 1 << 62}, 10, 0, 0, false},
 		{Range{1, 1<<63 - 1}, 10, 1, 9, true}, {Range{-1 << 63, 1}, 10, 0, 1, true},
 	} {
-		off, n, err := c.r.resolve(c.size)
+		off, n, err := c.r.Within(c.size)
 		if (err == nil) != c.ok || err != nil && !errors.Is(err, wire.ErrRange) || err == nil && (off != c.off || n != c.n) {
 			t.Errorf("%+v of %d: %d+%d, %v", c.r, c.size, off, n, err)
 		}

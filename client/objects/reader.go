@@ -20,8 +20,10 @@ type Range struct {
 	Length int64
 }
 
-// resolve returns the range's offset and length in an object of this size.
-func (r Range) resolve(size int64) (off, n int64, err error) {
+// Within returns the range's offset and length in an object of this size.
+//
+// Errors: ErrRange.
+func (r Range) Within(size int64) (off, n int64, err error) {
 	off = r.Offset
 	if off < 0 {
 		off = max(size+off, 0)
@@ -35,6 +37,10 @@ func (r Range) resolve(size int64) (off, n int64, err error) {
 	}
 	return off, n, nil
 }
+
+// MaxBuffered is the most memory that a Reader of the Redis and SQL backends holds, in
+// bytes. One that reads n bytes holds at most 2n + 1 MiB.
+const MaxBuffered = 6 << 20
 
 // Reader reads an object or a range of it. It returns io.EOF only after all bytes have
 // arrived and, for a whole object, match its checksum. It may return bytes before it
@@ -68,7 +74,7 @@ func newReader(ctx context.Context, obj Object, opts GetOptions) (*Reader, error
 		}
 		return r, nil
 	}
-	off, n, err := opts.Range.resolve(info.Size)
+	off, n, err := opts.Range.Within(info.Size)
 	if err != nil {
 		return nil, err
 	}

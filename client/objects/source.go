@@ -2,6 +2,7 @@ package objects
 
 import (
 	"io"
+	"maps"
 
 	"github.com/zeebo/xxh3"
 
@@ -19,14 +20,13 @@ type Source struct {
 	r    io.Reader
 	hash *xxh3.Hasher128
 	n    int64
-	size int64                // expected size, or -1 if unknown
-	sum  *Sum                 // expected checksum, or nil if unknown
-	late func() (*Sum, error) // PutOptions.ChecksumAtEnd; may be nil
-	err  error                // sticky error, including io.EOF
+	size int64 // expected size, or -1 if unknown
+	opts PutOptions
+	err  error // sticky error, including io.EOF
 }
 
 func newSource(r io.Reader, opts PutOptions) *Source {
-	s := &Source{r: r, hash: xxh3.New128(), size: -1, sum: opts.Checksum, late: opts.ChecksumAtEnd}
+	s := &Source{r: r, hash: xxh3.New128(), size: -1, opts: opts}
 	if opts.Size != nil {
 		s.size = *opts.Size
 	}
@@ -66,8 +66,8 @@ func (s *Source) atEnd() error {
 	if s.size >= 0 && s.n != s.size {
 		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "expected %d bytes, but received %d", s.size, s.n))
 	}
-	if s.late != nil {
-		sum, err := s.late()
+	if s.opts.ChecksumAtEnd != nil {
+		sum, err := s.opts.ChecksumAtEnd()
 		if err != nil {
 			return err
 		}
@@ -75,8 +75,14 @@ func (s *Source) atEnd() error {
 			return s.otherSum(*sum)
 		}
 	}
-	if s.sum != nil && *s.sum != s.Sum() {
-		return s.otherSum(*s.sum)
+	if sum := s.opts.Checksum; sum != nil && *sum != s.Sum() {
+		return s.otherSum(*sum)
+	}
+	if s.opts.UserAtEnd != nil {
+		maps.Copy(s.opts.User, s.opts.UserAtEnd(s.Sum()))
+		if err := checkMetadata(s.opts.ContentType, s.opts.User); err != nil {
+			return err
+		}
 	}
 	return io.EOF
 }

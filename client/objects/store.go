@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"io"
+	"maps"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -12,10 +13,36 @@ import (
 //
 // All methods can return the errors of Backend, and ErrInvalidArgument with the name of
 // the invalid field. A refused call changes nothing.
-type Store struct{ backend Backend }
+type Store struct {
+	backend Backend
+	hidden  bool
+}
 
 // New returns a Store that uses b.
 func New(b Backend) *Store { return &Store{backend: b} }
+
+// Hidden returns a second key space of the same instance, for work in progress such as the
+// parts of a multipart upload. Its objects appear in no listing or backup of s, so give them
+// a TTL. A deleted one is not kept for its readers. Closing the result does nothing.
+//
+// Its methods return ErrForbidden if the backend is no Hider.
+func (s *Store) Hidden() *Store { return &Store{backend: s.backend, hidden: true} }
+
+// space returns the backend of the store's key space.
+func (s *Store) space(ctx context.Context) (Backend, error) {
+	if !s.hidden {
+		return s.backend, nil
+	}
+	hider, ok := s.backend.(Hider)
+	if !ok {
+		return nil, unsupported("hidden objects")
+	}
+	return hider.Hidden(ctx)
+}
+
+func unsupported(what string) error {
+	return wire.Errorf(wire.CodeForbidden, "%s need a direct connection to the instance", what)
+}
 
 // PutOptions says how an object is stored.
 type PutOptions struct {
@@ -29,6 +56,9 @@ type PutOptions struct {
 	// ContentType and User are kept with the object.
 	ContentType string
 	User        map[string]string
+	// UserAtEnd, if not nil, supplies more entries of User after the last byte. It gets the
+	// object's checksum. It needs a direct connection to the instance.
+	UserAtEnd func(Sum) map[string]string
 	// TTL is the object's lifetime in whole milliseconds. With 0 it never expires.
 	TTL time.Duration
 	Condition
@@ -64,7 +94,16 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	if err := opts.validate(); err != nil {
 		return Info{}, err
 	}
-	return s.backend.Put(ctx, key, newSource(r, opts), opts)
+	b, err := s.space(ctx)
+	if err != nil {
+		return Info{}, err
+	}
+	if opts.UserAtEnd != nil { // the source adds to this copy before the backend commits
+		user := map[string]string{}
+		maps.Copy(user, opts.User)
+		opts.User = user
+	}
+	return b.Put(ctx, key, newSource(r, opts), opts)
 }
 
 // GetOptions configures a read.
@@ -83,7 +122,7 @@ func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, err
 	if err := key.Validate(); err != nil {
 		return nil, err
 	}
-	obj, err := s.backend.Open(ctx, key)
+	obj, err := s.open(ctx, key, opts.Range)
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +134,17 @@ func (s *Store) Get(ctx context.Context, key Key, opts GetOptions) (*Reader, err
 	return r, nil
 }
 
+func (s *Store) open(ctx context.Context, key Key, r *Range) (Object, error) {
+	b, err := s.space(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if opener, ok := b.(RangeOpener); ok && r != nil {
+		return opener.OpenRange(ctx, key, *r)
+	}
+	return b.Open(ctx, key)
+}
+
 // Stat returns an object's metadata.
 //
 // Errors besides those of Store: ErrNotFound.
@@ -102,7 +152,11 @@ func (s *Store) Stat(ctx context.Context, key Key) (Info, error) {
 	if err := key.Validate(); err != nil {
 		return Info{}, err
 	}
-	return s.backend.Stat(ctx, key)
+	b, err := s.space(ctx)
+	if err != nil {
+		return Info{}, err
+	}
+	return b.Stat(ctx, key)
 }
 
 // Exists reports whether there is an object under the key.
@@ -112,24 +166,6 @@ func (s *Store) Exists(ctx context.Context, key Key) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// List returns a page of the objects whose keys begin with a prefix. An object that exists
-// throughout the listing appears on at least one page.
-//
-// Errors besides those of Store: ErrConflict with Field "cursor" if Redis has failed over
-// or restarted since the previous page. Start again from the first page.
-func (s *Store) List(ctx context.Context, opts ListOptions) (Page, error) {
-	if len(opts.Prefix) > MaxKey || !printable(opts.Prefix) {
-		return Page{}, wire.InField("prefix", wire.Errorf(wire.CodeInvalidArgument, "it is not a valid key prefix"))
-	}
-	if opts.Limit < 0 || opts.Limit > MaxPage {
-		return Page{}, wire.InField("limit", wire.Errorf(wire.CodeInvalidArgument, "give 1 to %d", MaxPage))
-	}
-	if opts.Limit == 0 {
-		opts.Limit = MaxPage
-	}
-	return s.backend.List(ctx, opts)
 }
 
 // Delete removes an object.
@@ -143,15 +179,24 @@ func (s *Store) Delete(ctx context.Context, key Key, cond Condition) error {
 	if cond.IfAbsent {
 		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "this condition cannot be used to delete"))
 	}
-	return s.backend.Delete(ctx, key, cond)
+	b, err := s.space(ctx)
+	if err != nil {
+		return err
+	}
+	return b.Delete(ctx, key, cond)
 }
 
 // Sweep frees abandoned uploads, replaced versions and expired objects. Call it
-// periodically, from any number of processes; each call does a bounded amount of work.
+// periodically, from any number of processes. It works in short steps until it is done.
 // Zero ages mean zero, not the defaults.
 func (s *Store) Sweep(ctx context.Context, ages SweepAges) (Swept, error) {
 	return s.backend.Sweep(ctx, ages)
 }
 
 // Close closes the backend.
-func (s *Store) Close() error { return s.backend.Close() }
+func (s *Store) Close() error {
+	if s.hidden {
+		return nil
+	}
+	return s.backend.Close()
+}

@@ -13,11 +13,24 @@ import (
 
 // backend looks up the current location of an instance on every call.
 type backend struct {
-	pool *Pool
-	id   wire.FrameDBID
+	pool   *Pool
+	id     wire.FrameDBID
+	hidden bool
 }
 
-var _ objects.Backend = (*backend)(nil)
+var (
+	_ objects.Backend     = (*backend)(nil)
+	_ objects.Sorter      = (*backend)(nil)
+	_ objects.Hider       = (*backend)(nil)
+	_ objects.RangeOpener = (*backend)(nil)
+)
+
+// database is what the backends of both kinds of instance implement.
+type database interface {
+	objects.Backend
+	objects.Sorter
+	objects.Hider
+}
 
 // openAgainAfter is the pause between attempts to open an unavailable instance.
 const openAgainAfter = 100 * time.Millisecond
@@ -63,22 +76,61 @@ func (b *backend) invalidate(err error) {
 	}
 }
 
-func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (info objects.Info, err error) {
+// enterSpace is like enter, and also returns the backend of b's key space.
+func (b *backend) enterSpace(ctx context.Context) (*opened, database, error) {
 	o, err := b.enter(ctx)
 	if err != nil {
-		return info, err
+		return nil, nil, err
 	}
-	defer func() { b.leave(o, err) }()
-	return o.backend.Put(ctx, key, src, opts)
+	if !b.hidden {
+		return o, o.backend, nil
+	}
+	hidden, err := o.backend.Hidden(ctx)
+	if err != nil {
+		b.leave(o, err)
+		return nil, nil, err
+	}
+	return o, hidden.(database), nil
 }
 
-// Open keeps the instance open until the object is closed.
+// call runs f while the instance is acquired.
+func call[T any](ctx context.Context, b *backend, f func(database) (T, error)) (result T, err error) {
+	o, db, err := b.enterSpace(ctx)
+	if err != nil {
+		return result, err
+	}
+	defer func() { b.leave(o, err) }()
+	return f(db)
+}
+
+func (b *backend) Hidden(context.Context) (objects.Backend, error) {
+	return &backend{pool: b.pool, id: b.id, hidden: true}, nil
+}
+
+func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
+	return call(ctx, b, func(db database) (objects.Info, error) { return db.Put(ctx, key, src, opts) })
+}
+
 func (b *backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
-	o, err := b.enter(ctx)
+	return b.open(ctx, func(db database) (objects.Object, error) { return db.Open(ctx, key) })
+}
+
+func (b *backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
+	return b.open(ctx, func(db database) (objects.Object, error) {
+		if opener, ok := db.(objects.RangeOpener); ok {
+			return opener.OpenRange(ctx, key, r)
+		}
+		return db.Open(ctx, key)
+	})
+}
+
+// open keeps the instance open until the object is closed.
+func (b *backend) open(ctx context.Context, f func(database) (objects.Object, error)) (objects.Object, error) {
+	o, db, err := b.enterSpace(ctx)
 	if err != nil {
 		return nil, err
 	}
-	obj, err := o.backend.Open(ctx, key)
+	obj, err := f(db)
 	if err != nil {
 		b.leave(o, err)
 		return nil, err
@@ -86,40 +138,25 @@ func (b *backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	return &object{Object: obj, backend: b, from: o}, nil
 }
 
-func (b *backend) Stat(ctx context.Context, key objects.Key) (info objects.Info, err error) {
-	o, err := b.enter(ctx)
-	if err != nil {
-		return info, err
-	}
-	defer func() { b.leave(o, err) }()
-	return o.backend.Stat(ctx, key)
+func (b *backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+	return call(ctx, b, func(db database) (objects.Info, error) { return db.Stat(ctx, key) })
 }
 
-func (b *backend) List(ctx context.Context, opts objects.ListOptions) (page objects.Page, err error) {
-	o, err := b.enter(ctx)
-	if err != nil {
-		return page, err
-	}
-	defer func() { b.leave(o, err) }()
-	return o.backend.List(ctx, opts)
+func (b *backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	return call(ctx, b, func(db database) (objects.Page, error) { return db.List(ctx, opts) })
 }
 
-func (b *backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) (err error) {
-	o, err := b.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { b.leave(o, err) }()
-	return o.backend.Delete(ctx, key, cond)
+func (b *backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	return call(ctx, b, func(db database) (objects.Page, error) { return db.ListSorted(ctx, opts) })
 }
 
-func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (swept objects.Swept, err error) {
-	o, err := b.enter(ctx)
-	if err != nil {
-		return swept, err
-	}
-	defer func() { b.leave(o, err) }()
-	return o.backend.Sweep(ctx, ages)
+func (b *backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
+	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, db.Delete(ctx, key, cond) })
+	return err
+}
+
+func (b *backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
+	return call(ctx, b, func(db database) (objects.Swept, error) { return db.Sweep(ctx, ages) })
 }
 
 // Close does nothing, because the pool owns the connections.

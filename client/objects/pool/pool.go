@@ -54,7 +54,7 @@ type opened struct {
 	key   string
 	ready chan struct{} // closed when backend or err is set
 	// These fields are set before ready is closed.
-	backend objects.Backend
+	backend database
 	members func([]wire.Instance) // updates a cluster's members; nil for storage
 	close   func() error
 	err     error

@@ -11,15 +11,22 @@ import (
 //
 // Errors: those of Store's methods; ErrInvalidArgument if the instance is not a database.
 func (p *Pool) Usage(ctx context.Context, id wire.FrameDBID) (bytes int64, err error) {
-	b := backend{pool: p, id: id}
-	o, err := b.enter(ctx)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { b.leave(o, err) }()
-	database, ok := o.backend.(*sqlstore.Backend)
-	if !ok {
-		return 0, wire.Errorf(wire.CodeInvalidArgument, "%q is not a persistent instance", id)
-	}
-	return database.Usage(ctx)
+	return callSQL(ctx, p, id, func(b *sqlstore.Backend) (int64, error) { return b.Usage(ctx) })
+}
+
+// SetRoom limits what puts may add to a persistent instance; see sqlstore.Backend.SetRoom.
+//
+// Errors: those of Usage.
+func (p *Pool) SetRoom(ctx context.Context, id wire.FrameDBID, disk sqlstore.Disk) (room int64, err error) {
+	return callSQL(ctx, p, id, func(b *sqlstore.Backend) (int64, error) { return b.SetRoom(ctx, disk) })
+}
+
+func callSQL(ctx context.Context, p *Pool, id wire.FrameDBID, f func(*sqlstore.Backend) (int64, error)) (int64, error) {
+	return call(ctx, &backend{pool: p, id: id}, func(db database) (int64, error) {
+		b, ok := db.(*sqlstore.Backend)
+		if !ok {
+			return 0, wire.Errorf(wire.CodeInvalidArgument, "%q is not a persistent instance", id)
+		}
+		return f(b)
+	})
 }

@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -42,18 +42,29 @@ type Config struct {
 // BlockSize is how much is sent, read and checked at once, in bytes.
 const BlockSize = 4 << 20
 
+// sliceSize is the unit in which a range is read and checked, in bytes. Each block of an
+// object above this size has a field in the metadata, "slices:<block>", with the xxh3-64
+// of each slice, most significant byte first. Objects from older versions lack these fields.
+const (
+	sliceSize = 64 << 10
+	sliceSum  = 8 // bytes per checksum
+)
+
 const defaultPartSize = 64 << 20
 
 // Backend keeps objects in one Redis. It starts no goroutine.
 type Backend struct {
-	cfg  Config
-	bufs sync.Pool // of *[]byte with the capacity of a block and one byte
-
-	mu        sync.Mutex
-	sweepFrom position // where the next sweep resumes; guarded by mu
+	cfg   Config
+	space keyspace
+	bufs  *buffers.Pool
 }
 
-var _ objects.Backend = (*Backend)(nil)
+var (
+	_ objects.Backend     = (*Backend)(nil)
+	_ objects.Sorter      = (*Backend)(nil)
+	_ objects.Hider       = (*Backend)(nil)
+	_ objects.RangeOpener = (*Backend)(nil)
+)
 
 // New makes the backend; it does not dial. It panics when PartSize is not a
 // multiple of BlockSize.
@@ -73,7 +84,15 @@ func New(cfg Config) *Backend {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Backend{cfg: cfg}
+	return &Backend{cfg: cfg, space: keyspace{meta: wire.ObjectPrefix, index: reserved + "index"}, bufs: new(buffers.Pool)}
+}
+
+// Hidden returns the backend of the hidden key space.
+func (b *Backend) Hidden(context.Context) (objects.Backend, error) { return b.hidden(), nil }
+
+func (b *Backend) hidden() *Backend {
+	space := keyspace{value: reserved + "hidden:", meta: reserved + "hidden-object:", index: reserved + "hidden-index"}
+	return &Backend{cfg: b.cfg, space: space, bufs: b.bufs}
 }
 
 // Close does nothing, because Config.Master owns the connections.
@@ -83,14 +102,29 @@ func (b *Backend) Close() error { return nil }
 // programs can read it.
 const (
 	reserved   = "framedb:"
-	metaPrefix = wire.ObjectPrefix  // + key: hash, the object's metadata
 	partPrefix = reserved + "part:" // + version:n: string, bytes of an upload or of a large object
 	donePrefix = reserved + "done:" // + version: the result of its commit
 	// readingPrefix + version exists while that version is being read.
 	readingPrefix = reserved + "reading:"
 )
 
-func metaKey(key objects.Key) string { return metaPrefix + string(key) }
+// keyspace names the Redis keys of the visible or the hidden objects.
+type keyspace struct {
+	value string // + key: string, the bytes of an object up to PartSize
+	meta  string // + key: hash, the object's metadata
+	index string // sorted set of the objects' keys
+}
+
+func (s keyspace) hidden() bool { return s.value != "" }
+
+func (s keyspace) valueKey(key objects.Key) string { return s.value + string(key) }
+
+func (s keyspace) metaKey(key objects.Key) string { return s.meta + string(key) }
+
+// keys returns the first KEYS of most scripts.
+func (s keyspace) keys(key objects.Key) []string {
+	return []string{s.valueKey(key), s.metaKey(key), s.index}
+}
 
 func partKey(version string, n int) string { return partPrefix + version + ":" + strconv.Itoa(n) }
 

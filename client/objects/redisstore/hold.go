@@ -28,7 +28,7 @@ return visible and 1 or 0
 // hold keeps a version's bytes from off onward for ReadGrace, even if the object is
 // replaced or deleted. It reports whether the version is the visible one.
 func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, err error) {
-	keys := []string{metaKey(m.info.Key), readingPrefix + m.version}
+	keys := []string{b.space.metaKey(m.info.Key), readingPrefix + m.version}
 	for i := int(off / m.part); i < max(1, m.parts); i++ {
 		keys = append(keys, partKey(m.version, i))
 	}
@@ -55,8 +55,13 @@ func (b *Backend) lookAndHold(ctx context.Context, key objects.Key) (found, erro
 		if err != nil || f.meta == nil || f.meta.info.Size <= BlockSize {
 			return f, err
 		}
-		if visible, err := b.hold(ctx, f.meta, 0); visible || err != nil {
-			return f, err
+		visible, err := b.hold(ctx, f.meta, 0)
+		if visible && err == nil {
+			return f, nil
+		}
+		b.bufs.Put(f.buf)
+		if err != nil {
+			return found{}, err
 		}
 	}
 	return found{}, errTorn

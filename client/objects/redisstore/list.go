@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/internal/listing"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -81,7 +82,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 		}
 		page.Objects, page.Server = append(page.Objects, infos...), next.server
 		if at = next; at.cursor == 0 && at.pass == passLarge {
-			return sorted(page), nil
+			return listing.Group(sorted(page), opts), nil
 		}
 		if at.cursor == 0 {
 			at.pass = passLarge
@@ -91,7 +92,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 		}
 	}
 	page.Next = at.String()
-	return sorted(page), nil
+	return listing.Group(sorted(page), opts), nil
 }
 
 func interrupted() error {
@@ -110,9 +111,9 @@ var globs = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`,
 // scan makes one SCAN step and returns the next position. The result is invalid if next
 // and at name different servers.
 func (b *Backend) scan(ctx context.Context, at position, opts objects.ListOptions) (infos []objects.Info, next position, err error) {
-	match, kind := globs.Replace(opts.Prefix)+"*", "string"
+	match, kind := b.space.value+globs.Replace(opts.Prefix)+"*", "string"
 	if at.pass == passLarge {
-		match, kind = metaPrefix+match, "hash"
+		match, kind = b.space.meta+globs.Replace(opts.Prefix)+"*", "hash"
 	}
 	count := int64(max(scanCount, opts.Limit))
 	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
@@ -121,7 +122,7 @@ func (b *Backend) scan(ctx context.Context, at position, opts objects.ListOption
 		if err != nil {
 			return err
 		}
-		infos, err = describe(ctx, rdb, at.pass, names)
+		infos, err = b.describeScanned(ctx, rdb, at.pass, names)
 		return err
 	})
 	return infos, next, err
@@ -141,92 +142,69 @@ func scanOnce(ctx context.Context, rdb *redis.Client, at position, match string,
 	return names, position{at.pass, cursor, id}, nil
 }
 
-// describe fetches the metadata of scanned keys. It trusts the metadata if the recorded
-// size matches the length of the value.
-func describe(ctx context.Context, rdb *redis.Client, pass string, names []string) ([]objects.Info, error) {
-	names = slices.DeleteFunc(names, func(n string) bool { return pass == passStrings && strings.HasPrefix(n, reserved) })
-	if len(names) == 0 {
-		return nil, nil
+// describeScanned returns the objects that a pass lists among the scanned names.
+func (b *Backend) describeScanned(ctx context.Context, rdb *redis.Client, pass string, names []string) ([]objects.Info, error) {
+	prefix := b.space.value
+	if pass == passLarge {
+		prefix = b.space.meta
 	}
-	hashes := make([]*redis.SliceCmd, len(names))
-	sizes := make([]*redis.IntCmd, len(names))
-	alive := make([]*redis.IntCmd, len(names))
-	_, err := rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
-		for i, name := range names {
-			names[i] = strings.TrimPrefix(name, metaPrefix)
-			hashes[i] = p.HMGet(ctx, metaPrefix+names[i], metaFields...)
-			alive[i] = p.Exists(ctx, names[i])
-			sizes[i] = p.StrLen(ctx, names[i])
+	var keys []objects.Key
+	for _, name := range names {
+		if key := objects.Key(strings.TrimPrefix(name, prefix)); checkKey(key) == nil {
+			keys = append(keys, key)
 		}
-		return nil
-	})
-	if err != nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
-		return nil, err
 	}
+	all, err := b.describe(ctx, rdb, keys)
 	var infos []objects.Info
-	for i, name := range names {
-		key := objects.Key(name)
-		m, err := parseMeta(key, hashes[i].Val())
-		if err != nil {
-			m = nil // a read will report the damage
-		}
-		there := alive[i].Val() > 0
-		isString := there && sizes[i].Err() == nil
-		oneKey := isString && m != nil && m.parts == 0 && m.info.Size == sizes[i].Val()
-		large := m != nil && m.parts > 0 && !there || oneKey && m.wasLarge
-		switch {
-		case large != (pass == passLarge): // the other pass lists it
-		case large, oneKey:
-			infos = append(infos, m.info)
-		case isString:
-			infos = append(infos, objects.Info{Key: key, Size: sizes[i].Val(), Foreign: true})
+	for _, d := range all {
+		if d.exists && d.large == (pass == passLarge) {
+			infos = append(infos, d.info)
 		}
 	}
-	return infos, nil
+	return infos, err
 }
 
-// Sweep removes metadata whose value another program overwrote or deleted. It resumes
-// where the previous call stopped. It ignores the ages: uploads and replaced parts expire
-// in Redis as set in Config.
-func (b *Backend) Sweep(ctx context.Context, _ objects.SweepAges) (objects.Swept, error) {
-	var s objects.Swept
-	b.mu.Lock()
-	at := b.sweepFrom
-	b.mu.Unlock()
-	for range scanRounds {
-		next, err := b.sweepRound(ctx, at, &s)
-		if err != nil {
-			return s, err
-		}
-		if at.cursor != 0 && next.server != at.server {
-			next.cursor = 0 // another server: the next call begins anew
-		}
-		if at = next; at.cursor == 0 {
-			break
-		}
-	}
-	b.mu.Lock()
-	b.sweepFrom = at
-	b.mu.Unlock()
-	return s, nil
+// described is what a listing knows about a key.
+type described struct {
+	info   objects.Info
+	exists bool
+	large  bool // the second pass lists it
 }
 
-func (b *Backend) sweepRound(ctx context.Context, at position, s *objects.Swept) (next position, err error) {
-	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
-		var names []string
-		names, next, err = scanOnce(ctx, rdb, at, metaPrefix+"*", 10*scanCount, "hash")
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			key := strings.TrimPrefix(name, metaPrefix)
-			gone, err := tidyScript.Run(ctx, rdb, []string{key, name}, b.cfg.ReadGrace.Milliseconds()).Int()
-			if err != nil {
-				return err
-			}
-			s.Stale += gone
+// describe fetches the metadata of keys. It trusts the metadata if the recorded size
+// matches the length of the value.
+func (b *Backend) describe(ctx context.Context, rdb *redis.Client, keys []objects.Key) ([]described, error) {
+	hashes := make([]*redis.SliceCmd, len(keys))
+	sizes := make([]*redis.IntCmd, len(keys))
+	alive := make([]*redis.IntCmd, len(keys))
+	cmds, _ := rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for i, key := range keys {
+			hashes[i] = p.HMGet(ctx, b.space.metaKey(key), metaFields...)
+			alive[i] = p.Exists(ctx, b.space.valueKey(key))
+			sizes[i] = p.StrLen(ctx, b.space.valueKey(key))
 		}
 		return nil
 	})
-	return next, err
+	for _, cmd := range cmds {
+		if err := cmd.Err(); err != nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
+			return nil, err
+		}
+	}
+	all := make([]described, len(keys))
+	for i, key := range keys {
+		m, err := parseMeta(key, hashes[i].Val())
+		there := alive[i].Val() > 0
+		switch {
+		case there && sizes[i].Err() != nil: // not a string
+		case err != nil || hashes[i].Err() != nil:
+			all[i] = described{objects.Info{Key: key, Damaged: true}, true, !there}
+		case !there && m != nil && m.parts > 0:
+			all[i] = described{m.info, true, true}
+		case there && m != nil && m.parts == 0 && m.info.Size == sizes[i].Val():
+			all[i] = described{m.info, true, m.wasLarge}
+		case there:
+			all[i] = described{objects.Info{Key: key, Size: sizes[i].Val(), Foreign: true}, true, false}
+		}
+	}
+	return all, nil
 }

@@ -2,15 +2,19 @@ package redisstore
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/zeebo/xxh3"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -22,8 +26,12 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 		return objects.Info{}, err
 	}
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
-	u.buf = b.buffer(src.Announced())
-	defer b.releaseBuffer(u.buf)
+	size := src.Announced()
+	if size < 0 {
+		size = firstBuffer
+	}
+	u.buf = b.bufs.Get(int(min(size, BlockSize)))
+	defer func() { b.bufs.Put(u.buf) }()
 	info, err := u.run(ctx)
 	if err != nil && !errors.Is(err, wire.ErrOutcomeUnknown) { // else the parts may be in use
 		u.abandon(ctx)
@@ -39,8 +47,9 @@ type upload struct {
 	opts    objects.PutOptions
 	version string
 
-	buf    []byte
+	buf    *buffers.Buffer
 	sums   []byte // concatenated checksums of the blocks read
+	slices []byte // and of their slices
 	stored int64  // bytes in parts
 	parts  []string
 }
@@ -63,16 +72,21 @@ func (u *upload) run(ctx context.Context) (objects.Info, error) {
 	}
 }
 
+// firstBuffer is the size of the first buffer of an upload whose size is unknown.
+const firstBuffer = 64 << 10
+
 // block reads the next block, which may be empty, and reports whether the source has
 // ended.
 func (u *upload) block() (block []byte, ended bool, err error) {
 	n := 0
 	for n < BlockSize && !ended {
-		if n == len(u.buf) {
-			u.buf = append(u.buf, make([]byte, min(3*n, BlockSize-n))...)
+		if old := u.buf; n == len(old.Bytes) {
+			u.buf = u.b.bufs.Get(min(2*n, BlockSize))
+			copy(u.buf.Bytes, old.Bytes)
+			u.b.bufs.Put(old)
 		}
 		var m int
-		m, err = u.src.Read(u.buf[n:min(len(u.buf), BlockSize)])
+		m, err = u.src.Read(u.buf.Bytes[n:min(len(u.buf.Bytes), BlockSize)])
 		if n += m; err == io.EOF {
 			ended, err = true, nil
 		}
@@ -80,31 +94,30 @@ func (u *upload) block() (block []byte, ended bool, err error) {
 			return nil, false, err
 		}
 	}
-	block = u.buf[:n]
-	if n > 0 {
-		sum := objects.SumOf(block)
-		u.sums = append(u.sums, sum[:]...)
-	}
+	block = u.buf.Bytes[:n]
+	u.addSums(block)
 	return block, ended, nil
 }
 
-func (b *Backend) buffer(announced int64) []byte {
-	if announced >= 0 && announced < BlockSize {
-		return make([]byte, announced+1)
+func (u *upload) addSums(block []byte) {
+	if len(block) == 0 {
+		return
 	}
-	if announced < 0 {
-		return make([]byte, 64<<10)
+	sum := u.src.Sum()
+	if u.stored > 0 {
+		sum = objects.SumOf(block)
 	}
-	if buf, ok := b.bufs.Get().(*[]byte); ok {
-		return *buf
+	u.sums = append(u.sums, sum[:]...)
+	if u.src.Size() > sliceSize {
+		u.slices = appendSliceSums(u.slices, block)
 	}
-	return make([]byte, BlockSize)
 }
 
-func (b *Backend) releaseBuffer(buf []byte) {
-	if len(buf) == BlockSize {
-		b.bufs.Put(&buf)
+func appendSliceSums(sums, data []byte) []byte {
+	for slice := range slices.Chunk(data, sliceSize) {
+		sums = binary.BigEndian.AppendUint64(sums, xxh3.Hash(slice))
 	}
+	return sums
 }
 
 // store appends a block to the last part or starts a new part. If the part is shorter than
@@ -148,12 +161,13 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 	info := objects.Info{
 		Key: u.key, Size: u.src.Size(), Sum: u.src.Sum(), ContentType: u.opts.ContentType, User: u.opts.User,
 	}
-	keys := append([]string{string(u.key), metaKey(u.key), donePrefix + u.version}, u.parts...)
+	keys := append(append(u.b.space.keys(u.key), donePrefix+u.version), u.parts...)
 	var answer []string
 	err := u.b.conditional(ctx, u.key, u.opts.Condition, func(cond, known string) ([]string, error) {
 		args := []any{u.version, info.Size, info.Sum.String(), u.sums, info.ContentType, encodeUser(info.User),
 			int64((u.opts.TTL + time.Millisecond - 1) / time.Millisecond), cond, known,
-			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneFor.Milliseconds()}
+			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneFor.Milliseconds(),
+			string(u.key), u.slices, BlockSize / sliceSize * sliceSum}
 		if len(u.parts) == 0 {
 			args = append(args, block)
 		}
@@ -205,6 +219,7 @@ func (b *Backend) conditional(ctx context.Context, key objects.Key, c objects.Co
 		if err != nil {
 			return err
 		}
+		obj.Close()
 		if err := c.Check(true, obj.Info().Sum); err != nil {
 			return err
 		}
@@ -265,10 +280,14 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Conditi
 	if err := checkKey(key); err != nil {
 		return err
 	}
-	keys := []string{string(key), metaKey(key), donePrefix + newVersion()}
+	keys := append(b.space.keys(key), donePrefix+newVersion())
+	grace := b.cfg.ReadGrace
+	if b.space.hidden() {
+		grace = 0
+	}
 	return b.conditional(ctx, key, c, func(cond, known string) (answer []string, err error) {
 		err = b.once(ctx, "delete", func(ctx context.Context, rdb *redis.Client) (err error) {
-			answer, err = deleteScript.Run(ctx, rdb, keys, cond, known, b.cfg.ReadGrace.Milliseconds(), doneFor.Milliseconds()).StringSlice()
+			answer, err = deleteScript.Run(ctx, rdb, keys, cond, known, grace.Milliseconds(), doneFor.Milliseconds(), string(key)).StringSlice()
 			return err
 		})
 		return answer, err

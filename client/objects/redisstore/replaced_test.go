@@ -75,7 +75,7 @@ func stays(t *testing.T, rdb *redis.Client) {
 	t.Helper()
 	version := rdb.HGet(t.Context(), "framedb:object:o", "version").Val()
 	for _, key := range rdb.Keys(t.Context(), "framedb:*").Val() {
-		visible := key == "framedb:object:o" || version != "" && strings.HasPrefix(key, "framedb:part:"+version)
+		visible := key == "framedb:object:o" || key == "framedb:index" || version != "" && strings.HasPrefix(key, "framedb:part:"+version)
 		if ttl := rdb.PTTL(t.Context(), key).Val(); !visible && ttl == -1 {
 			t.Errorf("%s never expires", key)
 		}

@@ -17,18 +17,22 @@ local function probe(k, n)
   return redis.sha1hex(table.concat(s))
 end
 
--- what is under a key: absent, whole, foreign, parts or other
+-- what is under a key: absent, whole, foreign, parts, damaged or other
 local function look(k, m)
   local t = redis.call('TYPE', k).ok
   if t ~= 'none' and t ~= 'string' then return 'other', {}, -1, '' end
-  local h = redis.call('HMGET', m, 'version', 'size', 'parts', 'probe', 'sum', 'created', 'was_large')
+  local h = redis.pcall('HMGET', m, 'version', 'size', 'parts', 'probe', 'sum', 'created', 'was_large')
+  local parts = h[1] and tonumber(h[3] or '')
+  if not (parts and parts >= 0 and parts <= 65536) then
+    if redis.call('EXISTS', m) == 1 then return 'damaged', {h[1]}, -1, '' end
+  end
   if t == 'string' then
     local n = redis.call('STRLEN', k)
     local p = probe(k, n)
     if h[1] and h[3] == '0' and tonumber(h[2]) == n and h[4] == p then return 'whole', h, n, p end
     return 'foreign', h, n, p
   end
-  if h[1] and tonumber(h[3]) > 0 then return 'parts', h, -1, '' end
+  if h[1] and parts > 0 then return 'parts', h, -1, '' end
   return 'absent', h, -1, ''
 end
 
@@ -43,6 +47,8 @@ local function retire(k, state, h, grace)
   for i = 0, tonumber(h[3] or 0) - 1 do
     redis.call('PEXPIRE', 'framedb:part:' .. h[1] .. ':' .. i, grace)
   end
+  local i = 0 -- the number of parts of a damaged object is unknown
+  while state == 'damaged' and h[1] and redis.call('PEXPIRE', 'framedb:part:' .. h[1] .. ':' .. i, grace) == 1 do i = i + 1 end
 end
 
 -- a condition: '' always, 'absent', 'present', or sums between commas;
@@ -53,7 +59,7 @@ local function refuses(cond, known, state, h, n, p)
   if state == 'absent' then return true end
   if cond == 'present' then return false end
   if state == 'foreign' then return known ~= n .. ':' .. p end
-  return not string.find(cond, ',' .. h[5] .. ',', 1, true)
+  return not string.find(cond, ',' .. (h[5] or '') .. ',', 1, true)
 end
 
 local function now()
@@ -64,22 +70,22 @@ end
 
 // putScript makes an object visible.
 //
-// KEYS: the key, its metadata, the commit's result, then the uploaded parts. ARGV:
+// KEYS: the value, its metadata, the index, the commit's result, the uploaded parts. ARGV:
 // version, size, checksum, block checksums, content type, user metadata, TTL in ms,
-// condition, known (see refuses in common), ReadGrace in ms, part size, doneFor in ms, and
-// the bytes if there are no parts. It returns {"done", created, modified, expires} on
-// success, and {reason, …} otherwise.
+// condition, known (see refuses in common), ReadGrace in ms, part size, doneFor in ms, the
+// object's key, slice checksums, their bytes per block, and the bytes if there are no parts.
+// It returns {"done", created, modified, expires} on success, and {reason, …} otherwise.
 var putScript = redis.NewScript(common + `
-local done = redis.call('GET', KEYS[3])
+local done = redis.call('GET', KEYS[4])
 if done then return cjson.decode(done) end
 local state, h, n, p = look(KEYS[1], KEYS[2])
 if state == 'other' then return {'other'} end
 if refuses(ARGV[8], ARGV[9], state, h, n, p) then return {'refused', state, tostring(n), p} end
 
-local size, parts = tonumber(ARGV[2]), #KEYS - 3
+local size, parts = tonumber(ARGV[2]), #KEYS - 4
 for i = 1, parts do
   local want = math.min(tonumber(ARGV[11]), size - (i - 1) * ARGV[11])
-  if redis.call('STRLEN', KEYS[3 + i]) ~= want then return {'lost'} end
+  if redis.call('STRLEN', KEYS[4 + i]) ~= want then return {'lost'} end
 end
 
 local at, ttl = now(), tonumber(ARGV[7])
@@ -90,19 +96,23 @@ local answer = {'done', created, string.format('%.0f', at), expires}
 
 -- the first write is one that Redis refuses when it is full: nothing else has
 -- happened then, and behind it nothing is refused
-redis.call('SET', KEYS[3], cjson.encode(answer), 'PX', ARGV[12])
+redis.call('SET', KEYS[4], cjson.encode(answer), 'PX', ARGV[12])
 retire(KEYS[1], state, h, ARGV[10])
 if parts == 0 then
-  redis.call('SET', KEYS[1], ARGV[13])
+  redis.call('SET', KEYS[1], ARGV[16])
 else
   redis.call('UNLINK', KEYS[1])
-  if parts == 1 then redis.call('RENAME', KEYS[4], KEYS[1]) end
+  if parts == 1 then redis.call('RENAME', KEYS[5], KEYS[1]) end
 end
 local chunks, prb = tostring(parts), ''
 if parts <= 1 then chunks, prb = '0', probe(KEYS[1], size) end
 redis.call('DEL', KEYS[2])
 redis.call('HSET', KEYS[2], 'version', ARGV[1], 'size', ARGV[2], 'sum', ARGV[3], 'sums', ARGV[4], 'parts', chunks, 'part', ARGV[11],
   'probe', prb, 'type', ARGV[5], 'user', ARGV[6], 'created', created, 'modified', answer[3], 'expires', expires)
+for from = 0, #ARGV[14] - 1, ARGV[15] do
+  redis.call('HSET', KEYS[2], 'slices:' .. from / ARGV[15], string.sub(ARGV[14], from + 1, from + ARGV[15]))
+end
+redis.pcall('ZADD', KEYS[3], 0, ARGV[13]) -- a damaged index must not stop the commit halfway
 if state == 'parts' or state == 'whole' and h[7] then redis.call('HSET', KEYS[2], 'was_large', '1') end
 if ttl > 0 then
   redis.call('PEXPIREAT', KEYS[2], expires)
@@ -110,7 +120,7 @@ if ttl > 0 then
 elseif parts == 1 then
   redis.call('PERSIST', KEYS[1])
 end
-for i = 4, parts > 1 and #KEYS or 0 do
+for i = 5, parts > 1 and #KEYS or 0 do
   if ttl > 0 then
     redis.call('PEXPIREAT', KEYS[i], string.format('%.0f', at + ttl + ARGV[10]))
   else
@@ -120,17 +130,19 @@ end
 return answer
 `)
 
-// deleteScript removes an object. KEYS: the key, its metadata, the commit's result. ARGV:
-// condition, known (see refuses in common), ReadGrace in ms, doneFor in ms.
+// deleteScript removes an object. KEYS: the value, its metadata, the index, the commit's
+// result. ARGV: condition, known (see refuses in common), ReadGrace in ms, doneFor in ms,
+// the object's key.
 var deleteScript = redis.NewScript(common + `
-if redis.call('GET', KEYS[3]) then return {'done'} end
+if redis.call('GET', KEYS[4]) then return {'done'} end
 local state, h, n, p = look(KEYS[1], KEYS[2])
 if state == 'other' then return {'other'} end
 if refuses(ARGV[1], ARGV[2], state, h, n, p) then return {'refused', state, tostring(n), p} end
 if state == 'absent' then return {'absent'} end
 retire(KEYS[1], state, h, ARGV[3])
 redis.call('UNLINK', KEYS[1], KEYS[2])
-redis.call('SET', KEYS[3], '1', 'PX', ARGV[4]) -- never refused behind a write
+redis.pcall('ZREM', KEYS[3], ARGV[5])
+redis.call('SET', KEYS[4], '1', 'PX', ARGV[4]) -- never refused behind a write
 return {'done'}
 `)
 
@@ -140,10 +152,23 @@ local state, h, n, p = look(KEYS[1], KEYS[2])
 return {state, tostring(n), p}
 `)
 
-// tidyScript removes stale metadata. ARGV: grace in ms.
+// tidyScript removes stale metadata and corrects the index. KEYS: the index, then the value
+// and the metadata of each object. ARGV: ReadGrace in ms, then the key of each object. It
+// returns how many objects had stale metadata.
 var tidyScript = redis.NewScript(common + `
-local state, h, n, p = look(KEYS[1], KEYS[2])
-if state == 'whole' or state == 'parts' or not h[1] then return 0 end
-retire(KEYS[1], state, h, ARGV[1])
-return redis.call('UNLINK', KEYS[2])
+local stale = 0
+for i = 2, #ARGV do
+  local k, m = KEYS[2 * i - 2], KEYS[2 * i - 1]
+  local state, h = look(k, m)
+  if h[1] and (state == 'absent' or state == 'foreign') then
+    retire(k, state, h, ARGV[1])
+    stale = stale + redis.call('UNLINK', m)
+  end
+  if state == 'absent' or state == 'other' then
+    redis.call('ZREM', KEYS[1], ARGV[i])
+  else
+    redis.pcall('ZADD', KEYS[1], 0, ARGV[i]) -- a full Redis refuses; a later sweep adds it
+  end
+end
+return stale
 `)

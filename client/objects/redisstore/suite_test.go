@@ -40,6 +40,7 @@ func TestRedis(t *testing.T) {
 			t.Cleanup(func() { rdb.Close() })
 			return objects.New(redisstore.New(redisstore.Config{Master: fixed{rdb}, UploadTTL: 20 * time.Second, ReadGrace: 100 * time.Millisecond, PartSize: partSize})), under{Client: rdb}
 		},
+		Direct:  true,
 		Limits:  []int64{redisstore.BlockSize, partSize},
 		Largest: partSize + 5<<20,
 	})

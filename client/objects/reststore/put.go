@@ -15,6 +15,9 @@ import (
 // checksum can be verified only at the end of src, and the agent must not see a complete
 // body before that.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (info objects.Info, err error) {
+	if opts.UserAtEnd != nil {
+		return info, wire.Errorf(wire.CodeForbidden, "the REST API does not accept metadata after the last byte")
+	}
 	body := &body{ctx: ctx, src: src}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, b.base+"/"+escapeKey(key), body)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/internal/listing"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -72,7 +73,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page obje
 	if err := json.NewDecoder(res.Body).Decode(&page); err != nil {
 		return page, broken(ctx, err)
 	}
-	return page, nil
+	return listing.Group(page, opts), nil
 }
 
 // Delete removes an object.

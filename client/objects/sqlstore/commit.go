@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -20,10 +19,11 @@ type held struct {
 }
 
 // commit makes an object visible. In one transaction it locks the key, checks the
-// condition, calls store to put the bytes in place, and writes the metadata.
-func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts objects.PutOptions,
+// condition, calls store to put the bytes in place, and writes the metadata. unsure says
+// that the inserter may have committed m already.
+func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts objects.PutOptions, unsure bool,
 	store func(context.Context, *sql.Tx) error) (objects.Info, error) {
-	if err := ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil && !unsure {
 		_, err = classify(err)
 		return objects.Info{}, err
 	}
@@ -31,7 +31,7 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 	ctx, cancel := b.finishing(ctx)
 	defer cancel()
 	var before version // the version that the previous attempt found
-	err := b.inTx(ctx, waits, "put", func(ctx context.Context, tx *sql.Tx, unsure bool) error {
+	err := b.resumeTx(ctx, waits, "put", unsure, func(ctx context.Context, tx *sql.Tx, unsure bool) error {
 		h, err := b.hold(ctx, tx, key)
 		if err != nil {
 			return err
@@ -44,6 +44,7 @@ func (b *Backend) commit(ctx context.Context, key objects.Key, m *meta, opts obj
 			return wire.Errorf(wire.CodeOutcomeUnknown, "put %q: another writer changed the object meanwhile", key)
 		}
 		before = h.version
+		b.inserts.replacing.Store(h.exists())
 		return h.replace(ctx, m, opts, store)
 	})
 	if err != nil {
@@ -59,28 +60,22 @@ func (b *Backend) hold(ctx context.Context, tx *sql.Tx, key objects.Key) (*held,
 		return nil, err
 	}
 	h := &held{b: b, tx: tx, key: key}
-	var text []byte
-	if err := tx.StmtContext(ctx, b.stmt.lock).QueryRowContext(ctx, []byte(key)).Scan(&h.now, &text); err != nil {
+	var v, text []byte
+	var expires int64
+	if err := tx.StmtContext(ctx, b.stmt.lock).QueryRowContext(ctx, []byte(key)).Scan(&h.now, &v, &expires, &text); err != nil {
 		return nil, err
 	}
-	var err error
-	h.meta, err = decodeMeta(text)
-	if errors.Is(err, wire.ErrCorrupt) {
-		err = nil // damaged metadata can still be replaced or deleted
-	}
-	return h, err
+	h.meta = metaOfRow(v, expires, text)
+	return h, nil
 }
 
 func (h *held) replace(ctx context.Context, m *meta, opts objects.PutOptions, store func(context.Context, *sql.Tx) error) error {
 	if err := h.check(ctx, opts.Condition); err != nil {
 		return err
 	}
-	m.modified, m.created, m.expires = h.now, h.now, 0
-	if h.exists() && !h.expired(h.now) {
+	m.stamp(h.now, opts.TTL)
+	if h.exists() && !h.damaged && !h.expired(h.now) {
 		m.created = h.created
-	}
-	if opts.TTL > 0 {
-		m.expires = h.now + int64((opts.TTL+time.Millisecond-1)/time.Millisecond)
 	}
 	if err := store(ctx, h.tx); err != nil {
 		return err
@@ -102,7 +97,7 @@ func (h *held) replace(ctx context.Context, m *meta, opts objects.PutOptions, st
 // back the write to that row.
 func (h *held) taken(ctx context.Context) error {
 	var row string
-	if err := h.tx.QueryRowContext(ctx, "SELECT `key` FROM data_table WHERE `key` = ? FOR UPDATE", string(h.key)).Scan(&row); err != nil {
+	if err := h.tx.QueryRowContext(ctx, h.b.sql("SELECT `key` FROM data_table WHERE `key` = ? FOR UPDATE"), string(h.key)).Scan(&row); err != nil {
 		return err
 	}
 	return wire.InField("key", wire.Errorf(wire.CodeConflict,
@@ -111,10 +106,14 @@ func (h *held) taken(ctx context.Context) error {
 
 // retireParts hands the previous version's parts to the sweep.
 func (h *held) retireParts(ctx context.Context) error {
-	if h.chunks == 0 {
+	if h.chunks == 0 && !h.damaged {
 		return nil
 	}
-	_, err := h.tx.StmtContext(ctx, h.b.stmt.retire).ExecContext(ctx, h.version[:], h.now)
+	since := h.now
+	if h.b.tables == hiddenTables {
+		since = 0 // due at once
+	}
+	_, err := h.tx.StmtContext(ctx, h.b.stmt.retire).ExecContext(ctx, h.version[:], since)
 	return err
 }
 

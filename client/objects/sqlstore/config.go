@@ -6,10 +6,12 @@ import (
 	"database/sql/driver"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -103,21 +105,34 @@ func setDefault(d *time.Duration, v time.Duration) {
 // object that is read in parts has read-ahead goroutines, which end when that object is
 // closed.
 type Backend struct {
-	db        *sql.DB
-	stmt      statements
-	limits    Limits
-	order     keyOrder
-	exclusive bool
-	patience  time.Duration
-	log       *slog.Logger
-	batches   sync.Pool // of *[]byte with the capacity of a batch
-	rowBufs   sync.Pool // of *[]byte for rows
+	*server
+	tables  tableNames
+	stmt    statements
+	order   keyOrder
+	inserts inserter
 
 	mu        sync.Mutex
 	staleFrom string // where the next sweep resumes; guarded by mu
 }
 
-var _ objects.Backend = (*Backend)(nil)
+// server holds what the backends of the visible and the hidden objects share.
+type server struct {
+	db        *sql.DB
+	limits    Limits
+	exclusive bool
+	patience  time.Duration
+	log       *slog.Logger
+	bufs      buffers.Pool
+	clock     clock
+	room      room
+	hidden    atomic.Pointer[Backend] // nil until its first use
+}
+
+var (
+	_ objects.Backend = (*Backend)(nil)
+	_ objects.Sorter  = (*Backend)(nil)
+	_ objects.Hider   = (*Backend)(nil)
+)
 
 // Open connects, makes the tables that are missing, and reads the server's
 // limits.
@@ -139,7 +154,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetMaxIdleConns(cfg.PoolSize)
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(lifeTime)
-	b := &Backend{db: db, exclusive: cfg.Exclusive, patience: cfg.Patience, log: cfg.Logger}
+	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, patience: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
 	if err := b.prepare(ctx); err != nil {
 		db.Close()
 		return nil, err
@@ -167,7 +182,7 @@ func (b *Backend) prepare(ctx context.Context) error {
 	}
 	return b.retry(ctx, never, "prepare", func(ctx context.Context) error {
 		b.stmt.close()
-		stmt, err := prepareAll(ctx, b.db)
+		stmt, err := b.prepareAll(ctx)
 		b.stmt = stmt
 		return err
 	})
@@ -179,5 +194,8 @@ func (b *Backend) Limits() Limits { return b.limits }
 // Close closes all connections.
 func (b *Backend) Close() error {
 	b.stmt.close()
+	if hidden := b.hidden.Load(); hidden != nil {
+		hidden.stmt.close()
+	}
 	return b.db.Close()
 }

@@ -82,7 +82,7 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 		return final, typed(wire.CodeForbidden, "the database refuses this user", err)
 	case 1049:
 		return final, typed(wire.CodeNotFound, "there is no such database", err)
-	case 1062: // unexpected: every INSERT has ON DUPLICATE KEY
+	case 1062: // expected only by the inserter
 		return transient, typed(wire.CodeInternal, "duplicate key", err)
 	}
 	return final, typed(wire.CodeInternal, "the database refused", err)

@@ -51,7 +51,7 @@ func TestTiDBFaults(t *testing.T) {
 		return objects.New(b), under{DB: plain(t, dsn)}
 	}
 	objecttest.Run(t, objecttest.Backend{
-		Open: openFaulty, LosesAnswers: true,
+		Open: openFaulty, LosesAnswers: true, Direct: true,
 		Limits:  []int64{1<<20 - 4<<10},
 		Largest: 9 << 20,
 	})

@@ -7,28 +7,85 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/internal/listing"
+	"github.com/framedb/framedb/client/wire"
 )
 
-// List merges two sorted ranges: the keys of data_table and those of the metadata. The
-// cursor is the last key that was returned or skipped.
+// List returns the objects in the order of their keys. The cursor is the last key or folder
+// that was returned or skipped.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	op, from := ">=", b.order.least(opts.Prefix)
-	metaOp, metaFrom := ">=", opts.Prefix
-	if opts.Cursor != "" {
-		op, from = ">", opts.Cursor
-		metaOp, metaFrom = b.order.objectsAfter(opts.Cursor)
+	if opts.Delimiter != "" {
+		return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
+			return b.page(ctx, opts.Prefix, after, limit)
+		})
+	}
+	page, err := b.page(ctx, opts.Prefix, listing.Start(opts), opts.Limit)
+	return listing.Group(page, opts), err
+}
+
+// ListSorted implements objects.Sorter.
+func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
+	return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
+		page, err := b.page(ctx, opts.Prefix, after, limit)
+		if err != nil {
+			return page, err
+		}
+		if n := len(page.Objects); n > 0 && page.Next != "" && page.Objects[n-1].IsFrame() {
+			page.Next, err = b.skipFrames(ctx, page.Next)
+		}
+		page.Objects = slices.DeleteFunc(page.Objects, func(o objects.Info) bool { return o.Key.Validate() != nil })
+		return page, err
+	})
+}
+
+// skipFrames returns the key after which a listing continues at a frame that an old client
+// wrote. It seeks past all frames of the source, unless objects have keys among them.
+func (b *Backend) skipFrames(ctx context.Context, after string) (string, error) {
+	frame, _, ok := wire.ParseDataKey(after)
+	if !ok {
+		return after, nil
+	}
+	end := listing.End(frame.Prefix + "__9")
+	between, err := list[string](ctx, b, "SELECT k FROM framedb_objects WHERE k > ? AND k <= ? LIMIT 1", []byte(after), []byte(end))
+	if err != nil || len(between) > 0 {
+		return after, err
+	}
+	return max(after, end), nil
+}
+
+// span is a range of keys for a query.
+type span struct {
+	op, from string
+	below    string // "" for no upper bound
+}
+
+// where returns the SQL condition on a column, and its arguments as values of type T.
+func where[T string | []byte](column string, s span) (string, []any) {
+	if s.below == "" {
+		return column + " " + s.op + " ?", []any{T(s.from)}
+	}
+	return column + " " + s.op + " ? AND " + column + " < ?", []any{T(s.from), T(s.below)}
+}
+
+// page merges two sorted ranges: the keys of data_table and those of the metadata. It
+// implements listing.Fetch.
+func (b *Backend) page(ctx context.Context, prefix, after string, limit int) (objects.Page, error) {
+	rowSpan, metaSpan := span{">=", b.order.least(prefix), above(prefix)}, span{">=", prefix, above(prefix)}
+	if after != "" {
+		rowSpan.op, rowSpan.from = ">", after
+		metaSpan.op, metaSpan.from = b.order.objectsAfter(after)
 	}
 	var page objects.Page
 	err := b.withRetries(ctx, "list", func(ctx context.Context) error {
-		rows, err := b.listRows(ctx, op, from, opts.Limit)
+		rows, err := b.listRows(ctx, rowSpan, limit)
 		if err != nil {
 			return err
 		}
-		metas, now, err := b.listMeta(ctx, metaOp, metaFrom, opts.Limit)
+		metas, now, err := b.listMeta(ctx, metaSpan, limit)
 		if err != nil {
 			return err
 		}
-		m := merge{order: b.order, prefix: opts.Prefix, last: opts.Cursor, limit: opts.Limit, now: now}
+		m := merge{order: b.order, prefix: prefix, last: after, limit: limit, now: now}
 		m.run(rows, metas)
 		page = m.page
 		return b.sizeForeign(ctx, &page)
@@ -36,8 +93,9 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 	return page, err
 }
 
-func (b *Backend) listRows(ctx context.Context, op, from string, limit int) ([]string, error) {
-	rows, err := b.db.QueryContext(ctx, "SELECT `key` FROM data_table WHERE `key` "+op+" ? ORDER BY `key` LIMIT ?", from, limit)
+func (b *Backend) listRows(ctx context.Context, s span, limit int) ([]string, error) {
+	within, args := where[string]("`key`", s)
+	rows, err := b.db.QueryContext(ctx, b.sql("SELECT `key` FROM data_table WHERE "+within+" ORDER BY `key` LIMIT ?"), append(args, limit)...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,22 +117,31 @@ type listed struct {
 	meta
 }
 
-func (b *Backend) listMeta(ctx context.Context, op, from string, limit int) (metas []listed, now int64, err error) {
-	rows, err := b.db.QueryContext(ctx, "SELECT "+nowMS+", k, meta"+
-		" FROM framedb_objects WHERE k "+op+" ? ORDER BY k LIMIT ?", []byte(from), limit)
+func (b *Backend) listMeta(ctx context.Context, s span, limit int) (metas []listed, now int64, err error) {
+	within, args := where[[]byte]("k", s)
+	return b.selectMeta(ctx, b.db, within+" ORDER BY k LIMIT ?", append(args, limit))
+}
+
+// querier is a database or a transaction.
+type querier interface {
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+}
+
+// selectMeta returns the metadata that meets a condition, and the server's time.
+func (b *Backend) selectMeta(ctx context.Context, q querier, condition string, args []any) (metas []listed, now int64, err error) {
+	rows, err := q.QueryContext(ctx, b.sql("SELECT "+nowMS+", k, version, expires, meta FROM framedb_objects WHERE "+condition), args...)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var l listed
-		var text sql.RawBytes
-		if err := rows.Scan(&now, &l.key, &text); err != nil {
+		var v, text sql.RawBytes
+		var expires int64
+		if err := rows.Scan(&now, &l.key, &v, &expires, &text); err != nil {
 			return nil, 0, err
 		}
-		if l.meta, err = decodeMeta(text); err != nil {
-			return nil, 0, err
-		}
+		l.meta = metaOfRow(v, expires, text)
 		metas = append(metas, l)
 	}
 	return metas, now, rows.Err()
@@ -134,7 +201,7 @@ func (m *merge) run(rows []string, metas []listed) {
 func (m *merge) add(key string, row bool, l *listed) {
 	inRow := l != nil && l.chunks == 0
 	switch {
-	case row && inRow, !row && l != nil && !inRow, !row && padded(m.last, key):
+	case row && inRow, !row && l != nil && (!inRow || l.damaged), !row && padded(m.last, key):
 		if !l.expired(m.now) {
 			m.page.Objects = append(m.page.Objects, l.info(objects.Key(key)))
 		}
@@ -174,7 +241,7 @@ func (b *Backend) sizeForeign(ctx context.Context, page *objects.Page) error {
 
 // rowSizes adds the sizes of the existing rows to sizes.
 func (b *Backend) rowSizes(ctx context.Context, keys []any, sizes map[string]int64) error {
-	rows, err := b.db.QueryContext(ctx, "SELECT `key`, COALESCE(LENGTH(data), 0) FROM data_table WHERE `key` IN (?"+repeat(len(keys)-1)+")", keys...)
+	rows, err := b.db.QueryContext(ctx, b.sql("SELECT `key`, COALESCE(LENGTH(data), 0) FROM data_table WHERE `key` "+inList(keys)), keys...)
 	if err != nil {
 		return err
 	}
@@ -190,5 +257,5 @@ func (b *Backend) rowSizes(ctx context.Context, keys []any, sizes map[string]int
 	return rows.Err()
 }
 
-// repeat returns n additional placeholders for an SQL list.
-func repeat(n int) string { return strings.Repeat(", ?", n) }
+// inList returns the SQL test for membership in a list, which must not be empty.
+func inList(values []any) string { return "IN (?" + strings.Repeat(", ?", len(values)-1) + ")" }

@@ -29,13 +29,27 @@ type meta struct {
 	created     int64 // milliseconds since 1970
 	modified    int64
 	expires     int64 // 0: never
+	// damaged is set if the stored form cannot be decoded. Only the fields that have their own
+	// column can be set then.
+	damaged bool
 }
 
 func (m *meta) exists() bool { return m.version != version{} }
 
 func (m *meta) expired(now int64) bool { return m.expires > 0 && m.expires <= now }
 
+// stamp sets the times of an object that is created now.
+func (m *meta) stamp(now int64, ttl time.Duration) {
+	m.modified, m.created, m.expires = now, now, 0
+	if ttl > 0 {
+		m.expires = now + int64((ttl+time.Millisecond-1)/time.Millisecond)
+	}
+}
+
 func (m *meta) info(key objects.Key) objects.Info {
+	if m.damaged {
+		return objects.Info{Key: key, Damaged: true}
+	}
 	info := objects.Info{
 		Key: key, Size: m.size, Sum: m.sum, ContentType: m.contentType, User: m.user,
 		Created: time.UnixMilli(m.created).UTC(), Modified: time.UnixMilli(m.modified).UTC(),
@@ -62,6 +76,7 @@ const (
 	whole         // the row, with its metadata
 	foreign       // the row, as another program wrote it
 	parts         // chunks
+	broken        // an object whose metadata is damaged
 )
 
 // resolve determines the state of a key. Other programs change only data_table, so that
@@ -71,6 +86,10 @@ const (
 // key, but may still hold the object if an earlier version of FrameDB wrote it there.
 func resolve(m *meta, r row, now int64) state {
 	switch {
+	case m.damaged && m.expired(now):
+		return absent
+	case m.damaged:
+		return broken
 	case r.there && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:
 		if m.expired(now) {
 			return absent

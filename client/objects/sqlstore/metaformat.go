@@ -75,7 +75,27 @@ func decodeMeta(b []byte) (m meta, err error) {
 }
 
 func errMeta() error {
-	return wire.Errorf(wire.CodeCorrupt, "the metadata of the object in the database is damaged, or newer than this program")
+	return wire.Errorf(wire.CodeCorrupt, "the metadata of the object in the database is damaged, or newer than this program: replace or delete the object")
+}
+
+// committedMeta decodes a column that a reader selected; nil is a missing row. A row that
+// exists only to be locked is never committed, so an empty value is damage.
+func committedMeta(b []byte) (meta, error) {
+	if b != nil && len(b) == 0 {
+		return meta{}, errMeta()
+	}
+	return decodeMeta(b)
+}
+
+// metaOfRow decodes a row of framedb_objects. It marks damage instead of failing.
+func metaOfRow(v []byte, expires int64, text []byte) meta {
+	m, err := decodeMeta(text)
+	var column version
+	copy(column[:], v)
+	if err != nil || len(text) == 0 && column != (version{}) {
+		return meta{version: column, expires: expires, damaged: true}
+	}
+	return m
 }
 
 // plausible reports whether the sizes are consistent, so that arithmetic on them is safe.

@@ -38,6 +38,19 @@ func (o keyOrder) least(prefix string) string {
 	return prefix + strings.Repeat("\x00", max(objects.MaxKey-utf8.RuneCountInString(prefix), 0))
 }
 
+// above returns a bound that sorts after all keys with the prefix, or "" if there is none.
+func above(prefix string) string {
+	prefix = strings.TrimRight(prefix, string(utf8.MaxRune))
+	last, n := utf8.DecodeLastRuneInString(prefix)
+	if n == 0 {
+		return ""
+	}
+	for last++; !utf8.ValidRune(last); { // a surrogate
+		last++
+	}
+	return prefix[:len(prefix)-n] + string(last)
+}
+
 // objectsAfter returns the bytewise comparison that selects the objects after key.
 func (o keyOrder) objectsAfter(key string) (op, from string) {
 	if !o.pads {

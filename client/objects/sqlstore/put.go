@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -20,11 +21,11 @@ import (
 // parts, which a final commit makes visible.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
-	defer u.release()
+	defer func() { b.bufs.Put(u.pooled) }()
 	if err := u.fill(); err != nil {
 		return objects.Info{}, err
 	}
-	if u.ended && len(u.buf) <= b.limits.Row {
+	if u.fitsRow() {
 		info, err := u.putRow(ctx)
 		if !errors.Is(err, wire.ErrTooLarge) {
 			return info, err
@@ -47,21 +48,31 @@ type upload struct {
 	opts    objects.PutOptions
 	version version
 
-	buf    []byte // bytes that were read and not stored yet, at most a batch
-	ended  bool   // src has ended
-	chunks int    // parts that were stored
+	pooled *buffers.Buffer // holds buf
+	buf    []byte          // bytes that were read and not stored yet, at most a batch
+	ended  bool            // src has ended
+	chunks int             // parts that were stored
 }
+
+// firstBuffer is the size of the first buffer of an upload whose size is unknown.
+const firstBuffer = 64 << 10
 
 // fill reads from src until buf holds a whole batch or src ends.
 func (u *upload) fill() error {
 	batch := u.b.limits.Batch
-	if u.buf == nil {
-		u.buf = u.first(batch)
+	if u.pooled == nil {
+		size := u.src.Announced()
+		if size < 0 {
+			size = firstBuffer
+		}
+		u.pooled = u.b.bufs.Get(int(min(size, int64(batch))))
 	}
-	u.buf = u.buf[:0]
+	u.buf = u.pooled.Bytes[:0]
 	for len(u.buf) < batch {
-		if len(u.buf) == cap(u.buf) {
-			u.grow(batch)
+		if old := u.pooled; len(u.buf) == cap(u.buf) {
+			u.pooled = u.b.bufs.Get(min(2*len(u.buf), batch))
+			u.buf = append(u.pooled.Bytes[:0], u.buf...)
+			u.b.bufs.Put(old)
 		}
 		n, err := u.src.Read(u.buf[len(u.buf):min(cap(u.buf), batch)])
 		u.buf = u.buf[:len(u.buf)+n]
@@ -76,51 +87,28 @@ func (u *upload) fill() error {
 	return nil
 }
 
-// first returns the initial buffer. It has the announced size plus one byte, so that the
-// reader can report io.EOF. If the size is unknown, it starts small.
-func (u *upload) first(batch int) []byte {
-	n := int64(64 << 10)
-	if a := u.src.Announced(); a >= 0 {
-		n = a + 1
+// fitsRow reports whether the object is stored as a row. Hidden objects prefer parts,
+// because the visible objects can reuse the space that those leave in the table's file.
+func (u *upload) fitsRow() bool {
+	limit := u.b.limits.Row
+	if u.b.tables == hiddenTables {
+		limit = min(limit, u.b.limits.Chunk)
 	}
-	if n >= int64(batch) {
-		return u.b.takeBatch()
-	}
-	if buf := u.b.takeRow(); int64(cap(buf)) >= n {
-		return buf
-	}
-	return make([]byte, 0, n)
-}
-
-func (u *upload) grow(batch int) {
-	bigger := u.b.takeBatch
-	if n := 4 * cap(u.buf); n < batch {
-		bigger = func() []byte { return make([]byte, 0, n) }
-	}
-	u.buf = append(bigger(), u.buf...)
-}
-
-// takeBatch returns a buffer for one batch.
-func (b *Backend) takeBatch() []byte {
-	if buf, ok := b.batches.Get().(*[]byte); ok {
-		return (*buf)[:0]
-	}
-	return make([]byte, 0, b.limits.Batch)
-}
-
-func (u *upload) release() {
-	if cap(u.buf) == u.b.limits.Batch {
-		u.b.batches.Put(&u.buf)
-	} else {
-		u.b.rowBufs.Put(&u.buf)
-	}
+	return u.ended && len(u.buf) <= limit
 }
 
 // putRow stores all of the object as the row of data_table.
 func (u *upload) putRow(ctx context.Context) (objects.Info, error) {
+	if err := u.b.reserve(ctx, roomForRows, int64(len(u.buf))+rowOverhead, 0); err != nil {
+		return objects.Info{}, err
+	}
 	m := u.meta()
 	m.crc = crc32.ChecksumIEEE(u.buf)
-	return u.b.commit(ctx, u.key, &m, u.opts, func(ctx context.Context, tx *sql.Tx) error {
+	outcome := u.b.insert(ctx, &insertion{key: u.key, data: u.buf, meta: &m, ttl: u.opts.TTL}, u.opts.Condition)
+	if outcome == inserted {
+		return m.info(u.key), nil
+	}
+	return u.b.commit(ctx, u.key, &m, u.opts, outcome == maybeInserted, func(ctx context.Context, tx *sql.Tx) error {
 		_, err := tx.StmtContext(ctx, u.b.stmt.putRow).ExecContext(ctx, string(u.key), u.buf)
 		return tooLong(ctx, tx, len(u.buf), err)
 	})
@@ -157,7 +145,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 	}
 	m := u.meta()
 	m.chunks, m.chunkSize = u.chunks, int64(u.b.limits.Chunk)
-	return u.b.commit(ctx, u.key, &m, u.opts, func(ctx context.Context, tx *sql.Tx) error {
+	return u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
 		if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
 			return err
 		}
@@ -176,6 +164,9 @@ func (u *upload) meta() meta {
 // putBatch stores the parts in buf in one transaction. Parts belong to this
 // upload alone, so that a repetition changes nothing.
 func (u *upload) putBatch(ctx context.Context) error {
+	if err := u.b.reserve(ctx, roomForParts, int64(len(u.buf)), max(u.src.Announced()-u.src.Size(), 0)); err != nil {
+		return err
+	}
 	stored := 0
 	err := u.b.inTx(ctx, u.b.waiting(ctx), "store parts", func(ctx context.Context, tx *sql.Tx, _ bool) error {
 		if err := u.claim(u.enter(ctx, tx)); err != nil {

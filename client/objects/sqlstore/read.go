@@ -1,12 +1,14 @@
 package sqlstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"io"
 
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -16,7 +18,8 @@ type found struct {
 	now  int64
 	meta meta
 	row  row
-	data []byte // the row's bytes; set only by readRow
+	data []byte          // the row's bytes; set only by readRow
+	buf  *buffers.Buffer // holds data; may be nil
 }
 
 // look reads a key's metadata and its row's size and CRC-32 in one statement.
@@ -29,7 +32,7 @@ func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
 		if err != nil {
 			return err
 		}
-		f.meta, err = decodeMeta(text)
+		f.meta, err = committedMeta(text)
 		return err
 	})
 	return f, err
@@ -51,8 +54,8 @@ func (b *Backend) lookData(ctx context.Context, key objects.Key) (found, error) 
 	return found{}, wire.Errorf(wire.CodeConflict, "the object %q keeps being created and deleted; retry later", key)
 }
 
-// readRow returns sql.ErrNoRows if there is no row. It copies the bytes into a buffer from
-// rowBufs, because the driver reuses its own.
+// readRow returns sql.ErrNoRows if there is no row. It copies the bytes,
+// because the driver reuses its own.
 func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err error) {
 	err = b.withRetries(ctx, "read", func(ctx context.Context) error {
 		rows, err := b.stmt.read.QueryContext(ctx, string(key), string(key))
@@ -68,8 +71,9 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err er
 		if err := rows.Scan(&text, &data, &r.padded); err != nil {
 			return err
 		}
-		f = found{row: r, data: append(b.takeRow(), data...)}
-		if f.meta, err = decodeMeta(text); err != nil {
+		f = found{row: r}
+		f.data, f.buf = b.keepRow(data)
+		if f.meta, err = committedMeta(text); err != nil {
 			return err
 		}
 		return rows.Close()
@@ -82,11 +86,16 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err er
 	return f, err
 }
 
-func (b *Backend) takeRow() []byte {
-	if buf, ok := b.rowBufs.Get().(*[]byte); ok {
-		return (*buf)[:0]
+// maxPooledRow is the size above which a pooled buffer would exceed objects.MaxBuffered.
+const maxPooledRow = 4 << 20
+
+// keepRow copies data into a buffer. The caller returns pooled, which may be nil, to the pool.
+func (b *Backend) keepRow(data []byte) (kept []byte, pooled *buffers.Buffer) {
+	if len(data) > maxPooledRow {
+		return bytes.Clone(data), nil
 	}
-	return nil
+	pooled = b.bufs.Get(len(data))
+	return append(pooled.Bytes[:0], data...), pooled
 }
 
 // Stat compares the row's size and CRC-32, computed by the server, with the metadata. It
@@ -140,10 +149,10 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 			if f.meta.expired(f.now) {
 				return nil, notFound(key)
 			}
-			return &rowObject{b: b, buf: f.data, info: f.meta.info(key), data: f.data}, nil
+			return &rowObject{b: b, buf: f.buf, info: f.meta.info(key), data: f.data}, nil
 		case !claimed, try > 0 && sum == last && !b.exclusive:
 			info := objects.Info{Key: key, Size: int64(len(f.data)), Sum: sum, Foreign: true}
-			return &rowObject{b: b, buf: f.data, info: info, data: f.data}, nil
+			return &rowObject{b: b, buf: f.buf, info: info, data: f.data}, nil
 		case try == rereads:
 			return nil, wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its row does not match the stored checksum", key)
 		}
@@ -155,15 +164,22 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 type rowObject struct {
 	b    *Backend
 	info objects.Info
-	data []byte // the unread bytes
-	buf  []byte // the whole buffer, which Close returns to rowBufs
+	data []byte          // the unread bytes
+	buf  *buffers.Buffer // holds them; may be nil
 }
 
 func (o *rowObject) Info() objects.Info { return o.info }
 
 func (o *rowObject) Checked() bool { return true }
 
-func (o *rowObject) Section(off, n int64) { o.data = o.data[off : off+n] }
+// Section keeps only a short range, so that its reader does not hold the whole row.
+func (o *rowObject) Section(off, n int64) {
+	whole, size := o.buf, int64(len(o.data))
+	if o.data = o.data[off : off+n]; size > 512<<10 && n < size {
+		o.data, o.buf = o.b.keepRow(o.data)
+		o.b.bufs.Put(whole)
+	}
+}
 
 func (o *rowObject) Next(context.Context) ([]byte, error) {
 	if len(o.data) == 0 {
@@ -175,180 +191,7 @@ func (o *rowObject) Next(context.Context) ([]byte, error) {
 }
 
 func (o *rowObject) Close() error {
-	if buf := o.buf; buf != nil {
-		o.b.rowBufs.Put(&buf)
-	}
+	o.b.bufs.Put(o.buf)
 	o.data, o.buf = nil, nil
-	return nil
-}
-
-// partsObject reads an object's parts in batches, with read-ahead. It holds no connection
-// between statements, so a slow reader blocks no one and a copy within one pool cannot
-// deadlock.
-type partsObject struct {
-	b       *Backend
-	version version
-	meta    meta
-	info    objects.Info
-	off     int64 // next byte of the object
-	end     int64
-	loaded  [][]byte // fetched parts, starting with the one that contains off
-	last    *load    // the load that owns them
-	ahead   []*load  // read-ahead loads, in order
-	next    int      // the first part not yet requested
-}
-
-// load is a range of parts that one statement reads.
-type load struct {
-	first, last int // parts first to last-1
-	bufs        [][]byte
-	good        int // number of verified parts
-	damaged     bool
-	err         error
-	cancel      context.CancelFunc
-	done        chan struct{} // closed when the fields are final
-}
-
-func (o *partsObject) Info() objects.Info { return o.info }
-
-func (o *partsObject) Checked() bool { return false }
-
-func (o *partsObject) Section(off, n int64) { o.off, o.end = off, off+n }
-
-func (o *partsObject) Next(ctx context.Context) ([]byte, error) {
-	if o.off >= o.end {
-		return nil, io.EOF
-	}
-	n := o.off / o.meta.chunkSize
-	if len(o.loaded) == 0 {
-		if err := o.load(ctx); err != nil {
-			return nil, err
-		}
-	}
-	part := o.loaded[0]
-	o.loaded = o.loaded[1:]
-	from := o.off - n*o.meta.chunkSize
-	to := min(int64(len(part)), o.end-n*o.meta.chunkSize)
-	o.off = n*o.meta.chunkSize + to
-	return part[from:to], nil
-}
-
-// loadBytes is the size of one load, and loads is the number of loads kept in memory. All
-// loads except the one being consumed are fetched concurrently, each on its own
-// connection.
-const (
-	loadBytes = 4 << 20
-	loads     = 2
-)
-
-// load waits for the parts that start at off. It reuses the previous load's buffers for
-// read-ahead.
-func (o *partsObject) load(ctx context.Context) error {
-	if o.last != nil {
-		o.begin(ctx, o.last)
-	} else {
-		o.next = int(o.off / o.meta.chunkSize)
-		for range loads {
-			o.begin(ctx, &load{})
-		}
-	}
-	l := o.ahead[0]
-	<-l.done
-	switch {
-	case l.err != nil:
-		o.Close()
-		return l.err
-	case l.good < l.last-l.first:
-		o.Close()
-		return o.missing(ctx, l.damaged)
-	}
-	l.cancel()
-	o.loaded, o.last, o.ahead = l.bufs[:l.good], l, o.ahead[1:]
-	return nil
-}
-
-// begin starts a goroutine that reads the next parts, if there are any. The goroutine ends
-// with its query, and Close waits for it.
-func (o *partsObject) begin(ctx context.Context, l *load) {
-	first, last := o.next, int((o.end-1)/o.meta.chunkSize)+1
-	if first == last {
-		return
-	}
-	last = min(last, first+max(loadBytes/int(o.meta.chunkSize), 1))
-	o.next = last
-	*l = load{first: first, last: last, bufs: l.bufs, done: make(chan struct{})}
-	ctx, l.cancel = context.WithCancel(ctx)
-	o.ahead = append(o.ahead, l)
-	go func() {
-		defer close(l.done)
-		for range rereads {
-			if l.err = o.query(ctx, l); l.err != nil || l.good == l.last-l.first {
-				return
-			}
-		}
-	}()
-}
-
-// query reads the parts of l, up to the first missing or damaged one.
-func (o *partsObject) query(ctx context.Context, l *load) error {
-	return o.b.withRetries(ctx, "read parts", func(ctx context.Context) error {
-		l.good, l.damaged = 0, false
-		rows, err := o.b.stmt.chunks.QueryContext(ctx, o.version[:], l.first, l.last)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var n int
-			var sum, data sql.RawBytes
-			if err := rows.Scan(&n, &sum, &data); err != nil {
-				return err
-			}
-			if n != l.first+l.good {
-				return nil
-			}
-			buf := l.take(l.good, data)
-			if got := objects.SumOf(buf); string(got[:]) != string(sum) || int64(len(buf)) != o.partSize(n) {
-				l.damaged = true
-				return nil
-			}
-			l.good++
-		}
-		return rows.Err()
-	})
-}
-
-// take copies data into the i-th buffer.
-func (l *load) take(i int, data []byte) []byte {
-	if i == len(l.bufs) {
-		l.bufs = append(l.bufs, nil)
-	}
-	l.bufs[i] = append(l.bufs[i][:0], data...)
-	return l.bufs[i]
-}
-
-func (o *partsObject) partSize(n int) int64 {
-	return min(o.meta.chunkSize, o.meta.size-int64(n)*o.meta.chunkSize)
-}
-
-// missing returns the reason why a load is incomplete.
-func (o *partsObject) missing(ctx context.Context, damaged bool) error {
-	f, err := o.b.look(ctx, o.info.Key)
-	if err != nil {
-		return err
-	}
-	if f.meta.version != o.version && !damaged {
-		return wire.Errorf(wire.CodeConflict, "object %q was replaced or deleted while it was read", o.info.Key)
-	}
-	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: a part of it is missing or has a different checksum", o.info.Key)
-}
-
-// Close cancels the read-ahead and waits for it.
-func (o *partsObject) Close() error {
-	for _, l := range o.ahead {
-		l.cancel()
-		<-l.done
-	}
-	o.loaded, o.last, o.ahead = nil, nil, nil
 	return nil
 }

@@ -86,7 +86,11 @@ func ended(ctx context.Context, last error) error {
 // have committed; f must check that and must not apply its change twice. A *wire.Error
 // from f stops the retries.
 func (b *Backend) inTx(ctx context.Context, waits waiting, what string, f func(ctx context.Context, tx *sql.Tx, unsure bool) error) error {
-	unsure := false
+	return b.resumeTx(ctx, waits, what, false, f)
+}
+
+// resumeTx is like inTx, for a change that may have been committed before if unsure is true.
+func (b *Backend) resumeTx(ctx context.Context, waits waiting, what string, unsure bool, f func(ctx context.Context, tx *sql.Tx, unsure bool) error) error {
 	err := b.retry(ctx, waits, what, func(ctx context.Context) error {
 		tx, err := b.db.BeginTx(ctx, nil)
 		if err != nil {

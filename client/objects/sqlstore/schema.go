@@ -83,11 +83,12 @@ type statements struct {
 	place, lock, lockRow, lockData *sql.Stmt
 	putRow, dropRow, setMeta       *sql.Stmt
 	dropMeta                       *sql.Stmt
+	newMeta, newRow                *sql.Stmt // fail if the key exists
 	begin, touch, finish, retire   *sql.Stmt
 	putChunk, putChunks            *sql.Stmt // insert one part and chunksAtOnce parts, respectively
 }
 
-func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
+func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 	var s statements
 	for _, p := range []struct {
 		stmt **sql.Stmt
@@ -100,7 +101,7 @@ func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
 		// place locks a key by upserting its row. Locking a missing row would take a gap lock,
 		// which causes deadlocks in InnoDB.
 		{&s.place, "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, '') ON DUPLICATE KEY UPDATE k = k"},
-		{&s.lock, "SELECT " + nowMS + ", meta FROM framedb_objects WHERE k = ? FOR UPDATE"},
+		{&s.lock, "SELECT " + nowMS + ", version, expires, meta FROM framedb_objects WHERE k = ? FOR UPDATE"},
 		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ? FOR UPDATE"},
 		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ? FOR UPDATE"},
 		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?) ON DUPLICATE KEY UPDATE data = VALUES(data)"},
@@ -108,6 +109,8 @@ func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
 		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ? WHERE k = ?" +
 			" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND " + isPadded + ")"},
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
+		{&s.newMeta, insertMetas(1)},
+		{&s.newRow, insertRows(1)},
 		{&s.begin, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 0, " + nowMS + ")" +
 			" ON DUPLICATE KEY UPDATE touched = VALUES(touched)"},
 		{&s.touch, "UPDATE framedb_uploads SET touched = " + nowMS + " WHERE version = ? AND dead = 0"},
@@ -117,7 +120,7 @@ func prepareAll(ctx context.Context, db *sql.DB) (statements, error) {
 		{&s.putChunk, putChunks(1)},
 		{&s.putChunks, putChunks(chunksAtOnce)},
 	} {
-		stmt, err := db.PrepareContext(ctx, p.text)
+		stmt, err := b.db.PrepareContext(ctx, b.sql(p.text))
 		if err != nil {
 			s.close()
 			return statements{}, err
@@ -138,7 +141,7 @@ func putChunks(n int) string {
 func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
-		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks,
+		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow,
 	} {
 		if stmt != nil {
 			stmt.Close()

@@ -25,6 +25,7 @@ func suite(t *testing.T, database func() string) objecttest.Backend {
 			dsn := database()
 			return objects.New(open(t, dsn, sqlstore.Config{})), under{DB: plain(t, dsn)}
 		},
+		Direct:  true,
 		Limits:  []int64{int64(l.Chunk), int64(l.Row), int64(l.Batch)},
 		Largest: int64(l.Batch) + 3<<20 + 7,
 	}

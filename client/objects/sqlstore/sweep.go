@@ -3,25 +3,30 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 )
 
-// Limits of one call of Sweep. The next call continues the work.
+// Sizes of the steps of a sweep.
 const (
-	sweepExpired = 1000 // objects
-	sweepUploads = 1000 // versions
-	sweepStale   = 5000 // rows of metadata that are looked at
+	expireAtOnce = 64   // objects per transaction
+	sweepUploads = 1000 // versions per query
+	sweepStale   = 5000 // rows of metadata per sweep; the next sweep continues
 	pageStale    = maxList
 )
 
-// Sweep frees expired objects and invisible versions. It then checks part of the metadata
-// for rows that other programs overwrote or deleted.
+// Sweep frees all expired objects and invisible versions. If the disk is nearly full (see
+// SetRoom), it does not keep replaced versions for their readers. Unless the sweep is quick,
+// it then checks part of the metadata for rows that other programs overwrote or deleted.
 func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
+	if b.scarce(ctx) {
+		ages.Replaced = 0
+	}
 	var s objects.Swept
 	for _, step := range []func(context.Context, objects.SweepAges, *objects.Swept) error{
-		b.sweepExpired, b.sweepUploads, b.sweepStale,
+		b.sweepExpired, b.sweepHidden, b.sweepUploads, b.sweepStale,
 	} {
 		if err := step(ctx, ages, &s); err != nil {
 			return s, err
@@ -35,7 +40,7 @@ func list[T any](ctx context.Context, b *Backend, query string, args ...any) ([]
 	var all []T
 	err := b.withRetries(ctx, "sweep", func(ctx context.Context) error {
 		all = nil
-		rows, err := b.db.QueryContext(ctx, query, args...)
+		rows, err := b.db.QueryContext(ctx, b.sql(query), args...)
 		if err != nil {
 			return err
 		}
@@ -53,18 +58,90 @@ func list[T any](ctx context.Context, b *Backend, query string, args ...any) ([]
 }
 
 func (b *Backend) sweepExpired(ctx context.Context, _ objects.SweepAges, s *objects.Swept) error {
-	keys, err := list[string](ctx, b, "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= "+nowMS+" LIMIT ?", sweepExpired)
-	if err != nil {
-		return err
-	}
-	for _, key := range keys {
-		done, err := b.tidy(ctx, objects.Key(key))
+	for {
+		keys, err := list[string](ctx, b, "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= "+nowMS+" LIMIT ?", expireAtOnce)
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+		var expired int
+		err = b.inTx(ctx, b.waiting(ctx), "sweep", func(ctx context.Context, tx *sql.Tx, _ bool) (err error) {
+			expired, err = b.expire(ctx, tx, keys)
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		s.Expired += done
+		if s.Expired += expired; expired == 0 || len(keys) < expireAtOnce {
+			return nil
+		}
 	}
-	return nil
+}
+
+// expire deletes those objects that are still expired, and returns their number. It keeps
+// rows that other programs have overwritten.
+func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, error) {
+	binary := make([]any, len(keys))
+	for i, key := range keys {
+		binary[i] = []byte(key)
+	}
+	metas, now, err := b.selectMeta(ctx, tx, "k "+inList(binary)+" FOR UPDATE", binary)
+	if err != nil {
+		return 0, err
+	}
+	metas = slices.DeleteFunc(metas, func(m listed) bool { return !m.expired(now) })
+	if len(metas) == 0 {
+		return 0, nil
+	}
+	rows, err := b.lockRows(ctx, tx, metas)
+	if err != nil {
+		return 0, err
+	}
+	var dropMetas, dropRows []any
+	for _, m := range metas {
+		h := held{b: b, tx: tx, now: now, meta: m.meta}
+		if err := h.retireParts(ctx); err != nil {
+			return 0, err
+		}
+		dropMetas = append(dropMetas, []byte(m.key))
+		if r := rows[m.key]; r.there && resolve(&m.meta, r, now) == absent {
+			dropRows = append(dropRows, m.key)
+		}
+	}
+	if len(dropRows) > 0 {
+		if _, err := tx.ExecContext(ctx, b.sql("DELETE FROM data_table WHERE `key` "+inList(dropRows)), dropRows...); err != nil {
+			return 0, err
+		}
+	}
+	_, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...)
+	return len(metas), err
+}
+
+// lockRows locks and describes the rows that have exactly the keys of metas.
+func (b *Backend) lockRows(ctx context.Context, tx *sql.Tx, metas []listed) (map[string]row, error) {
+	keys := keysOf(metas)
+	rows, err := tx.QueryContext(ctx, b.sql("SELECT `key`, COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, ''))"+
+		" FROM data_table WHERE `key` "+inList(keys)+" FOR UPDATE"), keys...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	found := map[string]row{}
+	for rows.Next() {
+		key, r := "", row{there: true}
+		if err := rows.Scan(&key, &r.size, &r.crc); err != nil {
+			return nil, err
+		}
+		found[key] = r
+	}
+	return found, rows.Err()
+}
+
+func keysOf(metas []listed) []any {
+	keys := make([]any, len(metas))
+	for i, m := range metas {
+		keys[i] = m.key
+	}
+	return keys
 }
 
 // tidy removes expired or stale metadata and its data, and returns 1 if it did. It keeps
@@ -102,17 +179,21 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 func (b *Backend) sweepUploads(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
 	old := nowMS + " - IF(dead = 1, ?, ?)"
 	args := []any{milliseconds(ages.Replaced), milliseconds(ages.Abandoned)}
-	versions, err := list[[]byte](ctx, b, "SELECT version FROM framedb_uploads WHERE touched <= "+old+" ORDER BY touched LIMIT ?",
-		append(args, sweepUploads)...)
-	if err != nil {
-		return err
-	}
-	for _, v := range versions {
-		if err := b.sweepUpload(ctx, v, old, args, s); err != nil {
+	for {
+		versions, err := list[[]byte](ctx, b, "SELECT version FROM framedb_uploads WHERE touched <= "+old+" ORDER BY touched LIMIT ?",
+			append(args, sweepUploads)...)
+		if err != nil {
 			return err
 		}
+		for _, v := range versions {
+			if err := b.sweepUpload(ctx, v, old, args, s); err != nil {
+				return err
+			}
+		}
+		if len(versions) < sweepUploads {
+			return nil
+		}
 	}
-	return nil
 }
 
 func milliseconds(d time.Duration) int64 { return max(d, 0).Milliseconds() }
@@ -155,7 +236,10 @@ func (b *Backend) change(ctx context.Context, query string, args ...any) (n int6
 }
 
 // sweepStale resumes where the previous sweep stopped, and wraps around at the end.
-func (b *Backend) sweepStale(ctx context.Context, _ objects.SweepAges, s *objects.Swept) error {
+func (b *Backend) sweepStale(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
+	if ages.Quick {
+		return nil
+	}
 	b.mu.Lock()
 	from := b.staleFrom
 	b.mu.Unlock()
@@ -180,7 +264,7 @@ func (b *Backend) sweepStale(ctx context.Context, _ objects.SweepAges, s *object
 
 func (b *Backend) stalePage(ctx context.Context, from string) (metas []listed, err error) {
 	err = b.withRetries(ctx, "sweep", func(ctx context.Context) error {
-		metas, _, err = b.listMeta(ctx, ">", from, pageStale)
+		metas, _, err = b.listMeta(ctx, span{op: ">", from: from}, pageStale)
 		return err
 	})
 	return metas, err
@@ -190,12 +274,8 @@ func (b *Backend) dropStale(ctx context.Context, metas []listed, s *objects.Swep
 	if len(metas) == 0 {
 		return nil
 	}
-	args := make([]any, len(metas))
-	for i, m := range metas {
-		args[i] = m.key
-	}
-	in := "SELECT `key` FROM data_table WHERE `key` IN (?" + repeat(len(args)-1) + ")"
-	rows, err := list[string](ctx, b, in, args...)
+	keys := keysOf(metas)
+	rows, err := list[string](ctx, b, "SELECT `key` FROM data_table WHERE `key` "+inList(keys), keys...)
 	if err != nil {
 		return err
 	}
@@ -204,6 +284,10 @@ func (b *Backend) dropStale(ctx context.Context, metas []listed, s *objects.Swep
 		there[k] = true
 	}
 	for _, m := range metas {
+		if m.damaged {
+			b.log.Warn("the metadata of an object is damaged: replace or delete the object", "key", m.key)
+			continue
+		}
 		if there[m.key] == (m.chunks == 0) {
 			continue
 		}

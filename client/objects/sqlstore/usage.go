@@ -1,13 +1,32 @@
 package sqlstore
 
-import "context"
+import (
+	"context"
+
+	"github.com/framedb/framedb/client/wire"
+)
 
 // Usage returns the bytes of all tables and indexes of the database. It is the server's
 // estimate: cheap to read, but it lags behind writes and excludes logs and replicas.
 func (b *Backend) Usage(ctx context.Context) (bytes int64, err error) {
 	const query = "SELECT CAST(COALESCE(SUM(data_length + index_length), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE()"
-	err = b.withRetries(ctx, "usage", func(ctx context.Context) error {
-		return b.db.QueryRowContext(ctx, query).Scan(&bytes)
-	})
+	err = b.withRetries(ctx, "usage", func(ctx context.Context) error { return b.statistics(ctx, query, &bytes) })
 	return bytes, err
+}
+
+// statistics reads one row about the sizes of tables. It bypasses the cache in which MySQL 8
+// keeps them for a day.
+func (b *Backend) statistics(ctx context.Context, query string, into ...any) error {
+	conn, err := b.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if engineOf(b.limits.Engine) == wire.EngineMySQL {
+		const unknownVariable = 1193 // MySQL 5.7 has no such cache
+		if _, err := conn.ExecContext(ctx, "SET SESSION information_schema_stats_expiry = 0"); err != nil && !hasNumber(err, unknownVariable) {
+			return err
+		}
+	}
+	return conn.QueryRowContext(ctx, query).Scan(into...)
 }

@@ -48,6 +48,13 @@ func (u Redis) Damage(t testing.TB, key string) {
 	}
 }
 
+func (u Redis) DamageMetadata(t testing.TB, key string) {
+	t.Helper()
+	if err := u.HSet(context.Background(), "framedb:object:"+key, "parts", "many").Err(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (u Redis) Hidden(t testing.TB) int {
 	t.Helper()
 	ctx := context.Background()

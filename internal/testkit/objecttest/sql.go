@@ -38,6 +38,11 @@ func (u SQL) Damage(t testing.TB, key string) {
 		" (SELECT version FROM framedb_objects WHERE k = ?)", []byte(key))
 }
 
+func (u SQL) DamageMetadata(t testing.TB, key string) {
+	t.Helper()
+	u.exec(t, "UPDATE framedb_objects SET meta = LEFT(meta, 20) WHERE k = ?", []byte(key))
+}
+
 func (u SQL) Hidden(t testing.TB) int {
 	t.Helper()
 	var n, uploads int

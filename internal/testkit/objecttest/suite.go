@@ -37,6 +37,9 @@ type Backend struct {
 	// an unknown outcome: a put that another writer overtook, and a delete of a foreign
 	// object.
 	LosesAnswers bool
+	// Direct means that the store is connected to the database, not to an agent. It then has
+	// sorted listings, hidden objects and metadata after the last byte.
+	Direct bool
 }
 
 // Under accesses a Store's database directly, as another program would.
@@ -49,6 +52,8 @@ type Under interface {
 	// Damage corrupts one byte in the parts of a large object. Old clients do not see these
 	// parts.
 	Damage(t testing.TB, key string)
+	// DamageMetadata makes an object's metadata unreadable.
+	DamageMetadata(t testing.TB, key string)
 	// Hidden counts parts that belong to no visible object.
 	Hidden(t testing.TB) int
 }
@@ -59,16 +64,22 @@ func Run(t *testing.T, b Backend) {
 		store, under := b.Open(t)
 		testMemory(t, &env{Backend: b, Store: store, Under: under, ctx: t.Context()})
 	})
-	for _, test := range []struct {
+	type test struct {
 		name string
 		run  func(*testing.T, *env)
-	}{
+	}
+	tests := []test{
 		{"RoundTrip", testRoundTrip}, {"Ranges", testRanges}, {"Replace", testReplace}, {"Metadata", testMetadata},
 		{"Conditions", testConditions}, {"Delete", testDelete}, {"TTL", testTTL}, {"List", testList},
 		{"BadKeys", testBadKeys}, {"BadBodies", testBadBodies}, {"Interrupted", testInterrupted},
 		{"Foreign", testForeign}, {"Damage", testDamage}, {"TwoWriters", testTwoWriters}, {"IfAbsentRace", testIfAbsentRace},
-		{"ReadWhileReplaced", testReadWhileReplaced}, {"Copy", testCopy},
-	} {
+		{"ReadWhileReplaced", testReadWhileReplaced}, {"Copy", testCopy}, {"Folders", testFolders},
+		{"DamagedMetadata", testDamagedMetadata},
+	}
+	if b.Direct {
+		tests = append(tests, test{"ListSorted", testListSorted}, test{"HiddenObjects", testHiddenObjects}, test{"UserAtEnd", testUserAtEnd})
+	}
+	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			store, under := b.Open(t)
@@ -137,7 +148,7 @@ func (e *env) clean(t testing.TB) {
 		if _, err := e.Sweep(e.ctx, objects.SweepAges{}); err != nil {
 			return err
 		}
-		if n := e.Hidden(t); n > 0 {
+		if n := e.Under.Hidden(t); n > 0 {
 			return fmt.Errorf("%d parts", n)
 		}
 		return nil

@@ -1,0 +1,197 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+)
+
+// Limits of the transactions that concurrent puts share.
+const (
+	sharedObjects = 64
+	sharedBytes   = 1 << 20
+	// sharedAtOnce is how many run concurrently. The second hides the latency of a commit;
+	// more would make the transactions smaller.
+	sharedAtOnce = 2
+)
+
+// inserter stores rows under new keys with two plain INSERTs, and lets concurrent puts share
+// the transaction. It has no goroutine: one of the waiting puts runs the transaction for all.
+// It tries once, and leaves every failure to commit.
+type inserter struct {
+	// replacing is set if the latest commit found its key in use. Inserts are then not tried,
+	// so a series of replacements pays for one failure only.
+	replacing atomic.Bool
+
+	mu      sync.Mutex
+	waiting []*insertion // guarded by mu; each belongs to a blocked caller
+	running int          // guarded by mu
+}
+
+// insertion is one object for the inserter.
+type insertion struct {
+	key  objects.Key
+	data []byte
+	meta *meta
+	ttl  time.Duration
+
+	// turn gets one value: the batch that the caller must run, or nil once outcome is set.
+	turn    chan []*insertion
+	outcome outcome
+}
+
+type outcome int
+
+const (
+	notInserted outcome = iota
+	inserted
+	maybeInserted // the answer to COMMIT was lost
+)
+
+// insert stores the object if its key is new.
+func (b *Backend) insert(ctx context.Context, in *insertion, cond objects.Condition) outcome {
+	if cond.IfPresent || len(cond.IfMatch) > 0 || b.inserts.replacing.Load() || ctx.Err() != nil {
+		return notInserted
+	}
+	limit := min(sharedBytes, b.limits.Row)
+	if len(in.data) > limit/4 {
+		return b.insertAll(ctx, []*insertion{in})
+	}
+	batch := b.inserts.enter(ctx, in)
+	if batch != nil {
+		b.inserts.leave(batch, b.insertAll(ctx, batch), limit)
+	}
+	return in.outcome
+}
+
+// enter waits until in has an outcome, or returns a batch that the caller must run. Such a
+// batch contains in.
+func (q *inserter) enter(ctx context.Context, in *insertion) []*insertion {
+	in.turn = make(chan []*insertion, 1)
+	q.mu.Lock()
+	if q.running < sharedAtOnce {
+		q.running++
+		q.mu.Unlock()
+		return []*insertion{in}
+	}
+	q.waiting = append(q.waiting, in)
+	q.mu.Unlock()
+	select {
+	case batch := <-in.turn:
+		return batch
+	case <-ctx.Done():
+	}
+	q.mu.Lock()
+	if i := slices.Index(q.waiting, in); i >= 0 {
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+		in.turn <- nil
+	}
+	q.mu.Unlock()
+	return <-in.turn
+}
+
+// leave reports the outcome of a batch, and hands the next batch to its first caller.
+func (q *inserter) leave(batch []*insertion, result outcome, limit int) {
+	for _, in := range batch {
+		in.outcome = result
+		in.turn <- nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n := 0
+	for ; n < min(len(q.waiting), sharedObjects) && len(q.waiting[n].data) <= limit; n++ {
+		limit -= len(q.waiting[n].data)
+	}
+	if n == 0 {
+		q.running--
+		return
+	}
+	next := slices.Clone(q.waiting[:n])
+	q.waiting = slices.Delete(q.waiting, 0, n)
+	next[0].turn <- next
+}
+
+// insertAll inserts all objects or none. Like a commit, it ignores cancellation.
+func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitWithin)
+	defer cancel()
+	now, err := b.now(ctx)
+	if err != nil {
+		return notInserted
+	}
+	// All transactions lock keys in the same order, so they cannot deadlock.
+	slices.SortFunc(batch, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
+	var metas, rows []any
+	for _, in := range batch {
+		in.meta.stamp(now, in.ttl)
+		metas = append(metas, []byte(in.key), in.meta.version[:], in.meta.expires, in.meta.encode())
+		rows = append(rows, string(in.key), in.data)
+	}
+	tx, err := b.db.BeginTx(ctx, nil)
+	if err != nil {
+		return notInserted
+	}
+	if err := b.insertInto(ctx, tx, len(batch), metas, rows); err != nil {
+		tx.Rollback()
+		return notInserted
+	}
+	switch err := tx.Commit(); {
+	case err == nil:
+		return inserted
+	case doubtful(err) && !hasNumber(err, 1062): // an optimistic TiDB finds duplicates at COMMIT
+		return maybeInserted
+	}
+	return notInserted
+}
+
+func (b *Backend) insertInto(ctx context.Context, tx *sql.Tx, n int, metas, rows []any) (err error) {
+	if n == 1 {
+		if _, err = tx.StmtContext(ctx, b.stmt.newMeta).ExecContext(ctx, metas...); err == nil {
+			_, err = tx.StmtContext(ctx, b.stmt.newRow).ExecContext(ctx, rows...)
+		}
+		return err
+	}
+	if _, err = tx.ExecContext(ctx, b.sql(insertMetas(n)), metas...); err == nil {
+		_, err = tx.ExecContext(ctx, b.sql(insertRows(n)), rows...)
+	}
+	return err
+}
+
+func insertMetas(n int) string {
+	return "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, ?, ?)" + strings.Repeat(", (?, ?, ?, ?)", n-1)
+}
+
+func insertRows(n int) string {
+	return "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + strings.Repeat(", (?, ?)", n-1)
+}
+
+// clock is the latest reading of the server's clock.
+type clock struct{ atomic.Pointer[reading] }
+
+type reading struct {
+	server int64 // in milliseconds since 1970
+	at     time.Time
+}
+
+// clockFor is how long a reading is used.
+const clockFor = time.Second
+
+// now estimates the server's time, which saves most inserts a statement. The estimate is
+// never ahead, and behind by at most the duration of one statement.
+func (b *Backend) now(ctx context.Context) (int64, error) {
+	if r := b.clock.Load(); r != nil && time.Since(r.at) < clockFor {
+		return r.server + time.Since(r.at).Milliseconds(), nil
+	}
+	var now int64
+	if err := b.stmt.now.QueryRowContext(ctx).Scan(&now); err != nil {
+		return 0, err
+	}
+	b.clock.Store(&reading{now, time.Now()})
+	return now, nil
+}

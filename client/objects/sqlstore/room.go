@@ -1,0 +1,156 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Disk describes the file system of a database, in bytes.
+type Disk struct {
+	Free int64
+	// MinFree is what puts must leave free.
+	MinFree int64
+}
+
+// framedb_room has one row with the bytes that puts may still add as rows and as parts.
+// SetRoom writes it, and puts subtract from it. measured and refused are the times of the
+// latest SetRoom and of the latest refused put. The table is in memory, so it works on a
+// full disk and costs no sync. Without the table or the row, puts are not limited.
+const createRoom = "CREATE TABLE IF NOT EXISTS framedb_room (id TINYINT NOT NULL PRIMARY KEY," +
+	" for_rows BIGINT NOT NULL, for_parts BIGINT NOT NULL, measured BIGINT NOT NULL, refused BIGINT NOT NULL) ENGINE = MEMORY"
+
+// roomIsCurrent ignores a row that nobody has written for an hour, as after a downgrade.
+const roomIsCurrent = "id = 1 AND measured > " + nowMS + " - 3600000"
+
+// roomKind is a column of framedb_room. Each table has its own file, and so its own room.
+type roomKind string
+
+const (
+	roomForRows  roomKind = "for_rows"
+	roomForParts roomKind = "for_parts"
+)
+
+const (
+	// rowOverhead is a generous estimate of the disk space of a row's key and metadata.
+	rowOverhead = 1 << 10
+	// roomLease is the least that a put subtracts. Later puts of the process use the rest.
+	roomLease = 256 << 10
+	// unlimitedFor is how long puts rely on the finding that they are not limited.
+	unlimitedFor = time.Second
+	// fileSpare is the free space that InnoDB keeps in a file that grows. It is no room.
+	fileSpare = 8 << 20
+	// Room is scarce below scarceBelow bytes, and for scarceFor after a put was refused.
+	scarceBelow = 256 << 20
+	scarceFor   = 10 * time.Minute
+)
+
+// room is this process's share of framedb_room.
+type room struct {
+	mu        sync.Mutex
+	leased    map[roomKind]int64 // guarded by mu
+	unlimited time.Time          // until when; guarded by mu
+}
+
+// SetRoom limits what the puts of all clients may add from now on, and returns that limit.
+// Call it regularly on the machine of the database. Puts beyond the limit get ErrDiskFull.
+// They may also reuse the space of deleted objects, which stays in the tables' files.
+func (b *Backend) SetRoom(ctx context.Context, disk Disk) (bytes int64, err error) {
+	err = b.withRetries(ctx, "set the room", func(ctx context.Context) error {
+		const unused = "SELECT CAST(COALESCE(SUM(data_free), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
+		var inRows, inParts int64
+		if err := b.statistics(ctx, "SELECT ("+unused+"'data_table'), ("+unused+"'framedb_chunks')", &inRows, &inParts); err != nil {
+			return err
+		}
+		rows, parts := disk.room(inRows, inParts), disk.room(inParts, inRows)
+		bytes = min(rows, parts)
+		const set = "INSERT INTO framedb_room VALUES (1, ?, ?, " + nowMS + ", 0) ON DUPLICATE KEY UPDATE" +
+			" for_rows = VALUES(for_rows), for_parts = VALUES(for_parts), measured = VALUES(measured)"
+		_, err := b.db.ExecContext(ctx, set, rows, parts)
+		if noSuchTable(err) {
+			if _, err = b.db.ExecContext(ctx, createRoom); err == nil {
+				_, err = b.db.ExecContext(ctx, set, rows, parts)
+			}
+		}
+		return err
+	})
+	return bytes, err
+}
+
+// room returns what may be added to a table, given the unused bytes in its own file and in
+// that of the other table. The latter count too, up to half of MinFree. Otherwise deleting
+// large objects would make no room for small ones.
+func (d Disk) room(own, other int64) int64 {
+	own, other = max(own-fileSpare, 0), max(other-fileSpare, 0)
+	return own + max(d.Free-d.MinFree+min(other, d.MinFree/2), 0)
+}
+
+// reserve subtracts n bytes from the room. It fails early if the bytes that will follow do
+// not fit either. It ignores failures of the database, which the put itself will meet.
+//
+// Errors: ErrDiskFull.
+func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64) error {
+	if b.room.take(kind, n, following) {
+		return nil
+	}
+	column, lease := string(kind), max(n, roomLease)
+	res, err := b.db.ExecContext(ctx, "UPDATE framedb_room SET "+column+" = "+column+" - ? WHERE "+column+" >= ? AND "+roomIsCurrent, lease, lease+following)
+	if affected(res, err) {
+		b.room.add(kind, lease-n)
+		return nil
+	}
+	if err == nil {
+		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+nowMS+" WHERE "+roomIsCurrent)
+	}
+	if affected(res, err) {
+		return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, apart from the agent's storage_min_free: delete objects or free disk space")
+	}
+	if err == nil || noSuchTable(err) {
+		b.room.mu.Lock()
+		defer b.room.mu.Unlock()
+		b.room.unlimited = time.Now().Add(unlimitedFor)
+	}
+	return nil
+}
+
+func affected(res sql.Result, err error) bool {
+	if err != nil {
+		return false
+	}
+	n, err := res.RowsAffected()
+	return err == nil && n > 0
+}
+
+// take reports whether n bytes can be written without asking the database.
+func (r *room) take(kind roomKind, n, following int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leased[kind] >= n+following {
+		r.leased[kind] -= n
+		return true
+	}
+	return time.Now().Before(r.unlimited)
+}
+
+func (r *room) add(kind roomKind, n int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leased == nil {
+		r.leased = map[roomKind]int64{}
+	}
+	r.leased[kind] += n
+}
+
+// scarce reports whether puts are being refused, or soon will be.
+func (b *Backend) scarce(ctx context.Context) (scarce bool) {
+	err := b.db.QueryRowContext(ctx, "SELECT LEAST(for_rows, for_parts) < ? OR refused > "+nowMS+" - ? FROM framedb_room WHERE "+roomIsCurrent,
+		scarceBelow, scarceFor.Milliseconds()).Scan(&scarce)
+	if err != nil && !noSuchTable(err) && !errors.Is(err, sql.ErrNoRows) {
+		b.log.Debug("the room on the disk is unknown", "error", err)
+	}
+	return scarce
+}

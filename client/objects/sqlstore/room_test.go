@@ -1,0 +1,57 @@
+package sqlstore_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// All clients together stay within the room, and deleting objects makes room for small and
+// large ones although the files keep their size.
+func TestRoomLimitsPuts(t *testing.T) {
+	t.Parallel()
+	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0").Database()
+	agent := open(t, dsn, sqlstore.Config{})
+	const large, minFree = 10 << 20, 256 << 20
+	put := func(key string, size int) error { // as a new process
+		b := open(t, dsn, sqlstore.Config{})
+		defer b.Close()
+		_, err := objects.New(b).Put(t.Context(), objects.Key(key), bytes.NewReader(make([]byte, size)), objects.PutOptions{})
+		return err
+	}
+	setRoom := func(free int64) {
+		if _, err := agent.SetRoom(t.Context(), sqlstore.Disk{Free: minFree + free, MinFree: minFree}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setRoom(4*large + large/2)
+	for i := range 5 {
+		if err := put(fmt.Sprint(i), large); (i < 4) != (err == nil) || err != nil && !errors.Is(err, wire.ErrDiskFull) {
+			t.Fatalf("put %d: %v", i, err)
+		}
+	}
+	setRoom(0)
+	if err := put("small", 1); !errors.Is(err, wire.ErrDiskFull) {
+		t.Fatalf("a small put on the full disk: %v", err)
+	}
+	store := objects.New(agent)
+	for i := range 4 {
+		if err := store.Delete(t.Context(), objects.Key(fmt.Sprint(i)), objects.Condition{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if swept, err := store.Sweep(t.Context(), objects.DefaultSweepAges()); err != nil || swept.Uploads != 4 {
+		t.Fatalf("the sweep keeps deleted parts on a full disk: %+v, %v", swept, err)
+	}
+	polltest.Until(t, "puts succeed again", func() error {
+		setRoom(0)
+		return errors.Join(put("small", 1), put("large", large))
+	})
+}
