@@ -17,6 +17,8 @@ import (
 // directly or through an agent, even if that frame has since been deleted. Any process may
 // therefore repeat the call after any error.
 //
+// Frames of a source with consumer groups are announced to them in the same step.
+//
 // Every frame needs a key. A frame's Count overrides the mapping's metadata. The write is
 // atomic on each node tag and limited to 10,000 values and 512 MiB. See
 // [frames.Cluster.StoreOnce] for its cost.
@@ -114,7 +116,7 @@ func (s *storeOnce) plan(ts targets) ([]part, error) {
 			p := &parts[t]
 			p.of = append(p.of, i)
 			p.lane.Frames = append(p.lane.Frames, frames.LaneFrame{
-				Frame: f.Key.String(), Token: f.Token(s.source), Pairs: pairs[t], TTL: f.TTL,
+				Frame: f.Key.String(), Token: f.Token(s.source), Pairs: pairs[t], TTL: f.TTL, Announce: metas[t].Groups,
 			})
 		}
 	}

@@ -170,9 +170,7 @@ func (a *announcer) handle(ctx context.Context, first any, messages <-chan any) 
 		if !isKey {
 			return errBroken
 		}
-		if frame, ok := a.assembled.add(message.Payload, time.Now()); ok {
-			ready = append(ready, frame)
-		}
+		ready = a.assembled.add(ready, message.Payload, time.Now())
 		select {
 		case m = <-messages:
 			continue
@@ -221,15 +219,18 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 		return err
 	}
 	for _, f := range missed {
+		if len(f.Sizes) == 0 {
+			a.assembled.awaitData(f.Frame)
+		}
 		for _, size := range f.Sizes { // the first notifications for a frame may have been ignored
-			a.assembled.add(f.Frame.Data(size), time.Now())
+			a.assembled.noteSize(f.Frame.Source(), size)
 		}
 	}
 	written := map[string]bool{}
 	for _, key := range keys {
 		written[key] = true
 	}
-	missed = slices.DeleteFunc(missed, func(f frames.Announcement) bool { return written[f.Frame.Count()] })
+	missed = slices.DeleteFunc(missed, func(f frames.Announcement) bool { return written[f.Frame.Count()] || len(f.Sizes) == 0 })
 	if err := a.announce(ctx, append(missed, a.assembled.addAll(keys)...)); err != nil || a.broke.IsZero() {
 		return err
 	}

@@ -2,19 +2,39 @@ package groups
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// assembler derives frames from keyspace notifications. A frame is complete when its count
-// key exists, because a writer sets all its keys atomically.
+// assembler derives frames from keyspace notifications. Writers should set all keys of a
+// frame atomically, so a frame is ready when its count and one of its sizes have been seen,
+// in either order.
 type assembler struct {
 	sources func() Sources
 	sizes   map[wire.SourceID][]string // seen for each source, most recent last
-	counted wire.FrameKey              // the frame of the most recent count key
+	latest  map[wire.SourceID]progress
 	young   map[wire.SourceID]*young
+	writers selfAnnounced
+
+	// counted is the frame of the previous notification, if that was a count without data.
+	// Usually the data is next. If not, the frame is tried anyway, because its data may be older
+	// than the subscription.
+	counted wire.FrameKey
+	// dataless holds the frames that were tried without data, and are tried again when it
+	// arrives. When the newer set is full, the older one is forgotten.
+	dataless [2]map[wire.FrameKey]bool
+}
+
+// maxDataless bounds each set of assembler.dataless.
+const maxDataless = 50_000
+
+// progress is the frame of a source's most recent data key.
+type progress struct {
+	frame wire.FrameKey
+	ready bool // its count was seen too
 }
 
 // young is a source whose sizes are not all known yet.
@@ -24,62 +44,101 @@ type young struct {
 }
 
 func newAssembler(sources func() Sources) *assembler {
-	return &assembler{sources: sources, sizes: map[wire.SourceID][]string{}, young: map[wire.SourceID]*young{}}
+	return &assembler{
+		sources: sources, sizes: map[wire.SourceID][]string{}, latest: map[wire.SourceID]progress{}, young: map[wire.SourceID]*young{},
+		dataless: [2]map[wire.FrameKey]bool{{}, {}},
+	}
 }
 
-// add records a key and returns the frame that can now be announced, if any.
-func (h *assembler) add(key string, now time.Time) (frame wire.FrameKey, ready bool) {
+// add records a key, and appends the frames that can now be announced to ready.
+func (h *assembler) add(ready []wire.FrameKey, key string, now time.Time) []wire.FrameKey {
+	h.writers.filter(key, func(key string) { ready = h.addKey(ready, key, now) })
+	return ready
+}
+
+func (h *assembler) addKey(ready []wire.FrameKey, key string, now time.Time) []wire.FrameKey {
 	frame, size, isData := wire.ParseDataKey(key)
 	count, isCount := wire.ParseCountKey(key)
 	if isCount {
-		frame = count
+		frame, isData = count, false
+	}
+	if !isData || frame != h.counted {
+		ready = h.tryCounted(ready)
 	}
 	source := frame.Source()
 	if !isData && !isCount || !h.sources().has(source) {
-		return frame, false
+		return ready
 	}
-	y := h.young[source]
-	if y == nil && h.sizes[source] == nil {
-		y = &young{until: now.Add(gather)}
-		h.young[source] = y
+	if h.young[source] == nil && h.sizes[source] == nil {
+		h.young[source] = &young{until: now.Add(gather)}
 	}
-	if !isCount && h.noteSize(source, size) && y == nil && frame == h.counted {
-		return frame, true // it may have been skipped because it had none of the known sizes
+	if isData {
+		h.noteSize(source, size)
 	}
-	if isCount {
+	switch latest := h.latest[source]; {
+	case isCount && latest != (progress{frame: frame}):
 		h.counted = frame
+	case isCount || frame == h.counted || h.dataless[0][frame] || h.dataless[1][frame]:
+		h.counted, h.latest[source] = wire.FrameKey{}, progress{frame, true}
+		delete(h.dataless[0], frame)
+		delete(h.dataless[1], frame)
+		return h.release(ready, frame)
+	case latest.frame != frame:
+		h.latest[source] = progress{frame: frame}
 	}
-	if isCount && y != nil {
+	return ready
+}
+
+// tryCounted releases a frame whose count was not followed by its data.
+func (h *assembler) tryCounted(ready []wire.FrameKey) []wire.FrameKey {
+	frame := h.counted
+	if frame == (wire.FrameKey{}) {
+		return ready
+	}
+	h.counted = wire.FrameKey{}
+	h.awaitData(frame)
+	return h.release(ready, frame)
+}
+
+// awaitData makes the frame ready when one of its sizes is set.
+func (h *assembler) awaitData(frame wire.FrameKey) {
+	if len(h.dataless[0]) >= maxDataless {
+		h.dataless = [2]map[wire.FrameKey]bool{{}, h.dataless[0]}
+	}
+	h.dataless[0][frame] = true
+}
+
+// release appends the frame to ready, or holds it back while its source is young.
+func (h *assembler) release(ready []wire.FrameKey, frame wire.FrameKey) []wire.FrameKey {
+	if y := h.young[frame.Source()]; y != nil {
 		y.frames = append(y.frames, frame)
+		return ready
 	}
-	return frame, isCount && y == nil
+	return append(ready, frame)
 }
 
 // addAll records keys and returns the frames that can now be announced.
 func (h *assembler) addAll(keys []string) []frames.Announcement {
 	var ready []wire.FrameKey
 	for _, key := range keys {
-		if frame, ok := h.add(key, time.Now()); ok {
-			ready = append(ready, frame)
-		}
+		ready = h.add(ready, key, time.Now())
 	}
 	return h.announcements(ready)
 }
 
-// noteSize records a size and reports whether it is new for the source.
-func (h *assembler) noteSize(source wire.SourceID, size string) bool {
+// noteSize records a size as the most recent one of the source.
+func (h *assembler) noteSize(source wire.SourceID, size string) {
 	sizes := h.sizes[source]
-	at := slices.Index(sizes, size)
-	if at >= 0 {
+	if at := slices.Index(sizes, size); at >= 0 {
 		sizes = slices.Delete(sizes, at, at+1)
 	}
 	h.sizes[source] = append(sizes, size)
-	return at < 0
 }
 
-// grown returns the frames that were held back for young sources whose gather period has
-// ended.
+// grown returns the frames that were held back: a count that nothing has followed, and those
+// of young sources whose gather period has ended.
 func (h *assembler) grown(now time.Time) (ready []wire.FrameKey) {
+	ready = h.tryCounted(nil)
 	for source, y := range h.young {
 		if now.After(y.until) {
 			ready = append(ready, y.frames...)
@@ -99,4 +158,34 @@ func (h *assembler) announcements(ready []wire.FrameKey) []frames.Announcement {
 		h.sizes[frame.Source()] = sizes[max(0, len(sizes)-wire.MaxIngestSizes):]
 	}
 	return all
+}
+
+// selfAnnounced drops the notifications of frames that frames.Cluster.StoreOnce has announced
+// itself, which saves a call to Redis for each. Its transaction sets AnnouncingKey, the keys
+// of those frames, markKey if the announcement succeeds, and then a token key.
+type selfAnnounced struct {
+	open bool
+	keys []string // held back until the outcome is known
+}
+
+// markKey is set whenever a frame is announced; see group.lua.
+const markKey = "framedb:mark"
+
+// filter calls pass with each key that the Keeper has to act on, in order.
+func (s *selfAnnounced) filter(key string, pass func(key string)) {
+	switch {
+	case key == frames.AnnouncingKey:
+		s.open = true
+	case !s.open:
+		pass(key)
+	case key == markKey:
+		s.open, s.keys = false, s.keys[:0]
+	case strings.HasPrefix(key, frames.FrameTokenPrefix): // nothing was announced
+		for _, held := range s.keys {
+			pass(held)
+		}
+		s.open, s.keys = false, s.keys[:0]
+	default:
+		s.keys = append(s.keys, key)
+	}
 }

@@ -16,9 +16,7 @@ func TestANewSourceHoldsNobodyUp(t *testing.T) {
 	set := func(source wire.SourceID, n int) (ready int) {
 		f := frame(source, n)
 		for _, key := range []string{f.Data("8x8"), f.Count(), f.Data("4x4"), "something else"} {
-			if _, ok := h.add(key, now); ok {
-				ready++
-			}
+			ready += len(h.add(nil, key, now))
 		}
 		return ready
 	}
@@ -65,8 +63,7 @@ func TestSizesThatKeepChanging(t *testing.T) {
 	h.sizes["crops"] = []string{"0x0"}
 	for n := range 1000 {
 		f, size := frame("crops", n), fmt.Sprint(n+1, "x9")
-		h.add(f.Count(), time.Time{})
-		_, ready := h.add(f.Data(size), time.Time{})
+		ready := len(h.add(h.add(nil, f.Count(), time.Time{}), f.Data(size), time.Time{})) == 1
 		sizes := h.announcements([]wire.FrameKey{f})[0].Sizes
 		if !ready || sizes[len(sizes)-1] != size || len(sizes) > wire.MaxIngestSizes+1 {
 			t.Fatalf("frame %d: ready %v with sizes %v", n, ready, sizes)

@@ -127,7 +127,7 @@ func BenchmarkStoreOnce(b *testing.B) {
 			at++
 			e := &entry{key: fs[i].Key, sizes: fs[i].Sizes, count: 1, seq: frames.LaneSeq{Epoch: 1, N: uint64(at)}, token: fs[i].Token(source)}
 			e.complete(false)
-			l.Frames = append(l.Frames, e.laneFrame())
+			l.Frames = append(l.Frames, e.laneFrame(&Target{}))
 		}
 		b.StartTimer()
 		if _, err := c.StoreOnce(context.Background(), []frames.Lane{l}, frames.PutOptions{}); err != nil {

@@ -20,9 +20,12 @@ type entry struct {
 	token frames.FrameToken
 	sizes []ingest.Size
 	count int64
-	ttl   time.Duration
-	pairs []frames.Pair
-	bytes int64
+	// grouped is true if count was set while the target had consumer groups, so that it
+	// includes their reference.
+	grouped bool
+	ttl     time.Duration
+	pairs   []frames.Pair
+	bytes   int64
 
 	held     int  // guarded by partition.mu: references to the call's data
 	tried    bool // guarded by partition.mu: a write may have succeeded
@@ -40,8 +43,14 @@ func (e *entry) complete(storage bool) {
 	}
 }
 
-func (e *entry) laneFrame() frames.LaneFrame {
-	return frames.LaneFrame{Seq: e.seq, Frame: e.key.String(), Token: e.token, Pairs: e.pairs, TTL: e.ttl}
+// laneFrame returns the frame as the target stores it now, which may be long after the entry
+// was made.
+func (e *entry) laneFrame(t *Target) frames.LaneFrame {
+	f := frames.LaneFrame{Seq: e.seq, Frame: e.key.String(), Token: e.token, Pairs: e.pairs, TTL: e.ttl, Announce: t.Groups}
+	if !e.grouped && t.RefCount != nil {
+		f.LeastCount = *t.RefCount
+	}
+	return f
 }
 
 // acked reports whether the frame was acknowledged on receipt. Such a frame must not fail.

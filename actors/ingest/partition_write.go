@@ -234,7 +234,7 @@ func (l *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored,
 	opts := frames.PutOptions{ReplicaTimeout: l.service.cfg.ReplicaTimeout}
 	bytes := int64(0)
 	for i, e := range batch {
-		partition.Frames[i] = e.laneFrame()
+		partition.Frames[i] = e.laneFrame(&target)
 		need := e.level.Replicas
 		if e.call == nil { // from the spool
 			need = min(need, target.Replicas)

@@ -13,7 +13,7 @@ import (
 // A record of a spool is one frame for one target; integers are big endian:
 //
 //	0   1  version, 1
-//	1   1  0
+//	1   1  flags, of which a reader ignores unknown ones; 1: see entry.grouped
 //	2   2  replicas that must have the frame
 //	4   8  epoch of the sequence number
 //	12  8  sequence number in the partition
@@ -23,12 +23,16 @@ import (
 const (
 	recordVersion = 1
 	recordHead    = 36
+	flagGrouped   = 1
 )
 
 // payload encodes the entry as a record.
 func (e *entry) payload() spool.Payload {
 	b := make([]byte, 0, 512)
 	b = append(b, recordVersion, 0)
+	if e.grouped {
+		b[1] |= flagGrouped
+	}
 	b = binary.BigEndian.AppendUint16(b, uint16(e.level.Replicas))
 	b = binary.BigEndian.AppendUint64(b, e.seq.Epoch)
 	b = binary.BigEndian.AppendUint64(b, e.seq.N)
@@ -62,7 +66,7 @@ func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
 		level: ingest.Level{Replicas: int(binary.BigEndian.Uint16(b[2:]))},
 		seq:   frames.LaneSeq{Epoch: binary.BigEndian.Uint64(b[4:]), N: binary.BigEndian.Uint64(b[12:])},
 		token: frames.FrameToken(b[20:recordHead]),
-		key:   f.Key, sizes: f.Sizes, count: *f.Count, ttl: f.TTL,
+		key:   f.Key, sizes: f.Sizes, count: *f.Count, grouped: b[1]&flagGrouped != 0, ttl: f.TTL,
 	}
 	e.complete(storage)
 	return e, nil

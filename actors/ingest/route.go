@@ -44,6 +44,9 @@ type Target struct {
 	// Sizes and RefCount come from the mapping's metadata; nil means unset.
 	Sizes    []string
 	RefCount *int64
+	// Groups is true if the metadata enable consumer groups, to which frames are announced as
+	// they are stored.
+	Groups bool
 	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in
 	// because, by default, writers of the first FrameDB exit when they receive such a message.
 	BackPressure bool

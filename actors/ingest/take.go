@@ -195,7 +195,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 		if count == 0 && !target.Storage {
 			continue
 		}
-		e := &entry{call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, ttl: f.TTL}
+		e := &entry{call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, grouped: target.Groups, ttl: f.TTL}
 		if e.ttl == 0 {
 			e.ttl = settings.ttl()
 		}

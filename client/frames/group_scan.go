@@ -16,7 +16,7 @@ const leastMark = 1e15
 
 // Unannounced returns the frames that were never announced, in write order. It includes a
 // source only if of(source) is true. It scans all keys in small steps, which costs the
-// master about a second per million keys.
+// master about a second per million keys. A frame that has only a count so far has no Sizes.
 func (c *Cluster) Unannounced(ctx context.Context, of func(wire.SourceID) bool) ([]Announcement, error) {
 	s := search{of: of}
 	err := c.do(ctx, true, func(cn *conn) error {
@@ -125,7 +125,7 @@ func (s *search) look(cn *conn, some []wire.FrameKey) error {
 			}
 			replies = replies[1:]
 		}
-		if expires != -2 && expires < leastMark && len(a.Sizes) > 0 {
+		if expires != -2 && expires < leastMark {
 			s.found = append(s.found, a)
 		}
 	}

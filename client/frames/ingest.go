@@ -36,6 +36,9 @@ const maxConflicts = 20
 // automatically. The limit is 10,000 pairs and 512 MiB. Do not modify the values until it
 // returns.
 //
+// If a frame cannot be announced (see [LaneFrame]), it is still stored, and the cluster's
+// owner announces it.
+//
 // Compared with Put, it costs one more round trip, and 140 bytes of Redis memory per frame
 // for ten minutes.
 //
@@ -60,6 +63,13 @@ func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) 
 		}
 		return err
 	})
+	if len(s.unannounced) > 0 {
+		// The Lua library was not loaded. This call loads it, before the lanes' next frames can
+		// overtake these.
+		if _, err := c.announce(ctx, fnGroupAdopt, s.unannounced); err != nil {
+			c.log.Debug("stored frames are left for the cluster's owner to announce", "err", err)
+		}
+	}
 	if maybe && (errors.Is(err, wire.ErrUnavailable) || ctx.Err() != nil) {
 		err = withCode(wire.CodeOutcomeUnknown, "the operation may or may not have been applied", err)
 	}
@@ -74,6 +84,8 @@ type storing struct {
 	watched []string // for each lane, its key and then its token keys
 	sent    bool     // the transaction may have been executed
 	results [][]Stored
+	// unannounced holds the arguments of an announcement that failed in the transaction.
+	unannounced []string
 }
 
 func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
@@ -140,25 +152,6 @@ func (s *storing) look(cn *conn) ([]any, error) {
 	return known, err
 }
 
-// writes collects the changes of one transaction.
-type writes struct {
-	plain  []Pair      // pairs without a TTL
-	frames []LaneFrame // new frames
-	lanes  []laneWrite // new lane positions
-	known  []knownFrame
-}
-
-type laneWrite struct {
-	key string
-	seq LaneSeq
-}
-
-// knownFrame is a duplicate in a lane without an ID. Its token's expiry is renewed.
-type knownFrame struct {
-	token FrameToken
-	frame string
-}
-
 // plan fills s.results from the values of the watched keys and returns the writes.
 func (s *storing) plan(known []any) writes {
 	var w writes
@@ -186,7 +179,7 @@ func (s *storing) plan(known []any) writes {
 				stored, ok = f.Frame, true
 			case !ok:
 				first[f.Token] = f.Frame
-				w.add(f)
+				w.frames = append(w.frames, f)
 			}
 			s.results[i][j] = Stored{Frame: f.Frame, Duplicate: ok}
 			if ok {
@@ -204,20 +197,13 @@ func (s *storing) plan(known []any) writes {
 	return w
 }
 
-func (w *writes) add(f LaneFrame) {
-	w.frames = append(w.frames, f)
-	if f.TTL == 0 {
-		w.plain = append(w.plain, f.Pairs...)
-	}
-}
-
 // store executes the writes as one transaction. If a watched key has changed, nothing is
 // stored and done is false.
 //
 // It writes something even if all frames are duplicates, because WAIT is only guaranteed
 // to cover writes of its own connection (Redis 7.0 covers all earlier writes).
 func (s *storing) store(cn *conn, w writes) (done bool, err error) {
-	queued := w.send(cn)
+	queued, announcement := w.send(cn)
 	s.sent = true
 	if err := cn.Flush(); err != nil {
 		s.sent = cn.Sent()
@@ -229,7 +215,16 @@ func (s *storing) store(cn *conn, w writes) (done bool, err error) {
 			return false, err
 		}
 	}
-	done, refused := executed(cn, queued)
+	replies, refused := executed(cn, queued)
+	if at := announcement.at; announcement.args != nil && at < len(replies) {
+		if _, failed := replies[at].(resp.Error); failed {
+			replies[at], s.unannounced = nil, announcement.args
+		}
+	}
+	if refused == nil {
+		refused = rejected(replies)
+	}
+	done = replies != nil && refused == nil
 	if refused != nil && resp.CodeOf(refused) == "" {
 		return false, refused
 	}
@@ -246,54 +241,15 @@ func (s *storing) store(cn *conn, w writes) (done bool, err error) {
 	return done, refused
 }
 
-// send appends the transaction and returns how many commands it has.
-func (w *writes) send(cn *conn) (queued int) {
-	cn.Command("MULTI")
-	if len(w.plain) > 0 {
-		queued++
-		cn.Begin(1 + 2*len(w.plain))
-		cn.Arg("MSET")
-		for _, p := range w.plain {
-			cn.Arg(p.Key)
-			cn.Value(p.Value)
-		}
-	}
-	for _, f := range w.frames {
-		if f.TTL > 0 {
-			ttl := strconv.FormatInt(f.TTL.Milliseconds(), 10)
-			for _, p := range f.Pairs {
-				queued++
-				cn.Begin(5)
-				cn.Arg("SET")
-				cn.Arg(p.Key)
-				cn.Value(p.Value)
-				cn.Arg("PX")
-				cn.Arg(ttl)
-			}
-		}
-		queued++
-		cn.Command("SET", f.Token.key(), f.Frame, "PX", milliseconds(rememberToken))
-	}
-	for _, k := range w.known {
-		queued++
-		cn.Command("SET", k.token.key(), k.frame, "PX", milliseconds(rememberToken))
-	}
-	for _, l := range w.lanes {
-		queued++
-		cn.Command("SET", l.key, l.seq.String(), "PX", milliseconds(rememberLane))
-	}
-	cn.Command("EXEC")
-	return queued
-}
-
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// executed reads the replies to a transaction of queued commands.
-func executed(cn *conn, queued int) (done bool, err error) {
+// executed reads the replies to a transaction of queued commands. They are nil if a watched
+// key has changed.
+func executed(cn *conn, queued int) (replies []any, err error) {
 	var refused error
 	for range 1 + queued {
 		if err := cn.Status(); err != nil && resp.CodeOf(err) == "" {
-			return false, err
+			return nil, err
 		} else if err != nil && refused == nil {
 			refused = err
 		}
@@ -301,19 +257,24 @@ func executed(cn *conn, queued int) (done bool, err error) {
 	reply, err := cn.Reply(maxKey)
 	switch {
 	case err != nil && resp.CodeOf(err) == "":
-		return false, err
+		return nil, err
 	case refused != nil:
-		return false, refused
+		return nil, refused
 	case err != nil:
-		return false, err
+		return nil, err
 	}
-	answers, _ := reply.([]any)
-	for _, a := range answers {
-		if e, failed := a.(resp.Error); failed {
-			return false, final{withCode(wire.CodeInternal, "Redis rejected part of the transaction", e)}
+	replies, _ = reply.([]any)
+	return replies, nil
+}
+
+// rejected returns an error if one of a transaction's replies is one.
+func rejected(replies []any) error {
+	for _, reply := range replies {
+		if e, failed := reply.(resp.Error); failed {
+			return final{withCode(wire.CodeInternal, "Redis rejected part of the transaction", e)}
 		}
 	}
-	return reply != nil, nil
+	return nil
 }
 
 func tooFewReplicas(n int64, opts PutOptions) error {

@@ -53,6 +53,10 @@ type LaneFrame struct {
 	// Pairs holds the data keys and the count key, which are stored atomically.
 	Pairs []Pair
 	TTL   time.Duration // 0 means no expiry
+	// Announce queues the frame for the consumer groups of its source, in the same step. A count
+	// below LeastCount is taken to lack the groups' reference; see [Cluster.Adopt].
+	Announce   bool
+	LeastCount int64
 }
 
 // Stored is the result for one [LaneFrame].

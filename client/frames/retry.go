@@ -78,7 +78,14 @@ func (c *Cluster) do(ctx context.Context, repeatable bool, op func(*conn) error)
 			}
 			return classifyAuth(err)
 		}
+		panicked := true
+		defer func() {
+			if panicked { // a caller that recovers must not lose a place in the pool
+				l.put(cn, false)
+			}
+		}()
 		err = op(cn)
+		panicked = false
 		return c.endAttempt(ctx, l, cn, repeatable, err)
 	})
 }

@@ -1,0 +1,179 @@
+package groups
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// lane returns frames as ingestion passes them to StoreOnce.
+func lane(source wire.SourceID, announce bool, ttl time.Duration, numbers ...int) frames.Lane {
+	l := frames.Lane{ID: string(source)}
+	for _, n := range numbers {
+		f := frame(source, n)
+		one := frames.LaneFrame{
+			Seq: frames.LaneSeq{N: uint64(n)}, Frame: f.String(), TTL: ttl, Announce: announce,
+			Pairs: []frames.Pair{{Key: f.Count(), Value: []byte("1")}, {Key: f.Data("8x8"), Value: []byte("data " + f.String())}},
+		}
+		copy(one.Token[:], fmt.Sprint(n, source))
+		l.Frames = append(l.Frames, one)
+	}
+	return l
+}
+
+func (b *bed) storeOnce(lanes ...frames.Lane) {
+	b.t.Helper()
+	_, err := b.cluster.StoreOnce(b.t.Context(), lanes, frames.PutOptions{})
+	b.must(err)
+}
+
+// calls returns how often the master has run a command, also from Lua.
+func (b *bed) calls(command string) int {
+	b.t.Helper()
+	stats, err := b.rdb.Info(b.t.Context(), "commandstats").Result()
+	b.must(err)
+	match := regexp.MustCompile(`cmdstat_` + command + `:calls=(\d+)`).FindStringSubmatch(stats)
+	if match == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(match[1])
+	return n
+}
+
+func TestStoreOnceAnnouncesWithoutKeeper(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
+	defer c.Close(false)
+	b.storeOnce(lane("cam-1", true, 0, 1, 2))
+	b.storeOnce(lane("cam-1", true, time.Hour, 2, 3)) // the first is a duplicate
+	b.must(b.rdb.FunctionFlush(t.Context()).Err())
+	b.storeOnce(lane("cam-1", true, 0, 4, 5))
+	b.storeOnce(lane("cam-1", true, 0, 6))
+	b.want(c, span(1, 6)...)
+	b.awaitKeys("ref__*", 1) // the history holds the last frame
+}
+
+// A count from before the source had groups keeps all its references.
+func TestStoreOnceKeepsOlderCounts(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
+	defer c.Close(false)
+	l := lane("cam-1", true, 0, 1, 2, 3)
+	l.Frames[0].LeastCount = 2
+	b.storeOnce(l)
+	b.want(c, 1, 2, 3)
+	b.awaitKeys("ref__*", 2)
+	if count := b.rdb.Get(t.Context(), frame("cam-1", 1).Count()).Val(); count != "1" {
+		t.Errorf("the count of the older frame is %q, want 1", count)
+	}
+}
+
+// Announcing begins with one PEXPIRETIME for each frame, so these count the attempts.
+func TestKeeperSkipsFramesThatStoreOnceAnnounced(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1", "cam-2")
+	b.keep()
+	c := b.join(wire.Consume{Sources: []string{"cam-2"}, KeepLast: 100})
+	b.write("cam-2", 1, 1)
+	b.want(c, 1) // the Keeper follows both sources
+	c.Close(false)
+	b.must(b.rdb.HSet(t.Context(), "framedb:groups:cam-1", "", 1000).Err()) // a history that drops nothing
+	b.must(b.rdb.HSet(t.Context(), "framedb:groups:cam-2", "", 1000).Err())
+	const batches = 20
+	before := b.calls("pexpiretime")
+	for n := 2; n < 2+batches; n++ {
+		ttl := time.Duration(n%2) * time.Hour
+		b.storeOnce(lane("cam-1", true, ttl, n), lane("cam-2", false, ttl, n)) // cam-2 is left to the Keeper
+	}
+	last := frame("cam-2", 1+batches).Count()
+	polls := 0
+	polltest.Until(t, "the Keeper announces the last frame", polltest.Holds(func() bool {
+		polls++
+		at, _ := b.rdb.Do(t.Context(), "PEXPIRETIME", last).Int64()
+		return at > 1e15
+	}))
+	if got := b.calls("pexpiretime") - before - polls; got != 2*batches {
+		t.Errorf("%d attempts to announce %d frames", got, 2*batches)
+	}
+}
+
+func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, "cam-1")
+	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
+	defer c.Close(false)
+	count := func(n int) { b.must(b.rdb.Set(t.Context(), frame("cam-1", n).Count(), 1, 0).Err()) }
+	data := func(n int) {
+		f := frame("cam-1", n)
+		b.must(b.rdb.Set(t.Context(), f.Data("8x8"), "data "+f.String(), 0).Err())
+	}
+	count(1) // only the Keeper's scan sees this one
+	b.keep()
+	b.write("cam-1", 1, 2)
+	b.want(c, 2)
+	count(3)
+	b.write("cam-1", 1, 4)
+	b.want(c, 4)
+	data(1)
+	data(3)
+	b.want(c, 1, 3)
+}
+
+// However the keys of frames interleave, a frame is ready at some time after both its count
+// and data are set. A frame that is written atomically is ready once.
+func TestAssemblerFindsEveryFrame(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newAssembler(func() Sources { return Sources{"a": {}, "b": {}} })
+		h.sizes["a"], h.sizes["b"] = []string{"8x8"}, []string{"8x8"}
+		atomic := rapid.Bool().Draw(t, "atomic")
+		var all []wire.FrameKey
+		var keys []string
+		for n := range 6 {
+			f := frame([]wire.SourceID{"a", "b"}[n%2], n)
+			all, keys = append(all, f), append(keys, rapid.Permutation([]string{f.Count(), f.Data("8x8"), f.Data("4x4")}).Draw(t, "keys")...)
+		}
+		if !atomic {
+			keys = rapid.Permutation(keys).Draw(t, "order")
+		}
+		var ready, complete []wire.FrameKey
+		for i, key := range keys {
+			now := h.add(nil, key, time.Time{})
+			if i == len(keys)-1 || !atomic && rapid.Bool().Draw(t, "pause") {
+				now = append(now, h.grown(time.Time{})...)
+			}
+			for _, f := range now {
+				set := func(key string) bool { return slices.Contains(keys[:i+1], key) }
+				if ready = append(ready, f); set(f.Count()) && (set(f.Data("8x8")) || set(f.Data("4x4"))) {
+					complete = append(complete, f)
+				}
+			}
+		}
+		if atomic && !slices.Equal(ready, all) || slices.ContainsFunc(all, func(f wire.FrameKey) bool { return !slices.Contains(complete, f) }) {
+			t.Fatalf("keys %q make %v ready, and of these %v were complete", keys, ready, complete)
+		}
+	})
+}
+
+func TestAssemblerKeepsFramesWhoseAnnouncementFailed(t *testing.T) {
+	h := newAssembler(func() Sources { return Sources{"a": {}} })
+	h.sizes["a"] = []string{"8x8"}
+	one, two, token := frame("a", 1), frame("a", 2), frames.FrameTokenPrefix+"x"
+	got := h.addAll([]string{
+		frames.AnnouncingKey, one.Count(), one.Data("8x8"), markKey, token,
+		frames.AnnouncingKey, two.Count(), two.Data("8x8"), token,
+	})
+	if len(got) != 1 || got[0].Frame != two {
+		t.Errorf("got %v, want only %v", got, two)
+	}
+}

@@ -1,0 +1,143 @@
+package frames
+
+import (
+	"strconv"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// writes collects the changes of one transaction.
+type writes struct {
+	frames []LaneFrame // new frames
+	lanes  []laneWrite // new lane positions
+	known  []knownFrame
+}
+
+type laneWrite struct {
+	key string
+	seq LaneSeq
+}
+
+// knownFrame is a duplicate in a lane without an ID. Its token's expiry is renewed.
+type knownFrame struct {
+	token FrameToken
+	frame string
+}
+
+// AnnouncingKey is an empty key that StoreOnce sets before the frames that it announces.
+const AnnouncingKey = "framedb:announcing"
+
+// announcement is the FCALL of a transaction. It has no arguments if there is none.
+type announcement struct {
+	at   int // its position among the commands
+	args []string
+}
+
+// send appends the transaction and returns how many commands it has.
+//
+// The order matters to the cluster's owner, which sees each key that is set and announces
+// the frames of writers that do not. It skips the frames between AnnouncingKey and the
+// first token key if they get a mark.
+func (w *writes) send(cn *conn) (queued int, a announcement) {
+	var plain, announced pairList
+	for _, f := range w.frames {
+		if args := f.adoption(); args != nil {
+			a.args = append(a.args, args...)
+			announced.add(f)
+		} else {
+			f.Announce = false
+			plain.add(f)
+		}
+	}
+	if a.args != nil {
+		plain.lasting = append(append(plain.lasting, Pair{Key: AnnouncingKey}), announced.lasting...)
+	}
+	cn.Command("MULTI")
+	queued += plain.sendExpiring(cn)
+	queued += plain.sendLasting(cn)
+	queued += announced.sendExpiring(cn)
+	if a.args != nil {
+		a.at = queued
+		queued++
+		cn.Command(append([]string{"FCALL", fnGroupAdopt.registered(), "0"}, a.args...)...)
+	}
+	for _, f := range w.frames {
+		cn.Command("SET", f.Token.key(), f.Frame, "PX", milliseconds(rememberToken))
+	}
+	for _, k := range w.known {
+		cn.Command("SET", k.token.key(), k.frame, "PX", milliseconds(rememberToken))
+	}
+	for _, l := range w.lanes {
+		cn.Command("SET", l.key, l.seq.String(), "PX", milliseconds(rememberLane))
+	}
+	cn.Command("EXEC")
+	return queued + len(w.frames) + len(w.known) + len(w.lanes), a
+}
+
+// adoption returns the frame's arguments for group_adopt, or nil if it is not announced.
+func (f *LaneFrame) adoption() []string {
+	if !f.Announce {
+		return nil
+	}
+	var a Announcement
+	for _, pair := range f.Pairs {
+		if frame, size, isData := wire.ParseDataKey(pair.Key); isData {
+			a.Frame, a.Sizes = frame, append(a.Sizes, size)
+		}
+	}
+	if a.Sizes == nil {
+		return nil
+	}
+	return append([]string{strconv.FormatInt(f.LeastCount, 10)}, a.args()...)
+}
+
+// pairList holds the keys and values of several frames.
+type pairList struct {
+	lasting  []Pair
+	expiring []expiringPair
+}
+
+type expiringPair struct {
+	Pair
+	ttl string // in milliseconds
+}
+
+// add adds a frame. The count of an announced frame gets no TTL, because its mark replaces it.
+func (p *pairList) add(f LaneFrame) {
+	if f.TTL == 0 {
+		p.lasting = append(p.lasting, f.Pairs...)
+		return
+	}
+	for _, pair := range f.Pairs {
+		if _, isCount := wire.ParseCountKey(pair.Key); isCount && f.Announce {
+			p.lasting = append(p.lasting, pair)
+		} else {
+			p.expiring = append(p.expiring, expiringPair{pair, milliseconds(f.TTL)})
+		}
+	}
+}
+
+func (p *pairList) sendLasting(cn *conn) (commands int) {
+	if len(p.lasting) == 0 {
+		return 0
+	}
+	cn.Begin(1 + 2*len(p.lasting))
+	cn.Arg("MSET")
+	for _, pair := range p.lasting {
+		cn.Arg(pair.Key)
+		cn.Value(pair.Value)
+	}
+	return 1
+}
+
+func (p *pairList) sendExpiring(cn *conn) (commands int) {
+	for _, pair := range p.expiring {
+		cn.Begin(5)
+		cn.Arg("SET")
+		cn.Arg(pair.Key)
+		cn.Value(pair.Value)
+		cn.Arg("PX")
+		cn.Arg(pair.ttl)
+	}
+	return len(p.expiring)
+}
