@@ -50,6 +50,8 @@ type Config struct {
 	Objects sweep.Objects
 	// Counts configures the maintenance of reference counts. Nil disables it.
 	Counts *instance.Counts
+	// Ingest returns the parent of the ingest actors; see intake.Intake.Actor. It may be nil.
+	Ingest func(ctx context.Context, jobs *sync.WaitGroup) actor.Actor
 
 	// Leader reports whether this node is the Raft leader, and the current term.
 	Leader func() (leads bool, term uint64)

@@ -3,13 +3,14 @@ package actors
 import (
 	"context"
 	"fmt"
-	"strings"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/crashlog"
@@ -67,9 +68,9 @@ var _ crashListener = crashReporter{}
 
 func (r crashReporter) crashed(child *actor.PID, n int, rests time.Duration, reason any) {
 	r.metrics.restarts.Inc()
-	item, part, ok := itemOf(child)
+	part, item := job.Identify(child)
 	r.cfg.Crashes.Record(part, subject(item), reason)
-	if !ok || rests == 0 {
+	if item == (state.Item{}) || rests == 0 {
 		return
 	}
 	text := fmt.Sprintf("its %s actor crashed %d times in a short time and will restart in %s: %v", part, n, rests, reason)
@@ -82,7 +83,7 @@ func (r crashReporter) crashed(child *actor.PID, n int, rests time.Duration, rea
 // restarted clears the record of a child actor. An item's own actor keeps its record until
 // a round succeeds.
 func (r crashReporter) restarted(child *actor.PID) {
-	if _, part, ok := itemOf(child); ok && !managesItem(part) {
+	if part, _ := job.Identify(child); !managesItem(part) {
 		r.crashes.clear(child.Id)
 	}
 }
@@ -105,27 +106,11 @@ func subject(i state.Item) string {
 
 // actorName is the name of an item's actor below the node actor.
 func actorName(i state.Item, n int64) string {
+	part := crashlog.Instance
 	if i.Storage != "" {
-		return fmt.Sprintf("%s.%s@%d", crashlog.Storage, i.Storage, n)
+		part = crashlog.Storage
 	}
-	return fmt.Sprintf("%s.%s@%d", crashlog.Instance, i.Cluster, n)
-}
-
-// itemOf parses an actor's ID. It is a path below the node actor, whose elements are an
-// item's actorName or "<part>@<id>". ok is false if the actor belongs to no item.
-func itemOf(pid *actor.PID) (i state.Item, part crashlog.Part, ok bool) {
-	part = crashlog.Node
-	for _, element := range strings.Split(pid.Id, "/")[1:] {
-		full, _, _ := strings.Cut(element, "@")
-		kind, name, named := strings.Cut(full, ".")
-		switch part = crashlog.Part(kind); {
-		case named && part == crashlog.Storage:
-			i.Storage, ok = wire.FrameDBID(name), true
-		case named:
-			i.Cluster, ok = wire.ClusterName(name), true
-		}
-	}
-	return i, part, ok
+	return job.Name(part, i) + strconv.FormatInt(n, 10)
 }
 
 // reportCrash stores the reason for a crash in the item's status. It keeps the rest of the

@@ -8,8 +8,10 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -21,8 +23,8 @@ type look struct {
 
 func (look) IgnoreDeadLetterLogging() {}
 
-// node is the root actor. It has one child for each item that this node owns. It rereads
-// everything from the store each time, so a restart loses nothing.
+// node is the root actor. It has one child for each item that this node owns, and one for
+// ingestion. It rereads everything from the store each time, so a restart loses nothing.
 type node struct {
 	ctx        context.Context
 	a          *Actors
@@ -46,6 +48,7 @@ func newNode(ctx context.Context, a *Actors, s *supervisor) *node {
 func (n *node) Receive(c actor.Context) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
+		n.beginIngest(c)
 		n.look(c)
 	case look:
 		n.look(c)
@@ -54,6 +57,15 @@ func (n *node) Receive(c actor.Context) {
 		}
 	case *actor.Terminated:
 		n.supervisor.forget(msg.Who)
+	}
+}
+
+// beginIngest starts the parent of the ingest actors. It is a child of the node because any
+// agent ingests, not only the owner of the destination.
+func (n *node) beginIngest(c actor.Context) {
+	if ingest := n.a.cfg.Ingest; ingest != nil {
+		producer := func() actor.Actor { return ingest(n.ctx, &n.a.jobs) }
+		c.SpawnPrefix(actor.PropsFromProducer(producer, actor.WithSupervisor(n.supervisor)), job.Name(crashlog.Ingest, state.Item{}))
 	}
 }
 

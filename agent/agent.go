@@ -322,7 +322,7 @@ func (a *agent) startActors(context.Context) error {
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{}, Backups: a.backups},
-		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters},
+		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions,
 		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes,

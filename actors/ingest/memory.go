@@ -69,20 +69,54 @@ func (m *Memory) Store(ctx context.Context, partition frames.Lane, opts frames.P
 	m.mu.Lock()
 	m.waiting = append(m.waiting, w)
 	m.mu.Unlock()
+	defer m.withdraw(w)
 	for slots := m.slots; ; {
 		select {
 		case <-w.done:
 			return w.stored, w.err
 		case slots <- struct{}{}:
 		}
-		group := m.take(w)
-		m.writeAll(ctx, group)
-		for _, written := range group {
-			close(written.done)
-		}
-		if <-slots; len(group) == 0 {
+		if !m.writeNext(ctx, w) {
 			slots = nil
 		}
+	}
+}
+
+// writeNext writes the next group and frees the caller's slot. It returns false if own is no
+// longer queued. After a panic, the writes of the group fail as unavailable.
+func (m *Memory) writeNext(ctx context.Context, own *write) bool {
+	group := m.take(own)
+	panicked := true
+	defer func() {
+		for _, w := range group {
+			if panicked {
+				w.err = wire.Errorf(wire.CodeUnavailable, "the writer of cluster %s has crashed", m.cluster.Name())
+			}
+			close(w.done)
+		}
+		<-m.slots
+	}()
+	m.writeAll(ctx, group)
+	panicked = false
+	return len(group) > 0
+}
+
+// withdraw returns when nothing uses the values of w. It has work to do only after a panic
+// in a group that w was not part of.
+func (m *Memory) withdraw(w *write) {
+	select {
+	case <-w.done:
+		return
+	default:
+	}
+	m.mu.Lock()
+	at := slices.Index(m.waiting, w)
+	if at >= 0 {
+		m.waiting = slices.Delete(m.waiting, at, at+1)
+	}
+	m.mu.Unlock()
+	if at < 0 {
+		<-w.done
 	}
 }
 

@@ -172,9 +172,9 @@ type queues struct {
 var _ ingest.Queues = queues{}
 
 func (q queues) Redis(ctx context.Context) (*redis.Client, error) {
-	p, err := q.paths.to(q.cfg.View(), q.name)
+	cluster, err := q.Cluster(q.cfg.View(), q.name)
 	if err != nil {
 		return nil, err
 	}
-	return p.cluster.Redis(ctx)
+	return cluster.Redis(ctx)
 }

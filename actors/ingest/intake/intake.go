@@ -1,5 +1,5 @@
 // Package intake connects package ingest to the replicated state. It resolves the route of
-// each source and runs the inputs of this node.
+// each source, runs the inputs of this node, and has an actor for each destination.
 package intake
 
 import (
@@ -27,8 +27,8 @@ type Config struct {
 
 // Intake is an ingest.Router over the store. Safe for concurrent use.
 type Intake struct {
-	cfg   Config
-	paths *paths
+	cfg          Config
+	destinations *destinations
 
 	mu       sync.Mutex
 	fetchers map[*ingest.Fetcher]bool // guarded by mu: the running fetchers
@@ -38,8 +38,8 @@ var _ ingest.Router = (*Intake)(nil)
 
 // New returns an Intake. It opens no connections.
 func New(cfg Config) *Intake {
-	return &Intake{cfg: cfg, paths: newPaths(cfg), fetchers: map[*ingest.Fetcher]bool{}}
+	return &Intake{cfg: cfg, destinations: newDestinations(cfg), fetchers: map[*ingest.Fetcher]bool{}}
 }
 
 // Close closes all connections. Stop the ingest.Service first.
-func (i *Intake) Close() { i.paths.close() }
+func (i *Intake) Close() { i.destinations.close() }

@@ -1,8 +1,6 @@
 package intake
 
 import (
-	"time"
-
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/metadata"
@@ -20,11 +18,11 @@ func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
 		r.Settings = ingest.Settings(row.IngestionSpec)
 	}
 	if id := r.Settings.Target; id != "" {
-		r.Targets = []ingest.Target{{Name: ingest.OfFrameDB(id), Storage: true, Destination: ingest.NewStorage(i.cfg.Objects(id))}}
+		r.Targets = []ingest.Target{{Name: ingest.OfFrameDB(id), Storage: true, Destination: i.destinations.persistent(v, id)}}
 		return r, nil
 	}
 	var err error
-	if r.Targets, err = i.paths.targetsOf(v, source); err != nil {
+	if r.Targets, err = i.destinations.targetsOf(v, source); err != nil {
 		return ingest.Route{}, err
 	}
 	if len(r.Targets) == 0 {
@@ -36,31 +34,31 @@ func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
 
 // targetsOf returns the targets of a source's mappings. It resolves them and decodes
 // their metadata once for each state of the store.
-func (ps *paths) targetsOf(v *state.View, source wire.SourceID) ([]ingest.Target, error) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if ps.index != v.Index() || ps.targets == nil {
-		ps.index, ps.targets = v.Index(), map[wire.SourceID][]ingest.Target{}
+func (ds *destinations) targetsOf(v *state.View, source wire.SourceID) ([]ingest.Target, error) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if ds.index != v.Index() || ds.targets == nil {
+		ds.index, ds.targets = v.Index(), map[wire.SourceID][]ingest.Target{}
 	}
-	targets := ps.targets[source]
+	targets := ds.targets[source]
 	if targets != nil {
 		return targets, nil
 	}
 	for _, m := range v.MappingsOf(source) {
-		t, err := ps.targetLocked(v, m)
+		t, err := ds.targetLocked(v, m)
 		if err != nil {
 			return nil, err
 		}
 		targets = append(targets, t)
 	}
 	if targets != nil {
-		ps.targets[source] = targets
+		ds.targets[source] = targets
 	}
 	return targets, nil
 }
 
-func (ps *paths) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, error) {
-	to, err := ps.toLocked(v, m.Cluster)
+func (ds *destinations) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, error) {
+	to, err := ds.clusterLocked(v, m.Cluster)
 	t := ingest.Target{Name: ingest.OfTag(m.NodeTag), NodeTag: m.NodeTag, Destination: to}
 	// Unusable values have their defaults here, and the agent reports them as a finding.
 	fields := metadata.Parse(m.Metadata)
@@ -70,13 +68,9 @@ func (ps *paths) targetLocked(v *state.View, m *wire.Mapping) (ingest.Target, er
 	if fields.HasRefCount {
 		t.RefCount = &fields.RefCount
 	}
-	t.BackPressure = fields.BackPressure
+	t.Groups, t.BackPressure = fields.Groups, fields.BackPressure
 	if c, found := v.Cluster(m.Cluster); found {
 		t.Replicas = int(c.Replicas) - 1
 	}
 	return t, err
 }
-
-// learnAgain is the interval at which sizes are recorded again. A cluster loses them when
-// all its members die.
-const learnAgain = 5 * time.Minute

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-
-	"github.com/framedb/framedb/internal/crashlog"
 )
 
 // Group is like a sync.WaitGroup, but Wait raises the first panic of its goroutines again.
@@ -106,10 +104,4 @@ func (j *Jobs) Receive(c actor.Context) {
 			panic(msg.panic)
 		}
 	}
-}
-
-// Spawn starts a child of the actor of c. Its name, "<part>@<id>", tells the supervisor
-// what has crashed.
-func Spawn(c actor.Context, part crashlog.Part, producer actor.Producer) *actor.PID {
-	return c.SpawnPrefix(actor.PropsFromProducer(producer), string(part)+"@")
 }

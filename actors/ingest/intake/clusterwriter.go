@@ -1,0 +1,109 @@
+package intake
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/actors/ingest"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// learnAgain is the interval at which sizes are recorded again. A cluster loses them when
+// all its members die.
+const learnAgain = 5 * time.Minute
+
+// clusterWriter stores frames in one cluster, and records the sizes of each source's frames.
+// A decrement of a reference count needs these sizes if its caller names none.
+type clusterWriter struct {
+	*ingest.Memory
+	cluster *frames.Cluster
+
+	mu      sync.Mutex
+	learned map[wire.SourceID]map[string]time.Time // guarded by mu: when each size was recorded
+}
+
+func newClusterWriter(c *frames.Cluster) *clusterWriter {
+	return &clusterWriter{Memory: ingest.NewMemory(c), cluster: c, learned: map[wire.SourceID]map[string]time.Time{}}
+}
+
+// Store implements ingest.Destination. It records the sizes before it stores the
+// frames, so that a decrement finds all data of a frame.
+func (w *clusterWriter) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
+	if err := w.learn(ctx, partition); err != nil {
+		return make([]frames.Stored, len(partition.Frames)), err
+	}
+	return w.Memory.Store(ctx, partition, opts)
+}
+
+func (w *clusterWriter) learn(ctx context.Context, partition frames.Lane) error {
+	for source, all := range w.unknown(partition, time.Now()) {
+		for sizes := range slices.Chunk(all, wire.MaxIngestSizes) {
+			switch err := w.cluster.Learn(ctx, map[wire.SourceID][]string{source: sizes}); wire.CodeOf(err) {
+			case "", wire.CodeInvalidArgument, wire.CodeTooLarge: // the sweep records the valid sizes
+				w.note(source, sizes, time.Now())
+			default:
+				return err
+			}
+		}
+	}
+	if w.hasManySizes(partition) {
+		return w.cluster.LearnFrames(ctx, partition)
+	}
+	return nil
+}
+
+// hasManySizes reports whether the partition's source has more than frames.FewSizes sizes,
+// the number that a decrement tries for every frame.
+func (w *clusterWriter) hasManySizes(partition frames.Lane) bool {
+	if len(partition.Frames) == 0 {
+		return false
+	}
+	frame, _ := wire.ParseFrame(partition.Frames[0].Frame)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.learned[frame.Source()]) > frames.FewSizes
+}
+
+// unknown returns the sizes in a batch that were not recorded recently.
+func (w *clusterWriter) unknown(partition frames.Lane, now time.Time) map[wire.SourceID][]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var found map[wire.SourceID][]string
+	for _, f := range partition.Frames {
+		for _, pair := range f.Pairs {
+			key, size, isData := wire.ParseDataKey(pair.Key)
+			if !isData || now.Sub(w.learned[key.Source()][size]) < learnAgain || slices.Contains(found[key.Source()], size) {
+				continue
+			}
+			if found == nil {
+				found = map[wire.SourceID][]string{}
+			}
+			found[key.Source()] = append(found[key.Source()], size)
+		}
+	}
+	return found
+}
+
+// maxLearned bounds the sources that are remembered.
+const maxLearned = 100_000
+
+func (w *clusterWriter) note(source wire.SourceID, sizes []string, at time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.learned) >= maxLearned {
+		clear(w.learned) // the sizes will be recorded again
+	}
+	of := w.learned[source]
+	if of == nil {
+		of = map[string]time.Time{}
+		w.learned[source] = of
+	}
+	maps.DeleteFunc(of, func(_ string, told time.Time) bool { return at.Sub(told) >= learnAgain })
+	for _, size := range sizes {
+		of[size] = at
+	}
+}

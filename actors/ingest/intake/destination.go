@@ -1,0 +1,90 @@
+package intake
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/framedb/framedb/actors/ingest"
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// destination lets the writer of one cluster or persistent instance crash alone. After a
+// panic it is unavailable, so frames go to the spool, until its actor has been restarted
+// and has built a new writer. Frames never pass through the actor's mailbox.
+type destination struct {
+	build   func() ingest.Destination
+	writer  atomic.Pointer[ingest.Destination] // nil between a panic and the restart
+	crashed chan *job.Panic                    // holds a panic until the actor takes it
+}
+
+var _ ingest.Destination = (*destination)(nil)
+
+func newDestination(build func() ingest.Destination) *destination {
+	d := &destination{build: build, crashed: make(chan *job.Panic, 1)}
+	d.restart()
+	return d
+}
+
+// restart builds a writer if there is none, unless the actor has yet to hear of the panic.
+func (d *destination) restart() {
+	if d.writer.Load() == nil && len(d.crashed) == 0 {
+		writer := d.build()
+		d.writer.Store(&writer)
+	}
+}
+
+// Store implements ingest.Destination.
+func (d *destination) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) (stored []frames.Stored, err error) {
+	writer := d.writer.Load()
+	if writer == nil {
+		return nil, restarting()
+	}
+	err = d.contain(func() (err error) {
+		stored, err = (*writer).Store(ctx, partition, opts)
+		return err
+	})
+	return stored, err
+}
+
+// contain calls f. If f panics, it discards the writer and crashes the actor.
+func (d *destination) contain(f func() error) (err error) {
+	p := job.Catch(func() { err = f() })
+	if p == nil {
+		return err
+	}
+	if d.writer.Swap(nil) != nil {
+		select {
+		case d.crashed <- p:
+		default: // the actor is about to crash already
+		}
+	}
+	return restarting()
+}
+
+func restarting() error {
+	err := wire.Errorf(wire.CodeUnavailable, "the ingest actor has crashed and waits for its restart")
+	err.RetryAfter = time.Second
+	return err
+}
+
+// clusterDestination is a destination that also carries back-pressure messages. It does so
+// while its writer is down, because that is when the spool fills.
+type clusterDestination struct {
+	*destination
+	messenger ingest.Messenger
+}
+
+var _ ingest.Messenger = (*clusterDestination)(nil)
+
+// Publish implements ingest.Messenger.
+func (d *clusterDestination) Publish(ctx context.Context, channel string, message []byte) error {
+	return d.contain(func() error { return d.messenger.Publish(ctx, channel, message) })
+}
+
+// Subscribe implements ingest.Messenger.
+func (d *clusterDestination) Subscribe(ctx context.Context, pattern string, f func(channel string, message []byte)) error {
+	return d.contain(func() error { return d.messenger.Subscribe(ctx, pattern, f) })
+}
