@@ -1,19 +1,17 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -50,39 +48,15 @@ type Consume struct {
 	ManualAck bool
 }
 
-// Frame is a frame delivered to a consumer.
-type Frame struct {
-	wire.ConsumedFrame
-	// Data is valid until the frame is acknowledged or returned, or the consumer is closed.
-	// Copy it to keep it longer. Do not modify it: it may be in read-only shared memory, where
-	// a write crashes the program.
-	Data []byte
-
-	from *Consumer
-	view sharedmem.View // backs Data; empty if Data is a copy
-	in   *consumerMemory
-}
-
-// Age returns the time since the frame was captured.
-func (f *Frame) Age() time.Duration { return time.Since(f.Time) }
-
-// Ack acknowledges the frame for the group. Use it with Consume.ManualAck.
-//
-// Errors: those of Consumer.Take.
-func (f *Frame) Ack(ctx context.Context) error {
-	return f.from.end(ctx, wire.ConsumeRequest{Ack: []string{f.ID}})
-}
-
-// Nack returns the frame to the group for redelivery. A frame is delivered at most three
-// times.
-func (f *Frame) Nack(ctx context.Context) error {
-	return f.from.end(ctx, wire.ConsumeRequest{Nack: []string{f.ID}})
-}
-
 // Consumer receives the frames of a group. Each request for frames acknowledges the
 // previous ones, unless Consume.ManualAck is set. Unacknowledged frames return to the
 // group on Close or when the program exits. Only one goroutine may request frames, but any
 // may call Ack and Nack.
+//
+// A frame fails when it is returned for the third time, by Nack, by leaving a loop, by
+// Close or by a crash. To stop without blaming the frames, cancel the context of
+// [Client.Consume] and then call Close. A cancellation with a cause of its own, such as
+// the error of an errgroup, does not count as such a stop.
 //
 // Delivery is at least once: after a failure, a frame may arrive again with the same ID.
 type Consumer struct {
@@ -91,13 +65,15 @@ type Consumer struct {
 	manual bool
 
 	ctx  context.Context // ends with Close
-	stop context.CancelFunc
+	stop context.CancelCauseFunc
 
 	reconnector sync.WaitGroup
 	connecting  chan struct{} // a cancelable lock for connect
 
 	mu      sync.Mutex
 	conn    *consumerConn     // guarded by mu; nil when there is none
+	former  []*consumerConn   // guarded by mu; abandoned, and closed once there is a new one
+	idle    bool              // guarded by mu; a loop has ended, and no frame was requested since
 	held    map[string]*Frame // guarded by mu; frames without a confirmed acknowledgement
 	notes   []string          // guarded by mu
 	resumed bool              // guarded by mu; there was a connection before
@@ -106,7 +82,8 @@ type Consumer struct {
 
 // Consume joins a consumer group, which receives every frame written after the call
 // returns. The consumer runs until ctx ends or it is closed. If its agent fails, it
-// connects to another one, and keeps its frames if that takes less than ten seconds.
+// connects to another one, and keeps its frames if that takes less than ten seconds. It
+// returns to the agent on its own machine as soon as that is ready.
 //
 // Errors: ErrNotFound (a source has no mapping), ErrConflict (a source does not have
 // groups enabled, or the group uses a different KeepLast), ErrInvalidArgument,
@@ -120,30 +97,13 @@ func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 		return nil, err
 	}
 	consumer := &Consumer{client: c, spec: spec, manual: in.ManualAck, held: map[string]*Frame{}, connecting: make(chan struct{}, 1)}
-	consumer.ctx, consumer.stop = context.WithCancel(ctx)
+	consumer.ctx, consumer.stop = context.WithCancelCause(ctx)
 	if _, err := consumer.connect(ctx, c.cfg.RetryFor); err != nil {
-		consumer.stop()
+		consumer.stop(errConsumerClosed)
 		return nil, err
 	}
 	consumer.reconnector.Go(consumer.keepConnected)
 	return consumer, nil
-}
-
-// keepConnected reconnects even while the program requests nothing. Otherwise the
-// consumer's frames would be reassigned.
-func (c *Consumer) keepConnected() {
-	for {
-		conn, err := c.connect(c.ctx, forever)
-		if err != nil {
-			return // the next request reports the error
-		}
-		select {
-		case <-conn.broken:
-			c.drop(conn, conn.err)
-		case <-c.ctx.Done():
-			return
-		}
-	}
 }
 
 // Consume calls [Client.Consume].
@@ -166,21 +126,41 @@ func (c *Consumer) Notes() []string {
 // agent, the frames are reassigned when the consumer expires.
 const closeTimeout = 2 * time.Second
 
-// Close leaves the group and returns all unacknowledged frames to it.
+var errConsumerClosed = errors.New("the consumer is closed")
+
+// stopped reports whether ctx has ended for a reason other than an error of the program.
+func stopped(ctx context.Context) bool {
+	cause := context.Cause(ctx)
+	return errors.Is(cause, context.Canceled) || errors.Is(cause, context.DeadlineExceeded)
+}
+
+// ended returns an error if the consumer's context has ended or it is closed.
+func (c *Consumer) ended() error {
+	if errors.Is(context.Cause(c.ctx), errConsumerClosed) {
+		return wire.Errorf(wire.CodeUnavailable, "%v", errConsumerClosed)
+	}
+	return c.ctx.Err()
+}
+
+// Close leaves the group and returns all unacknowledged frames to it. Their deliveries
+// count, unless the context of [Client.Consume] has ended.
 func (c *Consumer) Close() error {
 	ctx, cancel := context.WithTimeout(c.ctx, closeTimeout)
 	c.connect(ctx, forever)
 	cancel()
-	c.stop()
+	c.stop(errConsumerClosed)
 	c.reconnector.Wait()
 	c.connecting <- struct{}{}
 	defer func() { <-c.connecting }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conn != nil {
-		c.conn.close()
-		c.conn = nil
+		if stopped(c.ctx) {
+			c.conn.tell(wire.ConsumeRequest{Nack: []string{wire.AllFrames}, Unused: true}, closeTimeout)
+		}
+		c.former, c.conn = append(c.former, c.conn), nil
 	}
+	c.closeFormerLocked()
 	for id, f := range c.held {
 		f.forget()
 		delete(c.held, id)
@@ -190,7 +170,8 @@ func (c *Consumer) Close() error {
 
 // All returns an iterator over the consumer's frames. If the consumer ends or fails, it
 // yields one error and stops. Breaking out of the loop returns the current frame to the
-// group, unless ManualAck is set.
+// group, unless ManualAck is set. A second after the loop has ended, the consumer's sources
+// go to others of its group, until it requests frames again.
 func (c *Consumer) All() iter.Seq2[*Frame, error] {
 	return func(yield func(*Frame, error) bool) {
 		for batch, err := range c.Batches(1, 0) {
@@ -207,9 +188,10 @@ func (c *Consumer) All() iter.Seq2[*Frame, error] {
 
 // Batches is like [Consumer.All], but yields up to n frames at a time, taken round-robin
 // from the sources. A batch is yielded when it is full, or when the linger time has passed
-// since its first frame.
+// since its first frame. With a KeepLast of 1, it has at most one frame of each source.
 func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, error] {
 	return func(yield func([]*Frame, error) bool) {
+		defer c.rest()
 		for {
 			batch, err := c.take(c.ctx, n, linger)
 			if err != nil {
@@ -231,14 +213,26 @@ func (c *Consumer) giveBack() {
 	last := c.last
 	c.last = nil
 	c.mu.Unlock()
-	if len(last) > 0 && c.ctx.Err() == nil {
-		c.end(c.ctx, wire.ConsumeRequest{Nack: last}) // on failure, they return when the consumer expires
+	if len(last) > 0 {
+		c.end(c.ctx, wire.ConsumeRequest{Nack: last, Unused: stopped(c.ctx)}) // on failure, they return when the consumer expires
+	}
+}
+
+// rest tells the agent that the program has stopped asking for frames.
+func (c *Consumer) rest() {
+	c.mu.Lock()
+	conn := c.conn
+	c.idle = true
+	c.mu.Unlock()
+	if conn != nil {
+		conn.tell(wire.ConsumeRequest{Idle: true}, 0)
 	}
 }
 
 // Take returns up to n waiting frames. It blocks until there is at least one.
 //
-// Errors: the context's error if no frame arrives in time; ErrTooLarge (with ManualAck:
+// Errors: the context's error if no frame arrives in time, or the consumer's context has
+// ended; ErrTooLarge (with ManualAck:
 // more than max(64, 4n) frames would be unacknowledged); ErrConflict (the group now has
 // different settings); ErrUnavailable (the consumer is closed).
 func (c *Consumer) Take(ctx context.Context, n int) ([]*Frame, error) { return c.take(ctx, n, 0) }
@@ -251,20 +245,40 @@ func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Fr
 	if n < 1 || n > wire.MaxTake {
 		return nil, wire.InField("n", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", n, wire.MaxTake))
 	}
-	for {
+	waiting := ctx
+	if ctx != c.ctx {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(c.ctx, cancel)()
+	}
+	for c.ctx.Err() == nil {
 		c.mu.Lock()
-		r := wire.ConsumeRequest{Ack: c.last, Take: n, Wait: longestWait.Milliseconds(), Linger: linger.Milliseconds()}
+		r := wire.ConsumeRequest{Ack: slices.Clone(c.last), Take: n, Wait: longestWait.Milliseconds(), Linger: linger.Milliseconds()}
+		c.idle = false
 		c.mu.Unlock()
-		got, err := c.request(ctx, r)
-		if err != nil {
-			return nil, err
-		}
-		if len(got) > 0 {
-			return got, nil
-		}
-		if ctx.Err() != nil {
+		got, err := c.request(waiting, r)
+		switch {
+		case c.ctx.Err() != nil:
+			c.release(got)
+		case err != nil || len(got) > 0:
+			return got, err
+		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		}
+	}
+	c.giveBack() // the cancellation may have interrupted the work on them
+	return nil, cmp.Or(ctx.Err(), c.ended())
+}
+
+// release returns frames that the program has not seen.
+func (c *Consumer) release(unseen []*Frame) {
+	r := wire.ConsumeRequest{Unused: true}
+	for _, f := range unseen {
+		r.Nack = append(r.Nack, f.ID)
+	}
+	if len(unseen) > 0 {
+		c.end(c.ctx, r) // on failure, they return when the consumer expires
 	}
 }
 
@@ -292,8 +306,10 @@ func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 			continue
 		}
 		if err == nil {
-			c.note(ending, got)
-			return got, nil
+			if c.note(conn, ending, got) {
+				return got, nil
+			}
+			continue
 		}
 		if !temporary(wire.AsError(err)) {
 			return nil, err
@@ -318,10 +334,15 @@ func (c *Consumer) ending(r wire.ConsumeRequest) (list []*Frame) {
 	return list
 }
 
-// note updates the set of held frames after a request.
-func (c *Consumer) note(ended, got []*Frame) {
+// note updates the set of held frames after a request. It discards the answer and reports
+// false if conn is out of use, because the next agent is not told about these frames.
+func (c *Consumer) note(conn *consumerConn, ended, got []*Frame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.conn != conn {
+		forgetAll(got)
+		return false
+	}
 	for _, f := range ended {
 		if f.forget(); c.held[f.ID] == f {
 			delete(c.held, f.ID)
@@ -335,68 +356,5 @@ func (c *Consumer) note(ended, got []*Frame) {
 			c.last = append(c.last, f.ID)
 		}
 	}
+	return true
 }
-
-// connect returns the current connection or opens one, retrying for up to limit.
-func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerConn, error) {
-	c.mu.Lock()
-	conn := c.conn
-	c.mu.Unlock()
-	if conn != nil {
-		return conn, nil
-	}
-	select {
-	case c.connecting <- struct{}{}:
-		defer func() { <-c.connecting }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	c.mu.Lock()
-	conn, hello := c.conn, c.spec
-	hello.Resumed = c.resumed
-	hello.Held = slices.Sorted(maps.Keys(c.held))
-	c.mu.Unlock()
-	if conn != nil {
-		return conn, nil
-	}
-	pauses := newPauses(limit, maxPause)
-	for {
-		if c.ctx.Err() != nil {
-			return nil, wire.Errorf(wire.CodeUnavailable, "the consumer is closed")
-		}
-		tries, after := 1, time.Duration(0)
-		agent, err := c.client.agents.current(ctx)
-		if err == nil {
-			var answer wire.Consuming
-			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello); err == nil {
-				c.mu.Lock()
-				c.conn, c.notes, c.resumed = conn, answer.Notes, true
-				c.mu.Unlock()
-				return conn, nil
-			}
-			var again bool
-			if again, after = retryable(err); !again && !temporary(wire.AsError(err)) && ctx.Err() == nil {
-				return nil, err
-			}
-			tries = c.client.agents.leave(ctx, agent, err)
-		}
-		c.client.log.Info("the consumer cannot connect to an agent", "group", c.spec.Group, "err", err)
-		if !pauses.next(ctx, tries, after) {
-			return nil, callError(ctx, err, false)
-		}
-	}
-}
-
-// drop forgets a connection that broke.
-func (c *Consumer) drop(conn *consumerConn, err error) {
-	conn.close()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.conn == conn {
-		c.conn = nil
-		c.client.log.Info("the consumer lost its agent; reconnecting", "group", c.spec.Group, "err", err)
-	}
-}
-
-// MarshalJSON encodes the frame without its data.
-func (f *Frame) MarshalJSON() ([]byte, error) { return json.Marshal(f.ConsumedFrame) }

@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -19,6 +21,10 @@ type consumerConn struct {
 	conn  io.ReadWriteCloser
 	in    *bufio.Reader
 	read  sync.WaitGroup
+	// movable is wire.Consuming.Movable. Such an agent also knows why frames are returned.
+	movable   bool
+	heard     atomic.Pointer[time.Time] // when the agent last showed that it is alive
+	abandoned chan struct{}             // closed when the consumer stops using the connection
 
 	mu      sync.Mutex // held while a request is written
 	waiting chan waiter
@@ -31,7 +37,8 @@ type consumerConn struct {
 
 type waiter struct {
 	result chan consumerResult
-	dead   *time.Timer // closes the connection if no response arrives
+	gone   chan struct{} // closed when nobody waits for the result
+	dead   *time.Timer   // closes the connection if no response arrives
 }
 
 type consumerResult struct {
@@ -42,13 +49,15 @@ type consumerResult struct {
 // maxInFlight bounds the requests that wait for a response.
 const maxInFlight = 256
 
-// dialConsumer opens a connection that lasts at most as long as ctx.
+// dialConsumer opens a connection. ctx bounds only the opening.
 func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) (*consumerConn, wire.Consuming, error) {
 	var answer wire.Consuming
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, release := c.agents.guard(ctx, a, silentAfter)
+	defer release()
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
 	late := time.AfterFunc(c.cfg.Timeout, cancel)
-	defer late.Stop()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.base+wire.ConsumePath, nil)
+	req, err := http.NewRequestWithContext(lasting, http.MethodGet, a.base+wire.ConsumePath, nil)
 	if err != nil {
 		cancel()
 		return nil, answer, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
@@ -57,6 +66,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 	req.Header.Set("Upgrade", wire.ConsumeProtocol)
 	c.written.demand(req)
 	res, err := a.do(req)
+	late.Stop() // the greeting takes as long as a failover of the cluster
 	if err != nil {
 		cancel()
 		return nil, answer, newTransportError(a.addr, err)
@@ -65,12 +75,10 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 	if res.StatusCode != http.StatusSwitchingProtocols || !isUpgraded {
 		defer cancel()
 		defer res.Body.Close()
-		if res.StatusCode < http.StatusBadRequest {
-			return nil, answer, wire.Errorf(wire.CodeUnavailable, "%s did not upgrade the connection: check that proxies forward the Upgrade header", a.addr)
-		}
-		return nil, answer, refusal(a, res)
+		return nil, answer, notUpgraded(a, res)
 	}
-	l := &consumerConn{agent: a, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{})}
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	l := &consumerConn{agent: a, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{}), abandoned: make(chan struct{})}
 	l.memory, hello.Memory = openConsumerMemory(ctx, c, a)
 	if err := l.hello(hello, &answer); err != nil {
 		l.memory.release()
@@ -78,11 +86,25 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 		cancel()
 		return nil, answer, err
 	}
+	l.movable = answer.Movable
+	l.heard.Store(new(time.Now()))
 	l.read.Go(func() {
 		defer cancel()
 		l.receive()
 	})
 	return l, answer, nil
+}
+
+// notUpgraded returns the error for a response that did not switch protocols.
+func notUpgraded(a *agent, res *http.Response) error {
+	if res.StatusCode < http.StatusBadRequest {
+		return wire.Errorf(wire.CodeUnavailable, "%s did not upgrade the connection: check that proxies forward the Upgrade header", a.addr)
+	}
+	err := refusal(a, res)
+	if res.StatusCode == http.StatusNotFound || res.StatusCode == http.StatusMethodNotAllowed { // another agent may be newer
+		return wire.Errorf(wire.CodeUnavailable, "%s does not serve consumers; if it is an older agent, upgrade it: %v", a.addr, err)
+	}
+	return err
 }
 
 func (l *consumerConn) hello(hello wire.Consume, answer *wire.Consuming) error {
@@ -130,11 +152,17 @@ func (l *consumerConn) receive() {
 			l.err = err
 			return
 		}
+		l.heard.Store(new(time.Now()))
 		select {
 		case w := <-l.waiting:
 			w.dead.Stop()
-			w.result <- consumerResult{frames, refused}
+			select {
+			case w.result <- consumerResult{frames, refused}:
+			case <-w.gone:
+				forgetAll(frames)
+			}
 		default:
+			forgetAll(frames)
 			l.err = &transportError{addr: l.agent.addr, err: errUnsolicited, sent: true}
 			return
 		}
@@ -154,10 +182,8 @@ func (l *consumerConn) answer() (frames []*Frame, refused, err error) {
 	}
 	frames = make([]*Frame, len(a.Frames))
 	for i, f := range a.Frames {
-		if f.Length < 0 || f.Length > wire.MaxFrame {
-			return nil, nil, &transportError{addr: l.agent.addr, err: wire.Errorf(wire.CodeInternal, "invalid frame length %d", f.Length), sent: true}
-		}
 		if frames[i], err = l.frame(f); err != nil {
+			forgetAll(frames[:i])
 			return nil, nil, &transportError{addr: l.agent.addr, err: err, sent: true}
 		}
 	}
@@ -166,6 +192,9 @@ func (l *consumerConn) answer() (frames []*Frame, refused, err error) {
 
 // frame reads the data of a frame, or finds it in shared memory.
 func (l *consumerConn) frame(f wire.ConsumedFrame) (*Frame, error) {
+	if f.Length < 0 || f.Length > wire.MaxFrame {
+		return nil, wire.Errorf(wire.CodeInternal, "invalid frame length %d", f.Length)
+	}
 	if f.Memory != nil {
 		return l.memory.frame(f)
 	}
@@ -178,6 +207,7 @@ func (l *consumerConn) frame(f wire.ConsumedFrame) (*Frame, error) {
 // agent's wait and returns any frames that were already delivered.
 func (l *consumerConn) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
 	w, err := l.send(r)
+	defer close(w.gone)
 	if err != nil {
 		return nil, err
 	}
@@ -187,18 +217,29 @@ func (l *consumerConn) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 		case result := <-w.result:
 			return result.frames, result.err
 		case <-l.broken:
-			select {
-			case result := <-w.result:
-				return result.frames, result.err
-			default:
-				return nil, l.err
-			}
+			return nil, l.err
+		case <-l.abandoned:
+			return nil, &transportError{addr: l.agent.addr, err: errAbandoned, sent: true}
 		case <-ended:
 			ended = nil
-			if _, err := l.send(wire.ConsumeRequest{}); err != nil { // interrupts the previous request
-				return nil, err
-			}
+			l.tell(wire.ConsumeRequest{}, 0) // interrupts the previous request
 		}
+	}
+}
+
+var errAbandoned = errors.New("the consumer is changing agents")
+
+// tell sends a request that takes no frames, and waits for its response for at most patience.
+func (l *consumerConn) tell(r wire.ConsumeRequest, patience time.Duration) {
+	w, err := l.send(r)
+	defer close(w.gone)
+	if err != nil || patience == 0 {
+		return
+	}
+	select {
+	case <-w.result:
+	case <-l.broken:
+	case <-time.After(patience):
 	}
 }
 
@@ -206,17 +247,14 @@ func (l *consumerConn) send(r wire.ConsumeRequest) (waiter, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	timeout := longestWait + time.Duration(r.Linger)*time.Millisecond + contactTimeout*5
-	w := waiter{result: make(chan consumerResult, 1), dead: time.AfterFunc(timeout, func() { l.conn.Close() })}
+	w := waiter{result: make(chan consumerResult), gone: make(chan struct{}), dead: time.AfterFunc(timeout, func() { l.conn.Close() })}
 	select {
 	case l.waiting <- w:
 	case <-l.broken:
 		w.dead.Stop()
 		return w, l.err
 	}
-	if err := l.write(r); err != nil {
-		return w, err
-	}
-	return w, nil
+	return w, l.write(r)
 }
 
 func (l *consumerConn) close() {

@@ -62,3 +62,9 @@ func (f *Frame) forget() {
 	f.in.release()
 	f.in, f.Data = nil, nil
 }
+
+func forgetAll(frames []*Frame) {
+	for _, f := range frames {
+		f.forget()
+	}
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,12 +44,13 @@ which also matches sources that are mapped later.
 
 Each group gets every frame, and its consumers share them. Without --group, the command
 uses a private group. Taking a frame acknowledges the previous one. A frame that is not
-acknowledged is redelivered within the group, up to three deliveries in total.
+acknowledged is redelivered within the group, up to three deliveries in total. A delivery
+does not count if the command ends on SIGINT or SIGTERM, or cannot write its output.
 
 With --exec, the shell runs a command for each frame, with the data on stdin and
 FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_KEY, FRAMEDB_TIME and FRAMEDB_META in the
-environment. If the command fails, the frame is redelivered after a second; after three
-failures it counts as failed. With -o json, each line describes one frame.`,
+environment. If the command fails, the frame is redelivered after a second, and then
+after two. After three failures it counts as failed. With -o json, each line describes one frame.`,
 		Example: "  framedb consume camera-001 | ffplay -f mjpeg -\n" +
 			"  framedb consume camera-001 --last 1 --count 1 > now.jpg\n" +
 			"  framedb consume 'camera-*' --group recorder --keep-last 3000 --dir /rec\n" +
@@ -104,10 +106,14 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 			}
 			continue
 		case err != nil:
-			return err // closing the consumer releases the frame
+			frame.Release(ctx) // the frame is not at fault; on failure, Close returns it
+			return err
 		}
 		if n++; n == o.count {
 			return frame.Ack(ctx)
+		}
+		if ctx.Err() != nil { // the loop would return the finished frame
+			return cmp.Or(frame.Ack(ctx), ctx.Err())
 		}
 	}
 	return nil
@@ -143,7 +149,7 @@ func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Fr
 func (s *session) describe(f *client.Frame) error {
 	line, err := json.Marshal(f)
 	if err == nil {
-		_, err = fmt.Fprintln(s.out, string(line))
+		_, err = fmt.Fprintln(s.out, wire.ASCII(string(line))) // JSON allows some control characters
 	}
 	return err
 }
@@ -189,8 +195,11 @@ func fileName(f wire.ConsumedFrame) string {
 const (
 	// A shell exits with notExecuted or notExecuted+1 if it cannot run the command.
 	notExecuted = 126
-	// execPause is the pause after a failed command, to let a transient fault pass.
-	execPause = time.Second
+	// signaled plus the signal's number is a shell's exit code after a signal ended a command.
+	signaled = 128
+	// signalSpread is how much later this process may get a signal that was sent to all
+	// processes of a service.
+	signalSpread = 500 * time.Millisecond
 	// execEnd is how long an interrupted command may take to exit.
 	execEnd = 5 * time.Second
 )
@@ -206,6 +215,9 @@ func (s *session) execFrame(ctx context.Context, command string, f *client.Frame
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = execEnd
 	err := cmd.Run()
+	if code := cmd.ProcessState.ExitCode(); code < 0 || code == signaled+int(syscall.SIGTERM) {
+		retry.Sleep(ctx, signalSpread)
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -217,6 +229,5 @@ func (s *session) execFrame(ctx context.Context, command string, f *client.Frame
 		return fmt.Errorf("the shell cannot run the command of --exec: %w", err)
 	}
 	fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: --exec failed for frame %s: %v\n", f.ID, exit)
-	retry.Sleep(ctx, execPause)
 	return errRedeliver
 }

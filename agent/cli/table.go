@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode"
 )
 
 // table prints columns for people, as kubectl does.
@@ -24,11 +26,25 @@ func newTable(out io.Writer, header ...string) *table {
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		if row[i] = fmt.Sprint(c); row[i] == "" {
+		if row[i] = printable(fmt.Sprint(c)); row[i] == "" {
 			row[i] = "-"
 		}
 	}
 	t.line(row)
+}
+
+// printable escapes control characters, so that text from a program cannot command the
+// terminal or forge a row.
+func printable(text string) string {
+	var b strings.Builder
+	for _, c := range text {
+		if unicode.IsControl(c) || unicode.Is(unicode.Bidi_Control, c) {
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(c), "'"))
+		} else {
+			b.WriteRune(c)
+		}
+	}
+	return b.String()
 }
 
 func (t *table) line(cells []string) { fmt.Fprintln(t.w, strings.Join(cells, "\t")) }
