@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/client/internal/buffers"
 	"github.com/framedb/framedb/client/internal/resp"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -93,7 +94,7 @@ func putWithFormat(cn *conn, pairs []Pair, opts PutOptions) error {
 // writer named none. It is "unknown" unless its name has 1 to 8 lower-case letters and
 // digits.
 func (c *Cluster) GetWithFormat(ctx context.Context, key string) (*Batch, string, error) {
-	b := &Batch{Frames: make([]Frame, 1), held: make([]*buffer, 1), pool: &c.buffers}
+	b := &Batch{Frames: make([]Frame, 1), held: make([]*buffers.Buffer, 1), pool: &c.buffers}
 	var expiry int64
 	err := c.do(ctx, true, func(cn *conn) (err error) {
 		end := cn.Within(ctx, stall+wire.MaxFrame/slowest*time.Second)
