@@ -1,31 +1,55 @@
-"""Prints source and first byte of the frames that four workers load: loader.py COUNT SOURCE..."""
+"""Prints the first byte of each picture that a loop gets from a loader: loader.py SETTINGS, as JSON."""
 
 import importlib.util
 import itertools
+import json
 import multiprocessing
 import sys
 from collections.abc import Iterable, Iterator
-from types import SimpleNamespace
+from pathlib import Path
 from typing import Any
 
 
-def forking_loader(data: Iterable[Any], num_workers: int, **_: Any) -> Iterator[Any]:
-    """Do what a DataLoader does with an IterableDataset: each worker iterates over its own copy."""
+def other_loader(data: Iterable[Any], num_workers: int, batch_size: int) -> Iterator[Any]:
+    """A loader that is not PyTorch's. Its workers read ahead without a limit, and are terminated."""
     context = multiprocessing.get_context("fork")
     results = context.SimpleQueue()
-    for _worker in range(num_workers):
-        context.Process(target=lambda: [results.put(item) for item in data], daemon=True).start()
-    return iter(results.get, None)
+
+    def work() -> None:
+        items = iter(data)
+        while True:
+            results.put(list(zip(*itertools.islice(items, batch_size), strict=True)))
+
+    workers = [context.Process(target=work, daemon=True) for _ in range(num_workers)]
+    for worker in workers:
+        worker.start()
+    try:
+        yield from iter(results.get, None)
+    finally:
+        for worker in workers:
+            worker.terminate()
+            worker.join()
 
 
-if __name__ == "__main__":
+def only_pictures(items: list[Any]) -> Any:
+    return [[picture for _, _, picture in items]]
+
+
+def main(sources: list[str], group: str | None, epochs: int, batches: int, kind: str = "", **options: Any) -> None:
     if not importlib.util.find_spec("torch"):
-        sys.modules["torch"] = SimpleNamespace(Tensor=object, from_numpy=lambda array: array)
-        sys.modules["torch.utils.data"] = SimpleNamespace(IterableDataset=Iterable, DataLoader=forking_loader)
+        sys.path.append(str(Path(__file__).with_name("standin")))
     from torch.utils.data import DataLoader
 
     from framedb.torch import Frames
 
-    loader = DataLoader(Frames(*sys.argv[2:], keep_last=100), batch_size=None, num_workers=4, in_order=False)
-    for source, _, picture in itertools.islice(loader, int(sys.argv[1])):
-        print(source, int(picture[0, 0, 0]))
+    data = Frames(*sources, group=group, keep_last=1000)
+    if kind == "collate":
+        options["collate_fn"] = only_pictures
+    loader = None if kind == "other" else DataLoader(data, **options)
+    for _ in range(epochs):
+        for *_, pictures in itertools.islice(other_loader(data, **options) if loader is None else loader, batches):
+            print(*(int(picture[0, 0, 0]) for picture in pictures), flush=True)
+
+
+if __name__ == "__main__":
+    main(**json.loads(sys.argv[1]))

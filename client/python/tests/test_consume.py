@@ -91,6 +91,25 @@ def test_batches_have_frames_of_several_sources(
         assert [f.dropped for f in batch] == [2, 2, 2]
 
 
+def test_lingering_batch_has_one_frame_of_each_source(
+    db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str
+) -> None:
+    busy, late = sources(2)
+    with db.consume(busy, late, group=group) as frames, ThreadPoolExecutor() as pool:
+        batches = frames.batches(2, linger=25)
+        lingers = pool.submit(next, batches)
+        written = put(db, busy)
+        eventually(lambda: counts(db, group)["pending"], "nothing is taken")
+        written += put(db, busy, 3)
+        put(db, late)
+        got = lingers.result()
+        assert sorted(f.source for f in got) == [busy, late]
+        written += put(db, busy)
+        got = [f for f in got + frames.take(2, timeout=60) if f.source == busy]
+    assert got[-1].key == written[-1]
+    assert len(got) + sum(f.dropped for f in got) == len(written)
+
+
 @pytest.mark.parametrize("length", [10, 300 << 10])
 @pytest.mark.parametrize("shared", [True, False])
 def test_batch_with_one_key_twice(

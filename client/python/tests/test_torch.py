@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
 from collections.abc import Callable
@@ -9,27 +10,82 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from agents import eventually
+import pytest
+from agents import counts, eventually
 
 import framedb
 
 
+def command(sources: list[str], group: str | None, **settings: Any) -> list[str]:
+    given = json.dumps({"sources": sources, "group": group, "epochs": 1, **settings})
+    return [sys.executable, str(Path(__file__).with_name("loader.py")), given]
+
+
+def put(db: framedb.FrameDB, sources: list[str], n: int) -> None:
+    """Write pictures that are filled with their numbers."""
+    for i in range(n):
+        db.put(sources[i % len(sources)], np.full((2, 2, 3), i, np.uint8), format="bgr24")
+
+
+def left(db: framedb.FrameDB, sources: list[str], group: str) -> list[framedb.Frame]:
+    """Take all frames that wait for the group."""
+    eventually(lambda: not counts(db, group)["pending"], "frames are held")
+    frames: list[framedb.Frame] = []
+    with db.consume(*sources, group=group, keep_last=1000) as consumer:
+        while counts(db, group)["waiting"]:
+            frames += consumer.take(1000, timeout=1)
+    return frames
+
+
 def test_four_workers_share_the_frames(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     halls = sources(4)
-    want = [(source, n) for source in halls for n in range(5)]
 
     def rows() -> list[dict[str, Any]]:
         return [s for g in db.groups() for s in g["sources"] if s["source"] in halls]
 
-    command = [sys.executable, str(Path(__file__).with_name("loader.py")), str(len(want)), *halls]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as program:
+    loader = command(halls, None, batches=20, batch_size=1, num_workers=4, in_order=False)
+    with subprocess.Popen(loader, stdout=subprocess.PIPE, text=True) as program:
         try:
             eventually(lambda: len({s.get("consumer") for s in rows()} - {None}) == 4, "the sources are not shared")
-            for source, n in want:
-                db.put(source, np.full((2, 2, 3), n, np.uint8), format="bgr24")
+            put(db, halls, 20)
             said, _ = program.communicate(timeout=120)
         finally:
             program.kill()
-    assert sorted(said.splitlines()) == [f"{source} {n}" for source, n in want]
+    assert sorted(map(int, said.split())) == list(range(20))
     eventually(lambda: not rows(), "the group is left")
     eventually(lambda: all(len(list(db.frames(source))) == 1 for source in halls), "frames are left")
+
+
+LOADERS = {
+    "two workers": {"batch_size": 4, "num_workers": 2, "in_order": False},
+    "no worker": {"batch_size": 4},
+    "without sources": {"batch_size": 4, "num_workers": 1, "kind": "collate"},
+    "more than 64 frames ahead": {"batch_size": 40, "num_workers": 1, "batches": 1},
+    "another loader": {"batch_size": 4, "num_workers": 1, "kind": "other"},
+}
+
+
+@pytest.mark.parametrize("loader", LOADERS)
+def test_epochs_lose_no_frame(
+    db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, loader: str
+) -> None:
+    halls = sources(2)
+    db.consume(*halls, group=group, keep_last=1000).close()
+    put(db, halls, 200)
+    settings = {"epochs": 4, "batches": 2, **LOADERS[loader]}
+    done = subprocess.run(command(halls, group, **settings), capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stderr
+    seen = [int(n) for n in done.stdout.split()]
+    assert len(seen) == 4 * settings["batches"] * settings["batch_size"]
+    assert sorted(seen + [frame.data[0] for frame in left(db, halls, group)]) == list(range(200))
+
+
+def test_unreadable_picture_fails_alone(db: framedb.FrameDB, source: str, group: str) -> None:
+    db.consume(source, group=group, keep_last=1000).close()
+    put(db, [source], 1)
+    db.put(source, {"2x2": b"no picture"})
+    for _ in range(3):
+        loader = command([source], group, batches=1, batch_size=2)
+        assert "decode" in subprocess.run(loader, capture_output=True, text=True, timeout=120).stderr
+    assert [frame.data[0] for frame in left(db, [source], group)] == [0]
+    assert counts(db, group)["failed"] == 1

@@ -3,58 +3,75 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import queue
+import sys
 import threading
-from collections.abc import AsyncIterator, Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator, Callable, Coroutine
+from functools import partial
+from operator import itemgetter
+from typing import Any
 
+from ._ending import is_orderly, when_known
 from ._frame import Frame
+from ._link import LONGEST_WAIT
+from ._member import Member
 
-if TYPE_CHECKING:
-    from ._consumer import Consumer
-
-_Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
+_Job = tuple[Callable[[], list[Frame]], "asyncio.Future[list[Frame]]"]
 
 
 class AsyncConsumer:
     """A `Consumer` with awaitable methods, returned by `async with framedb.consume(...)`.
 
-    A cancelled wait, for example after a timeout, loses no frames: the next call returns them.
+    A cancelled wait, for example after a timeout, loses no frames: the next call returns them. The cancellation of
+    a task is an orderly stop, so the delivery of its frame does not count.
     """
 
-    def __init__(self, consumer: Consumer) -> None:
-        self._consumer = consumer
+    def __init__(self, member: Member) -> None:
+        self._member = member
         self._loop = asyncio.get_running_loop()
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
-        self._waiting: asyncio.Future[Any] | None = None  # a request for frames that was cancelled
+        self._waiting: asyncio.Future[list[Frame]] | None = None  # a request for frames that was cancelled
         self._rest: list[Frame] = []  # its frames that the next call had no room for
+        self._abandoned = False  # a loop has ended, and nobody has asked for frames since
+        self._closed = False
         threading.Thread(target=self._work, daemon=True, name="framedb asyncio").start()
 
     def _work(self) -> None:
         while job := self._jobs.get():
-            do, future = job
-            result, error = None, None
+            take, future = job
             try:
-                result = do()
+                self._call_soon(future.set_result, take())
             except Exception as e:
-                error = e
-            try:
-                self._loop.call_soon_threadsafe(_settle, future, result, error)
-            except RuntimeError:  # the event loop is closed
-                return
+                self._call_soon(future.set_exception, e)
+
+    def _call_soon(self, call: Callable[[Any], None], argument: Any) -> None:
+        with contextlib.suppress(RuntimeError):  # the event loop is closed
+            self._loop.call_soon_threadsafe(call, argument)
+
+    def _take(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
+        while True:
+            frames = self._member.take(n, LONGEST_WAIT if timeout is None else timeout, linger)
+            if frames or timeout is not None or self._abandoned:
+                return frames
 
     async def _frames(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
         """Request frames, or resume a cancelled request."""
+        if self._closed:
+            return self._member.take(n, timeout, linger)  # raises at once
+        self._abandoned = False
         if self._waiting is not None:
             await asyncio.wait([self._waiting], timeout=timeout)
-            if not self._waiting.done():
+            if self._waiting and not self._waiting.done():
                 return []
             self._collect()
-        if not self._rest:
+        while not self._rest:
             self._waiting = self._loop.create_future()
-            self._jobs.put((lambda: self._consumer._take(n, timeout, linger), self._waiting))
+            self._jobs.put((partial(self._take, n, timeout, linger), self._waiting))
             await asyncio.wait([self._waiting])  # which leaves it running when this call is cancelled
             self._collect()
+            if timeout is not None or self._closed:
+                break
         frames, self._rest = self._rest[:n], self._rest[n:]
         return frames
 
@@ -63,26 +80,39 @@ class AsyncConsumer:
         if done is not None:
             self._rest = done.result()
 
-    def _give_back(self) -> None:
-        if self._waiting is None and self._consumer._auto_ack:
-            self._rest = []
-            self._jobs.put((self._consumer._give_back, self._loop.create_future()))
+    def _release_unseen(self) -> None:
+        """Return the frames that have arrived but were not handed to the program."""
+        if self._waiting and self._waiting.done() and not self._waiting.exception():
+            self._rest = self._waiting.result()
+            self._waiting = None
+        self._member.give_back([frame.id for frame in self._rest], unused=True)
+        self._rest = []
+
+    def _leave_loop(self) -> None:
+        self._abandoned = True
+        if self._waiting is None or self._waiting.done():
+            self._release_unseen()
+            self._member.leave_loop()
+        else:
+            self._waiting.add_done_callback(self._end_wait)
+
+    def _end_wait(self, waiting: object) -> None:
+        if self._abandoned and waiting is self._waiting:
+            self._release_unseen()
+            self._member.leave_loop()
+            self._member.end_loop(False)
 
     def __aiter__(self) -> AsyncIterator[Frame]:
-        """Yield frames. Leaving the loop early returns the current frame to the group."""
-        return _Loop(self, 1, 0.0, lambda batch: batch[0])
+        """Yield frames. Leaving the loop returns the current frame, and offers the sources to other consumers."""
+        return _Loop(self, 1, 0.0, itemgetter(0), self._member.end_loop)
 
-    async def until_left(self) -> AsyncIterator[Frame]:
+    def until_left(self) -> AsyncIterator[Frame]:
         """Yield frame after frame, and close the consumer when the loop is left."""
-        try:
-            async for frame in self:
-                yield frame
-        finally:
-            await self.close()
+        return _Loop(self, 1, 0.0, itemgetter(0), self._close)
 
     def batches(self, n: int, linger: float = 0.0) -> AsyncIterator[list[Frame]]:
         """Yield up to `n` frames at once; see `Consumer.batches`."""
-        return _Loop(self, n, linger, lambda batch: batch)
+        return _Loop(self, n, linger, list, self._member.end_loop)
 
     async def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
         """Return 1 to `n` frames, or [] when `timeout` seconds are over."""
@@ -92,35 +122,66 @@ class AsyncConsumer:
         """Acknowledge the frame. Use this with `auto_ack=False`."""
         await asyncio.to_thread(frame.ack)
 
-    async def nack(self, frame: Frame) -> None:
-        """Return the frame to the group for redelivery."""
-        await asyncio.to_thread(frame.nack)
+    async def nack(self, frame: Frame, delay: float | None = None) -> None:
+        """Return the frame to the group for redelivery; see `Frame.nack`."""
+        await asyncio.to_thread(frame.nack, delay)
+
+    async def release(self, frame: Frame) -> None:
+        """Return a frame that the program has not used; see `Frame.release`."""
+        await asyncio.to_thread(frame.release)
 
     async def close(self) -> None:
         """Close the consumer. Its unacknowledged frames go to other consumers of the group."""
-        if self._waiting is not None:
+        self._close(is_orderly(sys.exc_info()[1]))
+
+    def _close(self, orderly: bool) -> None:
+        self._closed = True
+        if self._waiting is not None and not self._waiting.done():
             self._waiting.add_done_callback(lambda f: f.exception())  # "closed" is expected
-        self._consumer.close()
+        else:
+            self._release_unseen()
+        self._member.leave_group(orderly)
         self._jobs.put(None)
 
 
 class _Loop(AsyncIterator[Any]):
     """The iterator of an `async for`. It notices at once that the loop was left, which an async generator does not."""
 
-    def __init__(self, consumer: AsyncConsumer, n: int, linger: float, pick: Callable[[list[Frame]], Any]) -> None:
-        self._consumer, self._n, self._linger, self._pick = consumer, n, linger, pick
+    def __init__(
+        self,
+        consumer: AsyncConsumer,
+        n: int,
+        linger: float,
+        pick: Callable[[list[Frame]], Any],
+        end: Callable[[bool], None],
+    ) -> None:
+        self._consumer, self._n, self._linger, self._pick, self._end = consumer, n, linger, pick, end
+        self._task: asyncio.Task[Any] | None = None  # the one that runs the loop
 
-    async def __anext__(self) -> Any:
-        return self._pick(await self._consumer._frames(self._n, None, self._linger))
+    def __anext__(self) -> Coroutine[Any, Any, Any]:
+        self._task = asyncio.current_task()
+        return _next(self._consumer, self._n, self._linger, self._pick)
+
+    async def aclose(self) -> None:
+        """End the loop."""
+        end, self._end = self._end, _nothing
+        self._consumer._leave_loop()
+        end(is_orderly(sys.exc_info()[1]))
 
     def __del__(self) -> None:
-        self._consumer._give_back()
+        if self._end is _nothing or sys.is_finalizing():
+            return
+        end, task = self._end, self._task
+        self._consumer._leave_loop()
+        # A task keeps the CancelledError that ends it, so no handler shows it.
+        ending = when_known(lambda orderly: end(orderly or bool(task and task.cancelled())))
+        self._consumer._call_soon(ending.settle, False)
 
 
-def _settle(future: asyncio.Future[Any], result: Any, error: Exception | None) -> None:
-    if future.done():
-        return
-    if error is None:
-        future.set_result(result)
-    else:
-        future.set_exception(error)
+async def _next(consumer: AsyncConsumer, n: int, linger: float, pick: Callable[[list[Frame]], Any]) -> Any:
+    """Return the next item of a loop. This is no method of the loop, which a traceback would keep alive."""
+    return pick(await consumer._frames(n, None, linger))
+
+
+def _nothing(orderly: bool) -> None:
+    pass

@@ -143,7 +143,17 @@ class Client:
             if self._use is agent:
                 self._use = None
 
-    def _ways(self) -> list[Agent]:
+    def reconsider(self) -> Agent:
+        """Return the agent to ask, without waiting 30 s if the local one or the first given one is back."""
+        for agent in self.agents():
+            if agent.failed_at and agent is not self._use and (agent.address.socket or agent is self._given[0]):
+                with contextlib.suppress(Error):
+                    agent.ask("GET", "/readyz", timeout=_PROBE)
+                    with self._lock:
+                        agent.failed_at, self._use = 0.0, None
+        return self.current()
+
+    def agents(self) -> list[Agent]:
         """Return all agents, best first. Those that failed recently come last."""
         now = time.monotonic()
         ways = ([self._local] if self._local else []) + self._given + list(self._learned.values())
@@ -153,7 +163,7 @@ class Client:
         """Choose the best ready agent, or else any that answers and can explain why it is not ready."""
         alive: Agent | None = None
         first: NoAnswerError | None = None
-        for agent in self._ways():
+        for agent in self.agents():
             try:
                 agent.ask("GET", "/readyz", timeout=_PROBE)
             except NoAnswerError as e:
@@ -167,7 +177,7 @@ class Client:
             break
         if alive is None:
             assert first is not None
-            others = ", ".join(str(a.address) for a in self._ways() if a is not first.agent)
+            others = ", ".join(str(a.address) for a in self.agents() if a is not first.agent)
             first.message += f"; nor from {others}" if others else ""
             raise first
         self._use, self._due = alive, time.monotonic() + _REFRESH
@@ -210,13 +220,13 @@ class Client:
     def close(self) -> None:
         """Close all connections."""
         with self._lock:
-            for agent in self._ways():
+            for agent in self.agents():
                 agent.close()
 
     def after_fork(self) -> None:
         """Drop the parent's connections in a forked child."""
         self._lock = threading.RLock()
-        for agent in self._ways():
+        for agent in self.agents():
             agent.after_fork()
 
 

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     import numpy as np
     from numpy.typing import NDArray
 
-_KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(?:__(?P<size>[A-Za-z0-9][-\w.]*))?")
+_KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(?:__(?P<size>.+))?", re.DOTALL)
+_LONGEST_DELAY = 600  # seconds
 
 
 def split_key(key: str) -> tuple[str, str, str]:
@@ -94,7 +95,7 @@ class Frame(FrameData):
     restarted: bool
     """True for the first frame after the group had ended, or Redis came back empty."""
 
-    def __init__(self, told: dict[str, Any], data: memoryview, end: Callable[[str, str], None]) -> None:
+    def __init__(self, told: dict[str, Any], data: memoryview, end: Callable[[str, str, dict[str, Any]], None]) -> None:
         super().__init__(told["key"], data, told.get("format", ""), told.get("width", 0), told.get("height", 0))
         self.id = told["id"]
         self.time = seconds(told["time"])
@@ -115,14 +116,25 @@ class Frame(FrameData):
 
     def ack(self) -> None:
         """Acknowledge the frame. Use this with `auto_ack=False`."""
-        self._end("ack", self.id)
+        self._end("ack", self.id, {})
 
-    def nack(self) -> None:
-        """Return the frame to the group. It is delivered at most three times in total."""
-        self._end("nack", self.id)
+    def nack(self, delay: float | None = None) -> None:
+        """Return the frame to the group, which delivers it again after `delay` seconds; its source waits meanwhile.
+
+        The default is 1 s after the first delivery, and 2 s after others. A frame fails after three deliveries.
+        """
+        if delay is None:
+            delay = min(self.deliveries, 2)
+        if not 0 <= delay <= _LONGEST_DELAY:
+            raise invalid("delay", f"{delay} is out of range: give 0 to {_LONGEST_DELAY} seconds")
+        self._end("nack", self.id, {"delay_ms": round(float(delay) * 1000)})
+
+    def release(self) -> None:
+        """Return a frame that the program has not used. This delivery does not count towards the three."""
+        self._end("nack", self.id, {"unused": True})
 
 
-def _elsewhere(how: str, frame_id: str) -> None:
+def _elsewhere(how: str, frame_id: str, options: dict[str, Any]) -> None:
     raise UnavailableError(f"{frame_id} is a copy: {how} the frame in the process that consumed it")
 
 

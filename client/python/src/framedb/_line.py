@@ -7,37 +7,54 @@ import http.client
 import json
 import logging
 import os
-import select
+import selectors
 import socket
 import threading
+import time
 from collections.abc import Callable
-from typing import Any, BinaryIO, cast
+from typing import Any, BinaryIO, TypeAlias, cast
 
-from ._errors import error_of
+from ._answer import decode_answer
+from ._errors import UnavailableError, error_of
 from ._http import Agent, NoAnswerError
-from ._memory import TIDY, Master, Memory
+from ._memory import Master, Memory
 from ._redis import read_exactly
 
 _log = logging.getLogger("framedb")
 
+Request: TypeAlias = dict[str, Any]
+Delivered: TypeAlias = list[tuple[dict[str, Any], memoryview]]  # the description and data of each frame
+
 _PROTOCOL = "framedb-consume"
 _SPARE = 15.0  # seconds beyond the time that the agent was asked to wait
 _DIAL = 5.0  # seconds
+_TELL_WITHIN = 0.5  # seconds; the lock may be held by the code that a signal has interrupted
 _MOST = 512 << 20
+
+
+class NoGroupsError(UnavailableError):
+    """The agent has no consumer groups. `refusal` is its answer."""
+
+    def __init__(self, agent: Agent, refusal: Exception) -> None:
+        super().__init__(f"{agent.address} has no consumer groups: {refusal}")
+        self.refusal = refusal
 
 
 class Line:
     """One connection. Several threads may ask; each reads its own answer when its turn comes."""
 
-    def __init__(
-        self, agent: Agent, hello: dict[str, Any], master_of: Callable[[str], Master | None] = lambda _: None
-    ) -> None:
-        """Connect. Raises Error for a refusal, and NoAnswerError."""
+    def __init__(self, agent: Agent, hello: Request, master_of: Callable[[str], Master | None]) -> None:
+        """Connect. Raises Error for a refusal, NoGroupsError and NoAnswerError."""
         self.agent = agent
         self.broken = False
+        self.heard = time.monotonic()  # when the agent last gave a sign of life
         self._writing = threading.Lock()
-        self._turn = threading.Condition()
+        self._owed = 0  # answers to `tell` that the next request has to skip
+        self._lock = threading.RLock()  # for the fields below
+        self._turn = threading.Condition(self._lock)
         self._asked = self._answered = 0  # answers come in the order of the requests
+        self._users = 0  # threads that use the socket; the last one closes it
+        self._ended = threading.Event()
         try:
             self._socket = agent.dial(_DIAL)
         except OSError as e:
@@ -54,17 +71,18 @@ class Line:
             if self.answer.get("error"):
                 raise error_of(self.answer["error"])
         except (OSError, json.JSONDecodeError, http.client.HTTPException) as e:
-            self.release()
+            self.close()
             raise NoAnswerError(agent, e, sent=True) from e
         except BaseException:
-            self.release()
+            self.close()
             raise
 
     def _open_memory(self) -> None:
-        if not self.agent.address.socket or not hasattr(socket, "SOCK_SEQPACKET"):
+        if not self.agent.address.socket:
             return
         try:
             self._memory = Memory(self.agent.address.socket, self.agent.token, _SPARE)
+            self._memory.tidy_soon()
         except OSError as e:
             _log.debug("shared memory is unavailable, so frames are copied: %s", e)
 
@@ -78,51 +96,78 @@ class Line:
         if len(status) < 2 or status[1] != b"101":
             body = self._in.read(min(int(answered.get("Content-Length") or 0), 64 << 10))
             code = int(status[1]) if len(status) > 1 and status[1].isdigit() else 500
-            raise self.agent.refusal(max(code, 400), answered, body)
+            refusal = self.agent.refusal(max(code, 400), answered, body)
+            raise NoGroupsError(self.agent, refusal) if code in (404, 405) else refusal
 
-    def _send(self, message: dict[str, Any]) -> None:
+    def _send(self, message: Request) -> None:
         self._socket.sendall(json.dumps(message, separators=(",", ":")).encode() + b"\n")
 
     def _read_line(self) -> dict[str, Any]:
         line = self._in.readline()
         if not line.endswith(b"\n"):
             raise ConnectionResetError("the agent closed the connection")
-        return cast("dict[str, Any]", json.loads(line))
+        self.heard = time.monotonic()
+        return decode_answer(line)
 
-    def ask(self, request: dict[str, Any]) -> list[tuple[dict[str, Any], memoryview]]:
-        """Send a request, and return the description and data of each frame.
+    def ask(self, request: Request) -> Delivered:
+        """Send a request, and return the frames of its answer.
 
         Raises Error for a refusal, and NoAnswerError if the connection breaks. After any other exception, such as
         Ctrl-C, the response may be partly read, so the caller must close the connection.
         """
+        self._enter()
         try:
             with self._writing:
-                mine, self._asked = self._asked, self._asked + 1
+                mine, self._asked, owed, self._owed = self._asked, self._asked + 1, self._owed, 0
                 self._send(request)
-            with self._turn:
-                self._turn.wait_for(lambda: self._answered == mine or self.broken)
+            if self._answered != mine:
+                with self._turn:
+                    self._turn.wait_for(lambda: self._answered == mine or self.broken)
             if self.broken:
                 raise ConnectionResetError("the connection broke")
-            wait = (request.get("wait_ms", 0) + request.get("linger_ms", 0)) / 1000
-            self._socket.settimeout(wait + _SPARE)
+            self._socket.settimeout((request.get("wait_ms", 0) + request.get("linger_ms", 0)) / 1000 + _SPARE)
+            for _ in range(owed):
+                self._read_line()
             answer = self._read_line()
             frames = self._frames(answer.get("frames") or [])
-            with self._turn:
+            with self._lock:
                 self._answered += 1
-                self._turn.notify_all()
+                if self._users > 1:
+                    self._turn.notify_all()
         except (OSError, ValueError) as e:
             self.close()
             raise NoAnswerError(self.agent, e, sent=True) from e
+        finally:
+            self._leave()
         if answer.get("error"):
             raise error_of(answer["error"])
         return frames
 
-    def _frames(self, told: list[dict[str, Any]]) -> list[tuple[dict[str, Any], memoryview]]:
+    def tell(self, request: Request) -> None:
+        """Send a request that takes no frames, and do not wait for its answer. A failure closes the connection."""
+        if not self._writing.acquire(timeout=_TELL_WITHIN):
+            self.close()
+            return
+        self._enter()
+        try:
+            self._owed += 1
+            self._send(request)
+        except OSError:
+            self.close()
+        finally:
+            self._writing.release()
+            self._leave()
+
+    def _frames(self, told: list[dict[str, Any]]) -> Delivered:
         """Read the frame data that follows the response, or locate it in shared memory."""
-        sent = iter([self._data(t) for t in told if "memory" not in t])
-        shared = [t for t in told if "memory" in t]
-        lent = iter(self._memory.frames(shared, self._master_of) if shared and self._memory else ())
-        return [(t, next(lent if "memory" in t else sent)) for t in told]
+        memory, shared = self._memory, [t for t in told if "memory" in t]
+        sent = [self._data(t) for t in told if "memory" not in t] if len(shared) < len(told) else []
+        if not shared:
+            return list(zip(told, sent, strict=True))
+        if memory is None:
+            raise ConnectionError("the agent named shared memory that was not asked for")
+        lent, copies = iter(memory.frames(shared, self._master_of)), iter(sent)
+        return [(t, next(lent if "memory" in t else copies)) for t in told]
 
     def _data(self, told: dict[str, Any]) -> memoryview:
         length = told["length"]
@@ -130,28 +175,48 @@ class Line:
             raise ConnectionError(f"invalid frame length {length}")
         return read_exactly(self._in, length)
 
-    def wait_broken(self) -> None:
-        """Wait until the connection closes. Meanwhile, report released views to the agent."""
-        poll = select.poll()
-        poll.register(self._socket, getattr(select, "POLLRDHUP", 0))  # other systems report POLLHUP
-        while not poll.poll(TIDY * 1000 if self._memory else None):
-            if self._memory:
-                with contextlib.suppress(OSError):  # the next frame finds out
-                    self._memory.tidy()
+    def lasts(self, seconds: float) -> bool:
+        """Wait, and report whether the connection is still open. This notices its end between requests."""
+        if not self._ended.wait(seconds) and self._writing.acquire(blocking=False):
+            self._enter()
+            try:
+                if self._asked == self._answered and not self.broken and self._is_readable():
+                    self._read_line()  # raises at the end of the connection
+                    self._owed = max(0, self._owed - 1)
+            except (OSError, ValueError):
+                self.close()
+            finally:
+                self._writing.release()
+                self._leave()
+        return not self.broken
+
+    def _is_readable(self) -> bool:
+        with selectors.DefaultSelector() as selector:
+            selector.register(self._socket, selectors.EVENT_READ)
+            return bool(selector.select(0))
+
+    def _enter(self) -> None:
+        with self._lock:
+            self._users += 1
+
+    def _leave(self) -> None:
+        with self._lock:
+            self._users -= 1
+            if self.broken and not self._users:
+                self._in.close()
+                self._socket.close()
+                self._memory = None  # it stays open while its views exist
 
     def close(self) -> None:
         """Close the connection. The agent redelivers the unacknowledged frames."""
-        with self._turn:
+        with self._lock:
+            self._users += 1
             self.broken = True
             self._turn.notify_all()
+        self._ended.set()
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR)  # ends what threads read and wait for
-
-    def release(self) -> None:
-        """Close the descriptor. The thread in `wait_broken` calls this, because it uses the descriptor last."""
-        self.close()
-        self._in.close()
-        self._socket.close()
+        self._leave()
 
     def forget(self) -> None:
         """Close a child process's copy of the connection, which its parent goes on to use."""

@@ -1,15 +1,36 @@
-"""Frames for PyTorch: `framedb.torch.Frames` is a data set whose workers are consumers of one group."""
+"""Frames for PyTorch: `framedb.torch.Frames` is a data set whose workers are consumers of one group.
+
+A DataLoader reads ahead, and discards those batches at the end of an epoch. It has no interface that reports which
+batches reached the program. So this module wraps two of its methods: the one that builds a batch, and the one that
+hands it out. Batches without frames pass through both unchanged. With other loaders, or if PyTorch renames these
+methods, a frame is acknowledged when its source's name is unpickled.
+"""
 
 from __future__ import annotations
 
+import contextlib
+import functools
+import multiprocessing
+import os
 import secrets
-from collections.abc import Iterator
+import signal
+import sys
+import threading
+import weakref
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass, field
 from typing import Any
 
 import torch
 from torch.utils.data import IterableDataset
 
 from ._db import consume
+from ._ending import is_orderly
+from ._frame import Frame
+from ._ledger import Ledger, Receipt, close_ledgers
+
+_WORKER, _LOADER = "torch.utils.data._utils.worker", "torch.utils.data.dataloader"
 
 
 class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[misc]  # where torch is missing
@@ -19,18 +40,160 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
         for sources, times, pictures in DataLoader(data, batch_size=8, num_workers=4, in_order=False):
             ...
 
-    It takes the arguments of `framedb.consume`. Each worker of a DataLoader is a consumer, and no frame
-    comes twice. Give `in_order=False`: otherwise the loader asks its workers in turn, and one whose cameras are
-    silent stops all others. Without `group` the workers' group ends with them.
+    It takes the arguments of `framedb.consume`. Each worker of a DataLoader is a consumer. A frame is acknowledged
+    when the loop gets its batch; frames that were only read ahead return to the group. Give `in_order=False`:
+    otherwise the loader asks its workers in turn, and one whose cameras are silent stops all others. Without `group`
+    the workers' group ends with them.
     """
 
     def __init__(self, *sources: str, group: str | None = None, **options: Any) -> None:
         super().__init__()
-        self._sources = sources
+        self._sources, self._pid = sources, os.getpid()
         self._options = {"group": group or f"torch-{secrets.token_hex(6)}", "transient": not group, **options}
 
     def __iter__(self) -> Iterator[tuple[str, float, torch.Tensor]]:
         """Connect a consumer, in the process that asks for the frames."""
-        with consume(*self._sources, **self._options) as frames:
-            for frame in frames:
-                yield frame.source, frame.time, torch.from_numpy(frame.numpy())
+        if _fetch.get() is None and os.getpid() == self._pid:  # nothing is between this loop and the program's
+            with consume(*self._sources, **self._options) as frames:
+                for frame in frames:
+                    yield frame.source, frame.time, _tensor(frame)
+            return
+        ledger = Ledger(consume(*self._sources, **{**self._options, "auto_ack": False})._member)
+        _close_when_terminated()
+        try:
+            for frame, receipt in ledger:
+                if fetch := _fetch.get():
+                    fetch.add(ledger, receipt)
+                    yield frame.source, frame.time, _tensor(frame)
+                    continue
+                try:
+                    picture = _tensor(frame)
+                except Exception:
+                    ledger.reject(receipt, at_fault=True)
+                    raise
+                yield _Source.of(frame.source, receipt), frame.time, picture
+        finally:
+            if fetch := _fetch.get():  # the batch that is being built may still reach the program
+                fetch.ended.append(ledger)
+            else:
+                ledger.close()
+
+
+def _tensor(frame: Frame) -> torch.Tensor:
+    return torch.from_numpy(frame.numpy())
+
+
+@dataclass
+class _Fetch:
+    """The frames of the batch that a DataLoader is building."""
+
+    first: dict[Ledger, Receipt] = field(default_factory=dict)
+    last: dict[Ledger, Receipt] = field(default_factory=dict)
+    ended: list[Ledger] = field(default_factory=list)
+
+    def add(self, ledger: Ledger, receipt: Receipt) -> None:
+        self.first.setdefault(ledger, receipt)
+        self.last[ledger] = receipt
+
+
+_fetch: ContextVar[_Fetch | None] = ContextVar("fetch", default=None)
+
+
+@dataclass
+class _Batch:
+    """A batch on its way from a worker to the program."""
+
+    data: Any
+    receipts: list[Receipt]
+
+    def pin_memory(self) -> _Batch:
+        from torch.utils.data._utils.pin_memory import pin_memory
+
+        return _Batch(pin_memory(self.data), self.receipts)
+
+    def hand_out(self) -> Any:
+        for receipt in self.receipts:
+            receipt.confirm()
+        return self.data
+
+
+def _with_receipts(build: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+    @functools.wraps(build)
+    def fetch(fetcher: Any, index: Any) -> Any:
+        caller = sys._getframe(1).f_globals.get("__name__")
+        if caller not in (_WORKER, _LOADER):  # another loader would not unwrap a _Batch
+            return build(fetcher, index)
+        outer = _fetch.set(current := _Fetch())
+        try:
+            data = build(fetcher, index)
+        except BaseException as e:
+            for ledger, first in current.first.items():
+                ledger.reject(first, at_fault=not is_orderly(e) and not isinstance(e, StopIteration))
+            raise
+        finally:
+            _fetch.reset(outer)
+            for ledger in current.ended:
+                ledger.finish()
+                weakref.finalize(fetcher, ledger.close)
+        batch = _Batch(data, list(current.last.values()))
+        return batch if batch.receipts and caller == _WORKER else batch.hand_out()
+
+    return fetch
+
+
+def _confirming(process: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(process)
+    def process_data(*args: Any, **options: Any) -> Any:
+        data = process(*args, **options)
+        return data.hand_out() if isinstance(data, _Batch) else data
+
+    return process_data
+
+
+def _wrap_data_loader() -> None:
+    with contextlib.suppress(ImportError, AttributeError):
+        from torch.utils.data._utils.fetch import _IterableDatasetFetcher as Fetcher
+        from torch.utils.data.dataloader import _MultiProcessingDataLoaderIter as Loop
+
+        Fetcher.fetch, Loop._process_data = _with_receipts(Fetcher.fetch), _confirming(Loop._process_data)
+
+
+_wrap_data_loader()
+
+
+class _Source(str):
+    """A source's name that confirms its frame where it is unpickled, or here if it is dropped without being sent."""
+
+    _receipt: Receipt
+    _sent = False
+
+    @classmethod
+    def of(cls, name: str, receipt: Receipt) -> _Source:
+        source = cls(name)
+        source._receipt = receipt
+        return source
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        self._sent = True
+        return _arrive, (str(self), self._receipt)
+
+    def __del__(self) -> None:
+        if not self._sent:
+            self._receipt.confirm()
+
+
+def _arrive(name: str, receipt: Receipt) -> str:
+    receipt.confirm()
+    return name
+
+
+def _close_when_terminated() -> None:
+    """Make SIGTERM an orderly stop of a worker. A loader sends it to one that still waits for a frame."""
+    if multiprocessing.current_process().daemon and threading.current_thread() is threading.main_thread():
+        signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=_terminate).start())
+
+
+def _terminate() -> None:
+    """End the worker. This needs its own thread, because the signal may have interrupted a request."""
+    close_ledgers()
+    os._exit(0)  # as PyTorch's own handler does: a normal exit would wait for the loader to read its queue

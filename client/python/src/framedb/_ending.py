@@ -1,0 +1,110 @@
+"""Why a loop ended: by an orderly stop of the program, or in a way that may be the fault of its frame.
+
+Python does not tell an iterator which exception ended its `for` loop. The iterator is only finalized, while the
+exception is on its way to a handler. So the thread is traced from then until its next line, which is in that
+handler if there is one. Nothing is traced while a loop runs.
+"""
+
+from __future__ import annotations
+
+import atexit
+import opcode
+import sys
+import threading
+from collections.abc import Callable
+from types import FrameType
+from typing import Any
+
+_PATIENCE = 1.0  # seconds until the interpreter has reported an uncaught exception
+_MOST_CALLS = 100  # finalizers may run before the handler; more calls mean that the program has gone on
+
+
+def is_orderly(error: BaseException | None) -> bool:
+    """Report whether an exception stops a program on request: KeyboardInterrupt, SystemExit or a cancellation."""
+    return error is not None and not isinstance(error, (Exception, GeneratorExit))
+
+
+def uncaught() -> BaseException | None:
+    """Return the last exception that the interpreter, or a notebook, has reported."""
+    return getattr(sys, "last_value", None)
+
+
+def when_known(then: Callable[[bool], None]) -> Ending:
+    """Call `then` once, with whether the caller's caller is stopping in an orderly way. It must not block."""
+    tracer = sys.gettrace()
+    ending = tracer if isinstance(tracer, Ending) else Ending()
+    ending.add(then)
+    if sys.is_finalizing():  # the connections end anyway, and a frozen thread may hold their locks
+        return ending
+    if tracer is None:
+        ending.trace(sys._getframe(1).f_back)
+    elif tracer is not ending:  # a debugger
+        ending.settle_later(False)
+    return ending
+
+
+class Ending:
+    """A trace function that finds the exception in flight, and then removes itself."""
+
+    def __init__(self) -> None:
+        self._waiting: list[Callable[[bool], None]] = []
+        self._frames: list[FrameType] = []
+        self._calls = 0
+        self._reported = id(uncaught())
+        self._exits = False
+
+    def add(self, then: Callable[[bool], None]) -> None:
+        """Add a function to call with the result."""
+        self._waiting.append(then)
+
+    def trace(self, frame: FrameType | None) -> None:
+        """Trace a stack frame and its callers."""
+        if frame is None:
+            self.settle(False)
+            return
+        while frame:
+            self._frames.append(frame)
+            frame.f_trace, frame = self, frame.f_back
+        sys.settrace(self)
+
+    def __call__(self, frame: FrameType, event: str, arg: Any) -> None:
+        error = arg[1] if event == "exception" else sys.exc_info()[1]
+        instruction = opcode.opname[frame.f_code.co_code[frame.f_lasti]]
+        if is_orderly(error):
+            self.settle(True)
+        elif isinstance(error, GeneratorExit) or instruction == "PUSH_EXC_INFO":
+            pass  # a generator around the loop is being closed, or a handler is about to begin
+        elif event == "call":
+            self._calls += 1
+            if self._calls > _MOST_CALLS:
+                self.settle(False)
+        elif event != "return" or instruction.startswith("RETURN"):
+            self.settle(False)
+        elif frame.f_back is None:  # no handler is left; the interpreter reports every exception but SystemExit
+            self.settle_later(frame.f_code.co_name in ("<module>", "_run_module_as_main"))
+
+    def settle(self, orderly: bool) -> None:
+        """Stop tracing, and pass the result on unless that has been done."""
+        self._stop()
+        waiting, self._waiting = self._waiting, []
+        for then in waiting:
+            then(orderly)
+
+    def settle_later(self, exits: bool) -> None:
+        """Decide by the exception that the interpreter reports. If it reports none, `exits` is the result."""
+        self._stop()
+        self._exits = exits
+        atexit.register(self._settle_by_report)
+        timer = threading.Timer(_PATIENCE, self._settle_by_report)
+        timer.daemon = True
+        timer.start()
+
+    def _settle_by_report(self) -> None:
+        self.settle(self._exits if id(uncaught()) == self._reported else is_orderly(uncaught()))
+        atexit.unregister(self._settle_by_report)
+
+    def _stop(self) -> None:
+        if sys.gettrace() is self:
+            sys.settrace(None)
+        while self._frames:
+            self._frames.pop().f_trace = None

@@ -1,0 +1,54 @@
+import multiprocessing
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from multiprocessing.connection import wait
+from typing import Any
+
+from ._utils.fetch import _IterableDatasetFetcher
+from ._utils.worker import work
+
+
+def _columns(items: list[Any]) -> Any:
+    return list(zip(*items, strict=True))
+
+
+@dataclass
+class DataLoader:
+    dataset: Iterable[Any]
+    batch_size: int
+    num_workers: int = 0
+    in_order: bool = True
+    collate_fn: Callable[[list[Any]], Any] = _columns
+
+    def __iter__(self) -> Iterator[Any]:
+        if self.num_workers:
+            return _MultiProcessingDataLoaderIter().batches(self)
+        fetcher = _IterableDatasetFetcher(self.dataset, self.collate_fn)
+        return iter(lambda: fetcher.fetch(self.batch_size), None)
+
+
+class _MultiProcessingDataLoaderIter:
+    def batches(self, loader: DataLoader) -> Iterator[Any]:
+        workers = {}
+        for _ in range(loader.num_workers):
+            here, there = multiprocessing.Pipe()
+            workers[here] = multiprocessing.get_context("fork").Process(target=work, args=(loader, there), daemon=True)
+            workers[here].start()
+            here.send(True)
+            here.send(True)
+        try:
+            while True:
+                for pipe, data in [(pipe, pipe.recv()) for pipe in wait(workers)]:
+                    pipe.send(True)
+                    yield self._process_data(data)
+        finally:
+            for pipe, worker in workers.items():
+                pipe.send(False)
+                worker.join(0.5)
+                worker.terminate()
+                worker.join()
+
+    def _process_data(self, data: Any) -> Any:
+        if isinstance(data, Exception):
+            raise data
+        return data

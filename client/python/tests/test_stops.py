@@ -1,0 +1,261 @@
+"""Only a frame that is at fault fails: orderly stops, rejections and abandoned loops."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from agents import counts, eventually
+
+import framedb
+
+Open = Callable[..., framedb.Consumer]
+Work = Callable[[], None]
+
+
+def bare(consume: Open, work: Work) -> None:
+    for _ in consume():
+        work()
+
+
+def with_block(consume: Open, work: Work) -> None:
+    with consume() as frames:
+        for _ in frames.batches(8):
+            work()
+
+
+def kept(consume: Open, work: Work) -> None:
+    frames = consume()
+    for _ in enumerate(frames):
+        work()
+
+
+def manual(consume: Open, work: Work) -> None:
+    for _ in consume(auto_ack=False):
+        work()
+
+
+def suppressed(consume: Open, work: Work) -> None:
+    with contextlib.suppress(BaseException):
+        for _ in consume():
+            work()
+
+
+def caught(consume: Open, work: Work) -> None:
+    try:
+        for _ in consume():
+            work()
+    except:  # noqa: E722 (its handler differs from that of a named exception)
+        pass
+
+
+def through_generator(consume: Open, work: Work) -> None:
+    def pictures() -> Iterator[framedb.Frame]:
+        with consume() as frames:
+            yield from frames
+
+    for _ in pictures():
+        work()
+
+
+def take_and_close(consume: Open, work: Work) -> None:
+    frames = consume()
+    try:
+        frames.take()
+        work()
+    finally:
+        frames.close()
+
+
+def async_bare(consume: Open, work: Work) -> None:
+    async def main() -> None:
+        async for _ in consume():
+            work()
+
+    asyncio.run(main())
+
+
+def async_with(consume: Open, work: Work) -> None:
+    async def main() -> None:
+        async with consume() as frames:
+            async for _ in frames:
+                work()
+
+    asyncio.run(main())
+
+
+LOOPS = [bare, with_block, kept, manual, suppressed, caught, through_generator, take_and_close, async_bare, async_with]
+
+
+def outcome(db: framedb.FrameDB, group: str) -> str:
+    """Return what has become of the group's only frame."""
+    return eventually(lambda: next((n for n in ("waiting", "failed") if counts(db, group)[n]), ""), "the frame is held")
+
+
+@pytest.mark.parametrize("loop", LOOPS)
+def test_only_errors_count(db: framedb.FrameDB, source: str, group: str, loop: Callable[[Open, Work], None]) -> None:
+    def consume(**options: bool) -> framedb.Consumer:
+        return db.consume(source, group=group, last=1, **options)
+
+    def end_with(error: type[BaseException]) -> str:
+        def work() -> None:
+            raise error
+
+        with contextlib.suppress(error):
+            loop(consume, work)
+        assert sys.gettrace() is None
+        return outcome(db, group)
+
+    db.put(source, {"1x1": b"x"})
+    for stop in (KeyboardInterrupt, SystemExit, asyncio.CancelledError):
+        assert [end_with(stop) for _ in range(3)] == ["waiting"] * 3, stop
+    assert [end_with(RuntimeError) for _ in range(3)] == ["waiting", "waiting", "failed"]
+
+
+PROGRAM = """
+import asyncio, os, signal, sys, time, framedb
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+consume = lambda: framedb.consume(sys.argv[1], group=sys.argv[2], last=1)
+def stop(how): os.kill(os.getpid(), how); time.sleep(60)
+async def wait(how):
+    async for frame in consume():
+        asyncio.get_running_loop().call_soon(os.kill, os.getpid(), how)
+        await asyncio.sleep(60)
+"""
+ENDS = {
+    "for frame in consume(): stop(signal.SIGTERM)": "waiting",
+    "for frame in consume(): stop(signal.SIGINT)": "waiting",
+    "frames = consume(); frames.take(); stop(signal.SIGINT)": "waiting",
+    "asyncio.run(wait(signal.SIGTERM))": "waiting",
+    "asyncio.run(wait(signal.SIGINT))": "waiting",
+    "for frame in consume(): 1 / 0": "failed",
+    "for frame in consume(): break": "failed",
+    "frames = consume(); loop = iter(frames); next(loop)": "failed",
+    "try:\n for frame in consume(): 1 / 0\nexcept Exception: sys.exit(1)": "failed",
+}
+
+
+def test_programs_that_end(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
+    """Each program gets its frame's last delivery."""
+
+    def run(code: str, source: str) -> str:
+        db.put(source, {"1x1": b"x"})
+        with db.consume(source, group=source, last=1) as frames:
+            for _ in range(2):
+                next(iter(frames))
+        command = [sys.executable, "-c", PROGRAM + code, source, source]
+        said = subprocess.run(command, capture_output=True, text=True, timeout=120).stderr
+        assert "Exception ignored" not in said
+        return outcome(db, source)
+
+    with ThreadPoolExecutor(3) as pool:
+        assert dict(zip(ENDS, pool.map(run, ENDS, sources(len(ENDS))), strict=True)) == ENDS
+
+
+def test_release_does_not_count(db: framedb.FrameDB, source: str, group: str) -> None:
+    db.put(source, {"1x1": b"x"})
+    with db.consume(source, group=group, last=1, auto_ack=False) as frames:
+        for deliveries in range(1, 6):
+            (frame,) = frames.take(timeout=60)
+            assert frame.deliveries == deliveries
+            frame.release()
+
+
+def test_nack_outlasts_short_outage(db: framedb.FrameDB, source: str, group: str) -> None:
+    with db.consume(source, group=group, keep_last=1000, auto_ack=False) as frames:
+        written, done = [db.put(source, {"1x1": b"x"}) for _ in range(100)], []
+        back = time.time() + 1.5
+        while len(done) + counts(db, group)["failed"] < 100:
+            for frame in frames.take(timeout=1):
+                if time.time() < back:
+                    frame.nack()
+                else:
+                    frame.ack()
+                    done.append(frame.key)
+    assert done == written
+
+
+def test_nack_with_delay(db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str) -> None:
+    slow, quick = sources(2)
+
+    async def main() -> None:
+        async with db.consume(slow, quick, group=group, auto_ack=False) as frames:
+            for source, delay in ((slow, 600), (quick, 0)):
+                db.put(source, {"1x1": b"x"})
+                (frame,) = await frames.take(timeout=60)
+                assert frame.source == source
+                for wrong in (-1, 601, float("nan")):
+                    with pytest.raises(framedb.InvalidArgumentError, match="delay"):
+                        await frames.nack(frame, wrong)
+                await frames.nack(frame, delay)
+            assert [(f.source, f.deliveries) for f in await frames.take(9, timeout=60)] == [(quick, 2)]
+            assert await frames.take(timeout=0) == []
+
+    asyncio.run(main())
+
+
+def gets_all(db: framedb.FrameDB, halls: list[str], group: str) -> None:
+    seen: set[str] = set()
+    with db.consume(*halls, group=group) as frames:
+
+        def look() -> bool:
+            for hall in halls:
+                db.put(hall, {"1x1": b"x"})
+            seen.update(frame.source for frame in frames.take(9, timeout=0.2))
+            return seen == set(halls)
+
+        eventually(look, "the abandoned consumer keeps sources", within=30)
+
+
+@pytest.mark.parametrize("auto_ack", [True, False])
+def test_abandoned_loop_gives_up_sources(
+    db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, auto_ack: bool
+) -> None:
+    halls = sources(4)
+
+    def cell() -> None:
+        frames = db.consume(*halls, group=group, auto_ack=auto_ack)
+        db.put(halls[0], {"1x1": b"x"})
+        for _ in frames:
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt) as traceback:
+        cell()
+    gets_all(db, halls, group)
+    assert traceback.value.__traceback__
+
+
+@pytest.mark.parametrize("busy", [True, False])
+def test_cancelled_loop_gives_up_sources(
+    db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, busy: bool
+) -> None:
+    halls = sources(4)
+
+    async def main() -> None:
+        async with db.consume(*halls, group=group) as frames:
+            got = asyncio.Event()
+
+            async def cell() -> None:
+                async for _ in frames:
+                    got.set()
+                    if busy:
+                        await asyncio.Future()
+
+            task = asyncio.create_task(cell())
+            db.put(halls[0], {"1x1": b"x"})
+            await got.wait()
+            task.cancel()
+            await asyncio.wait([task])
+            await asyncio.to_thread(gets_all, db, halls, group)
+            eventually(lambda: not counts(db, group)["pending"], "frames are held")
+            key = db.put(halls[1], {"1x1": b"x"})
+            while key not in [frame.key for frame in await frames.take(9, timeout=60)]:
+                pass  # the consumer gets its sources back
+
+    asyncio.run(main())
