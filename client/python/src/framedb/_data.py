@@ -14,6 +14,7 @@ from datetime import datetime, timezone
 from functools import partial
 from typing import Any
 
+from . import _metadata
 from ._client import Client, path
 from ._cluster import Cluster
 from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, error_of, invalid
@@ -43,10 +44,9 @@ class Route:
 
     def __init__(self, told: Mapping[str, Any], cluster: Cluster) -> None:
         self.tag = str(told["node_tag"])
-        metadata = told.get("metadata") or {}
-        self.groups = bool(metadata.get("groups"))
-        self.ref_count = int(metadata.get("ref_count", 1))
-        self.sizes = [str(s) for s in metadata.get("sizes") or ()]
+        metadata = _metadata.parse(told.get("metadata"))
+        self.groups, self.ref_count, self.sizes = metadata.groups, metadata.ref_count, metadata.sizes
+        self.unusable = metadata.unusable
         self.cluster = cluster
 
 
@@ -188,6 +188,12 @@ class Data:
         routes = self.routes(source)
         frame = self.next_frame(source)
         for route in routes:
+            for name, wanted_value in route.unusable.items():
+                raise ConflictError(
+                    f'cannot use the mapping on node tag {route.tag}: "{name}" must be {wanted_value}',
+                    field="metadata",
+                    remedy=f"framedb source metadata {source} --node-tag {route.tag}",
+                )
             missing = [s for s in route.sizes if s not in sizes]
             if missing:
                 raise invalid("images", f"node tag {route.tag} wants the size {missing[0]}, which is not given")
