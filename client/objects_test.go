@@ -167,7 +167,7 @@ const childOf = "FRAMEDB_TEST_OBJECTS_CHILD"
 func TestObjectsChild(t *testing.T) {
 	socket, id, found := strings.Cut(os.Getenv(childOf), " ")
 	if !found {
-		return
+		t.Skip("it runs only as the child process of another test")
 	}
 	c, err := client.New(client.Config{Addrs: []string{"unix://" + socket}})
 	if err != nil {

@@ -133,7 +133,7 @@ const childPlace = "FRAMEDB_TEST_OBJECTS_CHILD"
 func TestChild(t *testing.T) {
 	text := os.Getenv(childPlace)
 	if text == "" {
-		return
+		t.Skip("it runs only as the child process of another test")
 	}
 	var at place
 	var from int

@@ -21,7 +21,7 @@ import (
 func TestStorageTiDB(t *testing.T) {
 	program := os.Getenv("FRAMEDB_TEST_TIDB_SERVER")
 	if program == "" {
-		return
+		t.Skip("set FRAMEDB_TEST_TIDB_SERVER to a tidb-server program")
 	}
 	b := newBed(t, func(c *process.Config) { c.TiDBServer = program })
 	spec := storageSpec()
@@ -87,7 +87,7 @@ func TestStorageTiDB(t *testing.T) {
 func TestStorageTiDBKilledAtFirst(t *testing.T) {
 	program := os.Getenv("FRAMEDB_TEST_TIDB_SERVER")
 	if program == "" {
-		return
+		t.Skip("set FRAMEDB_TEST_TIDB_SERVER to a tidb-server program")
 	}
 	b := newBed(t, func(c *process.Config) { c.TiDBServer = program })
 	killed := 0

@@ -48,7 +48,7 @@ type plan struct {
 func TestChild(t *testing.T) {
 	text := os.Getenv(childPlan)
 	if text == "" {
-		return
+		t.Skip("it runs only as the child process of another test")
 	}
 	var p plan
 	if err := json.Unmarshal([]byte(text), &p); err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // TestTiDB runs the suite against the TiDB that FRAMEDB_TEST_TIDB names: a DSN
-// whose user may create and drop databases. Without it there is none.
+// whose user may create and drop databases. Without it, the test is skipped.
 func TestTiDB(t *testing.T) {
 	onTiDB(t, func(dsn string) {
 		objecttest.Run(t, suite(t, func() string { return freshDatabase(t, dsn) }))
@@ -106,9 +106,11 @@ func TestTiDBWriteConflict(t *testing.T) {
 
 func onTiDB(t *testing.T, do func(dsn string)) {
 	t.Helper()
-	if dsn := os.Getenv("FRAMEDB_TEST_TIDB"); dsn != "" {
-		do(dsn)
+	dsn := os.Getenv("FRAMEDB_TEST_TIDB")
+	if dsn == "" {
+		t.Skip("set FRAMEDB_TEST_TIDB to the DSN of a TiDB")
 	}
+	do(dsn)
 }
 
 // setGlobal sets a variable for the time of the test.
