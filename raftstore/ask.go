@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/peer"
 )
@@ -87,13 +89,12 @@ func (m *membership) askAll(ctx context.Context, peers []Peer) map[wire.NodeName
 
 // each runs f for all peers, maxAsked at a time, and waits.
 func each(peers []Peer, f func(Peer)) {
-	var working sync.WaitGroup
-	slots := make(chan struct{}, maxAsked)
+	var working errgroup.Group
+	working.SetLimit(maxAsked)
 	for _, p := range peers {
-		slots <- struct{}{}
-		working.Go(func() {
-			defer func() { <-slots }()
+		working.Go(func() error {
 			f(p)
+			return nil
 		})
 	}
 	working.Wait()

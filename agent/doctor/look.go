@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
@@ -145,19 +147,18 @@ func (f *facts) askMembers(ctx context.Context, label string) {
 		raft[s.Name] = s.Address
 	}
 	var mu sync.Mutex
-	var asking sync.WaitGroup
-	slots := make(chan struct{}, maxLooks)
+	var asking errgroup.Group
+	asking.SetLimit(maxLooks)
 	for _, m := range f.status.Members {
 		if !m.Alive {
 			continue
 		}
-		asking.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
+		asking.Go(func() error {
 			seen := f.askMember(ctx, &m, raft[m.Name], label)
 			mu.Lock()
 			defer mu.Unlock()
 			f.members[m.Name] = seen
+			return nil
 		})
 	}
 	asking.Wait()

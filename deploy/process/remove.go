@@ -7,8 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/sockets"
@@ -164,13 +165,12 @@ func (d *Driver) closeCluster(ctx context.Context, name wire.ClusterName, procs 
 // in the order of the items.
 func parallel[T any](items []T, work func(T) error) []error {
 	errs := make([]error, len(items))
-	slots := make(chan struct{}, maxParallel)
-	var all sync.WaitGroup
+	var all errgroup.Group
+	all.SetLimit(maxParallel)
 	for i, item := range items {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
+		all.Go(func() error {
 			errs[i] = work(item)
+			return nil
 		})
 	}
 	all.Wait()
