@@ -22,6 +22,7 @@ import (
 
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/atomicfile"
 )
 
 const (
@@ -128,8 +129,8 @@ func writeKeyPair(base string, cert *x509.Certificate, signer *tls.Certificate) 
 	if err := errors.Join(errCert, errKey, os.MkdirAll(filepath.Dir(base), 0o700)); err != nil {
 		return err
 	}
-	if err := os.WriteFile(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600); err != nil {
+	if err := atomicfile.Write(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o644)
+	return atomicfile.Write(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o644)
 }

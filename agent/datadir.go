@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/atomicfile"
 	"github.com/framedb/framedb/internal/textfile"
 )
 
@@ -198,14 +199,9 @@ func parsePassword(file string, b []byte) (string, error) {
 	return password, nil
 }
 
-// write replaces a file atomically.
+// write replaces a file atomically and durably.
 func (d *dataDir) write(file, content string) error {
-	tmp := file + ".tmp"
-	err := os.WriteFile(tmp, []byte(content), 0o600)
-	if err == nil {
-		err = os.Rename(tmp, file)
-	}
-	if err != nil {
+	if err := atomicfile.Write(file, []byte(content), 0o600); err != nil {
 		return dirError(d.path, err)
 	}
 	return nil

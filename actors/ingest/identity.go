@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/atomicfile"
 )
 
 // identity distinguishes spool directories and agent starts, so that no sequence number of
@@ -55,27 +56,13 @@ func openIdentity(dir string) (identity, error) {
 
 func storeIdentity(path string, id identity) error {
 	text, err := json.Marshal(id)
-	if err != nil {
-		return err
-	}
-	f, err := os.Create(path + ".new")
-	if err != nil {
-		return fmt.Errorf("ingest: %w", err)
-	}
-	_, err = f.Write(text)
-	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(path+".new", path)
+		err = atomicfile.Write(path, text, 0o666)
 	}
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return fmt.Errorf("ingest: %w", err)
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return nil
 }
 
 // spoolOf returns the directory of a partition: <target>/<source>. Both names are safe in a

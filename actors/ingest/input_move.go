@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/watch"
+	"github.com/framedb/framedb/internal/atomicfile"
 )
 
 // changedError reports that a file is being written again. The file therefore stays in the
@@ -127,16 +127,5 @@ func copyFile(from, to string) error {
 		return err
 	}
 	defer in.Close()
-	out, err := os.Create(to + ".part")
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Sync(), out.Close()); err == nil {
-		err = os.Rename(to+".part", to)
-	}
-	if err != nil {
-		os.Remove(to + ".part")
-	}
-	return err
+	return atomicfile.Copy(to, in, 0o666)
 }

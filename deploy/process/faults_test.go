@@ -198,7 +198,7 @@ func TestDiskFull(t *testing.T) {
 	// Real ENOSPC: the file that is to be written leads to /dev/full.
 	full := func(path string) {
 		t.Helper()
-		if err := os.Symlink("/dev/full", filepath.Join(b.cfg.Dir, path+".new")); err != nil {
+		if err := os.Symlink("/dev/full", filepath.Join(b.cfg.Dir, path+".part")); err != nil {
 			t.Fatal(err)
 		}
 	}

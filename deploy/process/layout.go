@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/sockets"
+	"github.com/framedb/framedb/internal/atomicfile"
 )
 
 // The files of a cluster, below Dir:
@@ -286,27 +287,10 @@ func writeJSON(path string, v any) error {
 	return writeFile(path, append(b, '\n'))
 }
 
-// writeFile syncs a temporary file and renames it to path. The mode is 0600, because some
-// files hold passwords. The caller must hold the cluster's turn, since the temporary name
-// is fixed.
+// writeFile replaces a file atomically. The mode is 0600, because some files hold passwords.
+// The caller must hold the cluster's turn, so that no two writes of a file overlap.
 func writeFile(path string, content []byte) error {
-	fresh := path + ".new"
-	f, err := os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fileError(path, err)
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(fresh, path)
-	}
-	if err != nil {
-		os.Remove(fresh)
+	if err := atomicfile.Write(path, content, 0o600); err != nil {
 		return fileError(path, err)
 	}
 	return nil

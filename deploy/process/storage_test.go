@@ -274,7 +274,7 @@ func TestStorageDiskFull(t *testing.T) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Symlink("/dev/full", filepath.Join(dir, name+".new")); err != nil {
+		if err := os.Symlink("/dev/full", filepath.Join(dir, name+".part")); err != nil {
 			t.Fatal(err)
 		}
 	}

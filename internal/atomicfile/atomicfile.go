@@ -1,0 +1,62 @@
+// Package atomicfile replaces files so that a crash or a power loss leaves either the old
+// content or the new.
+package atomicfile
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// Write replaces the file at path with content, and returns when the file and its directory
+// are synced. The file gets mode, less the umask.
+//
+// It writes to path + ".part" first, which also replaces what a crash left there. Two calls
+// for one path must not overlap.
+func Write(path string, content []byte, mode fs.FileMode) error {
+	return replace(path, bytes.NewReader(content), mode, 0)
+}
+
+// Copy is like [Write], but reads the content from r. It suits directories that others write
+// to, because it fails if the temporary name is a symbolic link.
+func Copy(path string, r io.Reader, mode fs.FileMode) error {
+	return replace(path, r, mode, syscall.O_NOFOLLOW)
+}
+
+func replace(path string, r io.Reader, mode fs.FileMode, flag int) error {
+	part := path + ".part"
+	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|flag, mode)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(f, r); err == nil {
+		err = f.Sync()
+	}
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	if err == nil {
+		err = os.Rename(part, path)
+	}
+	if err != nil {
+		os.Remove(part)
+		return err
+	}
+	return syncDir(filepath.Dir(path))
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) { // some network file systems cannot
+		return err
+	}
+	return nil
+}
