@@ -82,6 +82,7 @@ type agent struct {
 	frames    *framecache.Server // nil without shared memory
 	consumers *groups.Hub
 	actors    *actors.Actors
+	mappings  mappingCheck
 	// registered is true once the log is replayed and this node is in the store with its tags.
 	// Until then the store is stale.
 	registered atomic.Bool
@@ -325,7 +326,7 @@ func (a *agent) startActors(context.Context) error {
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions,
-		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: a.cfg.timing,
 	})
 	if err != nil {
 		return err

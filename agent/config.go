@@ -22,6 +22,7 @@ import (
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/ingest/spool"
+	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/backup"
@@ -188,8 +189,10 @@ type Config struct {
 	// temporary is true if this process creates DataDir and removes it on exit.
 	temporary bool
 	forwarder string // process.Config.Forwarder
-	former    former
-	notes     []string // for the log: values that are not used as they were typed
+	// timing is zero, which selects the defaults, except in tests.
+	timing instance.Timing
+	former former
+	notes  []string // for the log: values that are not used as they were typed
 }
 
 const envPrefix = "FRAMEDB_"

@@ -33,6 +33,7 @@ const (
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
 	list = append(list, lossFindings(a.actors.DataLosses(), time.Now())...)
+	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)

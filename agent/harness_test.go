@@ -56,7 +56,8 @@ func child() int {
 		err = mountTmpfs(cfg.DataDir, size)
 	}
 	if err == nil {
-		err = Run(ctx, cfg, NewLogger(cfg, os.Stderr), func(c Config) { fmt.Println("ready", c.Listen) })
+		log := withPanics(NewLogger(cfg, os.Stderr), &cfg)
+		err = Run(ctx, cfg, log, func(c Config) { fmt.Println("ready", c.Listen) })
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "framedb:", err)

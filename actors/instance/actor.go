@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -56,7 +57,7 @@ func (i *Instance) spawn(c actor.Context) {
 		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
 				Context: i.cfg.Context, Jobs: i.cfg.Jobs, ID: wire.FrameDBID(i.cfg.Cluster), Objects: i.cfg.Objects,
-				Every: sweep.DefaultEvery, Logger: i.cfg.Logger,
+				Every: cmp.Or(i.cfg.Timing.Sweep, sweep.DefaultEvery), Logger: i.cfg.Logger,
 			})
 		})
 	}

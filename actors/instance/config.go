@@ -106,6 +106,8 @@ type Timing struct {
 	// Goodbye bounds how long a removal waits until writers have been sent their new routes.
 	// Default 2 s.
 	Goodbye time.Duration
+	// Sweep is the pause between two sweeps of objects. Zero means sweep.DefaultEvery.
+	Sweep time.Duration
 }
 
 // DefaultTiming returns the timing that agents use.

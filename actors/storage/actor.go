@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -39,7 +40,7 @@ func (s *Storage) Receive(c actor.Context) {
 		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
 				Context: s.cfg.Context, Jobs: s.cfg.Jobs, ID: s.cfg.ID, Objects: s.cfg.Objects,
-				Every: sweep.DefaultEvery, Logger: s.cfg.Logger,
+				Every: cmp.Or(s.cfg.Timing.Sweep, sweep.DefaultEvery), Logger: s.cfg.Logger,
 			})
 		})
 	}

@@ -87,6 +87,7 @@ func (s *Sweeper) rest(c actor.Context, pause time.Duration) {
 func (s *Sweeper) sweep() {
 	ctx, cancel := context.WithTimeout(s.jobs.Context(), s.cfg.Every)
 	defer cancel()
+	s.cfg.Logger.Debug("sweeping objects", "framedb_id", s.cfg.ID)
 	freed, err := s.cfg.Objects.Sweep(ctx, s.cfg.ID)
 	switch {
 	case s.jobs.Context().Err() != nil:

@@ -106,3 +106,9 @@ groups:
     annotations:
       summary: 'Files or queue elements were dead-lettered at {{ $labels.instance }}.'
       runbook: docs/runbook.md#framedbdeadletters
+  - alert: FrameDBPanic
+    expr: increase(framedb_panics_total[15m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: 'The part {{ $labels.part }} of the agent at {{ $labels.instance }} has crashed.'
+      runbook: docs/runbook.md#framedbpanic

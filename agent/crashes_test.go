@@ -1,0 +1,260 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/refcount"
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// panicEnv makes a test's agent log through a panicHandler.
+const panicEnv = "FRAMEDB_TEST_PANIC"
+
+// panicFile is the name of panicHandler's file in the data directory.
+const panicFile = "panic-in"
+
+// panicHandler injects a panic into the agent. If its file exists, the next goroutine that
+// logs with the file's text in its stack removes the file and panics.
+type panicHandler struct {
+	slog.Handler
+	file string
+}
+
+// withPanics prepares the agent for injected panics if panicEnv is set.
+func withPanics(log *slog.Logger, cfg *Config) *slog.Logger {
+	if os.Getenv(panicEnv) == "" {
+		return log
+	}
+	cfg.timing = instance.DefaultTiming()
+	cfg.timing.Sweep = time.Second
+	return slog.New(panicHandler{log.Handler(), filepath.Join(cfg.DataDir, panicFile)})
+}
+
+func (h panicHandler) Handle(ctx context.Context, r slog.Record) error {
+	if function, _ := os.ReadFile(h.file); len(function) > 0 && bytes.Contains(debug.Stack(), function) && os.Remove(h.file) == nil {
+		panic("injected into " + string(function))
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h panicHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return panicHandler{h.Handler.WithAttrs(attrs), h.file}
+}
+
+// feed is a source whose frames are ingested and read by a consumer group.
+type feed struct {
+	t        *testing.T
+	source   wire.SourceID
+	ingestAt *client.Client
+	consumer *client.Consumer
+	sent     uint64 // frames 1 to sent were acknowledged
+	received uint64
+	repeated int // redeliveries
+}
+
+// newFeed creates a cluster with one member on the tag, and maps the source to it.
+func newFeed(t *testing.T, db *client.FrameDB, source wire.SourceID, cluster wire.ClusterName, tag wire.NodeTag) *feed {
+	t.Helper()
+	f := &feed{t: t, source: source, ingestAt: db.Client()}
+	_, err := db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: cluster, ClusterSpec: wire.ClusterSpec{NodeTag: tag, Replicas: 1, Quorum: 1}}, polltest.Patience)
+	if err == nil {
+		_, err = db.Client().CreateMapping(t.Context(), source, wire.CreateMapping{NodeTag: tag, Cluster: cluster, Metadata: []byte(`{"groups":true,"ref_count":1}`)})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	polltest.Until(t, "a consumer connects", func() (err error) {
+		f.consumer, err = db.Consume(t.Context(), client.Consume{Sources: []string{string(source)}, Group: wire.GroupName(source), KeepLast: 10_000})
+		return err
+	})
+	t.Cleanup(func() { f.consumer.Close() })
+	return f
+}
+
+func (f *feed) next() (wire.FrameKey, []byte) {
+	f.sent++
+	key := wire.NewFrameKey(f.source, 0, 0, f.sent)
+	return key, []byte(key.String())
+}
+
+func (f *feed) ingest() {
+	f.t.Helper()
+	key, data := f.next()
+	results, err := f.ingestAt.Ingest(f.t.Context(), f.source, []ingest.Frame{{Key: key, Sizes: []ingest.Size{{Name: "8x8", Data: data}}}}, client.IngestOptions{})
+	if err != nil || results[0].Error != nil {
+		f.t.Fatalf("ingest %v: %+v, %v", key, results, err)
+	}
+}
+
+// receiveAll requires that the frames that were sent arrive, in order.
+func (f *feed) receiveAll() {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.t.Context(), polltest.Patience)
+	defer cancel()
+	for f.received < f.sent {
+		batch, err := f.consumer.Take(ctx, 100)
+		if err != nil {
+			f.t.Fatalf("%s: %d of %d frames arrived: %v", f.source, f.received, f.sent, err)
+		}
+		for _, frame := range batch {
+			key, _, _ := wire.ParseDataKey(frame.Key)
+			switch {
+			case string(frame.Data) != key.String() || key.Number > f.received+1:
+				f.t.Fatalf("after frame %d came %s with %q", f.received, frame.Key, frame.Data)
+			case key.Number <= f.received:
+				f.repeated++
+			default:
+				f.received++
+			}
+		}
+	}
+}
+
+// Each part of cluster c1 panics once while frames are ingested into c1 and c2.
+func TestPanicsAreContained(t *testing.T) {
+	t.Parallel()
+	p := newProc(t)
+	p.env = []string{panicEnv + "=1"}
+	p.up()
+	open := func() *client.FrameDB {
+		db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.socketAddr()}, AddrsOnly: true, RetryFor: polltest.Patience})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { db.Close() })
+		return db
+	}
+	db := open()
+	hit, spared := newFeed(t, db, "cam-1", "c1", "node-1"), newFeed(t, db, "cam-2", "c2", "node-1")
+	members, err := db.Client().Instances(t.Context(), client.InstanceQuery{Cluster: "c1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(members[0].Host, strconv.Itoa(members[0].Port)), Password: p.password(), ReadTimeout: polltest.Patience})
+	defer rdb.Close()
+	both := func(step func(*feed)) { step(hit); step(spared) }
+	both((*feed).ingest)
+	both((*feed).receiveAll)
+
+	// A part logs when its connection to Redis breaks, or when Redis refuses its write.
+	disconnect := func() {
+		for _, kind := range []string{"normal", "pubsub"} {
+			if err := rdb.ClientKillByFilter(t.Context(), "TYPE", kind).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	requireReplicas := func(n string) {
+		if err := rdb.ConfigSet(t.Context(), "min-replicas-to-write", n).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	refuseWrite := func() {
+		requireReplicas("1")
+		hit.ingest()
+		requireReplicas("0")
+	}
+	view := func() {
+		reader := open()
+		defer reader.Close()
+		if v, err := reader.ViewFrames(t.Context(), "cam-1", []string{wire.NewFrameKey("cam-1", 0, 0, hit.sent).Data("8x8")}, client.ViewOptions{}); err != nil {
+			t.Errorf("a reader does not fall back to Redis: %v", err)
+		} else {
+			v.Release()
+		}
+	}
+	for _, c := range []struct {
+		part     crashlog.Part
+		function string
+		provoke  func()
+		status   string
+	}{
+		{crashlog.Sweeper, "sweep.(*Sweeper)", func() {}, "the sweeper actor of cluster c"}, // of either cluster
+		{crashlog.Watch, "instance.(*watch)", disconnect, "the watch actor of cluster c1 crashed on node"},
+		{crashlog.Counter, "refcount.(*Service)", disconnect, "the counter actor of cluster c1 crashed on node"},
+		{crashlog.Keeper, "groups.(*announcer)", disconnect, "the keeper actor of cluster c1 crashed on node"},
+		{crashlog.Ingest, "ingest.(*Memory).Store", refuseWrite, "the ingest actor of cluster c1 crashed on node"},
+		{crashlog.Consumer, "groups.(*Consumer)", disconnect, "a consumer's connection crashed on node"},
+		{crashlog.SharedMemory, "framecache.(*Server).serve", view, "a shared-memory connection crashed on node"},
+	} {
+		file := filepath.Join(p.dir, panicFile)
+		if err := os.WriteFile(file, []byte(c.function), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		polltest.Until(t, "a panic in "+c.function, polltest.Holds(func() bool {
+			c.provoke()
+			both((*feed).ingest)
+			if c.part == crashlog.Consumer {
+				hit.receiveAll()
+			}
+			_, err := os.Stat(file)
+			return errors.Is(err, os.ErrNotExist)
+		}))
+		both((*feed).ingest)
+		both((*feed).receiveAll)
+		polltest.Until(t, "the crash is reported", func() error {
+			out, _ := p.runStatus()
+			return errors.Join(containsAll(out, c.status, "injected into "+c.function), containsAll(p.metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
+		})
+	}
+	if spared.repeated > 0 {
+		t.Errorf("%d frames of the second cluster came twice", spared.repeated)
+	}
+	if restarts := metric(t, p, "framedb_actor_restarts_total"); restarts != "5" {
+		t.Errorf("%s actors were restarted, want 5", restarts)
+	}
+
+	// The keeper announces a plain writer's frame, and the counter works off its queue.
+	key, data := hit.next()
+	other := wire.NewFrameKey("plain", 0, 0, 1)
+	decrement := fmt.Sprintf(`{"decrements":[{"key":%q,"by":1}]}`, other.Count())
+	if err := errors.Join(rdb.MSet(t.Context(), key.Count(), 1, key.Data("8x8"), data, other.Count(), 2).Err(), rdb.LPush(t.Context(), refcount.ListKey, decrement).Err()); err != nil {
+		t.Fatal(err)
+	}
+	hit.receiveAll()
+	polltest.Until(t, "the decrement is applied", polltest.Holds(func() bool { return rdb.Get(t.Context(), other.Count()).Val() == "1" }))
+	p.term()
+}
+
+func TestIngestedFramesArriveWhileOwnerIsDown(t *testing.T) {
+	t.Parallel()
+	s := newThree(t)
+	password := "FRAMEDB_PASSWORD_FILE=" + secretFile(t, "shared-password")
+	for i := range s.procs {
+		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
+	}
+	for _, p := range s.procs {
+		p.awaitReady()
+	}
+	db, err := client.Open(t.Context(), client.Config{Addrs: []string{s.procs[1].socketAddr()}, AddrsOnly: true, RetryFor: polltest.Patience})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	f := newFeed(t, db, "cam-1", "c1", "tag-1")
+	f.ingest()
+	f.receiveAll()
+	s.procs[0].kill() // its Redis keeps running, and no other node has the tag
+	for range 20 {
+		f.ingest()
+	}
+	f.receiveAll()
+}
