@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -20,7 +22,9 @@ type conn struct {
 	server   *Server
 	nc       *net.UnixConn
 	reader   *reader
-	mayWrite bool
+	token    string
+	mayWrite bool        // when the connection was admitted
+	revoked  atomic.Bool // the token has failed a later check
 	packet   []byte
 	control  []byte // room for the descriptor of an offer
 	request  sharedmem.Request
@@ -34,8 +38,10 @@ type conn struct {
 	removed uint64
 }
 
-// greet reads the hello and answers it.
+// greet reads the hello and answers it. It sets c.reader if the connection is admitted.
 func (c *conn) greet() (hello sharedmem.Hello, err error) {
+	c.nc.SetDeadline(time.Now().Add(helloTimeout))
+	defer c.nc.SetDeadline(time.Time{})
 	n, err := c.nc.Read(c.packet)
 	if err == nil {
 		err = hello.Parse(c.packet[:n])
@@ -44,13 +50,15 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 		return hello, err
 	}
 	welcome := sharedmem.Welcome{Version: min(hello.Version, sharedmem.Version)}
-	c.mayWrite = true
+	c.token, c.mayWrite = hello.Token, true
 	if c.server.admit != nil {
 		c.mayWrite, err = c.server.admit(c.nc, hello.Token)
 	}
 	if err != nil {
 		refusal := wire.AsError(err)
 		welcome.Code, welcome.Message = refusal.Code, refusal.Message
+	} else {
+		c.server.enter(c, hello.Reader)
 	}
 	_, writeErr := c.nc.Write(welcome.Append(c.packet[:0]))
 	return hello, errors.Join(err, writeErr)
@@ -85,7 +93,11 @@ func (c *conn) answer(ctx context.Context) error {
 		return err
 	}
 	c.reply.Found = c.reply.Found[:0]
-	if len(r.Keys) > 0 {
+	if mayRead, _ := c.allowed(); !mayRead {
+		if err := c.refuse(); err != nil {
+			return err
+		}
+	} else if len(r.Keys) > 0 {
 		all := c.server.store.find(ctx, query{cluster: r.Cluster, master: r.Master, fresh: r.Fresh, keys: r.Keys, quota: &c.reader.quota})
 		for _, f := range all {
 			formatted := r.Formats && f.frame != nil && f.frame.formatted // a served frame does not change

@@ -29,7 +29,7 @@ func (l *Loan) Start(n int) []byte {
 
 // Lend pins frames of a cluster for the reader with this ID. marks is nil or holds the
 // mark with which each frame was announced. A loan is nil if the reader needs a copy
-// instead: it has no connection or no quota left, the memory is full, the master is
+// instead: it has no connection with a valid token or no quota left, the memory is full, the master is
 // unreachable, or the key no longer holds that frame.
 func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, keys []string, marks []Mark) []*Loan {
 	loans := make([]*Loan, len(keys))
@@ -45,7 +45,7 @@ func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, 
 		}
 	}
 	s.mu.Lock()
-	gone := r.conns == 0
+	gone := !r.allowedLocked()
 	for _, l := range loans {
 		if l != nil && !gone {
 			r.loans[l] = true

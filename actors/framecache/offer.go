@@ -46,7 +46,10 @@ func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
 // panic, it withdraws them, because readers wait for them.
 func (c *conn) cache(ctx context.Context, offer *sharedmem.Offer, fd int) error {
 	store := c.server.store
-	reserved := store.reserve(offer)
+	var reserved []reservation
+	if _, mayWrite := c.allowed(); mayWrite { // closing the connection would end its views
+		reserved = store.reserve(offer)
+	}
 	defer func() { store.withdraw(ctx, reserved) }()
 	result, err := c.receive(reserved, fd)
 	if err == nil && result.Stored {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -17,6 +18,9 @@ import (
 // Admit decides whether a program may read frames, and whether it may also offer them. The
 // connection identifies the program; token is empty if the program sent none. A returned
 // error refuses the connection and is sent to the program.
+//
+// If there is a token, Admit is called again for each request, so it must be quick and must
+// not call the Server.
 type Admit func(from *net.UnixConn, token string) (mayWrite bool, err error)
 
 // Server answers programs of this node on a unix socket.
@@ -24,22 +28,43 @@ type Server struct {
 	store    *Store
 	admit    Admit // nil admits everybody
 	listener *net.UnixListener
+	maxConns int
+	warned   time.Time // of the last warning
 	work     sync.WaitGroup
 
-	mu      sync.Mutex
-	conns   map[*net.UnixConn]bool // guarded by mu; nil after Close
-	readers map[uint64]*reader     // guarded by mu: by Hello.Reader
+	mu sync.Mutex
+	// conns has the time of its arrival for a connection that was not welcomed yet, and
+	// the zero time for the others.
+	conns   map[*net.UnixConn]time.Time // guarded by mu; nil after Close
+	readers map[uint64]*reader          // guarded by mu: by Hello.Reader
 }
 
 // reader is one program, with one or more connections.
 type reader struct {
-	conns int            // guarded by Server.mu
+	conns map[*conn]bool // guarded by Server.mu
 	loans map[*Loan]bool // guarded by Server.mu
 	quota quota
 }
 
-// One reader may pin 1/quotaShare of the memory.
-const quotaShare = 4
+const (
+	// One reader may pin 1/quotaShare of the memory.
+	quotaShare = 4
+	// helloTimeout bounds the wait for a connection's first packet.
+	helloTimeout = 5 * time.Second
+	// acceptPause is the delay after a failed accept, for example with too many open files.
+	acceptPause = 100 * time.Millisecond
+)
+
+// maxConnections leaves most file descriptors to the rest of the agent. Each connection
+// also costs a buffer of sharedmem.MaxPacket.
+func maxConnections() int {
+	most := uint64(4096)
+	var files unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
+		most = min(most, files.Cur/8)
+	}
+	return int(most)
+}
 
 // Listen listens on a socket next to the agent's API socket, replacing a stale one.
 func Listen(agentSocket string, store *Store, admit Admit) (*Server, error) {
@@ -55,7 +80,7 @@ func Listen(agentSocket string, store *Store, admit Admit) (*Server, error) {
 		l.Close()
 		return nil, err
 	}
-	return &Server{store: store, admit: admit, listener: l, conns: map[*net.UnixConn]bool{}, readers: map[uint64]*reader{}}, nil
+	return &Server{store: store, admit: admit, listener: l, maxConns: maxConnections(), conns: map[*net.UnixConn]time.Time{}, readers: map[uint64]*reader{}}, nil
 }
 
 // Serve accepts and serves connections until Close is called.
@@ -66,7 +91,9 @@ func (s *Server) Serve() error {
 			return nil
 		}
 		if err != nil {
-			return err
+			s.warn("cannot accept a connection to shared memory", "err", err)
+			time.Sleep(acceptPause)
+			continue
 		}
 		if s.add(nc) {
 			s.work.Go(func() {
@@ -74,6 +101,14 @@ func (s *Server) Serve() error {
 				s.store.contain(func() { s.serve(nc) })
 			})
 		}
+	}
+}
+
+// warn logs at most once a minute. Only Serve's goroutine calls it.
+func (s *Server) warn(message string, args ...any) {
+	if time.Since(s.warned) >= time.Minute {
+		s.warned = time.Now()
+		s.store.log.Warn(message, args...)
 	}
 }
 
@@ -90,14 +125,32 @@ func (s *Server) Close() error {
 	return err
 }
 
+// add registers a connection, or closes it. At the limit, it takes the place of the one that
+// has waited longest without a welcome, so that strangers cannot lock programs out.
 func (s *Server) add(nc *net.UnixConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.conns == nil {
+	if s.conns == nil || len(s.conns) >= s.maxConns && !s.evictLocked() {
 		nc.Close()
 		return false
 	}
-	s.conns[nc] = true
+	s.conns[nc] = time.Now()
+	return true
+}
+
+func (s *Server) evictLocked() bool {
+	var oldest *net.UnixConn
+	for nc, arrived := range s.conns {
+		if !arrived.IsZero() && (oldest == nil || arrived.Before(s.conns[oldest])) {
+			oldest = nc
+		}
+	}
+	if oldest == nil {
+		s.warn("too many connections to shared memory; further programs read from Redis", "limit", s.maxConns)
+		return false
+	}
+	delete(s.conns, oldest)
+	oldest.Close()
 	return true
 }
 
@@ -113,35 +166,38 @@ func (s *Server) remove(nc *net.UnixConn) {
 func (s *Server) serve(nc *net.UnixConn) {
 	c := &conn{server: s, nc: nc, packet: make([]byte, sharedmem.MaxPacket), control: make([]byte, unix.CmsgSpace(4)), sent: map[sharedmem.SegmentID]bool{}}
 	hello, err := c.greet()
-	if err != nil {
+	if c.reader == nil {
 		return
 	}
 	s.store.log.Debug("a program has connected to shared memory", "reader", hello.Reader)
-	c.reader = s.enter(hello.Reader)
 	for err == nil {
 		err = c.next(context.Background())
 	}
 	c.releaseAll()
-	s.leave(hello.Reader)
+	s.leave(c, hello.Reader)
 }
 
-func (s *Server) enter(id uint64) *reader {
+// enter adds an admitted connection to its reader, unless it was closed meanwhile.
+func (s *Server) enter(c *conn, id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if _, open := s.conns[c.nc]; !open {
+		return
+	}
+	s.conns[c.nc] = time.Time{}
 	r := s.readers[id]
 	if r == nil {
-		r = &reader{loans: map[*Loan]bool{}, quota: quota{limit: s.store.cfg.Limit / quotaShare}}
+		r = &reader{conns: map[*conn]bool{}, loans: map[*Loan]bool{}, quota: quota{limit: s.store.cfg.Limit / quotaShare}}
 		s.readers[id] = r
 	}
-	r.conns++
-	return r
+	r.conns[c], c.reader = true, r
 }
 
-func (s *Server) leave(id uint64) {
+func (s *Server) leave(c *conn, id uint64) {
 	s.mu.Lock()
 	r := s.readers[id]
 	var left map[*Loan]bool
-	if r.conns--; r.conns == 0 {
+	if delete(r.conns, c); len(r.conns) == 0 {
 		delete(s.readers, id)
 		left, r.loans = r.loans, nil
 	}
