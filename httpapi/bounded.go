@@ -1,12 +1,9 @@
 package httpapi
 
 import (
-	"context"
 	"net"
 	"sync"
 	"syscall"
-
-	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // maxConnections is the default limit of open connections per listener. It leaves room for
@@ -71,6 +68,9 @@ func (c *boundedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// NetConn returns the underlying connection.
+func (c *boundedConn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite half-closes the connection, so that a client that is still sending can read
 // the error response.
 func (c *boundedConn) CloseWrite() error {
@@ -78,12 +78,4 @@ func (c *boundedConn) CloseWrite() error {
 		return half.CloseWrite()
 	}
 	return nil
-}
-
-// withPeer records once per connection who is at the other end of a unix socket.
-func withPeer(ctx context.Context, c net.Conn) context.Context {
-	if b, ok := c.(*boundedConn); ok {
-		c = b.Conn
-	}
-	return web.WithPeer(ctx, c)
 }

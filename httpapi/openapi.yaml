@@ -1729,7 +1729,7 @@ paths:
         source, time and other details as JSON.
       parameters:
       - {name: source, in: query, description: 'names or patterns with * ? and [a-z]; repeated or with commas', schema: {type: string}}
-      - {name: group, in: query, description: the consumer group; without one the consumer gets all frames, schema: {type: string}}
+      - {name: group, in: query, description: the consumer group; without one the consumer gets all frames; refused for web pages of another origin, schema: {type: string}}
       - {name: size, in: query, description: "the size to send; default: the largest", schema: {type: string}}
       - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 1, maximum: 1000000, default: 1}}
       - {name: last, in: query, description: number of earlier frames that a new group starts with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}

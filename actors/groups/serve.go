@@ -42,7 +42,6 @@ func (h *Hub) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 }
 
 func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
-	watchPeer(conn)
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLine)
 	conn.SetReadDeadline(time.Now().Add(helloTimeout))
@@ -75,16 +74,6 @@ func readLine(line []byte, into any) error {
 		return wire.Errorf(wire.CodeMalformed, "cannot read the request: %v", err)
 	}
 	return nil
-}
-
-// watchPeer enables TCP keep-alive, to detect a peer whose machine is gone.
-func watchPeer(conn net.Conn) {
-	if inner, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = inner.NetConn()
-	}
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3})
-	}
 }
 
 // request is a line that a consumer sent.

@@ -146,6 +146,9 @@ func (a *accepted) refuse() {
 	_, _ = io.CopyN(io.Discard, a.Conn, 64<<10)
 }
 
+// NetConn returns the raw connection, for its socket options.
+func (a *accepted) NetConn() net.Conn { return a.Conn }
+
 func (a *accepted) Read(b []byte) (int, error) {
 	if a.once.Do(a.begin); a.err != nil {
 		return 0, a.err

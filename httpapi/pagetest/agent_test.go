@@ -61,8 +61,13 @@ type node struct {
 // start runs an agent on a loopback address of its own, until the end of the test. Redis ends with it.
 func start(t testing.TB, env ...string) *node {
 	t.Helper()
+	return startOn(t, proctest.Loopback(), env...)
+}
+
+func startOn(t testing.TB, host string, env ...string) *node {
+	t.Helper()
 	dir := proctest.TempDir(t)
-	n := &node{t: t, host: proctest.Loopback()}
+	n := &node{t: t, host: host}
 	n.Process = proctest.Start(t, proctest.Config{
 		Name: "framedb agent", Dir: dir,
 		Command: func(port int) *exec.Cmd {

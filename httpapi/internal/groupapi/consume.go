@@ -27,6 +27,7 @@ type Consumers interface {
 // Consume upgrades the connection to the consumer protocol. Without an Upgrade header it
 // streams frames over plain HTTP.
 func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
+	defer web.WatchPeer(c.Request)()
 	if !strings.EqualFold(c.GetHeader("Upgrade"), wire.ConsumeProtocol) {
 		return s.consumeStream(c)
 	}
@@ -47,6 +48,7 @@ func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
 		conn.Close()
 		return web.Reply{Written: true}, nil
 	}
+	defer context.AfterFunc(s.cfg.Web.Revoked(c.Request, web.Writer), func() { conn.Close() })()
 	s.cfg.Consumers.Serve(s.cfg.Stopping, conn, rw.Reader)
 	return web.Reply{Written: true}, nil
 }

@@ -30,6 +30,9 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
+	if in.Group != "" && s.cfg.Web.FromOtherSite(c.Request) {
+		return web.Reply{}, wire.InField("group", wire.Errorf(wire.CodeForbidden, "only programs and pages of the agent's own origin may take the frames of a group: leave it out to watch the source"))
+	}
 	done, err := s.cfg.Web.OpenStream()
 	if err != nil {
 		return web.Reply{}, err
@@ -38,15 +41,14 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	ctx, cancel := context.WithCancel(c.Request.Context())
 	defer cancel()
 	defer context.AfterFunc(s.cfg.Stopping, cancel)()
+	revoked := s.cfg.Web.Revoked(c.Request, web.Writer)
+	defer context.AfterFunc(revoked, cancel)()
 	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(web.Unwrap(c.Writer)), count: count}
 	err = s.cfg.Consumers.Each(ctx, in, count, out.frame)
 	if out.n > 0 {
 		return web.Reply{Written: true}, nil // the client sees the end of the stream
 	}
-	if err == nil {
-		err = wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
-	}
-	return web.Reply{}, err
+	return web.Reply{}, web.FirstError(context.Cause(revoked), err, wire.Errorf(wire.CodeUnavailable, "the agent is stopping"))
 }
 
 // consumeQuery reads the subscription and the frame count from the query.

@@ -58,6 +58,8 @@ func (s *Service) ingestStream(c *gin.Context, in ingestRequest, from fromStream
 	}
 	body := &streamBody{body: io.MultiReader(bytes.NewReader(in.start), c.Request.Body), control: control}
 	defer context.AfterFunc(s.cfg.Stopping, body.stop)()
+	revoked := s.cfg.Web.Revoked(c.Request, web.Writer)
+	defer context.AfterFunc(revoked, body.stop)()
 	control.SetWriteDeadline(time.Time{})
 	out := &lines{c: c, control: control, body: body, most: maxUnread}
 	out.live = in.kind() == streamOfFrames || strings.Contains(c.GetHeader("Accept"), contentLines)
@@ -72,7 +74,8 @@ func (s *Service) ingestStream(c *gin.Context, in ingestRequest, from fromStream
 		return out.result(r)
 	})
 	if body.stopped() && err != nil {
-		err = web.RetryableError(wire.CodeUnavailable, "the agent is stopping: resend the frames without a result, later or to another agent")
+		err = web.FirstError(context.Cause(revoked),
+			web.RetryableError(wire.CodeUnavailable, "the agent is stopping: resend the frames without a result, later or to another agent"))
 	}
 	if err != nil && out.end.Frames == 0 {
 		control.SetWriteDeadline(time.Now().Add(lineTimeout))
@@ -92,7 +95,7 @@ type streamBody struct {
 	control *http.ResponseController
 
 	mu     sync.Mutex
-	ended  bool // guarded by mu: the agent is stopping
+	ended  bool // guarded by mu: the agent is stopping, or the token was revoked
 	failed bool // guarded by mu: Interrupt has set the final deadline
 	whole  bool // guarded by mu: the body was read to its end
 }

@@ -1,9 +1,11 @@
 package web
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -21,6 +23,25 @@ func (s *Server) checkBrowser(r *http.Request) error {
 		return nil
 	}
 	return wire.Errorf(wire.CodeForbidden, "browsers may not use the host name %q: add it to page_host in the agent's configuration, or open the agent by its IP address, as localhost or as %q", Clip(hostname(r.Host)), s.cfg.Node)
+}
+
+// FromOtherSite reports whether a page of another origin may have sent r. checkBrowser lets
+// every GET pass, so a GET that changes something must ask this.
+//
+// Over plain HTTP, browsers send Sec-Fetch-Site only to loopback addresses, and a page can
+// suppress Referer. It cannot forge Referer, nor set User-Agent or Authorization for another
+// origin. A browser's request therefore counts as foreign unless it proves the opposite.
+func (s *Server) FromOtherSite(r *http.Request) bool {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
+		return site != "same-origin" && site != "none"
+	}
+	agent := r.UserAgent()
+	if browser := strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/"); !browser && r.Header["Origin"] == nil {
+		return false
+	}
+	page, err := url.Parse(cmp.Or(r.Header.Get("Origin"), r.Referer()))
+	sameOrigin := err == nil && page.Host == r.Host || strings.HasPrefix(r.Header.Get(Authorization), "Bearer ")
+	return !sameOrigin || !s.isOurs(r.Host)
 }
 
 // isOurs reports whether a Host header is an IP address or a name that no other site can

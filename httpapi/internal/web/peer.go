@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"os"
 )
@@ -21,20 +20,6 @@ func WithUID(ctx context.Context, uid uint32) context.Context {
 func OnSocket(r *http.Request) bool {
 	_, local := r.Context().Value(peerKey{}).(peer)
 	return local
-}
-
-// WithPeer records the peer of a connection. A TCP connection has none, and no request
-// header can supply one.
-func WithPeer(ctx context.Context, c net.Conn) context.Context {
-	unix, ok := c.(*net.UnixConn)
-	if !ok {
-		return ctx
-	}
-	uid, err := peerUID(unix)
-	if err != nil {
-		return ctx
-	}
-	return WithUID(ctx, uid)
 }
 
 // Trusted reports whether the caller is root or the agent's own user, on the

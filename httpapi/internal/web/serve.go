@@ -42,6 +42,7 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 	if c.Request.ContentLength != 0 {
 		limitBody(c, bodyTimeout)
 	}
+	tokens := s.cfg.Tokens.current()
 	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), s.checkRole(c.Request, r.Role)); err != nil {
 		return Reply{}, err
 	}
@@ -56,7 +57,11 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 			return Reply{}, err
 		}
 	}
-	return r.Handle(c)
+	rep, err := r.Handle(c)
+	if r.Method == http.MethodGet && !rep.Written && tokens != s.cfg.Tokens.current() { // a query can block for minutes
+		err = FirstError(s.checkRole(c.Request, r.Role), err)
+	}
+	return rep, err
 }
 
 // recovered logs a handler's panic with its stack, and sends an error if the response has

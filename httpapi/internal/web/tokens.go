@@ -48,7 +48,7 @@ const (
 	minToken = 16
 )
 
-// Tokens holds the API tokens from a file. Only their hashes stay in memory.
+// Tokens holds the API tokens from a file. It looks them up by their hashes.
 type Tokens struct {
 	file string
 	log  *slog.Logger
@@ -57,9 +57,17 @@ type Tokens struct {
 
 // callers holds the tokens of the last valid file.
 type callers struct {
-	known map[[sha256.Size]byte]Caller
+	known map[[sha256.Size]byte]grant
 	// failure is why the latest reload failed, or "".
 	failure string
+}
+
+// grant is a valid token.
+type grant struct {
+	line
+	// valid ends when the token is removed or gets a lower role.
+	valid  context.Context
+	revoke context.CancelCauseFunc
 }
 
 // Caller is who sent a request.
@@ -81,7 +89,7 @@ func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
-	t.now.Store(&callers{known: hashed(lines)})
+	t.now.Store(&callers{known: grantsOf(lines, nil)})
 	return t, nil
 }
 
@@ -99,15 +107,20 @@ func (t *Tokens) Reload() {
 	if err != nil {
 		now.known, now.failure = before.known, err.Error()
 	} else {
-		now.known = hashed(lines)
+		now.known = grantsOf(lines, before.known)
 	}
 	if now.failure != "" && now.failure != before.failure {
 		t.log.Error("cannot reload api_tokens_file; keeping the previous tokens", "err", err)
 	}
-	if !maps.Equal(now.known, before.known) {
+	if !maps.EqualFunc(now.known, before.known, func(a, b grant) bool { return a.line == b.line }) {
 		t.log.Info("API tokens changed", "tokens", len(now.known))
 	}
 	t.now.Store(now)
+	for hash, g := range before.known {
+		if now.known[hash].valid != g.valid {
+			g.revoke(errRevoked())
+		}
+	}
 }
 
 // Failure returns why the latest reload failed, or "".
@@ -124,12 +137,30 @@ type line struct {
 	token string
 }
 
-func hashed(lines []line) map[[sha256.Size]byte]Caller {
-	known := make(map[[sha256.Size]byte]Caller, len(lines))
+// grantsOf indexes the tokens by their hashes. A token whose role is at least as high as
+// before keeps its context.
+func grantsOf(lines []line, before map[[sha256.Size]byte]grant) map[[sha256.Size]byte]grant {
+	known := make(map[[sha256.Size]byte]grant, len(lines))
 	for _, l := range lines {
-		known[sha256.Sum256([]byte(l.token))] = l.Caller
+		hash := sha256.Sum256([]byte(l.token))
+		g, found := before[hash]
+		if !found || l.Role < g.Role {
+			g.valid, g.revoke = context.WithCancelCause(context.Background())
+		}
+		g.line = l
+		known[hash] = g
 	}
 	return known
+}
+
+// Secret returns the token with a name, for protocols that sign requests with it.
+func (t *Tokens) Secret(name string) (secret string, who Caller, found bool) {
+	for _, g := range t.now.Load().known {
+		if g.Name == name {
+			return g.token, g.Caller, true
+		}
+	}
+	return "", Caller{}, false
 }
 
 // readTokens parses the file. Errors never quote a line, because the token may be in any
@@ -187,20 +218,32 @@ const Authorization = "Authorization"
 //
 // Errors: ErrUnauthorized.
 func (t *Tokens) CallerOf(r *http.Request) (Caller, error) {
-	given := r.Header[Authorization]
-	if len(given) == 0 {
+	if len(r.Header[Authorization]) == 0 {
 		if Trusted(r) {
 			return Caller{Role: Admin}, nil
 		}
 		return Caller{}, wire.Errorf(wire.CodeUnauthorized, "this agent requires a token: send the header Authorization: Bearer TOKEN; "+
 			"framedb and Go programs take it from the file that FRAMEDB_TOKEN_FILE names")
 	}
-	scheme, token, _ := strings.Cut(given[0], " ")
-	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if !known || !strings.EqualFold(scheme, "Bearer") {
-		return Caller{}, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or revoked: ask your FrameDB operator for a valid one")
+	g, known := t.grantOf(r)
+	if !known {
+		return Caller{}, errRevoked()
 	}
-	return who, nil
+	return g.Caller, nil
+}
+
+func (t *Tokens) grantOf(r *http.Request) (g grant, known bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get(Authorization), " ")
+	g, known = t.now.Load().known[sha256.Sum256([]byte(token))]
+	return g, known && strings.EqualFold(scheme, "Bearer")
+}
+
+// current identifies the tokens that are in effect.
+func (t *Tokens) current() *callers {
+	if t == nil {
+		return nil
+	}
+	return t.now.Load()
 }
 
 // checkRole rejects a caller without the required role.

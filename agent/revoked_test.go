@@ -1,0 +1,49 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// One consumer's token is revoked, and another consumer's token is replaced in its file.
+func TestRevokedTokenLosesItsConsumer(t *testing.T) {
+	t.Parallel()
+	const revoked, former, next = "revoked-0123456789", "former-0123456789", "next-0123456789ab"
+	tokens := secretFile(t, "a writer "+revoked+"\nb writer "+former)
+	p := newPipeline(t, "FRAMEDB_API_TOKENS_FILE="+tokens)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	consume := func(group wire.GroupName, tokenFile string) *client.Consumer {
+		c, err := client.New(client.Config{Addrs: []string{p.socket()}, AddrsOnly: true, TokenFile: tokenFile})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		consumer, err := c.Consume(ctx, client.Consume{Sources: []string{"cam-*"}, Group: group})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { consumer.Close() })
+		return consumer
+	}
+	rotatedFile := secretFile(t, former)
+	cutOff, rotated := consume("a", secretFile(t, revoked)), consume("b", rotatedFile)
+	p.write(1)
+	wantBatch(t, cutOff, 1)
+	wantBatch(t, rotated, 1)
+
+	if err := errors.Join(os.WriteFile(rotatedFile, []byte(next), 0o600), os.WriteFile(tokens, []byte("c writer "+next), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if frame, err := cutOff.Take(ctx, 1); !errors.Is(err, wire.ErrUnauthorized) {
+		t.Errorf("the revoked token gets %v, %v", frame, err)
+	}
+	p.write(1)
+	wantBatch(t, rotated, 2)
+}

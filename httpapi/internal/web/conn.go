@@ -1,0 +1,45 @@
+package web
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+)
+
+// silentFor is how long a watched peer may answer nothing. Data that is sent just before the
+// probes give up starts the time again, so a vanished peer is noticed within twice as long.
+const silentFor = 7 * time.Second
+
+type tcpKey struct{}
+
+// WithConn records what handlers need to know about a connection. It looks through wrappers
+// that have the method NetConn.
+func WithConn(ctx context.Context, c net.Conn) context.Context {
+	switch c := c.(type) {
+	case interface{ NetConn() net.Conn }:
+		return WithConn(ctx, c.NetConn())
+	case *net.TCPConn:
+		return context.WithValue(ctx, tcpKey{}, c)
+	case *net.UnixConn:
+		if uid, err := peerUID(c); err == nil {
+			return WithUID(ctx, uid)
+		}
+	}
+	return ctx
+}
+
+// WatchPeer makes the connection of r fail soon if the client's machine is gone. The kernel's
+// defaults take minutes. stop restores them for further requests on the connection.
+func WatchPeer(r *http.Request) (stop func()) {
+	tcp, found := r.Context().Value(tcpKey{}).(*net.TCPConn)
+	if !found {
+		return func() {}
+	}
+	tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: silentFor - 4*time.Second, Interval: time.Second, Count: 4})
+	setUserTimeout(tcp, silentFor) // no probes are sent while data is unacknowledged
+	return func() {
+		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
+		setUserTimeout(tcp, 0)
+	}
+}
