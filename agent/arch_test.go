@@ -31,13 +31,14 @@ var layers = []struct {
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/clusterpool", "internal/crashlog", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
+	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent", "internal/testkit"}, "it runs the framedb command in tests"},
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},
+	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "raftstore/state"}, "it gives clients the members that the store has"},
 	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
@@ -47,7 +48,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/findings", "internal/metadata", "internal/textfile"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/atomicfile", "internal/backup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/textfile", "raftstore"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/textfile", "raftstore"}, "the composition root"},
 }
 
 // keepers restricts libraries to the directories that may import them. Test support

@@ -13,7 +13,7 @@ import (
 func (a *agent) openConsumers(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.consumers = groups.New(groups.Config{
-		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 	})
 	a.life.started("consumers", func(context.Context) error {
 		a.consumers.Close()

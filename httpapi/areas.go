@@ -122,7 +122,7 @@ func newAreas(cfg *Config, s *shared) areas {
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
 			Members: cfg.Members, Findings: cfg.Findings, Ready: cfg.Ready, Gatherer: cfg.Gatherer,
-			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Activity: samples, Others: s.others, Stopping: s.stopping,
+			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Others: s.others, Stopping: s.stopping,
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples,

@@ -34,9 +34,11 @@ func TestConsistentReads(t *testing.T) {
 		s.must(t, state.CreateMapping{Source: wire.SourceID(fmt.Sprint("late-", caughtUp)), NodeTag: "node-1"})
 		return nil
 	}
-	a.get("/v1/sources/late-1").want(t, 404)
+	sameJSON(t, a.get("/v1/sources?prefix=late-1").want(t, 200).body, "[]")
 	for i, q := range []string{"?consistent", "?consistent=true", "?wait=1s&consistent=1"} {
-		a.get(fmt.Sprint("/v1/sources/late-", i+1, q)).want(t, 200)
+		if list := decoded[[]wire.Source](t, a.get("/v1/sources"+q+"&prefix=late-").want(t, 200)); len(list) != i+1 {
+			t.Errorf("%s: %+v", q, list)
+		}
 	}
 	for _, q := range []string{"", "?consistent=false", "?consistent=0", "?prefix=consistent"} {
 		a.get("/v1/sources"+q).want(t, 200)

@@ -79,6 +79,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	if err := in.Validate(); err != nil {
 		return nil, wire.Consuming{}, err
 	}
+	h.catchUp(ctx, &in)
 	view := h.cfg.View()
 	f, err := find(view, h.cfg.Node, &in, nil)
 	if err != nil && !in.Resumed {

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -32,10 +33,12 @@ const (
 	patience = 3 * time.Second
 )
 
-// Config configures a Hub. All fields except Memory, Registerer and Crashes are required.
+// Config configures a Hub. All fields except CatchUp, Memory, Registerer and Crashes are required.
 type Config struct {
 	Node wire.NodeName
 	View func() *state.View
+	// CatchUp waits until View has all changes that any agent has acknowledged.
+	CatchUp func(context.Context) error
 	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
 	// Memory serves frames to consumers on this node; nil disables shared memory.
@@ -53,6 +56,7 @@ type Hub struct {
 	cfg      Config
 	metrics  hubMetrics
 	patience time.Duration
+	leader   *catchup.Limiter
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -66,7 +70,7 @@ type Hub struct {
 
 // New returns a Hub. The caller must close it.
 func New(cfg Config) *Hub {
-	h := &Hub{cfg: cfg, patience: patience, metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, patience: patience, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

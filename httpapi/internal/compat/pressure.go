@@ -44,7 +44,7 @@ func (s *Service) Pressure(on bool) func(*gin.Context, *mappingRequest) (web.Rep
 		if err := web.FirstError(web.Check("sourceId", in.Source), web.CheckOptional("nodeTag", in.NodeTag)); err != nil {
 			return web.Reply{}, err
 		}
-		v := s.cfg.Store.View()
+		v := s.cfg.Control.ViewOfSource(c.Request.Context(), in.Source, in.NodeTag)
 		mappings := v.MappingsOf(in.Source)
 		if in.NodeTag != "" {
 			m, err := control.MappingIn(v, in.Source, in.NodeTag)

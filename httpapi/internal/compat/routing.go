@@ -71,11 +71,11 @@ func (s *Service) dnsNamespace() string {
 	return s.cfg.Namespace
 }
 
-func (s *Service) GetMapping(_ *gin.Context, in *sourceRequest) (web.Reply, error) {
+func (s *Service) GetMapping(c *gin.Context, in *sourceRequest) (web.Reply, error) {
 	if err := web.Check("sourceId", in.Source); err != nil {
 		return web.Reply{}, err
 	}
-	info := s.mappingInfoOf(s.cfg.Store.View(), in.Source)
+	info := s.mappingInfoOf(s.cfg.Control.ViewOfSource(c.Request.Context(), in.Source, ""), in.Source)
 	if len(info.Nodes) == 0 {
 		return web.Reply{}, wire.InField("sourceId", wire.Errorf(wire.CodeNotFound, "source %q is not mapped", in.Source))
 	}
@@ -119,7 +119,7 @@ func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply
 	if err := web.FirstError(web.Check("sourceId", in.Source), web.Check("nodeTag", in.NodeTag), web.Check("framedb", in.FrameDB)); err != nil {
 		return web.Reply{}, err
 	}
-	v := s.cfg.Store.View()
+	v := s.cfg.Control.ViewOfSource(c.Request.Context(), in.Source, in.NodeTag)
 	name, err := control.ClusterOf(v, "framedb", in.FrameDB)
 	if err != nil {
 		return web.Reply{}, err
@@ -144,7 +144,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *mappingRequest) (web.Reply, 
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
-	ctx, v := c.Request.Context(), s.cfg.Store.View()
+	ctx, v := c.Request.Context(), s.cfg.Control.ViewOfSource(c.Request.Context(), in.Source, in.NodeTag)
 	m, err := control.MappingIn(v, in.Source, in.NodeTag)
 	if err != nil {
 		return web.Reply{}, err
@@ -168,11 +168,11 @@ func (s *Service) UpdateMapping(c *gin.Context, in *mappingRequest) (web.Reply, 
 	return web.OK(info)
 }
 
-func (s *Service) GetMetadata(_ *gin.Context, in *mappingRequest) (web.Reply, error) {
+func (s *Service) GetMetadata(c *gin.Context, in *mappingRequest) (web.Reply, error) {
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
-	m, err := control.MappingIn(s.cfg.Store.View(), in.Source, in.NodeTag)
+	m, err := control.MappingIn(s.cfg.Control.ViewOfSource(c.Request.Context(), in.Source, in.NodeTag), in.Source, in.NodeTag)
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -74,7 +75,12 @@ type Mover interface {
 }
 
 // Service runs the operations. It is safe for concurrent use.
-type Service struct{ cfg Config }
+type Service struct {
+	cfg    Config
+	leader *catchup.Limiter
+}
 
 // New returns a Service; it starts nothing.
-func New(cfg Config) *Service { return &Service{cfg} }
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) })}
+}

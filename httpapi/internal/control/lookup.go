@@ -1,6 +1,8 @@
 package control
 
 import (
+	"context"
+
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -108,4 +110,27 @@ func MappingsOf(v *state.View, source wire.SourceID) ([]*wire.Mapping, error) {
 		return nil, wire.Errorf(wire.CodeNotFound, "source %q is not mapped", source)
 	}
 	return list, nil
+}
+
+// ViewWith returns a view in which found is true if any agent has acknowledged the change that
+// makes it so. Only if found is false in the local view does it ask the leader. Without a
+// leader it returns the local view.
+func (s *Service) ViewWith(ctx context.Context, found func(*state.View) bool) *state.View {
+	if v := s.cfg.Store.View(); found(v) {
+		return v
+	}
+	s.leader.Wait(ctx)
+	return s.cfg.Store.View()
+}
+
+// ViewOfSource is ViewWith for a source's mapping on tag, or on any tag if tag is empty. A
+// handler must use it before it says that a source has no mapping.
+func (s *Service) ViewOfSource(ctx context.Context, source wire.SourceID, tag wire.NodeTag) *state.View {
+	return s.ViewWith(ctx, func(v *state.View) bool {
+		if tag == "" {
+			return len(v.MappingsOf(source)) > 0
+		}
+		_, mapped := v.Mapping(source, tag)
+		return mapped
+	})
 }

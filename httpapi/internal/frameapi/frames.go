@@ -33,7 +33,7 @@ func (s *Service) destinationOf(c *gin.Context, tag wire.NodeTag) (destination, 
 	if err := web.FirstError(err, web.CheckOptional("node_tag", tag)); err != nil {
 		return destination{}, err
 	}
-	v := s.cfg.Store.View()
+	v := s.cfg.Control.ViewOfSource(c.Request.Context(), source, tag)
 	m, err := s.cfg.Control.Nearest(v, source, tag)
 	if err != nil {
 		return destination{}, err

@@ -1,6 +1,7 @@
 package frameapi
 
 import (
+	"context"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -19,7 +20,7 @@ func (s *Service) leaseOf(c *gin.Context, at wire.LeasePlace) (frames.LeaseID, *
 	if err := web.Check("lease", id); err != nil {
 		return "", nil, err
 	}
-	name, err := s.clusterAt(at)
+	name, err := s.clusterAt(c.Request.Context(), at)
 	if err != nil {
 		return "", nil, err
 	}
@@ -27,7 +28,7 @@ func (s *Service) leaseOf(c *gin.Context, at wire.LeasePlace) (frames.LeaseID, *
 	return id, to, err
 }
 
-func (s *Service) clusterAt(at wire.LeasePlace) (wire.ClusterName, error) {
+func (s *Service) clusterAt(ctx context.Context, at wire.LeasePlace) (wire.ClusterName, error) {
 	switch {
 	case (at.Cluster == "") == (at.Source == ""):
 		return "", wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "give either cluster or source to locate the lease"))
@@ -40,7 +41,7 @@ func (s *Service) clusterAt(at wire.LeasePlace) (wire.ClusterName, error) {
 	if err := web.FirstError(web.Check("source", at.Source), web.CheckOptional("node_tag", at.NodeTag)); err != nil {
 		return "", err
 	}
-	m, err := s.cfg.Control.Nearest(s.cfg.Store.View(), at.Source, at.NodeTag)
+	m, err := s.cfg.Control.Nearest(s.cfg.Control.ViewOfSource(ctx, at.Source, at.NodeTag), at.Source, at.NodeTag)
 	if err != nil {
 		return "", err
 	}

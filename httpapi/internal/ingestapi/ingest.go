@@ -2,6 +2,7 @@ package ingestapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -76,7 +77,12 @@ func (s *Service) ingestBody(c *gin.Context) (web.Reply, error) {
 	if s.cfg.Ingest == nil {
 		return web.Reply{}, web.RetryableError(wire.CodeUnavailable, "ingestion is not available on this agent")
 	}
-	if err := s.cfg.Ingest.Known(in.source); err != nil {
+	err = s.cfg.Ingest.Known(in.source)
+	if errors.Is(err, wire.ErrNotFound) {
+		s.cfg.Control.ViewOfSource(c.Request.Context(), in.source, "")
+		err = s.cfg.Ingest.Known(in.source)
+	}
+	if err != nil {
 		return web.Reply{}, err
 	}
 	in.body = web.NewUpload(c.Writer, c.Request)

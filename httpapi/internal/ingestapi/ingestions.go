@@ -15,6 +15,9 @@ func (s *Service) ListIngestions(*gin.Context) (control.ViewQuery, error) {
 
 func (s *Service) GetIngestion(c *gin.Context) (control.ViewQuery, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
+	if err == nil {
+		s.cfg.Control.ViewWith(c.Request.Context(), func(v *state.View) bool { _, found := v.Ingestion(source); return found })
+	}
 	return func(v *state.View) (any, error) {
 		row, found := v.Ingestion(source)
 		if !found {

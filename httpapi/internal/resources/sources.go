@@ -37,6 +37,9 @@ func (s *Service) ListSources(c *gin.Context) (control.ViewQuery, error) {
 
 func (s *Service) GetSource(c *gin.Context) (control.ViewQuery, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
+	if err == nil {
+		s.cfg.Control.ViewOfSource(c.Request.Context(), source, "")
+	}
 	return func(v *state.View) (any, error) {
 		mappings, err := control.MappingsOf(v, source)
 		if err != nil {
@@ -96,6 +99,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	if err := web.FirstError(err1, err2, web.CheckOptional("cluster", in.Cluster)); err != nil {
 		return web.Reply{}, err
 	}
+	v := s.cfg.Control.ViewOfSource(c.Request.Context(), source, tag)
 	var cmd state.Command
 	switch {
 	case in.Cluster != "" && in.Metadata != nil:
@@ -108,7 +112,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	case checkMetadata(in.Metadata) != nil:
 		return web.Reply{}, checkMetadata(in.Metadata)
 	case in.Metadata != nil:
-		if m, exists := s.cfg.Store.View().Mapping(source, tag); exists {
+		if m, exists := v.Mapping(source, tag); exists {
 			if err := s.checkGroups(tag, m.Cluster, in.Metadata); err != nil {
 				return web.Reply{}, err
 			}

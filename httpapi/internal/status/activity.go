@@ -75,7 +75,6 @@ func (s *Service) Newest(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	v := s.cfg.Store.View()
 	var sources []wire.SourceID
 	for _, name := range q["source"] {
 		source := wire.SourceID(name)
@@ -87,6 +86,9 @@ func (s *Service) Newest(c *gin.Context) (web.Reply, error) {
 	if len(sources) > int(limit) {
 		return web.Reply{}, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "%d sources are too many: give at most %d", len(sources), limit))
 	}
+	v := s.cfg.Control.ViewWith(c.Request.Context(), func(v *state.View) bool {
+		return !slices.ContainsFunc(sources, func(source wire.SourceID) bool { return len(v.MappingsOf(source)) == 0 })
+	})
 	if len(sources) == 0 {
 		sources = v.SourcesAfter(q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit))
 	}

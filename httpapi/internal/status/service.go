@@ -36,6 +36,7 @@ type Config struct {
 	// Kubernetes is true if the agent runs there.
 	Kubernetes bool
 	Objects    Usage
+	Control    *control.Service
 	Activity   *activity.Cache
 	// Others sends requests to other agents.
 	Others   *http.Client

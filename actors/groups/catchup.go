@@ -1,0 +1,26 @@
+package groups
+
+import (
+	"context"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// catchUp asks the leader for recent changes if a new consumer might otherwise be refused or
+// miss a source: another agent may have mapped it, or enabled its groups, a moment ago. A
+// consumer that resumes never waits.
+func (h *Hub) catchUp(ctx context.Context, in *wire.Consume) {
+	if h.cfg.CatchUp == nil || in.Resumed {
+		return
+	}
+	v := h.cfg.View()
+	doubtful := func(name string) bool {
+		return wire.IsPattern(name) || !slices.ContainsFunc(v.MappingsOf(wire.SourceID(name)), func(m *wire.Mapping) bool {
+			return (in.NodeTag == "" || m.NodeTag == in.NodeTag) && wire.HasGroups(m.Metadata)
+		})
+	}
+	if slices.ContainsFunc(in.Sources, doubtful) {
+		h.leader.Wait(ctx)
+	}
+}

@@ -1,0 +1,54 @@
+// Package catchup lets an agent check with the leader before it says that something is
+// missing from the store. Another agent may have added it a moment ago.
+package catchup
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// spacing is the shortest time between two requests to the leader. A longer one spares
+	// the leader and delays frequent lookups of missing rows.
+	spacing = 10 * time.Millisecond
+	// timeout is how long an agent without a leader waits before it trusts its own state.
+	timeout = 2 * time.Second
+)
+
+// Limiter makes concurrent callers share requests to the leader, and bounds their rate.
+type Limiter struct {
+	catchUp func(context.Context) error
+	turn    chan struct{} // holds an element while a caller uses the fields below
+	// served is the time up to which callers need no further request.
+	served time.Time
+}
+
+// New returns a Limiter. catchUp waits until the store contains all changes that were
+// acknowledged before the call, as raftstore.Store.CatchUp does.
+func New(catchUp func(context.Context) error) *Limiter {
+	return &Limiter{catchUp: catchUp, turn: make(chan struct{}, 1)}
+}
+
+// Wait returns when the store contains all changes that were acknowledged before the call.
+// It also returns if the leader cannot be reached or ctx ends, and the caller then answers
+// from the state that it has.
+func (l *Limiter) Wait(ctx context.Context) {
+	arrived := time.Now()
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return
+	}
+	if arrived.Before(l.served) || !retry.Sleep(ctx, time.Until(l.served.Add(spacing))) {
+		return
+	}
+	l.served = time.Now()
+	shared, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout) // others rely on it
+	defer cancel()
+	if l.catchUp(shared) != nil && shared.Err() != nil {
+		l.served = time.Now() // those who came meanwhile do not wait a second time
+	}
+}
