@@ -1,0 +1,71 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+)
+
+// panicking is a log handler that panics.
+type panicking struct{ slog.Handler }
+
+func (panicking) Enabled(context.Context, slog.Level) bool  { return true }
+func (panicking) Handle(context.Context, slog.Record) error { panic("injected") }
+func (p panicking) WithAttrs([]slog.Attr) slog.Handler      { return p }
+
+// A caller panics while it writes for another, whose batch has filled the pipeline.
+func TestMemoryFreesSlotAndWaitersAfterPanic(t *testing.T) {
+	t.Parallel()
+	cluster := frames.New(frames.Config{Password: redistest.Password, Logger: slog.New(panicking{})}, "c1", nil) // logs that it has no master
+	defer cluster.Close()
+	m := NewMemory(cluster)
+	lane := frames.Lane{Frames: []frames.LaneFrame{entryOf(1).laneFrame(&Target{})}}
+	other := &write{partition: lane, pairs: maxWritePairs, done: make(chan struct{})}
+	m.waiting = []*write{other}
+	if p := job.Catch(func() { m.Store(t.Context(), lane, frames.PutOptions{}) }); p == nil {
+		t.Fatal("the panic does not reach the caller")
+	}
+	select {
+	case <-other.done:
+	default:
+		t.Fatal("the other write still waits")
+	}
+	if !errors.Is(other.err, wire.ErrUnavailable) || len(m.slots) > 0 || len(m.waiting) > 0 {
+		t.Errorf("the other write has %v; %d slots are taken and %d writes are queued", other.err, len(m.slots), len(m.waiting))
+	}
+}
+
+// Groups take their reference only from a count that includes it, however long the frame
+// has been in the spool.
+func TestSpooledCountsAreAnnouncedAsTheyWereSet(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	one, two := int64(1), int64(2)
+	target := b.target("rack-1")
+	target.RefCount, target.Destination = &one, &gate{Destination: b.memory, refuse: wire.Errorf(wire.CodeUnavailable, "it is down")}
+	b.routes.set(source, Settings{}, target)
+	beforeGroups, ownCount := frame(source, 1), frame(source, 2)
+	b.take(durable, beforeGroups)
+
+	target.RefCount, target.Groups = &two, true
+	b.routes.set(source, Settings{}, target)
+	ownCount.Count = &one // the producer says that only the groups read this frame
+	b.take(durable, ownCount, frame(source, 3))
+
+	target.Destination = b.memory
+	b.routes.set(source, Settings{}, target)
+	b.idle()
+	// The history has released the groups' reference to all but the last frame.
+	if err := errors.Join(b.has(beforeGroups, "1"), b.has(frame(source, 3), "2")); err != nil {
+		t.Error(err)
+	}
+	if n := b.rdb().Exists(t.Context(), ownCount.Key.Count()).Val(); n != 0 {
+		t.Error("a frame that only the groups read is left over")
+	}
+}
