@@ -14,7 +14,8 @@ const (
 	// bound items hold frames in the memory of the owner's node. A new owner recreates them
 	// empty.
 	bound
-	// pinned items have data on the owner's disk. They get a new owner only for removal.
+	// pinned items have data on the owner's disk. They get a new owner only when they or
+	// their node are removed.
 	pinned
 )
 
@@ -39,7 +40,10 @@ func (b bindings) cluster(c *wire.Cluster) item {
 		Item: state.Item{Cluster: c.Name}, tag: c.NodeTag, phase: c.Status.Phase, reason: c.Status.Reason,
 		owner: c.Status.Owner, epoch: c.Status.OwnerEpoch, created: c.CreateIndex, generation: c.Generation,
 	}
-	if b.clusters {
+	switch {
+	case b.clusters && c.Backup:
+		i.binding = pinned
+	case b.clusters:
 		i.binding = bound
 	}
 	return i

@@ -43,7 +43,15 @@ type ownersPlan struct {
 // owner has returned. A draining owner hands over its free items. Pinned items move only
 // for removal.
 func planOwners(in owners) ownersPlan {
-	p := ownersPlanner{owners: in, byName: map[wire.NodeName]*wire.Node{}, owned: map[wire.NodeName]int{}}
+	p := newOwnersPlanner(in)
+	for n := range in.items {
+		p.decide(&in.items[n])
+	}
+	return p.plan
+}
+
+func newOwnersPlanner(in owners) *ownersPlanner {
+	p := &ownersPlanner{owners: in, byName: map[wire.NodeName]*wire.Node{}, owned: map[wire.NodeName]int{}}
 	p.plan.unfit, p.plan.replaced = map[tenure]time.Time{}, map[wire.NodeName]bool{}
 	for _, n := range in.nodes {
 		p.byName[n.Name] = n
@@ -51,10 +59,7 @@ func planOwners(in owners) ownersPlan {
 	for n := range in.items {
 		p.owned[in.items[n].owner]++
 	}
-	for n := range in.items {
-		p.decide(&in.items[n])
-	}
-	return p.plan
+	return p
 }
 
 type ownersPlanner struct {
@@ -73,7 +78,7 @@ func (p *ownersPlanner) decide(i *item) {
 		}
 	case i.owner == "" || p.overdue(i):
 		if i.owner != "" && i.binding == pinned && !i.removing() {
-			p.leave(i, fmt.Sprintf("its data is on node %s, which %s", i.owner, why))
+			p.leave(i, p.waitsFor(i, why))
 		} else if !p.place(i) {
 			p.leave(i, p.nobody(i, why))
 		}
@@ -134,6 +139,15 @@ func (p *ownersPlanner) eligible(fits func(*wire.Node) bool) []*wire.Node {
 		}
 	}
 	return all
+}
+
+// waitsFor explains why a pinned item stays with its owner.
+func (p *ownersPlanner) waitsFor(i *item, why string) string {
+	reason := fmt.Sprintf("its data is on node %s, which %s", i.owner, why)
+	if i.Cluster != "" && !p.alive[i.owner] {
+		reason += fmt.Sprintf("; if it will not return, `framedb node remove %s` recreates the cluster empty", i.owner)
+	}
+	return reason
 }
 
 // nobody explains why no node is eligible.

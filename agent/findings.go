@@ -32,7 +32,7 @@ const (
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
-	list = append(list, lossFindings(a.actors.DataLosses(), time.Now())...)
+	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	if a.certs != nil {
@@ -112,7 +112,7 @@ func certificateFindings(node wire.NodeName, expires, now time.Time) []wire.Find
 		Remedy: "Replace its tls_cert_file and tls_key_file. The agent reads them again within seconds."}}
 }
 
-func lossFindings(losses map[wire.ClusterName]instance.DataLoss, now time.Time) (list []wire.Finding) {
+func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataLoss, now time.Time) (list []wire.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(losses)) {
 		loss := losses[name]
 		if now.Sub(loss.At) > lossKept {
@@ -121,6 +121,16 @@ func lossFindings(losses map[wire.ClusterName]instance.DataLoss, now time.Time) 
 		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Frames, Cluster: name,
 			What:   fmt.Sprintf("cluster %s restarted empty at %s: all members were down at once, and its frames are lost", name, loss.At.UTC().Format(time.RFC3339)),
 			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup.", Command: "framedb cluster info " + string(name)}
+		if loss.Recreated {
+			why := "its processes and files had vanished"
+			if loss.From != "" {
+				why = fmt.Sprintf("its data was on node %s", loss.From)
+				f.Remedy = fmt.Sprintf("Send again what is still needed. If node %s returns, look for the data below process in its data directory.", loss.From)
+			} else {
+				f.Remedy = "Send again what is still needed, and check the disk of the node's data directory."
+			}
+			f.What = fmt.Sprintf("cluster %s was recreated empty on node %s at %s: %s", name, node, loss.At.UTC().Format(time.RFC3339), why)
+		}
 		if loss.Keys >= 0 {
 			f.What += fmt.Sprintf(" (%s when it was last seen)", findings.Count(int(loss.Keys), "key"))
 		}

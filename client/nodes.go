@@ -74,10 +74,11 @@ func (c *Client) DrainNode(ctx context.Context, name wire.NodeName, draining boo
 	return ask[wire.Node](ctx, c, r)
 }
 
-// RemoveNode unregisters an agent that is permanently gone and returns its node.
+// RemoveNode unregisters an agent that is permanently gone and returns its node. With the
+// process driver, other nodes then recreate its clusters with backup, empty.
 //
-// Errors: ErrNotFound, ErrConflict (the agent is alive), ErrInvalidArgument, ErrNoLeader,
-// ErrOutcomeUnknown.
+// Errors: ErrNotFound, ErrConflict (the agent is alive, or owns something that cannot move),
+// ErrInvalidArgument, ErrNoLeader, ErrOutcomeUnknown.
 func (c *Client) RemoveNode(ctx context.Context, name wire.NodeName) (wire.Node, error) {
 	return ask[wire.Node](ctx, c, newRequest(http.MethodDelete, nodesPath).at(name))
 }

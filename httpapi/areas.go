@@ -116,7 +116,7 @@ func newAreas(cfg *Config, s *shared) areas {
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: cfg.Nodes, Control: s.control, Clusters: s.clusters,
 		}),
 		resources: resources.New(resources.Config{
-			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, Web: s.web, Control: s.control, Stopping: s.stopping,
+			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,

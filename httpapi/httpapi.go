@@ -60,6 +60,9 @@ type Config struct {
 	OtherPasswords func() []string
 	// Findings returns the problems that only this agent can see; it may be nil.
 	Findings func() []wire.Finding
+	// GiveUpNode moves the clusters that wait for a lost node, before that is removed. It may
+	// be nil.
+	GiveUpNode func(context.Context, wire.NodeName) error
 	// Ready returns why the agent cannot serve requests, or nil. Until its first success, all
 	// routes except /healthz, /readyz, /metrics and /openapi.json return its error.
 	Ready func() error

@@ -1600,6 +1600,7 @@ paths:
       operationId: removeNode
       tags: [nodes]
       summary: Remove a permanently lost agent
+      description: With the process driver, this gives up the data of its clusters with backup. Other nodes recreate them empty.
       parameters: *keyed
       responses:
         '200': {description: the removed node, content: {application/json: {schema: {$ref: '#/components/schemas/Node'}}}}

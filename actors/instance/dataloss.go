@@ -16,11 +16,15 @@ type Origin struct {
 	ReplID, FormerReplID string
 }
 
-// DataLoss records that a cluster without backup restarted empty.
+// DataLoss records that a cluster is empty: it restarted without backup, or was recreated.
 type DataLoss struct {
 	At time.Time
 	// Keys is the master's last observed key count, or -1 if unknown.
 	Keys int64
+	// Recreated is true if the cluster had neither processes nor files on this node. From is the
+	// node that had them before a takeover, or else empty.
+	Recreated bool
+	From      wire.NodeName
 }
 
 // lossDetector compares successive observations of a cluster. It only reports; no
@@ -29,6 +33,7 @@ type lossDetector struct {
 	master    Info      // as last seen
 	holders   []string  // run IDs of that master and its replicas
 	downSince time.Time // when all members were found stopped, if no master had been seen yet
+	absent    bool      // the cluster is being recreated, and that loss is recorded
 	last      DataLoss
 }
 
@@ -37,7 +42,7 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	if o.Err != nil {
 		return false
 	}
-	keepsData := c.Backup || c.Status.Phase == wire.PhaseCreating
+	keepsData := c.Backup || c.Status.Phase == wire.PhaseCreating || d.absent
 	if d.downSince.IsZero() && !keepsData && !slices.ContainsFunc(o.Members, func(m Member) bool { return m.Redis.Running }) {
 		d.downSince = o.At
 	}
@@ -50,13 +55,28 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	if lost = lost && !keepsData; lost {
 		d.last = DataLoss{At: o.At, Keys: keys}
 	}
-	d.master, d.holders = m.Info, nil
+	d.master, d.holders, d.absent = m.Info, nil, false
 	for i := range o.Members {
 		if other := &o.Members[i]; other.Answers() {
 			d.holders = append(d.holders, other.Info.Origin.RunID)
 		}
 	}
 	return lost
+}
+
+// observeAbsence reports whether a node-bound cluster that was in use is newly found to be
+// missing on this node. The next action creates it empty, whether or not it has backup.
+func (d *lossDetector) observeAbsence(in *Input, self wire.NodeName) bool {
+	if in.Seen.Err != nil || in.Seen.Exists || in.Cluster.Status.Phase == wire.PhaseCreating || d.absent {
+		return false
+	}
+	d.absent, d.last = true, DataLoss{At: in.Seen.At, Keys: -1, Recreated: true}
+	for _, member := range in.Stored {
+		if member.Node != self {
+			d.last.From = member.Node
+		}
+	}
+	return true
 }
 
 // lostBy reports whether the present master cannot have the data of the former one.
@@ -80,6 +100,9 @@ func (w *worker) detectDataLoss(in *Input) {
 	r := w.cfg.Record
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if w.cfg.Driver.NodeBound() && r.loss.observeAbsence(in, w.cfg.Node) {
+		w.cfg.Logger.Warn("the cluster is recreated empty, because its data is not on this node", "cluster", w.cfg.Cluster, "former_node", r.loss.last.From)
+	}
 	if r.loss.observe(&in.Cluster, &in.Seen) {
 		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and it has no backup", "cluster", w.cfg.Cluster)
 	}

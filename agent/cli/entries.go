@@ -48,8 +48,8 @@ func (a *app) entries() []entry {
 
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
-			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again.",
-			complete: a.offer(1, nodeNames, nil), question: "Forget node %s?", run: byName(api.RemoveNode, (*session).printForgotten)},
+			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes.",
+			complete: a.offer(1, nodeNames, nil), question: "Forget node %s, and give up the data of its clusters?", run: byName(api.RemoveNode, (*session).printForgotten)},
 
 		{group: "raft", use: "status", short: "Show the leader, the voters and this agent's log index", run: showRaft},
 		{group: "raft", use: "transfer [NODE]", short: "Transfer leadership to the given voter, or to the most up-to-date one",

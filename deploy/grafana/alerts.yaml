@@ -63,7 +63,7 @@ groups:
     expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900
     labels: {severity: critical}
     annotations:
-      summary: 'Cluster {{ $labels.cluster }} restarted empty.'
+      summary: 'Cluster {{ $labels.cluster }} has lost its frames and is empty.'
       runbook: docs/runbook.md#framedbframeslost
   - alert: FrameDBDiskLow
     expr: framedb_disk_free_bytes / framedb_disk_size_bytes < 0.1

@@ -52,6 +52,11 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	if !found {
 		return web.Reply{Body: wire.Node{Name: name, Tags: []wire.NodeTag{}}}, s.cfg.Raft.Forget(c.Request.Context(), name)
 	}
+	if giveUp := s.cfg.GiveUpNode; giveUp != nil {
+		if err := giveUp(c.Request.Context(), name); err != nil {
+			return web.Reply{}, err
+		}
+	}
 	node := *row
 	if _, _, err := control.Propose[struct{}](s.cfg.Control, c, state.RemoveNode{Name: name}); err != nil {
 		return web.Reply{}, err

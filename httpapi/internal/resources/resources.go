@@ -5,6 +5,7 @@ package resources
 import (
 	"context"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
@@ -17,6 +18,8 @@ type Config struct {
 	Web      *web.Server
 	Control  *control.Service
 	Stopping context.Context
+
+	GiveUpNode func(context.Context, wire.NodeName) error
 }
 
 // Service has the handlers, which the table of routes in package httpapi names.

@@ -1,0 +1,55 @@
+package actors_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func TestClusterWithBackupWaitsUntilItsNodeIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b1, b2, _, d2 := pair(t)
+		withBackup := spec(1)
+		withBackup.Backup = true
+		b1.start()
+		b2.start()
+		defer b2.stop()
+		b1.create("alpha", withBackup)
+		b1.owned("alpha", node)
+		refused := func(why string) {
+			t.Helper()
+			if err := b2.GiveUpNode(t.Context(), node); !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), why) {
+				t.Errorf("got %v, want a conflict with %q", err, why)
+			}
+		}
+		refused("is alive")
+
+		b1.stop()
+		b1.ring.elect(second)
+		b1.ring.set(node, false)
+		<-time.After(time.Hour)
+		if s := b1.store.cluster("alpha").Status; s.Owner != node || !strings.Contains(s.Reason, "its data is on node node-1, which is gone") || d2.has() != "[]" {
+			t.Fatalf("after an hour it is %+v, and the other node has %s", s, d2.has())
+		}
+		b1.ring.answers(node, true)
+		refused("responds")
+		b1.ring.answers(node, false)
+		b1.store.must(t, state.DrainNode{Name: second, Draining: true})
+		refused("none can take over")
+		b1.store.must(t, state.DrainNode{Name: second})
+
+		if err := b2.GiveUpNode(t.Context(), node); err != nil {
+			t.Fatal(err)
+		}
+		b1.store.must(t, state.RemoveNode{Name: node})
+		<-time.After(time.Minute)
+		if d2.has() != "[alpha]" {
+			t.Errorf("the other node has %s", d2.has())
+		}
+	})
+}

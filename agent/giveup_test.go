@@ -1,0 +1,43 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// The server of a cluster with backup is gone for good. Removing its node recreates the
+// cluster elsewhere, and the loss is reported.
+func TestNodeRemoveRecreatesClusterAndReportsLoss(t *testing.T) {
+	t.Parallel()
+	s := newThree(t)
+	password := "FRAMEDB_PASSWORD_FILE=" + secretFile(t, "shared-password")
+	for i := range s.procs {
+		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
+	}
+	for _, p := range s.procs {
+		p.awaitReady()
+	}
+	lost, heir := s.procs[0], s.procs[1]
+	heir.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "tag-1", "replicas": 1, "quorum": 1, "backup": true}`)
+	lost.kill()
+	lost.stopRedis()
+	remove := func(want int, words ...string) {
+		polltest.Until(t, "node remove", func() error {
+			status, answer := heir.call(http.MethodDelete, "/v1/nodes/n1", "")
+			if status != want {
+				return fmt.Errorf("%d %v", status, answer)
+			}
+			return containsAll(fmt.Sprint(answer), words...)
+		})
+	}
+	remove(http.StatusConflict, `none can take over cluster "c"`)
+	heir.change(http.MethodPut, "/v1/nodes/n2/label", `{"label": "tag-1"}`)
+	remove(http.StatusOK)
+	heir.awaitStatus(6, " ready ", "cluster c was recreated empty on node n2", "its data was on node n1")
+	if at := metric(t, heir, `framedb_cluster_data_lost_timestamp_seconds{cluster="c"}`); at == "" {
+		t.Error("the loss has no metric")
+	}
+}
