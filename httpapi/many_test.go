@@ -83,8 +83,12 @@ func TestAnswersAreNotOlderThanAsked(t *testing.T) {
 	a := newAPI(t).populate()
 	index := a.get("/v1/clusters").index(t)
 	a.store.behind = func(s *store) error { s.must(t, state.CreateMapping{Source: "mine", NodeTag: "node-1"}); return nil }
-	a.do("GET", "/v1/sources/mine", "", wire.HeaderMinIndex, fmt.Sprint(index)).want(t, 404)
-	a.do("GET", "/v1/sources/mine", "", wire.HeaderMinIndex, fmt.Sprint(index+1)).want(t, 200)
+	for found := range uint64(2) {
+		r := a.do("GET", "/v1/sources?prefix=mine", "", wire.HeaderMinIndex, fmt.Sprint(index+found)).want(t, 200)
+		if list := decoded[[]wire.Source](t, r); uint64(len(list)) != found {
+			t.Errorf("at index %d: %+v", index+found, list)
+		}
+	}
 	a.do("GET", "/v1/sources/mine", "", wire.HeaderMinIndex, "x").refused(t, wire.CodeInvalidArgument, wire.HeaderMinIndex)
 }
 
