@@ -1116,8 +1116,9 @@ paths:
       tags: [frames]
       summary: Get a thumbnail of a frame, by default the newest
       description: >-
-        JPEG, PNG and GIF are scaled down to a JPEG; a picture that is narrow enough is returned unchanged. Formats that
-        cannot be shown, such as H.264 and raw pixels, get 409 `conflict`. Thumbnails are made one at a time.
+        JPEG, PNG, WebP, GIF, PNM, BMP and raw pixels are turned upright and scaled down to a JPEG of at most 3840 rows. A
+        picture that is small enough, and that browsers show correctly, is returned unchanged. Other formats, such as H.264,
+        and pictures whose pixels would take more than 160 MiB get 409 `conflict`. Thumbnails are made one at a time.
       parameters:
       - *nodeTagQuery
       - {name: frame, in: query, description: '<source>?<updates>?<restarts>__<n>, percent-encoded; else the newest one', schema: {type: string}}
@@ -1161,7 +1162,13 @@ paths:
         disconnected.
       parameters: [*nodeTagQuery]
       responses:
-        '200': {description: the bytes, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        '200':
+          description: the bytes
+          headers:
+            X-Framedb-Format:
+              description: the format that the writer named, unless it is bgr24 or the data is a picture with a header; `unknown` if its name is not 1 to 8 lower-case letters and digits
+              schema: {type: string}
+          content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}
         default: *failure
   /v1/frames/{source}/{frame}/{size}:
     parameters:
@@ -1180,7 +1187,7 @@ paths:
       - {name: count, in: query, description: "reference count; default: the mapping's ref_count, or else 1", schema: {type: integer, minimum: 1, maximum: 2147483648}}
       - {name: time, in: query, description: when the frame was taken, schema: {type: string, format: date-time}}
       - {name: format, in: query, description: "an ffmpeg format name such as bgr24, if the first bytes do not identify the format", schema: {type: string}}
-      - {name: X-Framedb-Frame-Meta, in: header, description: "the writer's own data for consumers: JSON of at most 4 KiB, in ASCII", schema: {type: string}}
+      - {name: X-Framedb-Frame-Meta, in: header, description: "the writer's own data for consumers: JSON of at most 4 KiB, in UTF-8", schema: {type: string}}
       requestBody: {required: true, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
         '201': {description: what was stored, content: {application/json: {schema: {$ref: '#/components/schemas/PutFrame'}}}}

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/metadata"
 )
@@ -77,12 +78,15 @@ func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	data, done, err := s.readValue(c.Request.Context(), to, key)
+	value, done, err := s.readValue(c.Request.Context(), to, key)
 	if err != nil {
 		return web.Reply{}, err
 	}
 	defer done()
-	web.WriteBody(c, 0, web.ContentRaw, data)
+	if value.Format != "" {
+		c.Header(headerFormat, value.Format)
+	}
+	web.WriteBody(c, 0, web.ContentRaw, value.Data)
 	return web.Reply{Written: true}, nil
 }
 
@@ -232,30 +236,34 @@ func batchToken(key wire.RequestID, what string, where any) (wire.RequestID, err
 	return control.DerivedID(key, what, where)
 }
 
+// headerFormat carries the format that the writer recorded with the data of a frame.
+const headerFormat = "X-Framedb-Format"
+
 // readValue reads a key within the frame budget. done releases the memory.
-func (s *Service) readValue(ctx context.Context, to destination, key string) (data []byte, done func(), err error) {
+func (s *Service) readValue(ctx context.Context, to destination, key string) (value thumbnail.Frame, done func(), err error) {
 	size, err := to.Footprint(ctx, key)
 	if err != nil {
-		return nil, nil, err
+		return value, nil, err
 	}
 	hold, err := s.cfg.Memory.Take(size)
 	if err != nil {
-		return nil, nil, err
+		return value, nil, err
 	}
-	batch, err := to.Get(ctx, key)
+	batch, format, err := to.GetWithFormat(ctx, key)
 	if err != nil {
 		hold.Release()
-		return nil, nil, err
+		return value, nil, err
 	}
 	done = func() { batch.Release(); hold.Release() }
 	if batch.Frames[0].Missing {
 		done()
-		return nil, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", web.Clip(key))
+		return value, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", web.Clip(key))
 	}
-	data = batch.Frames[0].Data
-	if err := hold.Resize(max(size, int64(len(data)))); err != nil { // the value may have grown
+	_, sizeName, _ := wire.ParseDataKey(key)
+	value = thumbnail.Frame{Data: batch.Frames[0].Data, Size: sizeName, Format: format}
+	if err := hold.Resize(max(size, int64(len(value.Data)))); err != nil { // the value may have grown
 		done()
-		return nil, nil, err
+		return value, nil, err
 	}
-	return data, done, nil
+	return value, done, nil
 }

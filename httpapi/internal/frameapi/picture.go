@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/metadata"
 )
@@ -40,15 +41,15 @@ func (s *Service) Picture(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	frame, data, done, err := s.readPictureFrame(c, to, q.Get("frame"), int(width))
+	frame, value, done, err := s.readPictureFrame(c, to, q.Get("frame"), int(width))
 	if err != nil {
 		return web.Reply{}, err
 	}
-	if data == nil {
+	if done == nil {
 		return web.EmptyReply(c, http.StatusNotModified)
 	}
 	defer done()
-	picture, kind, err := s.pictures.Make(c.Request.Context(), data, int(width))
+	picture, kind, err := s.pictures.Make(c.Request.Context(), value, int(width))
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -65,8 +66,8 @@ func (s *Service) Picture(c *gin.Context) (web.Reply, error) {
 // thus delete the frame before it is read. The next attempt then looks for a newer frame.
 const newestTries = 4
 
-// readPictureFrame reads the requested frame. data is nil if the client's ETag matches.
-func (s *Service) readPictureFrame(c *gin.Context, to destination, name string, width int) (frame activity.Frame, data []byte, done func(), err error) {
+// readPictureFrame reads the requested frame. done is nil if the client's ETag matches.
+func (s *Service) readPictureFrame(c *gin.Context, to destination, name string, width int) (frame activity.Frame, value thumbnail.Frame, done func(), err error) {
 	ctx := c.Request.Context()
 	for range newestTries {
 		if name == "" {
@@ -75,17 +76,17 @@ func (s *Service) readPictureFrame(c *gin.Context, to destination, name string, 
 			frame, err = s.frameNamed(ctx, to, name)
 		}
 		if err != nil {
-			return frame, nil, nil, err
+			return frame, value, nil, err
 		}
 		if c.GetHeader("If-None-Match") == pictureTag(&frame, width) {
-			return frame, nil, nil, nil
+			return frame, value, nil, nil
 		}
-		data, done, err = s.readValue(ctx, to, frame.Frame.Data(sizeFor(frame.Sizes, width)))
+		value, done, err = s.readValue(ctx, to, frame.Frame.Data(sizeFor(frame.Sizes, width)))
 		if name != "" || wire.CodeOf(err) != wire.CodeNotFound {
 			break
 		}
 	}
-	return frame, data, done, err
+	return frame, value, done, err
 }
 
 // newestNow returns the source's newest announced frame, or else the newest one in the

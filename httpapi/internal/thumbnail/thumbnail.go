@@ -4,104 +4,110 @@ package thumbnail
 import (
 	"bytes"
 	"context"
-	"image"
-	"image/draw"
+	"errors"
+	"fmt"
 	"image/jpeg"
-	"net/http"
-	"strings"
 	"time"
 
+	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 const (
-	// smallPicture is the size up to which an undecodable picture is sent unchanged.
-	smallPicture = 32 << 10
-	// maxPixels limits the JPEGs that are decoded. 8K has 33 million pixels and needs 50 to
-	// 100 MB. Other formats may need four times as much per pixel.
-	maxPixels = 36_000_000
+	// maxDecoded bounds the memory for the pixels of one picture. It suffices for a JPEG of
+	// 100 million pixels, a progressive one of 22 million, and a PNG of 8K.
+	maxDecoded = 160 << 20
+	// maxSide bounds the width and height of a picture, and so the memory for a row.
+	maxSide = 1 << 16
+	// maxHeight bounds the height of a thumbnail.
+	maxHeight = 3840
 	// pictureQuality is the JPEG quality, from 1 to 100.
 	pictureQuality = 72
 	// pictureWait is how long a caller waits for its turn.
 	pictureWait = 5 * time.Second
 )
 
-// Scaler makes thumbnails one at a time, so that viewers use at most one core.
+// Frame is one size of a frame.
+type Frame struct {
+	Data []byte
+	// Size is the size's name. Raw pixels need "<W>x<H>".
+	Size string
+	// Format is the format that the writer recorded, if any.
+	Format string
+}
+
+// picture is a frame whose header has been read.
+type picture struct {
+	images.Header
+	// contentType is set if all browsers show the data correctly as it is.
+	contentType string
+	memory      int64 // that decode takes, in bytes
+	decode      func() (rows, error)
+}
+
+// rows writes row y of the stored pixels to rgba, which has four bytes for each.
+type rows func(y int, rgba []byte)
+
+// errForBrowsers is returned by decode for a variant of a format that only browsers read.
+var errForBrowsers = errors.New("this variant of its format is not supported")
+
+// Scaler makes thumbnails one at a time, so that viewers use at most one core and the
+// memory of one picture.
 type Scaler struct{ turn chan struct{} }
 
 // NewScaler returns an idle Scaler.
 func NewScaler() Scaler { return Scaler{make(chan struct{}, 1)} }
 
-// Make returns a picture of at most the given width, and its content type. A picture that
-// is small enough is returned unchanged.
+// Make returns an upright picture of at most the given width, and its content type. A
+// picture is returned unchanged if it is small enough and browsers can show it.
 //
-// Errors: ErrConflict (browsers cannot show the format), ErrOverloaded (pictureWait passed
-// or ctx ended before the caller's turn).
-func (p Scaler) Make(ctx context.Context, data []byte, width int) (picture []byte, contentType string, err error) {
-	kind := http.DetectContentType(data)
-	if !strings.HasPrefix(kind, "image/") {
-		return nil, "", noPicture("its data is not JPEG, PNG or GIF")
-	}
-	config, format, err := image.DecodeConfig(bytes.NewReader(data))
-	most := maxPixels
-	if format != "jpeg" {
-		most /= 4
-	}
+// Errors: ErrConflict (the frame is no picture, is broken, or needs too much memory),
+// ErrOverloaded (pictureWait passed or ctx ended before the caller's turn).
+func (s Scaler) Make(ctx context.Context, f Frame, width int) (data []byte, contentType string, err error) {
+	p, err := open(f)
 	switch {
-	case err != nil && len(data) <= smallPicture || err == nil && config.Width <= width: // WebP, for example, has no decoder here
-		return data, kind, nil
 	case err != nil:
-		return nil, "", noPicture(err.Error())
-	case config.Width*config.Height > most:
-		return nil, "", noPicture("it has too many pixels")
+		return nil, "", noPicture(err)
+	case p.contentType != "" && p.Orientation == 1 && p.Width <= width && p.Height <= maxHeight:
+		return f.Data, p.contentType, nil
+	case p.Width > maxSide || p.Height > maxSide || p.memory > maxDecoded:
+		return nil, "", noPicture(fmt.Errorf("%s is too large to decode within %d MiB; write a smaller size too", p.Size(), maxDecoded>>20))
 	}
 	ctx, cancel := context.WithTimeout(ctx, pictureWait)
 	defer cancel()
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
 	case <-ctx.Done():
 		return nil, "", web.RetryableError(wire.CodeOverloaded, "too many pictures are being scaled; retry later")
 	}
-	whole, _, err := image.Decode(bytes.NewReader(data))
+	pixels, err := p.decode()
+	if errors.Is(err, errForBrowsers) && p.contentType != "" {
+		return f.Data, p.contentType, nil
+	}
 	if err != nil {
-		return nil, "", noPicture(err.Error())
+		return nil, "", noPicture(err)
 	}
 	var out bytes.Buffer
-	err = jpeg.Encode(&out, shrink(whole, width), &jpeg.Options{Quality: pictureQuality})
+	err = jpeg.Encode(&out, shrink(p.Header, pixels, width), &jpeg.Options{Quality: pictureQuality})
 	return out.Bytes(), "image/jpeg", err
 }
 
-func noPicture(why string) error {
-	return wire.Errorf(wire.CodeConflict, "the frame cannot be shown as a picture: %s", why)
+func noPicture(why error) error {
+	return wire.Errorf(wire.CodeConflict, "the frame cannot be shown as a picture: %v", why)
 }
 
-// shrink scales an image down to width with a box filter.
-func shrink(src image.Image, width int) *image.RGBA {
-	b := src.Bounds()
-	height := max(1, b.Dy()*width/b.Dx())
-	out := image.NewRGBA(image.Rect(0, 0, width, height))
-	strip := image.NewRGBA(image.Rect(0, 0, b.Dx(), b.Dy()/height+1))
-	for y := range height {
-		top, bottom := y*b.Dy()/height, (y+1)*b.Dy()/height
-		rows := image.Rect(0, 0, b.Dx(), max(1, bottom-top))
-		draw.Draw(strip, rows, src, b.Min.Add(image.Pt(0, top)), draw.Src)
-		for x := range width {
-			left, right := x*b.Dx()/width, (x+1)*b.Dx()/width
-			copy(out.Pix[out.PixOffset(x, y):], mean(strip, image.Rect(left, 0, max(left+1, right), rows.Dy())))
-		}
+// open reads the header of a frame. Raw pixels may begin like a picture, so a header counts
+// only if the data is not raw pixels of the size's dimensions.
+func open(f Frame) (picture, error) {
+	h, isPicture := images.Probe(f.Data)
+	if isPicture && h.Size() == f.Size && f.Format == "" {
+		return openEncoded(h, f.Data)
 	}
-	return out
-}
-
-func mean(of *image.RGBA, part image.Rectangle) []byte {
-	var r, g, b, n uint32
-	for y := part.Min.Y; y < part.Max.Y; y++ {
-		row := of.Pix[of.PixOffset(part.Min.X, y):of.PixOffset(part.Max.X, y)]
-		for ; len(row) >= 4; row = row[4:] {
-			r, g, b, n = r+uint32(row[0]), g+uint32(row[1]), b+uint32(row[2]), n+1
-		}
+	p, err := openRaw(f)
+	if err != nil && isPicture {
+		return openEncoded(h, f.Data)
 	}
-	return []byte{byte(r / n), byte(g / n), byte(b / n), 255}
+	return p, err
 }

@@ -1,0 +1,62 @@
+package thumbnail
+
+import (
+	"image"
+
+	"github.com/framedb/framedb/client/ingest/images"
+)
+
+// shrink turns a picture upright and scales it down with a box filter, to at most width and
+// maxHeight. It keeps one row of the source at a time.
+func shrink(h images.Header, pixels rows, width int) *image.RGBA {
+	shownWidth, shownHeight := h.Upright()
+	width = max(1, min(width, shownWidth, shownWidth*maxHeight/shownHeight))
+	height := min(max(1, shownHeight*width/shownWidth), maxHeight)
+	out := image.NewRGBA(image.Rect(0, 0, width, height))
+	if h.Orientation >= 5 { // from here on, as the pixels are stored
+		width, height = height, width
+	}
+	row, sums := make([]byte, 4*h.Width), make([][3]uint64, width)
+	for y := range height {
+		top, bottom := y*h.Height/height, (y+1)*h.Height/height
+		clear(sums)
+		for from := top; from < bottom; from++ {
+			pixels(from, row)
+			addRow(sums, row)
+		}
+		for x, sum := range sums {
+			n := uint64((bottom - top) * ((x+1)*h.Width/width - x*h.Width/width))
+			at := out.PixOffset(turn(x, y, out.Rect.Max, h.Orientation))
+			copy(out.Pix[at:], []byte{byte(sum[0] / n), byte(sum[1] / n), byte(sum[2] / n), 255})
+		}
+	}
+	return out
+}
+
+// addRow adds the colors of a row to the sums, which divide it evenly.
+func addRow(sums [][3]uint64, rgba []byte) {
+	pixels, at := len(rgba)/4, 0
+	for x := range sums {
+		var r, g, b uint64
+		for end := 4 * ((x + 1) * pixels / len(sums)); at < end; at += 4 {
+			r, g, b = r+uint64(rgba[at]), g+uint64(rgba[at+1]), b+uint64(rgba[at+2])
+		}
+		sums[x] = [3]uint64{sums[x][0] + r, sums[x][1] + g, sums[x][2] + b}
+	}
+}
+
+// turn returns where an EXIF orientation puts a stored pixel, in a picture of the shown size.
+func turn(x, y int, shown image.Point, orientation int) (int, int) {
+	if orientation >= 5 {
+		x, y = y, x
+	}
+	switch orientation {
+	case 2, 6:
+		return shown.X - 1 - x, y
+	case 3, 7:
+		return shown.X - 1 - x, shown.Y - 1 - y
+	case 4, 8:
+		return x, shown.Y - 1 - y
+	}
+	return x, y
+}
