@@ -50,6 +50,14 @@ def db(environment: None) -> Iterator[framedb.FrameDB]:
 
 
 @pytest.fixture
+def remote(agent: Agent) -> Iterator[framedb.FrameDB]:
+    """A client on another machine, without the Redis password."""
+    with framedb.connect(agent.tcp, retry_for=120) as db:
+        db._client._learn = lambda _: None
+        yield db
+
+
+@pytest.fixture
 def source(db: framedb.FrameDB) -> str:
     """A source of the test's own, for consumer groups."""
     return db.map(f"camera-{next(_numbers)}").source

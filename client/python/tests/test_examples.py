@@ -48,17 +48,17 @@ def hall(person_at: int | None) -> np.ndarray:
     return cv2.GaussianBlur(picture, (5, 5), 0)
 
 
-def test_people_are_found_and_put_back(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
-    camera, people = sources(2)
-    with running("find_people.py", camera, people), framedb.consume(people, keep_last=10) as found:
-        eventually(lambda: has_joined(db, "people"), "the program does not consume")
-        for person_at, n in ((300, 1), (None, 0)):
+def test_motion_is_found_and_put_back(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
+    camera, motion = sources(2)
+    with running("find_motion.py", camera, motion), framedb.consume(motion, keep_last=10) as found:
+        eventually(lambda: has_joined(db, "motion"), "the program does not consume")
+        for person_at, n in ((None, 0), (300, 1), (None, 0)):
             db.put(camera, hall(person_at), time=1e9)
             (frame,) = found.take(timeout=60)
             assert frame.time == 1e9
-            assert len(frame.meta["people"]) == n
+            assert len(frame.meta["boxes"]) == n
             if n:
-                x, y, width, height = frame.meta["people"][0]
+                x, y, width, height = frame.meta["boxes"][0]
                 assert x < 300 < x + width
                 assert y < 240 < y + height
                 blue, green, red = frame.numpy()[y + height // 2, x]

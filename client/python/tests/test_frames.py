@@ -66,21 +66,6 @@ def test_raw_pixels_can_be_looked_at_without_a_copy(db: framedb.FrameDB, source:
         view[:] = 0
 
 
-def test_raw_pixels_of_other_formats(db: framedb.FrameDB, source: str) -> None:
-    blue = np.full((48, 64, 3), (255, 0, 0), np.uint8)
-    with framedb.consume(source) as frames:
-        for format, data in (
-            ("rgb24", blue[:, :, ::-1].tobytes()),
-            ("rgba", np.dstack([blue[:, :, ::-1], blue[:, :, 0]]).tobytes()),
-            ("bgra", np.dstack([blue, blue[:, :, 0]]).tobytes()),
-            ("nv12", bytes([29]) * 64 * 48 + bytes([255, 107]) * 32 * 24),
-        ):
-            db.put(source, {"64x48": data}, format=format)
-            (frame,) = frames.take(timeout=60)
-            assert frame.format == format
-            assert close(frame.numpy(), blue), format
-
-
 def test_programs_that_read_by_key_count_frames_down(db: framedb.FrameDB) -> None:
     source = db.map("counted", groups=False, ref_count=2).source
     key = db.put(source, {"64x48": b"data", "32x24": b"less"})
@@ -128,9 +113,8 @@ def test_bad_arguments_name_the_field(db: framedb.FrameDB, source: str) -> None:
         with pytest.raises(framedb.InvalidArgumentError) as e:
             call()
         assert e.value.field == field, e.value
-    for images in (b"no picture", np.zeros((4, 4), np.float32)):
-        with pytest.raises(framedb.InvalidArgumentError, match="give"):
-            db.put(source, images)
+    with pytest.raises(framedb.InvalidArgumentError, match="give the format npy"):
+        db.put(source, np.zeros((4, 4), np.float32), format="jpeg")
     with pytest.raises(framedb.InvalidArgumentError, match="at most 4096"):
         db.put(source, PICTURE, meta="x" * 5000)
 

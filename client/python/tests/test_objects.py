@@ -1,6 +1,8 @@
 from __future__ import annotations
 
+import http.client
 import io
+import os
 import random
 import select
 import socket
@@ -140,3 +142,50 @@ def test_a_download_goes_on_where_it_was_cut(
         relay.shutdown()
     assert relay.cuts == 1
     assert moved == sorted(set(moved))  # nothing came twice
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        OSError("disk"),
+        BrokenPipeError(),
+        TimeoutError(),
+        http.client.IncompleteRead(b""),
+        framedb.Error("x", code="no_leader"),
+    ],
+)
+def test_errors_of_the_caller_are_raised_as_they_are(objects: framedb.Objects, error: Exception) -> None:
+    def fail(*_: object) -> bytes:
+        raise error
+
+    def pieces() -> Iterator[bytes]:
+        yield b"start"
+        raise error
+
+    class File(io.BytesIO):
+        read = write = fail
+
+    objects.put("caller/whole", LARGE)
+    for call in (
+        lambda: objects.put("caller/part", pieces()),
+        lambda: objects.put("caller/part", File(LARGE)),
+        lambda: objects.put("caller/part", LARGE, progress=fail),
+        lambda: objects.download("caller/whole", File()),
+        lambda: objects.download("caller/whole", io.BytesIO(), progress=fail),
+    ):
+        with pytest.raises(type(error)) as e:
+            call()
+        assert e.value is error
+    assert [info.key for info in objects.list("caller/")] == ["caller/whole"]
+
+
+def test_file_that_changes_during_the_upload(objects: framedb.Objects, tmp_path: Path) -> None:
+    file = tmp_path / "file"
+    file.write_bytes(LARGE + b"end")
+    objects.put("changing", file, progress=lambda *_: os.truncate(file, 2 * len(LARGE)))
+    with pytest.raises(framedb.InvalidArgumentError, match="ended after"):
+        objects.put("changing", file, progress=lambda *_: os.truncate(file, len(LARGE)))
+    for content in (io.StringIO("text"), ["text"]):
+        with pytest.raises(framedb.InvalidArgumentError, match="give bytes"):
+            objects.put("changing", content)
+    assert objects.get("changing") == LARGE + b"end"

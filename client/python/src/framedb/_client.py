@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import json
 import random
 import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import quote, urlencode
 
 from ._errors import Error, OutcomeUnknownError, UnavailableError, invalid
 from ._fork import register
 from ._http import Agent, Answer, Body, NoAnswerError
-from ._settings import Address, Settings
+from ._settings import Address, Settings, is_local_socket
+from ._values import json_default
 
 T = TypeVar("T")
 
@@ -66,6 +67,10 @@ class Client:
         self.status: dict[str, Any] = {}  # of the current agent, from when it was chosen
         register(self)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the settings without the Redis password. The copy connects anew, and reads this client's changes."""
+        return Client, (dataclasses.replace(self.settings, password=""),), {"_index": self._index}
+
     def ask(
         self,
         method: str,
@@ -88,7 +93,7 @@ class Client:
         head = dict(headers or {})
         changes = method not in ("GET", "HEAD")
         if json_body is not None:
-            body, head["Content-Type"] = json.dumps(json_body).encode(), "application/json"
+            body, head["Content-Type"] = json.dumps(json_body, default=json_default).encode(), "application/json"
         if changes and not once and not own_ids:
             head.setdefault("Idempotency-Key", secrets.token_hex(16))
         target = f"{target}?{urlencode(q)}" if q else target
@@ -196,7 +201,7 @@ class Client:
                 learned[str(address)] = self._learned.get(str(address)) or Agent(address, self.settings, deployment)
         self._learned = learned
         at = str(self.status.get("socket") or "")
-        if agent.address.socket or not Path(at).exists():
+        if agent.address.socket or not is_local_socket(at):
             return
         local = Agent(Address(socket=at), self.settings, deployment)
         there = local.ask("GET", "/v1/status?brief=true", timeout=self.settings.timeout).json()

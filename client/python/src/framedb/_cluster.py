@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from typing import Any, TypeVar
 
 from ._client import Pauses
 from ._errors import Error, OutcomeUnknownError, UnavailableError, error_of
 from ._redis import Connection, RedisError
+from ._settings import is_local_socket
 
 T = TypeVar("T")
 
@@ -135,7 +135,7 @@ class Cluster:
         """Return a connection over the master's unix socket, if that leads to the same server."""
         for member in self.members:
             path = member.get("socket") or ""
-            if member["port"] != port or not Path(path).exists():
+            if member["port"] != port or not is_local_socket(path):
                 continue
             try:
                 local = Connection(path, self._password)

@@ -10,21 +10,25 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from . import _metadata
 from ._client import Client, path
 from ._cluster import Cluster
 from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, error_of, invalid
 from ._fork import register
-from ._frame import count_key, meta_text
+from ._formats import dimensions, expiry_of, needs_record, recorded_format
+from ._frame import count_key
+from ._headers import probe
 from ._http import Agent
-from ._images import dimensions, encode
 from ._memory import Master, Memory
 from ._redis import Argument, Connection, RedisError
 from ._share import Sharer
+from ._values import Announcement
+
+T = TypeVar("T")
 
 _log = logging.getLogger("framedb")
 
@@ -172,17 +176,8 @@ class Data:
             self._number += 1
             return f"{source}{self._prefix}{self._number - 1}"
 
-    def put(
-        self,
-        source: str,
-        sizes: dict[str, bytes | memoryview],
-        when: float | datetime | None,
-        format: str,
-        meta: Any,
-        share: bool = False,
-    ) -> str:
+    def put(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement, share: bool = False) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
-        told = announcement(when, format, meta)
         if not self.is_direct:
             return self._put_by_agent(source, sizes, told)
         routes = self.routes(source)
@@ -197,7 +192,7 @@ class Data:
             missing = [s for s in route.sizes if s not in sizes]
             if missing:
                 raise invalid("images", f"node tag {route.tag} wants the size {missing[0]}, which is not given")
-            if told[2] and not route.groups:
+            if told.meta and not route.groups:
                 raise ConflictError(
                     f"source {source} has no consumer groups, so meta would never be delivered",
                     field="meta",
@@ -206,43 +201,55 @@ class Data:
         for route in routes:
             if route.ref_count > 0:  # else nobody reads there
                 wanted = {s: sizes[s] for s in route.sizes or sorted(sizes)}
-                write = partial(self._put, route, source, frame, wanted, told)
+                formatted = [s for s, data in wanted.items() if needs_record(data, s, told.format)]
+                write = partial(self._put, route, source, frame, wanted, told, formatted)
                 if share and route.tag == self.route(source).tag:  # the copy that this machine reads
-                    self._share(source, {f"{frame}__{s}": data for s, data in wanted.items()}, write)
+                    self._share(source, {f"{frame}__{s}": data for s, data in wanted.items()}, write, bool(formatted))
                 else:
                     write()
         return frame
 
-    def _share(self, source: str, values: dict[str, bytes | memoryview], write: Callable[[], int]) -> None:
+    def _share(
+        self, source: str, values: dict[str, bytes | memoryview], write: Callable[[], int], formatted: bool
+    ) -> None:
         master, agent = self.master(source, None), self._agent
         if agent and agent.address.socket and master:
-            self._sharer.share(agent.address.socket, agent.token, master, values, write)
+            self._sharer.share(agent.address.socket, agent.token, master, values, write, formatted)
         else:
             write()
 
     def _put(
-        self, route: Route, source: str, frame: str, sizes: dict[str, bytes | memoryview], told: tuple[int, str, str]
+        self,
+        route: Route,
+        source: str,
+        frame: str,
+        sizes: dict[str, bytes | memoryview],
+        told: Announcement,
+        formatted: list[str],
     ) -> int:
         """Store a frame on one node tag, and return its mark there: 0 if it has none."""
         store: list[Argument] = ["MSET", count_key(frame), route.ref_count]
         for size, data in sizes.items():
             store += [f"{frame}__{size}", data]
-        when, format, meta = told
-        announce: list[Argument] = [frame, when, ",".join(sizes), f"{format} {meta}"]
+        writes: list[list[Argument]] = [store]
+        writes += [["PEXPIREAT", f"{frame}__{s}", expiry_of(told.format)] for s in formatted]
+        when = "0" if told.time is None else told.time or "00"  # "0" stands for now
+        announce: list[Argument] = [frame, when, ",".join(sizes), f"{told.format} {told.meta}"]
         learn = self._learn(route.cluster.name, source, frame, sizes)
 
         # Look this up first, so that its failure is not mistaken for a failed write.
         function = route.cluster.run(partial(self._announcer, route.cluster)) if route.groups else ""
 
         def write(connection: Connection) -> int:
-            if not function:
+            if not function and not formatted:
                 _raise_refusal(connection.pipeline([*learn, store])[-1:])
                 return 0
-            call: list[Argument] = ["FCALL", function, 0, *announce]
-            replies = connection.pipeline([*learn, ["MULTI"], store, call, ["PEXPIRETIME", store[1]], ["EXEC"]])[-5:]
+            calls: list[list[Argument]] = [["FCALL", function, 0, *announce], ["PEXPIRETIME", store[1]]]
+            commands: list[list[Argument]] = [*learn, ["MULTI"], *writes, *(calls if function else ()), ["EXEC"]]
+            replies = connection.pipeline(commands)[len(learn) :]
             _raise_refusal(replies)  # the failed command's error rather than EXEC's
-            stored, announced, mark = replies[-1]
-            _raise_refusal([stored])
+            _raise_refusal(replies[-1][: len(writes)])
+            announced, mark = replies[-1][len(writes) :] or (None, 0)
             if isinstance(announced, RedisError):  # the function is gone: the cluster came back empty
                 route.cluster.functions.clear()
                 if again := self._announcer(route.cluster, connection):
@@ -289,10 +296,11 @@ class Data:
                 self._client.ask("GET", "/v1/groups", query={"cluster": cluster.name})
         return ""
 
-    def _put_by_agent(self, source: str, sizes: dict[str, bytes | memoryview], told: tuple[int, str, str]) -> str:
-        if any(told) and len(sizes) == 1:
+    def _put_by_agent(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement) -> str:
+        is_described = told.time is not None or told.format or told.meta
+        if is_described and len(sizes) == 1:
             return self._put_described(source, next(iter(sizes.items())), told)
-        if any(told):
+        if is_described:
             raise PermissionDeniedError(
                 "a frame with several sizes and time, format or meta needs the Redis password",
                 remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, or give one size",
@@ -312,26 +320,45 @@ class Data:
                 return str(result["frame"])
         raise error_of({"code": "outcome_unknown", "message": "the agent returned no result for the frame"})
 
-    def _put_described(self, source: str, one: tuple[str, bytes | memoryview], told: tuple[int, str, str]) -> str:
+    def _put_described(self, source: str, one: tuple[str, bytes | memoryview], told: Announcement) -> str:
         """Store a frame with one size through the agent, including its time, format and meta."""
-        frame, (size, data), (when, format, meta) = self.next_frame(source), one, told
-        at = datetime.fromtimestamp(when / 1000, timezone.utc).isoformat() if when else ""
-        headers = {"Content-Type": "application/octet-stream", **({"X-Framedb-Frame-Meta": meta} if meta else {})}
+        frame, (size, data), epoch = self.next_frame(source), one, datetime(1970, 1, 1, tzinfo=timezone.utc)
+        at = "" if told.time is None else (epoch + timedelta(milliseconds=told.time)).isoformat()
+        headers = {"Content-Type": "application/octet-stream"}
+        if told.meta:
+            headers["X-Framedb-Frame-Meta"] = told.meta.encode().decode("latin-1")  # a character for each byte
         for route in self.routes(source):
             if route.ref_count > 0:
-                query = {"node_tag": route.tag, "time": at, "format": format}
+                query = {"node_tag": route.tag, "time": at, "format": told.format}
                 target = path("frames", source, frame, size)
                 self._client.ask("PUT", target, query=query, body=data, headers=headers, once=True)
         return frame
 
-    def get(self, source: str, keys: list[str], fresh: bool = True) -> list[bytes | memoryview | None]:
-        """Return the values of keys in the source's cluster for this node, with None for missing keys.
-
-        Without `fresh` they may be 0.6 s old: that is for keys which are written once.
-        """
+    def read(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
+        """Return the data of a frame in one size with its recorded format, or None. The data may be 0.6 s old."""
         if not self.is_direct:
-            return [self._get_by_agent(source, key) for key in keys]
-        shared = self._shared(source, keys, fresh)
+            return self._get_by_agent(source, key)
+        if found := self._shared(source, lambda memory, master: memory.read(master, key)):
+            data, has_expiry = found
+            if has_expiry is False or ((h := probe(data)) and key.endswith(f"__{h.width}x{h.height}")):
+                return data, ""
+            expiry = self.route(source).cluster.run(lambda c: c.execute("PEXPIRETIME", key))
+            if expiry >= 0 or (expiry == -1 and has_expiry is None):  # else the key has changed since
+                return data, recorded_format(expiry)
+
+        def read(connection: Connection) -> tuple[bytes | memoryview, str] | None:
+            # Redis runs nothing between the commands of one write. A full Redis would refuse a transaction.
+            expiry, data = replies = connection.pipeline([["PEXPIRETIME", key], ["GET", key]])
+            _raise_refusal(replies)
+            return None if data is None else (data, recorded_format(expiry))
+
+        return self.route(source).cluster.run(read)
+
+    def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
+        """Return the values of keys in the source's cluster for this node, with None for missing keys."""
+        if not self.is_direct:
+            return [found[0] if (found := self._get_by_agent(source, key)) else None for key in keys]
+        shared = self._shared(source, lambda memory, master: memory.get(master, keys)) or {}
         missing = [key for key in keys if key not in shared]
         if not missing:
             return [shared[key] for key in keys]
@@ -342,25 +369,25 @@ class Data:
             _raise_refusal(replies)
             return replies
 
-        found = {**shared, **dict(zip(missing, route.cluster.run(read), strict=True))}
-        return [found[key] for key in keys]
+        values = {**shared, **dict(zip(missing, route.cluster.run(read), strict=True))}
+        return [values[key] for key in keys]
 
-    def _shared(self, source: str, keys: list[str], fresh: bool) -> dict[str, memoryview | None]:
-        """Return what the agent of this machine has in shared memory."""
+    def _shared(self, source: str, ask: Callable[[Memory, Master], T]) -> T | None:
+        """Ask the shared memory of this machine's agent. Return None if that is unavailable."""
         master, agent, now = self.master(source, None), self._agent, time.monotonic()
         if not (master and agent and agent.address.socket) or now < self._no_memory_until:
-            return {}
+            return None
         try:
             with self._lock:
                 if self._memory is None:
                     self._memory = Memory(agent.address.socket, agent.token)
                     self._memory.tidy_soon()
                 memory = self._memory
-            return memory.get(master, keys, fresh)
+            return ask(memory, master)
         except OSError as e:
             _log.debug("frames are read from Redis: %s", e)
             self._memory, self._no_memory_until = None, now + _NO_MEMORY_FOR
-            return {}
+            return None
 
     def sizes(self, source: str, frame: str) -> list[str]:
         """Return the sizes that a frame may have, the largest first."""
@@ -373,13 +400,14 @@ class Data:
             names |= {s.decode() for s in known}
         return sorted(names, key=lambda s: (-math.prod(dimensions(s)), s))
 
-    def _get_by_agent(self, source: str, key: str) -> bytes | None:
+    def _get_by_agent(self, source: str, key: str) -> tuple[bytes, str] | None:
         try:
-            return self._client.ask("GET", path("frames", source, key)).body
+            answer = self._client.ask("GET", path("frames", source, key))
         except NotFoundError as e:
             if e.field:
                 raise
             return None
+        return answer.body, answer.headers.get("X-Framedb-Format", "")
 
     def close(self) -> None:
         """Close all Redis connections. The shared memory connection stays open while its views exist."""
@@ -400,37 +428,3 @@ def _raise_refusal(replies: Sequence[Any]) -> None:
     for reply in replies:
         if isinstance(reply, RedisError):
             raise reply
-
-
-def announcement(when: float | datetime | None, format: str, meta: Any) -> tuple[int, str, str]:
-    """Return the time in milliseconds, format and meta of an announcement, with 0 and "" for none."""
-    if isinstance(when, datetime):
-        when = when.timestamp()
-    if when is not None and not 0 <= when < 1e11:
-        raise invalid("time", f"{when} is out of range: give seconds since 1970, or a datetime")
-    if any(not "!" <= c <= "~" for c in format):
-        raise invalid("format", f"{format!r} is not a format: give one of ffmpeg's names, such as bgr24")
-    return round((when or 0) * 1000), format, meta_text(meta)
-
-
-def encoded(images: Any, format: str) -> tuple[dict[str, bytes | memoryview], str]:
-    """Return the data of each size, and their format if it cannot be detected from the data."""
-    given = images if isinstance(images, Mapping) else {"": images}
-    if not given:
-        raise invalid("images", "it is empty: give at least one size")
-    sizes: dict[str, bytes | memoryview] = {}
-    raw = ""
-    for size, picture in given.items():
-        data, width, height = encode("images" if not size else f"images[{size!r}]", picture, format)
-        name = size or (f"{width}x{height}" if width else "")
-        if not name:
-            raise invalid("images", 'cannot detect the size: give {"<width>x<height>": data}')
-        is_array = not isinstance(picture, (bytes, bytearray, memoryview))
-        if is_array and name != f"{width}x{height}":
-            raise invalid(f"images[{size!r}]", f"the array has {width}x{height}: resize it, or name that size")
-        if not is_array and not width:
-            raw = format if format != "jpeg" else ""
-        elif is_array and format == "bgr24":
-            raw = format
-        sizes[name] = data
-    return sizes, raw

@@ -10,11 +10,12 @@ from typing import Any
 
 from ._client import Client, path
 from ._consumer import Consumer
-from ._data import Data, encoded
+from ._data import Data
 from ._errors import Error, NotFoundError, invalid
 from ._frame import FrameData, count_key, split_key
 from ._objects import Objects
 from ._settings import Settings
+from ._values import Announcement
 
 
 @dataclass(frozen=True)
@@ -73,18 +74,21 @@ class FrameDB:
         images: Any,
         *,
         time: float | datetime | None = None,
-        format: str = "jpeg",
+        format: str = "",
+        quality: int = 90,
         meta: Any = None,
         share: bool = False,
     ) -> str:
         """Store a frame and return its key.
 
-        `images` is a picture, or one for each size: `{"608x608": image}`. Arrays (uint8, BGR as in
-        OpenCV) and Pillow images are stored as JPEG, or as `format` says: "png" or "bgr24". Bytes are
-        stored unchanged; `format` then names their format if it cannot be detected.
+        `images` is a picture, or one for each size: `{"608x608": image}`. Arrays (uint8; gray, BGR or BGRA as in
+        OpenCV) and Pillow images are stored as JPEG with this `quality` (1 to 100), or as `format` says: "png",
+        "bgr24", "bgra", "gray", "gray16le" or "npy". Without a format, deep Pillow images are stored as PNG, and all
+        other arrays as "npy". Bytes and the buffer of `cv2.imencode` are stored unchanged; `format` then names
+        their format if it cannot be detected. The size of what is no picture is named "data".
 
         `time` is when the frame was taken, in seconds since 1970 or as a datetime. `meta` is data of your
-        own for the consumers, up to 4 KiB of JSON.
+        own for the consumers, up to 4 KiB of JSON. Both may hold numpy's scalars and arrays.
 
         `share` also puts the frame into the shared memory of this machine's agent, so that readers here have
         it at once. It pays from about 100 KiB on, and needs Redis' password.
@@ -92,8 +96,10 @@ class FrameDB:
         Raises NotFoundError (the source is not mapped), InvalidArgumentError, UnavailableError,
         OutcomeUnknownError (it may be stored).
         """
-        sizes, raw = encoded(images, format)
-        return self._data.put(source, sizes, time, raw, meta, share)
+        from ._encode import encode
+
+        sizes, format = encode(images, format, quality)
+        return self._data.put(source, sizes, Announcement(time, format, meta), share)
 
     def get(self, key: str, size: str = "") -> FrameData:
         """Return a frame that is in memory, in its largest size or in the one given.
@@ -104,9 +110,11 @@ class FrameDB:
         frame, source, of_key = split_key(key)
         size = size or of_key
         for name in [size] if size else self._sizes(source, frame):
-            data = self._data.get(source, [f"{frame}__{name}"], fresh=False)[0]
-            if data is not None:
-                return FrameData(f"{frame}__{name}", memoryview(data))
+            if found := self._data.read(source, f"{frame}__{name}"):
+                data = FrameData(f"{frame}__{name}", memoryview(found[0]), found[1])
+                if not data.format and 0 < len(data) == 3 * data.width * data.height:
+                    data.format = "bgr24"  # which is not recorded
+                return data
         raise NotFoundError(f"frame {frame} is gone{f', or has no size {size}' if size else ''}", field="key")
 
     def _sizes(self, source: str, frame: str) -> list[str]:

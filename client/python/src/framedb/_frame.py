@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import time as clock
 from collections.abc import Callable
@@ -10,10 +9,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from ._errors import UnavailableError, invalid
-from ._images import decode, describe, dimensions
+from ._formats import dimensions, identify
 
 if TYPE_CHECKING:
-    import numpy as np
     from numpy.typing import NDArray
 
 _KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(?:__(?P<size>.+))?", re.DOTALL)
@@ -36,8 +34,9 @@ def count_key(frame: str) -> str:
 class FrameData:
     """The data of a frame in one size.
 
-    `data` is a read-only view of the stored bytes. `format` is an ffmpeg name such as "jpeg" or "bgr24", or empty
-    if unknown. `width` and `height` are 0 if neither the data nor the size's name gives them.
+    `data` is a read-only view of the stored bytes. `format` is an ffmpeg name such as "jpeg" or "bgr24", "npy" for an
+    array that is no picture, or empty if unknown. `width` and `height` are those of the upright picture, and 0 if
+    neither the data nor the size's name gives them.
     """
 
     def __init__(self, key: str, data: memoryview, format: str = "", width: int = 0, height: int = 0) -> None:
@@ -45,18 +44,23 @@ class FrameData:
         self.data = data
         if not width:
             width, height = dimensions(self.size)
-        if not format:
-            format, w, h = describe(data)
-            width, height = w or width, h or height
-        self.format, self.width, self.height = format, width, height
+        self.format, self.width, self.height = identify(data, format, width, height)
 
-    def numpy(self, copy: bool = True) -> NDArray[np.uint8]:
-        """Return the picture as an array: height x width x 3, BGR as in OpenCV.
+    def numpy(self, copy: bool = True, *, native: bool = False) -> NDArray[Any]:
+        """Return the picture as a C-contiguous array of uint8: height x width x 3, upright, BGR as in OpenCV.
 
-        The array is a writable copy. With `copy=False`, raw pixels (bgr24) yield a read-only view instead. It
-        stays valid as long as it, or any array derived from it, is referenced.
+        Deep pictures are scaled to 8 bits, and alpha is dropped. With `native=True` they keep their values (uint16),
+        gray pictures are height x width, and those with alpha are BGRA. An array that is no picture is returned as
+        it was put.
+
+        The array is a writable copy. With `copy=False`, raw pixels that need no conversion yield a read-only view
+        instead. It stays valid as long as it, or any array derived from it, is referenced.
+
+        Raises InvalidArgumentError if the data is no picture, is cut off, or has padded rows.
         """
-        picture: NDArray[np.uint8] = decode(self.data, self.format, self.width, self.height, copy)
+        from ._decode import decode
+
+        picture: NDArray[Any] = decode(self.data, self.format, self.width, self.height, copy, native)
         return picture
 
     def __getstate__(self) -> dict[str, Any]:
@@ -145,16 +149,3 @@ def seconds(text: str) -> float:
         raise ValueError(f"{text!r} is no time")
     whole = datetime.fromisoformat(match[1] + ("+00:00" if match[3] == "Z" else match[3]))
     return whole.timestamp() + float(match[2] or 0)
-
-
-def meta_text(meta: Any) -> str:
-    """Return a writer's own data as JSON of at most 4 KiB."""
-    if meta is None:
-        return ""
-    try:
-        text = json.dumps(meta, separators=(",", ":"), allow_nan=False)
-    except (TypeError, ValueError) as e:
-        raise invalid("meta", f"it cannot be written as JSON: {e}") from e
-    if len(text) > 4096:
-        raise invalid("meta", f"it has {len(text)} bytes of JSON: at most 4096")
-    return text

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
 from ._errors import Error, UnavailableError, error_of
-from ._settings import Address, Settings, read_token
+from ._settings import Address, Settings, dial_unix, read_token
 
 Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes] | None"
 
@@ -63,14 +63,8 @@ class _Connection(http.client.HTTPConnection):
 def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
     """Return a new connection, over TLS if the address says so."""
     if a.socket:
-        s = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        try:
-            s.settimeout(_CONNECT_WITHIN)
-            s.connect(a.socket)
-            s.settimeout(timeout)
-        except BaseException:
-            s.close()
-            raise
+        s = dial_unix(a.socket, _CONNECT_WITHIN)
+        s.settimeout(timeout)
         return s
     s = socket.create_connection((a.host, a.port), _CONNECT_WITHIN)
     try:

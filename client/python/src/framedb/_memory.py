@@ -25,7 +25,8 @@ from typing import Any, NamedTuple
 from ._fork import register
 from ._pin import Pin
 
-_VERSION = 1
+_VERSION = 2
+WITH_FORMATS = 2  # the first version that knows which keys have a recorded format
 _MAX_PACKET = 64 << 10
 MAX_KEYS = 128
 _MAX_KEY = 400  # bytes, so that MAX_KEYS keys fit into a packet
@@ -34,6 +35,8 @@ _DESCRIPTORS = 253
 _WITHIN = 1.0  # seconds for an answer, where the caller can read from Redis instead
 _IN_MEMORY, _MISSING = 1, 2  # statuses of a key
 _FRESH = 1  # request flag: bypass the agent's cache, which may be 0.6 s old
+_FORMATS = 2  # request flag: add _FORMATTED to the status of keys that may have a recorded format
+_FORMATTED = 128
 _COPY_BELOW = 256 << 10  # bytes
 TIDY = 0.5  # seconds until an idle connection reports released views
 
@@ -54,8 +57,8 @@ class Master(NamedTuple):
     port: int
 
 
-def dial(agent_socket: str, token: str, number: int, within: float) -> socket.socket:
-    """Connect as the reader with this number. Raises OSError when shared memory is unavailable."""
+def dial(agent_socket: str, token: str, number: int, within: float) -> tuple[socket.socket, int]:
+    """Connect as the reader with this number, and return the protocol version too. Raises OSError."""
     if not hasattr(socket, "AF_UNIX") or not hasattr(socket, "SOCK_SEQPACKET"):
         raise ConnectionError("this system has no sockets for shared memory")
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -66,13 +69,13 @@ def dial(agent_socket: str, token: str, number: int, within: float) -> socket.so
         welcome = connection.recv(_MAX_PACKET)
         if not welcome or welcome[0] != 2:
             raise ConnectionError("shared memory is unavailable")
-        (length,) = struct.unpack_from("<H", welcome, 3)
+        version, length = struct.unpack_from("<HH", welcome, 1)
         if length:
             raise ConnectionError(f"shared memory is unavailable: {welcome[5:].decode(errors='replace')}")
     except BaseException:
         connection.close()
         raise
-    return connection
+    return connection, version
 
 
 class Memory:
@@ -85,7 +88,7 @@ class Memory:
         self._segments: dict[int, mmap.mmap] = {}
         self._released: deque[int] = deque()
         self._failed = False
-        self._socket = dial(agent_socket, token, self.number, within)
+        self._socket, self._version = dial(agent_socket, token, self.number, within)
         register(self)
 
     def frames(self, told: list[dict[str, Any]], master_of: Callable[[str], Master | None]) -> list[memoryview]:
@@ -113,23 +116,35 @@ class Memory:
                     views[place] = view
         return views
 
-    def get(self, master: Master, keys: list[str], fresh: bool) -> dict[str, memoryview | None]:
+    def get(self, master: Master, keys: list[str]) -> dict[str, memoryview | None]:
         """Return the values of keys, None for those that Redis does not have now.
 
-        Without `fresh` a value may be up to 0.6 s old, which does not matter for keys that are written once.
         A key is missing in the answer if the agent cannot give it. Views stay valid as in `frames`.
         """
         views: dict[str, memoryview | None] = {}
         for start in range(0, len(keys), MAX_KEYS):
             some = keys[start : start + MAX_KEYS]
-            for key, (status, pin, place) in zip(some, self._ask(some, master, [], _FRESH * fresh), strict=True):
-                if status == _MISSING:
-                    views[key] = None if fresh else self.get(master, [key], fresh=True).get(key)
-                elif status == _IN_MEMORY:
-                    pinned = Pin(self.release, pin, self._at(place))
-                    view = pinned.view() if place.length >= _COPY_BELOW else None
-                    views[key] = memoryview(bytes(self._at(place))) if view is None else view
+            for key, (status, pin, place) in zip(some, self._ask(some, master, [], _FRESH), strict=True):
+                if status in (_IN_MEMORY, _MISSING):
+                    views[key] = self._keep(pin, place) if status == _IN_MEMORY else None
         return views
+
+    def read(self, master: Master, key: str) -> tuple[memoryview, bool | None] | None:
+        """Return the value of a key that is written once, or None if the agent cannot give it.
+
+        The value may be up to 0.6 s old. The flag says whether the key had an expiry time, which may record a format;
+        older agents do not tell.
+        """
+        tells = self._version >= WITH_FORMATS
+        ((status, pin, place),) = self._ask([key], master, [], _FORMATS * tells)
+        if status & ~_FORMATTED != _IN_MEMORY:
+            return None
+        return self._keep(pin, place), status >= _FORMATTED if tells else None
+
+    def _keep(self, pin: int, place: Place) -> memoryview:
+        pinned = Pin(self.release, pin, self._at(place))
+        view = pinned.view() if place.length >= _COPY_BELOW else None
+        return memoryview(bytes(self._at(place))) if view is None else view
 
     def _at(self, place: Place) -> memoryview:
         if place.segment not in self._segments:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import math
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -14,6 +15,7 @@ from urllib.parse import quote
 from ._client import Client, path
 from ._errors import invalid
 from ._http import Agent
+from ._values import header_text, header_value, meta_headers
 
 _PIECE = 1 << 20
 
@@ -44,7 +46,10 @@ class ObjectInfo:
 
 
 class Objects:
-    """The objects of a persistent instance, or of a cluster given by its name or a member's ID."""
+    """The objects of a persistent instance, or of a cluster given by its name or a member's ID.
+
+    It can be pickled, for example for the workers of a DataLoader.
+    """
 
     def __init__(self, client: Client, framedb_id: str) -> None:
         self._client = client
@@ -62,26 +67,28 @@ class Objects:
         *,
         content_type: str = "application/octet-stream",
         ttl: float | None = None,
-        meta: Mapping[str, str] | None = None,
+        meta: Mapping[str, Any] | None = None,
         progress: Progress | None = None,
     ) -> ObjectInfo:
         """Store an object from bytes, a path, an open binary file or an iterable of bytes.
 
         The object becomes visible atomically. If an agent fails, the upload is repeated, unless the content can
-        be read only once. `ttl` is the object's lifetime in seconds.
+        be read only once. `ttl` is the object's lifetime in seconds. The values of `meta` are texts in any script;
+        numbers are stored as text. Errors of the content and of `progress` are raised as they are.
         """
         if isinstance(content, str):
             raise invalid("content", "a str could be a file name or the content: give a pathlib.Path or bytes")
-        headers = {"Content-Type": content_type}
+        headers = {"Content-Type": header_value("content_type", content_type), **meta_headers(meta or {})}
         if ttl is not None:
-            headers["X-Framedb-Ttl"] = f"{ttl}s"
-        headers.update({f"X-Framedb-Meta-{name}": value for name, value in (meta or {}).items()})
+            headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
         if isinstance(content, os.PathLike):
             with Path(content).open("rb") as file:
                 return self._put(key, file, headers, progress)
         return self._put(key, content, headers, progress)
 
     def _put(self, key: str, content: Any, headers: dict[str, str], progress: Progress | None) -> ObjectInfo:
+        if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
+            content = _flat(content)
         start, size = _measure(content)
         if size is not None:
             headers["Content-Length"] = str(size)
@@ -94,7 +101,11 @@ class Objects:
             answer = agent.ask("PUT", target, body, headers, self._client.settings.timeout, once=True)
             return ObjectInfo.of(answer.json())
 
-        return self._client.run(send, changes=True, once=start is None)
+        try:
+            return self._client.run(send, changes=True, once=start is None)
+        except _CallerError as e:
+            error = e.error
+        raise error  # outside of the handler, so that it keeps its context
 
     def get(self, key: str) -> bytes:
         """Return an object. Raises NotFoundError."""
@@ -136,16 +147,14 @@ class Objects:
             left = int(response.headers["Content-Length"])
             size = left if size is None else size
             try:
-                while left and (piece := response.read(min(left, _PIECE))):
+                while left and (piece := _read(response, min(left, _PIECE))):
                     at, left = at + len(piece), left - len(piece)
                     if progress:
                         progress(at - start, size)
                     yield piece
                 if not left:
-                    response.read()
+                    _read(response, None)
                     return
-            except (OSError, http.client.HTTPException):
-                pass  # resume at this offset
             finally:
                 agent.keep(connection, response)
             self._client.leave(agent)
@@ -157,12 +166,12 @@ class Objects:
         """Return an object's metadata. Raises NotFoundError."""
         headers = self._client.ask("HEAD", self._at(key)).headers
         user = {
-            name.lower().removeprefix("x-framedb-meta-"): value
+            name.lower().removeprefix("x-framedb-meta-"): header_text(value)
             for name, value in headers.items()
             if name.lower().startswith("x-framedb-meta-")
         }
         told = {name: headers.get(f"X-Framedb-{name}", "") for name in ("checksum", "created", "modified", "expires")}
-        content_type = headers.get("Content-Type", "")
+        content_type = header_text(headers.get("Content-Type", ""))
         return ObjectInfo(key, int(headers["Content-Length"]), content_type=content_type, meta=user, **told)
 
     def list(self, prefix: str = "") -> Iterator[ObjectInfo]:
@@ -175,10 +184,34 @@ class Objects:
         self._client.ask("DELETE", self._at(key))
 
 
+class _CallerError(Exception):
+    """Carries an error of the caller's own code past the handlers for errors of the network."""
+
+    def __init__(self, error: Exception) -> None:
+        self.error = error
+
+
+def _read(response: http.client.HTTPResponse, n: int | None) -> bytes:
+    """Return the next bytes of a download, or none if it has broken off and must be resumed."""
+    try:
+        return response.read(n)
+    except (OSError, http.client.HTTPException):
+        return b""
+
+
+def _flat(piece: Any) -> memoryview:
+    """Return the bytes of a buffer."""
+    try:
+        view = memoryview(piece)
+    except (TypeError, ValueError) as e:
+        raise invalid("content", f"it gives a {type(piece).__name__}: give bytes, and open files with 'rb'") from e
+    return view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
+
+
 def _measure(content: Any) -> tuple[int | None, int | None]:
     """Return the content's start (None if it can be read only once) and its size (None if unknown)."""
-    if isinstance(content, (bytes, bytearray, memoryview)):
-        return 0, memoryview(content).nbytes
+    if isinstance(content, memoryview):
+        return 0, len(content)
     if hasattr(content, "read") and hasattr(content, "seekable") and content.seekable():
         start = content.tell()
         size = content.seek(0, os.SEEK_END) - start
@@ -187,21 +220,27 @@ def _measure(content: Any) -> tuple[int | None, int | None]:
     return None, None
 
 
-def _pieces(content: Any, size: int | None, progress: Progress | None) -> Iterator[bytes]:
+def _pieces(content: Any, size: int | None, progress: Progress | None) -> Iterator[Any]:
     done = 0
-    for piece in _split(content):
-        yield piece
-        done += len(piece)
-        if progress:
-            progress(done, size)
+    try:
+        for piece in map(_flat, _split(content, size)):
+            yield piece
+            done += len(piece)
+            if progress:
+                progress(done, size)
+        if size is not None and done < size:
+            raise invalid("content", f"the file ended after {done} of {size} bytes: do not change it during the upload")
+    except Exception as e:
+        raise _CallerError(e) from e
 
 
-def _split(content: Any) -> Iterator[Any]:
-    if isinstance(content, (bytes, bytearray, memoryview)):
-        view = memoryview(content).cast("B")
-        yield from (view[at : at + _PIECE] for at in range(0, len(view), _PIECE))
+def _split(content: Any, size: int | None) -> Iterator[Any]:
+    if isinstance(content, memoryview):
+        yield from (content[at : at + _PIECE] for at in range(0, len(content), _PIECE))
     elif hasattr(content, "read"):
-        while piece := content.read(_PIECE):
+        left = math.inf if size is None else size  # what is appended meanwhile does not belong to the object
+        while left > 0 and (piece := content.read(min(left, _PIECE))):
+            left -= len(piece)
             yield piece
     else:
         yield from content

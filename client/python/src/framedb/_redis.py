@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import select
 import socket
 from collections.abc import Sequence
 from typing import Any, BinaryIO, TypeAlias, cast
+
+from ._settings import dial_unix
 
 Argument: TypeAlias = "str | int | bytes | bytearray | memoryview"
 
@@ -27,13 +28,7 @@ class Connection:
     def __init__(self, address: str | tuple[str, int], password: str = "", timeout: float = 5.0) -> None:
         self.address = address
         if isinstance(address, str):
-            self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            self._socket.settimeout(timeout)
-            try:
-                self._socket.connect(address)
-            except BaseException:
-                self._socket.close()
-                raise
+            self._socket = dial_unix(address, timeout)
         else:
             self._socket = socket.create_connection(address, 1.0)
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -125,9 +120,15 @@ class Connection:
 
     def is_idle(self) -> bool:
         """Report whether the connection can be used: Redis has not closed it meanwhile."""
-        poll = select.poll()
-        poll.register(self._socket, select.POLLIN)
-        return not poll.poll(0)
+        timeout = self._socket.gettimeout()
+        self._socket.settimeout(0)  # works on every system, and with the sockets of green threads
+        try:
+            self._socket.recv(1, socket.MSG_PEEK)
+        except OSError as e:
+            return isinstance(e, BlockingIOError)
+        finally:
+            self._socket.settimeout(timeout)
+        return False
 
     def close(self) -> None:
         """Close the connection."""

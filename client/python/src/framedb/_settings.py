@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import os
+import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -81,7 +82,7 @@ class Settings:
             texts = env["FRAMEDB_ADDR"].split(",")
         if not texts:
             sockets = [env["FRAMEDB_SOCKET"]] if env.get("FRAMEDB_SOCKET") else []
-            texts = ["unix://" + path for path in (*sockets, *_SOCKETS)] + [_TCP]
+            texts = ["unix://" + path for path in (*sockets, *_SOCKETS) if hasattr(socket, "AF_UNIX")] + [_TCP]
         if timeout <= 0:
             raise invalid("timeout", f"{timeout} is out of range: give seconds above 0")
         return cls(
@@ -93,6 +94,25 @@ class Settings:
             timeout=timeout,
             retry_for=retry_for,
         )
+
+
+def is_local_socket(path: str) -> bool:
+    """Report whether this program can see a unix socket. It cannot in a directory that it may not enter."""
+    return hasattr(socket, "AF_UNIX") and os.path.exists(path)  # noqa: PTH110 (Path.exists raises)
+
+
+def dial_unix(path: str, timeout: float) -> socket.socket:
+    """Connect to a unix socket. Raises OSError."""
+    if not hasattr(socket, "AF_UNIX"):
+        raise ConnectionError("this system has no unix sockets; give an address such as http://host:5000")
+    connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        connection.settimeout(timeout)
+        connection.connect(path)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
 
 
 def _read_secret(variable: str, path: str) -> str:

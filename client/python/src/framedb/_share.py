@@ -15,7 +15,7 @@ import time
 import weakref
 from collections.abc import Callable, Mapping
 
-from ._memory import MAX_KEYS, Master, dial, text
+from ._memory import MAX_KEYS, WITH_FORMATS, Master, dial, text
 
 _log = logging.getLogger("framedb")
 
@@ -30,7 +30,8 @@ class _Outbox:
 
     def __init__(self, agent_socket: str, token: str) -> None:
         with contextlib.ExitStack() as opened:
-            self._socket = opened.enter_context(dial(agent_socket, token, 0, _WITHIN))
+            self._socket, self._version = dial(agent_socket, token, 0, _WITHIN)
+            opened.enter_context(self._socket)
             self._file = os.memfd_create("framedb-outbox")
             opened.callback(os.close, self._file)
             os.ftruncate(self._file, _MAX_OFFERED)  # only pages that are written take memory
@@ -43,8 +44,9 @@ class _Outbox:
         head = struct.pack("<BQ", _OFFER, time.monotonic_ns()) + text(master.cluster) + text(master.host)
         socket.send_fds(self._socket, [head, struct.pack("<HH", master.port, len(values)), *lengths], [self._file])
 
-    def commit(self, mark: int | None) -> None:
-        self._socket.send(struct.pack("<BBQ", _COMMIT, mark is not None, mark or 0))
+    def commit(self, mark: int | None, formatted: bool) -> None:
+        stored = 0 if mark is None else 2 if formatted and self._version >= WITH_FORMATS else 1
+        self._socket.send(struct.pack("<BBQ", _COMMIT, stored, mark or 0))
         if not self._socket.recv(64):  # the answer to the offer: the file is free again
             raise ConnectionError("the agent closed the connection for shared memory")
 
@@ -63,14 +65,18 @@ class Sharer:
         master: Master,
         values: Mapping[str, bytes | memoryview],
         write: Callable[[], int],
+        formatted: bool,
     ) -> None:
-        """Offer values while `write` stores them in Redis. It returns the frame's mark, or 0."""
+        """Offer values while `write` stores them in Redis. It returns the frame's mark, or 0.
+
+        `formatted` says that it records a format with them.
+        """
         outbox, mark = self._offer(agent_socket, token, master, values), None
         try:
             mark = write()
         finally:
             if outbox:
-                self._commit(outbox, mark)
+                self._commit(outbox, mark, formatted)
 
     def _offer(
         self, agent_socket: str, token: str, master: Master, values: Mapping[str, bytes | memoryview]
@@ -89,9 +95,9 @@ class Sharer:
             return None
         return outbox
 
-    def _commit(self, outbox: _Outbox, mark: int | None) -> None:
+    def _commit(self, outbox: _Outbox, mark: int | None, formatted: bool) -> None:
         try:
-            outbox.commit(mark)
+            outbox.commit(mark, formatted)
         except OSError as e:
             self._pause(e)
         else:
