@@ -91,6 +91,23 @@ func (c *Cluster) LearnFrames(ctx context.Context, lane Lane) error {
 	})
 }
 
+// LikelySizes returns the sizes that writers recorded for a frame, and up to 64 of the known
+// sizes of its source.
+func (c *Cluster) LikelySizes(ctx context.Context, frame wire.FrameKey) (sizes []string, err error) {
+	err = c.do(ctx, true, func(cn *conn) error {
+		return cn.within(ctx, func() error {
+			cn.Command("SMEMBERS", frameSizesPrefix+frame.String())
+			cn.Command("SRANDMEMBER", sizesPrefix+string(frame.Source()), strconv.Itoa(maxSizes))
+			replies, err := cn.replies(2)
+			if err == nil {
+				sizes = append(texts(replies[0]), texts(replies[1])...)
+			}
+			return err
+		})
+	})
+	return sizes, err
+}
+
 // replies flushes the buffered commands and reads n replies. It returns the first error
 // reply as its error.
 func (cn *conn) replies(n int) ([]any, error) {

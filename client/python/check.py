@@ -80,8 +80,8 @@ def test():
         files = str(CACHE / f"{version}-files")
         command = [environment(version, program), "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", files]
         command += sys.argv[2:]
-        if version != chosen[-1][0]:
-            command += ["--ignore", "tests/test_install.py"]  # slow, and the same with each
+        if version != chosen[0][0]:
+            command += ["--ignore", "tests/test_install.py"]  # slow; the oldest Python has the oldest pip
         log = (CACHE / f"{version}.log").open("w+")
         runs.append((version, log, subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)))
     failed = 0

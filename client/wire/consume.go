@@ -223,9 +223,11 @@ type ConsumedFrame struct {
 	Key    string   `json:"key"` // Redis key of the data
 	// Time is the capture time if the writer gave one, otherwise the time the frame was
 	// stored.
-	Time   time.Time `json:"time"`
-	Width  int       `json:"width,omitempty"`
-	Height int       `json:"height,omitempty"`
+	Time time.Time `json:"time"`
+	// Width and Height are those of the upright picture, from its header or else from the
+	// size's name. They are 0 if neither gives them.
+	Width  int `json:"width,omitempty"`
+	Height int `json:"height,omitempty"`
 	// Format is one of ffmpeg's names, such as "jpeg", "png" or "bgr24"; empty when it
 	// is unknown.
 	Format string          `json:"format,omitempty"`

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -19,15 +20,14 @@ def test_all_ways_to_install(tmp_path: Path) -> None:
     wheels = tmp_path / "wheels"
     subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)
     (wheel,) = wheels.iterdir()
-    ways = {
-        "checkout": str(PACKAGE),
-        "git": f"framedb @ git+file://{ROOT}#subdirectory=client/python",
-        "wheel": str(wheel),
-    }
+    manual = (ROOT / "docs" / "python.md").read_text().replace("/path/to/framedb", str(ROOT))
+    lines = [shlex.split(line)[2] for line in manual.splitlines() if line.startswith("    pip install ")]
+    assert len(lines) == 3
+    ways = {str(n): what for n, what in enumerate([*lines, str(wheel)])}
     runs = []
     for name, what in ways.items():
         command = [*PIP, "install", "--no-deps", "--no-build-isolation", "--target", str(tmp_path / name), what]
-        runs.append(subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, text=True))
+        runs.append(subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True))
     for run in runs:
         _, said = run.communicate()
         assert run.returncode == 0, said

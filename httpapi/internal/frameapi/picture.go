@@ -114,6 +114,12 @@ func (s *Service) frameNamed(ctx context.Context, to destination, name string) (
 		return activity.Frame{}, wire.InField("frame", web.NotOf(frame, to.source))
 	}
 	found, err := activity.MeasureFrame(ctx, to.Cluster, frame, s.sizesOf(ctx, to))
+	if err == nil && len(found.Sizes) == 0 { // a crop, or the source has just changed its size
+		var sizes []string
+		if sizes, err = to.LikelySizes(ctx, frame); err == nil {
+			found, err = activity.MeasureFrame(ctx, to.Cluster, frame, sizes)
+		}
+	}
 	if err != nil {
 		return activity.Frame{}, err
 	}
