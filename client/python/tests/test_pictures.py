@@ -86,9 +86,6 @@ def test_samples_by_every_way_with_every_library(
             images, format = ({sample.size: sample.data}, sample.format) if sample.is_raw else (sample.data, "jpeg")
             client.put(source, images, format=format, share=writer == "shared put")
 
-    def thumbnail(key: str, width: int) -> bytes:
-        return db._client.ask("GET", f"/v1/frames/{source}/picture", query={"frame": key, "width": width}).body
-
     wrong = []
     with db.consume(source) as near, remote.consume(source) as far:
         for number, (name, sample) in enumerate(SAMPLES.items()):
@@ -106,13 +103,31 @@ def test_samples_by_every_way_with_every_library(
                     check(frame, name, sample)
                 except (AssertionError, framedb.Error) as e:
                     wrong.append(f"{name}, {reader}: {str(e).splitlines()[0]:.200}")
-            for width in (16, sample.bgr.shape[1]) if writer == "put" else ():
-                small = shown(thumbnail(first.key, width))
-                want = cv2.resize(sample.bgr, small.shape[1::-1], interpolation=cv2.INTER_AREA)
-                assert small.shape == (sample.bgr.shape[0] * width // sample.bgr.shape[1], width, 3), name
-                if (error := np.abs(small.astype(int) - want).mean()) > 10:
-                    wrong.append(f"{name}, thumbnail of {width}: the colors differ by {error:.0f}")
     assert not wrong, "\n".join(wrong)
+
+
+def test_samples_as_thumbnails(db: framedb.FrameDB, source: str) -> None:
+    for name, sample in SAMPLES.items():
+        key = db.put(source, {sample.size: sample.data}, format=sample.format)
+        whole = sample.bgr
+        if not sample.is_raw and sample.native is not None and sample.native.shape[2:] == (4,):  # shown on black
+            whole = (whole * (sample.native[:, :, 3:] / np.iinfo(sample.native.dtype).max)).astype(np.uint8)
+        height, width = whole.shape[:2]
+        for most in (width // 2, 1000):
+            data = db._client.ask("GET", f"/v1/frames/{source}/picture", query={"frame": key, "width": most}).body
+            if data == sample.data:  # browsers show it as it is
+                assert (most, sample.is_raw, sample.format == "pnm", "orientation" in name) == (
+                    1000,
+                    False,
+                    False,
+                    False,
+                )
+                continue
+            shape = (min(most, width), height * min(most, width) // width)
+            scaled = cv2.resize(whole, shape, interpolation=cv2.INTER_AREA)
+            want, got = shown(saved(Image.fromarray(scaled[:, :, ::-1]), "JPEG", quality=72)), shown(data)
+            assert got.shape == want.shape, (name, most)
+            assert np.abs(got.astype(int) - want).mean() < 7, (name, most)
 
 
 @pytest.mark.parametrize("groups", [False, True])

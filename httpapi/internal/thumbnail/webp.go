@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/client/ingest/images"
 )
 
-// openWebP prepares the first picture of a WebP, without its alpha. Package webp would refuse
-// animations, and take the colors of a lossy picture for those of JPEG.
+// openWebP prepares the first picture of a WebP; a lossy one loses its alpha. Package webp
+// would refuse animations, and take the colors of a lossy picture for those of JPEG.
 func openWebP(h images.Header, data []byte) (picture, error) {
 	p := picture{Header: h, contentType: "image/webp"}
 	kind, body := firstBitstream(data[12:])

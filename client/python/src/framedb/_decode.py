@@ -56,8 +56,10 @@ def _decompress(data: memoryview, format: str, header: Header | None, native: bo
     required("cv2", "PIL.Image")
     channels = 0 if header is None else header.channels if native else 3
     picture = _with_opencv(data, channels)
-    if picture is None:  # older versions of OpenCV read no GIF
+    if picture is None:  # older versions of OpenCV read no GIF and no animated WebP
         picture = _with_pillow(data, header)
+    if picture is None and format in ("gif", "webp") and not installed("PIL.Image"):
+        raise _undecodable(data, format, "it is broken, or this version of OpenCV cannot read it: pip install pillow")
     if picture is None:
         raise _undecodable(data, format, "it is broken, or no picture that OpenCV or Pillow can read")
     if header is None or not native or channels == (picture.shape[2] if picture.ndim == 3 else 1):
