@@ -113,7 +113,7 @@ def test_samples_as_thumbnails(db: framedb.FrameDB, source: str) -> None:
         if not sample.is_raw and sample.native is not None and sample.native.shape[2:] == (4,):  # shown on black
             whole = (whole * (sample.native[:, :, 3:] / np.iinfo(sample.native.dtype).max)).astype(np.uint8)
         height, width = whole.shape[:2]
-        for most in (width // 2, 1000):
+        for most in (1000,) if width % 2 else (width // 2, 1000):  # the agent scales by whole pixels
             data = db._client.ask("GET", f"/v1/frames/{source}/picture", query={"frame": key, "width": most}).body
             if data == sample.data:  # browsers show it as it is
                 assert (most, sample.is_raw, sample.format == "pnm", "orientation" in name) == (

@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 import math
 import secrets
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime, timedelta, timezone
 from functools import partial
 from typing import Any, TypeVar
 
-from . import _metadata
+from . import _metadata, _relay
 from ._client import Client, path
 from ._cluster import Cluster
-from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, error_of, invalid
+from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, invalid
 from ._fork import register
 from ._formats import dimensions, expiry_of, needs_record, recorded_format
 from ._frame import count_key
@@ -297,47 +295,23 @@ class Data:
         return ""
 
     def _put_by_agent(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement) -> str:
-        is_described = told.time is not None or told.format or told.meta
-        if is_described and len(sizes) == 1:
-            return self._put_described(source, next(iter(sizes.items())), told)
-        if is_described:
+        if told.time is None and not told.format and not told.meta:
+            return _relay.ingest(self._client, source, sizes)
+        if len(sizes) > 1:
             raise PermissionDeniedError(
                 "a frame with several sizes and time, format or meta needs the Redis password",
                 remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, or give one size",
             )
-        parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
-        head = json.dumps({"id": secrets.token_hex(16), "sizes": parts}).encode()
-        total = sum(len(data) for data in sizes.values())
-        body = b"".join([len(head).to_bytes(4, "big"), total.to_bytes(4, "big"), head, *sizes.values()])
-        headers = {"Content-Type": "application/x-framedb-frames"}
-        answer = self._client.ask("POST", path("ingest", source), body=body, headers=headers, own_ids=True)
-        for line in answer.body.splitlines():
-            result = json.loads(line)
-            failure = result.get("error") or (result.get("end") or {}).get("error")
-            if failure:
-                raise error_of(failure)
-            if result.get("frame"):
-                return str(result["frame"])
-        raise error_of({"code": "outcome_unknown", "message": "the agent returned no result for the frame"})
-
-    def _put_described(self, source: str, one: tuple[str, bytes | memoryview], told: Announcement) -> str:
-        """Store a frame with one size through the agent, including its time, format and meta."""
-        frame, (size, data), epoch = self.next_frame(source), one, datetime(1970, 1, 1, tzinfo=timezone.utc)
-        at = "" if told.time is None else (epoch + timedelta(milliseconds=told.time)).isoformat()
-        headers = {"Content-Type": "application/octet-stream"}
-        if told.meta:
-            headers["X-Framedb-Frame-Meta"] = told.meta.encode().decode("latin-1")  # a character for each byte
+        frame, (size, data) = self.next_frame(source), next(iter(sizes.items()))
         for route in self.routes(source):
             if route.ref_count > 0:
-                query = {"node_tag": route.tag, "time": at, "format": told.format}
-                target = path("frames", source, frame, size)
-                self._client.ask("PUT", target, query=query, body=data, headers=headers, once=True)
+                _relay.put(self._client, source, route.tag, frame, size, data, told)
         return frame
 
     def read(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
         """Return the data of a frame in one size with its recorded format, or None. The data may be 0.6 s old."""
         if not self.is_direct:
-            return self._get_by_agent(source, key)
+            return _relay.get(self._client, source, key)
         if found := self._shared(source, lambda memory, master: memory.read(master, key)):
             data, has_expiry = found
             if has_expiry is False or ((h := probe(data)) and key.endswith(f"__{h.width}x{h.height}")):
@@ -357,7 +331,7 @@ class Data:
     def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         """Return the values of keys in the source's cluster for this node, with None for missing keys."""
         if not self.is_direct:
-            return [found[0] if (found := self._get_by_agent(source, key)) else None for key in keys]
+            return [found[0] if (found := _relay.get(self._client, source, key)) else None for key in keys]
         shared = self._shared(source, lambda memory, master: memory.get(master, keys)) or {}
         missing = [key for key in keys if key not in shared]
         if not missing:
@@ -399,15 +373,6 @@ class Data:
             known = self.route(source).cluster.run(lambda c: c.execute("SMEMBERS", f"framedb:sizes:{source}"))
             names |= {s.decode() for s in known}
         return sorted(names, key=lambda s: (-math.prod(dimensions(s)), s))
-
-    def _get_by_agent(self, source: str, key: str) -> tuple[bytes, str] | None:
-        try:
-            answer = self._client.ask("GET", path("frames", source, key))
-        except NotFoundError as e:
-            if e.field:
-                raise
-            return None
-        return answer.body, answer.headers.get("X-Framedb-Format", "")
 
     def close(self) -> None:
         """Close all Redis connections. The shared memory connection stays open while its views exist."""

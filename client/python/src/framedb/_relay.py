@@ -1,0 +1,53 @@
+"""Frames through an agent, for programs that do not have the Redis password."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from datetime import datetime, timedelta, timezone
+
+from ._client import Client, path
+from ._errors import NotFoundError, error_of
+from ._values import Announcement
+
+
+def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview]) -> str:
+    """Store a frame without time, format and meta, and return the key that the agent gave it."""
+    parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
+    head = json.dumps({"id": secrets.token_hex(16), "sizes": parts}).encode()
+    total = sum(len(data) for data in sizes.values())
+    body = b"".join([len(head).to_bytes(4, "big"), total.to_bytes(4, "big"), head, *sizes.values()])
+    headers = {"Content-Type": "application/x-framedb-frames"}
+    answer = client.ask("POST", path("ingest", source), body=body, headers=headers, own_ids=True)
+    for line in answer.body.splitlines():
+        result = json.loads(line)
+        failure = result.get("error") or (result.get("end") or {}).get("error")
+        if failure:
+            raise error_of(failure)
+        if result.get("frame"):
+            return str(result["frame"])
+    raise error_of({"code": "outcome_unknown", "message": "the agent returned no result for the frame"})
+
+
+def put(
+    client: Client, source: str, tag: str, frame: str, size: str, data: bytes | memoryview, told: Announcement
+) -> None:
+    """Store a frame with one size on one node tag, including its time, format and meta."""
+    epoch = datetime(1970, 1, 1, tzinfo=timezone.utc)
+    at = "" if told.time is None else (epoch + timedelta(milliseconds=told.time)).isoformat()
+    headers = {"Content-Type": "application/octet-stream"}
+    if told.meta:
+        headers["X-Framedb-Frame-Meta"] = told.meta.encode().decode("latin-1")  # a character for each byte
+    query = {"node_tag": tag, "time": at, "format": told.format}
+    client.ask("PUT", path("frames", source, frame, size), query=query, body=data, headers=headers, once=True)
+
+
+def get(client: Client, source: str, key: str) -> tuple[bytes, str] | None:
+    """Return the value of a key with its recorded format, or None if it is missing."""
+    try:
+        answer = client.ask("GET", path("frames", source, key))
+    except NotFoundError as e:
+        if e.field:
+            raise
+        return None
+    return answer.body, answer.headers.get("X-Framedb-Format", "")
