@@ -183,7 +183,7 @@ func (a *agent) openCerts(context.Context) error {
 
 func (a *agent) openTokens(context.Context) error {
 	var err error
-	if a.tokens, err = httpapi.OpenTokens(a.cfg.APITokensFile, a.log); a.tokens == nil {
+	if a.tokens, err = httpapi.OpenNarrowTokens(a.cfg.APITokensFile, a.cfg.NarrowTokensFile, a.log); a.tokens == nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -104,6 +104,9 @@ type Config struct {
 	// APITokensFile makes the REST API require tokens. Each line is NAME ROLE TOKEN. All
 	// agents need the same tokens. The file is reloaded every few seconds.
 	APITokensFile string `koanf:"api_tokens_file"`
+	// NarrowTokensFile holds further tokens that are limited to some sources and instances.
+	// It needs APITokensFile.
+	NarrowTokensFile string `koanf:"narrow_tokens_file"`
 	// PageHosts are further host names under which browsers may open the page,
 	// such as that of an ingress.
 	PageHosts []string `koanf:"page_host"`

@@ -98,6 +98,7 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"driver", nil, []string{"FRAMEDB_DRIVER=nomad"}, "", "driver"},
 		{"password file", nil, []string{"FRAMEDB_PASSWORD_FILE=/nonexistent"}, "", "password_file"},
 		{"a URL as page host", nil, []string{"FRAMEDB_PAGE_HOST=a.example,https://b.example/"}, "", "page_host"},
+		{"narrow tokens alone", nil, []string{"FRAMEDB_NARROW_TOKENS_FILE=/dev/null"}, "", "narrow_tokens_file"},
 		{"API tokens", nil, []string{"FRAMEDB_API_TOKENS_FILE=/nonexistent"}, "", "api_tokens_file"},
 		{"redis port", nil, []string{"FRAMEDB_REDIS_PORT=70000"}, "", "redis_port"},
 		{"join", nil, []string{"FRAMEDB_JOIN=host"}, "", "join"},

@@ -47,7 +47,8 @@ func (c *Config) Validate() error {
 		{certs.CertField, checkReadable(c.TLSCertFile)},
 		{certs.KeyField, checkReadable(c.TLSKeyFile)},
 		{certs.CAField, checkReadable(c.TLSCAFile)},
-		{"api_tokens_file", checkTokens(c.APITokensFile)},
+		{"api_tokens_file", checkTokens(c.APITokensFile, "")},
+		{"narrow_tokens_file", checkTokens(c.APITokensFile, c.NarrowTokensFile)},
 		{"page_host", checkEach(c.PageHosts, checkPageHost)},
 		{"join", checkEach(c.Join, checkJoin)},
 		{"redis_port", optional(c.RedisPort, func() error { return checkPort(c.RedisPort) })},
@@ -228,8 +229,8 @@ func checkPassword(file, dir string) error {
 	return checkReadable(file)
 }
 
-func checkTokens(file string) error {
-	_, err := httpapi.OpenTokens(file, nil)
+func checkTokens(file, narrowFile string) error {
+	_, err := httpapi.OpenNarrowTokens(file, narrowFile, nil)
 	return err
 }
 

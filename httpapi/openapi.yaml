@@ -20,7 +20,8 @@ info:
     If the agents have API tokens (api_tokens_file), all paths except /healthz, /readyz, /metrics and /openapi.json require
     one. The reader role allows read-only requests, writer also allows changing data (frames, reference counts, leases and
     objects), and admin allows everything. A missing or unknown token gets 401 `unauthorized`. A 403 `forbidden` names the
-    required role.
+    required role. A narrow token (narrow_tokens_file) may use only the routes for the frames of its sources and the objects
+    of its instances.
 
     A browser must address the agent by IP address, as localhost, by its node name, by a Kubernetes service name or by a
     name in page_host. Pages of other origins cannot change anything. Lists larger than 64 KiB are sent without
@@ -2000,7 +2001,7 @@ components:
         version: {type: string}
         tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
         name: {type: string, description: the token's name}
-        role: {type: string, enum: [reader, writer, admin]}
+        role: {type: string, enum: [consumer, reader, writer, admin]}
     GroupList:
       type: object
       required: [groups]

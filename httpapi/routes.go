@@ -14,6 +14,8 @@ import (
 // needs admin rather than writer, because the first FrameDB's writers only read and follow
 // their mapping. Also, a mapping's metadata holds the number of consumers, which writers
 // do not know.
+//
+// A narrow token may use only the routes that say how to check its patterns.
 func (s *Server) routes() []web.Route {
 	return slices.Concat(s.compatRoutes(), s.v1Routes(), s.agentRoutes())
 }
@@ -108,24 +110,24 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Put("/v1/ingestions/:source", web.Strict(s.ingest.PutIngestion)),
 		web.Admin.Delete("/v1/ingestions/:source", s.ingest.DeleteIngestion),
 
-		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus),
-		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest),
+		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus).Narrow(web.SourcesInQuery),
+		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest).Narrow(web.SourceInPath),
 
-		web.Reader.Get("/v1/sources", s.control.Reads(s.resources.ListSources, wire.TableMappings)),
-		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.resources.GetSource, wire.TableMappings, wire.TableInstances)),
+		web.Reader.Get("/v1/sources", s.control.Reads(s.resources.ListSources, wire.TableMappings)).Narrow(web.PrefixInQuery),
+		web.Reader.Get("/v1/sources/:source", s.control.Reads(s.resources.GetSource, wire.TableMappings, wire.TableInstances)).Narrow(web.SourceInPath),
 		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(resources.PlainMapping, s.resources.CreateMapping, "node_tag")),
 		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.resources.UpdateMapping)),
 		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.resources.RemoveMapping),
 
-		web.Reader.Get("/v1/frames/:source", s.frames.ListFrames),
-		web.Reader.Get("/v1/frames/:source/picture", s.frames.Picture),
-		web.Reader.Get("/v1/frames/:source/recent", s.frames.RecentFrames),
-		web.Reader.Get("/v1/frames/:source/:key", s.frames.GetFrame),
-		web.Writer.Put("/v1/frames/:source/:frame/:size", s.frames.PutFrame),
-		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")),
-		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")),
+		web.Reader.Get("/v1/frames/:source", s.frames.ListFrames).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/frames/:source/picture", s.frames.Picture).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/frames/:source/recent", s.frames.RecentFrames).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/frames/:source/:key", s.frames.GetFrame).Narrow(web.SourceInPath),
+		web.Writer.Put("/v1/frames/:source/:frame/:size", s.frames.PutFrame).Narrow(web.SourceInPath),
+		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")).Narrow(web.SourceInPath),
+		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")).Narrow(web.SourceInPath),
 
-		web.Writer.Get("/v1/consume", s.groups.Consume),
+		web.Writer.Get("/v1/consume", s.groups.Consume).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/groups", s.groups.ListGroups),
 
 		web.Reader.Get("/v1/leases", s.frames.ListLeases),
@@ -134,11 +136,11 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/leases/:lease/put-back", web.Strict(s.frames.PutBack, "decrements")),
 		web.Writer.Post("/v1/leases/:lease/release", web.Strict(s.frames.ReleaseLease)),
 
-		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects),
-		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject),
-		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject),
-		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject),
-		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath),
+		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath),
+		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath),
+		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath),
 
 		web.Reader.Get("/v1/backup-targets", s.objects.ListBackupTargets),
 		web.Reader.Get("/v1/framedbs/:framedb_id/backups", s.objects.ListBackups),
@@ -159,12 +161,12 @@ func (s *Server) v1Routes() []web.Route {
 
 func (s *Server) agentRoutes() []web.Route {
 	return []web.Route{
-		web.Reader.Get("/v1/status", s.status.Status),
+		web.Reader.Get("/v1/status", s.status.Status).Narrow(web.BriefOnly).ForConsumers(),
 		web.Reader.Get("/v1/findings", s.status.Findings),
 		web.Reader.Get(status.NodeFindingsPath, s.status.NodeFindings),
 		web.Reader.Get("/v1/activity", s.status.Activity),
-		web.Reader.Get("/v1/newest", s.status.Newest),
-		web.Reader.Get("/v1/session", s.status.Session),
+		web.Reader.Get("/v1/newest", s.status.Newest).Narrow(web.SourcesInQuery),
+		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
 		web.Early("/healthz", s.status.Health),

@@ -16,7 +16,13 @@ type Tokens struct{ file *web.Tokens }
 //
 // Errors: ErrInvalidArgument with the file and line number, but never the line's content.
 func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {
-	t, err := web.OpenTokens(file, log)
+	return OpenNarrowTokens(file, "", log)
+}
+
+// OpenNarrowTokens is like OpenTokens, and also reads narrowFile unless it is empty. Each of
+// its lines is NAME ROLE TOKEN followed by sources=, instances= or groups= with patterns.
+func OpenNarrowTokens(file, narrowFile string, log *slog.Logger) (*Tokens, error) {
+	t, err := web.OpenTokens(file, narrowFile, log)
 	if t == nil {
 		return nil, err
 	}
@@ -30,7 +36,7 @@ func (t *Tokens) Follow(ctx context.Context) { t.inner().Follow(ctx) }
 // is nil, the program may read frames, and mayWrite reports whether it may also write
 // them. As on the API's socket, root and the agent's own user need no token.
 //
-// Errors: ErrUnauthorized (missing or unknown token).
+// Errors: ErrUnauthorized (missing or unknown token), ErrForbidden (a narrow token).
 func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
 	return t.inner().Admit(from, token)
 }

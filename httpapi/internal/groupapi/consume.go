@@ -48,7 +48,14 @@ func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
 		conn.Close()
 		return web.Reply{Written: true}, nil
 	}
-	defer context.AfterFunc(s.cfg.Web.Revoked(c.Request, web.Writer), func() { conn.Close() })()
-	s.cfg.Consumers.Serve(s.cfg.Stopping, conn, rw.Reader)
+	defer context.AfterFunc(web.Revoked(c), func() { conn.Close() })()
+	in := rw.Reader
+	if scope := web.ScopeOf(c); scope != nil {
+		if in = narrowHello(conn, in, scope); in == nil {
+			conn.Close()
+			return web.Reply{Written: true}, nil
+		}
+	}
+	s.cfg.Consumers.Serve(s.cfg.Stopping, conn, in)
 	return web.Reply{Written: true}, nil
 }

@@ -27,7 +27,7 @@ const maxCount = 1 << 30
 // consumeStream streams frames over plain HTTP, for curl, browsers and simple programs.
 func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	in, count, err := consumeQuery(c)
-	if err != nil {
+	if err := web.FirstError(err, web.ScopeOf(c).Consume(&in)); err != nil {
 		return web.Reply{}, err
 	}
 	if in.Group != "" && s.cfg.Web.FromOtherSite(c.Request) {
@@ -41,7 +41,7 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	ctx, cancel := context.WithCancel(c.Request.Context())
 	defer cancel()
 	defer context.AfterFunc(s.cfg.Stopping, cancel)()
-	revoked := s.cfg.Web.Revoked(c.Request, web.Writer)
+	revoked := web.Revoked(c)
 	defer context.AfterFunc(revoked, cancel)()
 	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(web.Unwrap(c.Writer)), count: count}
 	err = s.cfg.Consumers.Each(ctx, in, count, out.frame)

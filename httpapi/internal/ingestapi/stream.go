@@ -58,7 +58,7 @@ func (s *Service) ingestStream(c *gin.Context, in ingestRequest, from fromStream
 	}
 	body := &streamBody{body: io.MultiReader(bytes.NewReader(in.start), c.Request.Body), control: control}
 	defer context.AfterFunc(s.cfg.Stopping, body.stop)()
-	revoked := s.cfg.Web.Revoked(c.Request, web.Writer)
+	revoked := web.Revoked(c)
 	defer context.AfterFunc(revoked, body.stop)()
 	control.SetWriteDeadline(time.Time{})
 	out := &lines{c: c, control: control, body: body, most: maxUnread}

@@ -178,7 +178,7 @@ func getOptions(r *http.Request) (ask getRequest, err error) {
 }
 
 // copySource validates a copy request and locates the object that HeaderCopySource names.
-func (s *Service) copySource(r *http.Request) (objectAt, error) {
+func (s *Service) copySource(r *http.Request, scope *web.Scope) (objectAt, error) {
 	for name := range r.Header {
 		if name == wire.HeaderTTL || name == wire.HeaderChecksum || strings.HasPrefix(name, wire.HeaderMetaPrefix) {
 			return objectAt{}, badHeader(name, "a copy keeps the bytes, the metadata and the expiry of its source: leave it out")
@@ -198,6 +198,9 @@ func (s *Service) copySource(r *http.Request) (objectAt, error) {
 	}
 	if err != nil {
 		return objectAt{}, badHeader(wire.HeaderCopySource, "%q is not <framedb_id>/<percent-encoded key>: %v", web.Clip(text), err)
+	}
+	if err := web.FirstError(scope.Instance(wire.FrameDBID(id)), scope.Key(objects.Key(key))); err != nil {
+		return objectAt{}, wire.InField(wire.HeaderCopySource, err)
 	}
 	return objectAt{s.cfg.Objects.Store(wire.FrameDBID(id)), objects.Key(key)}, nil
 }

@@ -48,7 +48,7 @@ func (s *Service) objectOf(c *gin.Context) (objectAt, error) {
 		return objectAt{}, err
 	}
 	key := objects.Key(strings.TrimPrefix(c.Request.URL.Path, framedbsPath+string(id)+objectsPath))
-	if err := key.Validate(); err != nil {
+	if err := web.FirstError(key.Validate(), web.ScopeOf(c).Key(key)); err != nil {
 		return objectAt{}, err
 	}
 	return objectAt{s.cfg.Objects.Store(id), key}, nil
@@ -93,10 +93,11 @@ func (s *Service) ListObjects(c *gin.Context) (web.Reply, error) {
 	ask := objects.ListOptions{Prefix: q.Get("prefix"), Cursor: q.Get("cursor"), Limit: int(limit)}
 	if delimiter := q.Get("delimiter"); delimiter != "" {
 		page, err := listFolders(c.Request.Context(), s.cfg.Objects.Store(id), ask, delimiter)
+		page.Objects = web.ScopeOf(c).Visible(page.Objects)
 		return web.Reply{Body: page}, err
 	}
 	page, err := s.cfg.Objects.Store(id).List(c.Request.Context(), ask)
-	page.Objects = web.EmptyNotNull(page.Objects)
+	page.Objects = web.EmptyNotNull(web.ScopeOf(c).Visible(page.Objects))
 	return web.Reply{Body: page}, err
 }
 
@@ -206,7 +207,7 @@ func refuseEarly(r *http.Request, at objectAt, cond objects.Condition) error {
 // copyObject copies the object that HeaderCopySource names. There is no request body, so
 // no minimum rate applies.
 func (s *Service) copyObject(c *gin.Context, to objectAt) (web.Reply, error) {
-	from, err := s.copySource(c.Request)
+	from, err := s.copySource(c.Request, web.ScopeOf(c))
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -14,6 +14,9 @@ func (s *Service) Credentials(c *gin.Context) (web.Reply, error) {
 	if !web.Trusted(c.Request) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only root and the agent's own user may read credentials, and only on the agent's unix socket")
 	}
+	if s.cfg.Web.IsNarrow(c.Request) {
+		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "a narrow token gets no password, because a password opens all sources and instances")
+	}
 	c.Header("Cache-Control", "no-store")
 	q, err := web.QueryOf(c)
 	if err != nil {

@@ -76,7 +76,7 @@ func (s *Service) streamEvents(c *gin.Context, index uint64, tables []wire.Table
 	ctx, cancel := context.WithCancel(c.Request.Context())
 	defer cancel()
 	defer context.AfterFunc(s.cfg.Stopping, cancel)()
-	defer context.AfterFunc(s.cfg.Web.Revoked(c.Request, web.Reader), cancel)()
+	defer context.AfterFunc(web.Revoked(c), cancel)()
 	out := newEventWriter(c)
 	sub := s.cfg.Store.Subscribe(index, tables...)
 	err := out.comment("framedb events")

@@ -38,6 +38,21 @@ type Route struct {
 	// Early routes answer before the agent is ready.
 	Early  bool
 	Handle Handler
+
+	narrow    ScopeCheck // nil refuses narrow tokens
+	consumers bool       // the role Consumer suffices
+}
+
+// Narrow opens the route to narrow tokens that pass check. Other routes refuse them.
+func (r Route) Narrow(check ScopeCheck) Route {
+	r.narrow = check
+	return r
+}
+
+// ForConsumers opens the route to the role Consumer.
+func (r Route) ForConsumers() Route {
+	r.consumers = true
+	return r
 }
 
 // Early returns a GET route that needs no token and answers before the agent is ready.

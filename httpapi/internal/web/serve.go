@@ -42,8 +42,7 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 	if c.Request.ContentLength != 0 {
 		limitBody(c, bodyTimeout)
 	}
-	tokens := s.cfg.Tokens.current()
-	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), s.checkRole(c.Request, r.Role)); err != nil {
+	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), s.authorize(c, &r)); err != nil {
 		return Reply{}, err
 	}
 	if !r.Early && !s.wasReady.Load() {
@@ -58,8 +57,8 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 		}
 	}
 	rep, err := r.Handle(c)
-	if r.Method == http.MethodGet && !rep.Written && tokens != s.cfg.Tokens.current() { // a query can block for minutes
-		err = FirstError(s.checkRole(c.Request, r.Role), err)
+	if r.Method == http.MethodGet && !rep.Written && Revoked(c).Err() != nil { // a query can block for minutes
+		err = FirstError(s.authorize(c, &r), err)
 	}
 	return rep, err
 }

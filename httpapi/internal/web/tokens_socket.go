@@ -12,7 +12,7 @@ import (
 // is nil, the program may read frames, and mayWrite reports whether it may also write
 // them. As on the API's socket, root and the agent's own user need no token.
 //
-// Errors: ErrUnauthorized (missing or unknown token).
+// Errors: ErrUnauthorized (missing or unknown token), ErrForbidden (a narrow token).
 func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err error) {
 	if t == nil {
 		return true, nil
@@ -23,8 +23,11 @@ func (t *Tokens) Admit(from *net.UnixConn, token string) (mayWrite bool, err err
 		}
 	}
 	who, known := t.now.Load().known[sha256.Sum256([]byte(token))]
-	if !known { // any known token may read
+	if !known {
 		return false, wire.Errorf(wire.CodeUnauthorized, "this agent requires a valid token: set FRAMEDB_TOKEN_FILE to the file that holds it")
+	}
+	if who.Scope != nil {
+		return false, wire.Errorf(wire.CodeForbidden, "a narrow token gets copies, because shared memory shows the frames of all sources")
 	}
 	return who.Role >= Writer, nil
 }

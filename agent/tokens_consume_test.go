@@ -47,3 +47,28 @@ func TestRevokedTokenLosesItsConsumer(t *testing.T) {
 	p.write(1)
 	wantBatch(t, rotated, 2)
 }
+
+func TestNarrowTokenConsumesCopies(t *testing.T) {
+	t.Parallel()
+	const token = "narrow-0123456789"
+	p := newPipeline(t, "FRAMEDB_API_TOKENS_FILE="+secretFile(t, "ada admin admin-0123456789"),
+		"FRAMEDB_NARROW_TOKENS_FILE="+secretFile(t, "detector consumer "+token+" sources=cam-*"))
+	c, err := client.New(client.Config{Addrs: []string{p.addr}, TokenFile: secretFile(t, token)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Consume(t.Context(), client.Consume{Sources: []string{"*"}}); !errors.Is(err, wire.ErrForbidden) {
+		t.Errorf("all sources: %v", err)
+	}
+	if _, err := c.Credentials(t.Context()); !errors.Is(err, wire.ErrForbidden) {
+		t.Errorf("the password: %v", err)
+	}
+	consumer, err := c.Consume(t.Context(), client.Consume{Sources: []string{"cam-*"}, Group: "detector"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+	p.write(1)
+	wantBatch(t, consumer, 1)[0].Data[0] = 0 // shared memory is read-only
+}

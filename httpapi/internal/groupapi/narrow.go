@@ -1,0 +1,42 @@
+package groupapi
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"io"
+	"net"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// helloTimeout bounds the wait for a consumer's first line, and for sending a refusal.
+const helloTimeout = 10 * time.Second
+
+// narrowHello reads the first line of a consumer with a narrow token. It returns the input
+// to serve, which begins with the hello as it was checked and asks for copies. If it refuses
+// the consumer, it answers and returns nil.
+func narrowHello(conn net.Conn, in *bufio.Reader, scope *web.Scope) *bufio.Reader {
+	conn.SetDeadline(time.Now().Add(helloTimeout))
+	defer conn.SetDeadline(time.Time{})
+	rest := bufio.NewReader(io.LimitReader(in, wire.MaxBody))
+	line, err := rest.ReadBytes('\n')
+	if err != nil {
+		return nil
+	}
+	var hello wire.Consume
+	if err = json.Unmarshal(line, &hello); err != nil {
+		err = wire.Errorf(wire.CodeMalformed, "cannot read the request: %v", err)
+	}
+	if err = web.FirstError(err, hello.Validate(), scope.Consume(&hello)); err != nil {
+		json.NewEncoder(conn).Encode(wire.Consuming{Error: wire.AsError(err)})
+		return nil
+	}
+	hello.Memory = 0 // shared memory shows the frames of all sources
+	var start bytes.Buffer
+	json.NewEncoder(&start).Encode(hello)
+	io.CopyN(&start, rest, int64(rest.Buffered()))
+	return bufio.NewReader(io.MultiReader(&start, in))
+}

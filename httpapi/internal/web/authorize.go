@@ -1,0 +1,64 @@
+package web
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// grantKey is the context key of the token that a request was admitted with.
+const grantKey = "grant"
+
+// authorize checks the caller's role and scope, and records the token for the handler.
+//
+// Errors: ErrUnauthorized, ErrForbidden.
+func (s *Server) authorize(c *gin.Context, r *Route) error {
+	if s.cfg.Tokens == nil || r.Role == Anyone {
+		return nil
+	}
+	g, err := s.cfg.Tokens.authenticate(c.Request)
+	if err != nil {
+		return err
+	}
+	c.Set(grantKey, g)
+	switch {
+	case g.Role < r.Role && (g.Role != Consumer || !r.consumers):
+		return wire.Errorf(wire.CodeForbidden, "this needs the role %s, and the token %q has the role %s", r.Role, Clip(g.Name), g.Role)
+	case g.Scope == nil:
+		return nil
+	case r.narrow == nil:
+		return wire.Errorf(wire.CodeForbidden, "the token %q is narrow, and this route is not limited to its sources and instances", Clip(g.Name))
+	}
+	return r.narrow(c, g.Scope)
+}
+
+func grantOf(c *gin.Context) *grant {
+	if g, found := c.Get(grantKey); found {
+		return g.(*grant)
+	}
+	return &grant{valid: context.Background()}
+}
+
+// ScopeOf returns the patterns of the request's token, or nil if it is not narrow.
+func ScopeOf(c *gin.Context) *Scope { return grantOf(c).Scope }
+
+// Revoked returns a context that ends when the request's token is removed, loses its role or
+// gets other patterns. Its cause is the error for the client. A handler whose request has no
+// end must stop then.
+func Revoked(c *gin.Context) context.Context { return grantOf(c).valid }
+
+// IsNarrow reports whether r carries a narrow token. It is for routes that need no token.
+func (s *Server) IsNarrow(r *http.Request) bool {
+	if s.cfg.Tokens == nil {
+		return false
+	}
+	who, _ := s.cfg.Tokens.CallerOf(r)
+	return who.Scope != nil
+}
+
+func errRevoked() error {
+	return wire.Errorf(wire.CodeUnauthorized, "the token is unknown or revoked: ask your FrameDB operator for a valid one")
+}

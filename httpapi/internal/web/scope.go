@@ -1,0 +1,180 @@
+package web
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Scope holds the patterns of a narrow token. A nil *Scope allows everything. Its methods
+// return ErrForbidden for a name outside the patterns.
+type Scope struct{ sources, instances, groups []string }
+
+// parseScope reads the words after a narrow token. It returns what is wrong and how to fix
+// it, without quoting a word: any of them may be a misplaced token.
+func parseScope(role Role, words []string) (s *Scope, wrong string) {
+	s = &Scope{}
+	lists := map[string]*[]string{"sources": &s.sources, "instances": &s.instances, "groups": &s.groups}
+	for _, word := range words {
+		name, patterns, _ := strings.Cut(word, "=")
+		list := lists[name]
+		if list == nil || *list != nil {
+			return nil, "after the token, give sources=, instances= and groups= at most once each"
+		}
+		*list = strings.Split(patterns, ",")
+		if slices.ContainsFunc(*list, badPattern) {
+			return nil, name + "= has an empty or invalid pattern: give names with * ? and [a-z], separated by commas without spaces"
+		}
+	}
+	switch {
+	case role == Consumer && (s.sources == nil || s.instances != nil):
+		return nil, "a consumer needs sources= and cannot have instances="
+	case s.sources == nil && s.instances == nil:
+		return nil, "the token allows nothing: give sources= or instances="
+	case s.groups == nil:
+		s.groups = []string{"*"}
+	}
+	return s, ""
+}
+
+func badPattern(pattern string) bool {
+	_, err := path.Match(pattern, "")
+	return err != nil || pattern == "" || strings.ContainsAny(pattern, `/\=`)
+}
+
+func (s *Scope) equal(other *Scope) bool {
+	if s == nil || other == nil {
+		return s == other
+	}
+	return slices.Equal(s.sources, other.sources) && slices.Equal(s.instances, other.instances) && slices.Equal(s.groups, other.groups)
+}
+
+// covers reports whether the patterns match a name. If name is itself a pattern, they must
+// match all that it matches, so it must equal one of them or begin like a pattern PREFIX*.
+func covers(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if !wire.IsPattern(name) {
+			matches, _ := path.Match(pattern, name)
+			return matches
+		}
+		prefix, open := strings.CutSuffix(pattern, "*")
+		return name == pattern || open && !wire.IsPattern(prefix) && strings.HasPrefix(name, prefix)
+	})
+}
+
+func checkCovered(kind string, patterns []string, name string) error {
+	switch {
+	case covers(patterns, name):
+		return nil
+	case len(patterns) == 0:
+		return wire.Errorf(wire.CodeForbidden, "the token allows no %s", kind)
+	}
+	return wire.Errorf(wire.CodeForbidden, "the token does not allow %q: its %s are %s", Clip(name), kind, Clip(strings.Join(patterns, ",")))
+}
+
+// Source checks the name of a source, or a pattern of names.
+func (s *Scope) Source(name string) error {
+	if s == nil {
+		return nil
+	}
+	return checkCovered("sources", s.sources, name)
+}
+
+// Instance checks an instance whose objects are used. A member counts as its cluster.
+func (s *Scope) Instance(id wire.FrameDBID) error {
+	if s == nil {
+		return nil
+	}
+	if cluster, _, member := id.SplitMember(); member {
+		id = wire.FrameDBID(cluster)
+	}
+	return checkCovered("instances", s.instances, string(id))
+}
+
+// frameKey matches more than wire.ParseDataKey, because writers that use Redis directly can
+// give a size any name.
+var frameKey = regexp.MustCompile(`(?s)^([^?]*)\?[^?]*\?.*__`)
+
+// Key checks the source of an object that is a frame or a frame's reference count.
+func (s *Scope) Key(key objects.Key) error {
+	if s == nil {
+		return nil
+	}
+	if frame, isCount := wire.ParseCountKey(string(key)); isCount {
+		return s.Source(string(frame.Source()))
+	}
+	if parts := frameKey.FindStringSubmatch(string(key)); parts != nil && wire.SourceID(parts[1]).Validate() == nil {
+		return s.Source(parts[1])
+	}
+	return nil
+}
+
+// Visible removes the frames of other sources from a list, in place.
+func (s *Scope) Visible(list []objects.Info) []objects.Info {
+	return slices.DeleteFunc(list, func(o objects.Info) bool { return s.Key(o.Key) != nil })
+}
+
+// Consume checks the sources and the group of a consumer.
+func (s *Scope) Consume(in *wire.Consume) error {
+	if s == nil {
+		return nil
+	}
+	for _, name := range in.Sources {
+		if err := s.Source(name); err != nil {
+			return wire.InField("sources", err)
+		}
+	}
+	if in.Group != "" {
+		if err := checkCovered("groups", s.groups, string(in.Group)); err != nil {
+			return wire.InField("group", err)
+		}
+	}
+	return nil
+}
+
+// A ScopeCheck decides whether a narrow token may send a request; see Route.Narrow.
+type ScopeCheck func(*gin.Context, *Scope) error
+
+// AnyScope is for a route that reveals no source and no instance, or whose handler checks.
+func AnyScope(*gin.Context, *Scope) error { return nil }
+
+// SourceInPath checks the path parameter "source".
+func SourceInPath(c *gin.Context, s *Scope) error { return s.Source(c.Param("source")) }
+
+// InstanceInPath checks the path parameter "framedb_id".
+func InstanceInPath(c *gin.Context, s *Scope) error {
+	return s.Instance(wire.FrameDBID(c.Param("framedb_id")))
+}
+
+// SourcesInQuery checks each ?source=. Without one, the request asks about all sources.
+func SourcesInQuery(c *gin.Context, s *Scope) error {
+	q, err := QueryOf(c)
+	if q.Get("source") == "" {
+		return FirstError(err, s.Source("*"))
+	}
+	for _, name := range q["source"] {
+		err = FirstError(err, s.Source(name))
+	}
+	return err
+}
+
+// PrefixInQuery checks all sources that begin with ?prefix=.
+func PrefixInQuery(c *gin.Context, s *Scope) error {
+	q, err := QueryOf(c)
+	return FirstError(err, s.Source(q.Get("prefix")+"*"))
+}
+
+// BriefOnly requires ?brief, which leaves out the lists of clusters and instances.
+func BriefOnly(c *gin.Context, _ *Scope) error {
+	q, _ := QueryOf(c)
+	if brief, _ := ParseFlag(q, "brief"); !brief {
+		return wire.Errorf(wire.CodeForbidden, "a narrow token may only ask with ?brief")
+	}
+	return nil
+}

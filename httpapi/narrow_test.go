@@ -1,0 +1,165 @@
+package httpapi_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+)
+
+const narrowToken = "narrow-0123456789"
+
+// narrowTokens is a file with the one token narrowToken.
+type narrowTokens struct {
+	*httpapi.Tokens
+	t    *testing.T
+	file string
+}
+
+func newNarrowTokens(t *testing.T) *narrowTokens {
+	return &narrowTokens{t: t, file: filepath.Join(t.TempDir(), "narrow")}
+}
+
+func (n *narrowTokens) configure(cfg *httpapiConfig) {
+	wide := filepath.Join(n.t.TempDir(), "tokens")
+	rewrite(n.t, wide, tokenFile)
+	rewrite(n.t, n.file, "")
+	var err error
+	if n.Tokens, err = httpapi.OpenNarrowTokens(wide, n.file, cfg.Logger); err != nil {
+		n.t.Fatal(err)
+	}
+	cfg.Tokens, cfg.Consumers = n.Tokens, idleConsumers{}
+}
+
+func (n *narrowTokens) grant(role, patterns string) {
+	rewrite(n.t, n.file, fmt.Sprintln("nina", role, narrowToken, patterns))
+	n.Reload()
+}
+
+func (a *api) narrowly(method, path, body string, header ...string) answer {
+	a.t.Helper()
+	return a.do(method, path, body, append(header, "Authorization", "Bearer "+narrowToken)...)
+}
+
+func TestNarrowTokenOnEveryRoute(t *testing.T) {
+	t.Parallel()
+	tokens := newNarrowTokens(t)
+	a := newAPI(t, tokens.configure).populate()
+	gone, leave := context.WithCancel(httpapi.AsUser(t.Context(), 0)) // a canceled request fails at once, with another code
+	leave()
+	const (
+		always   = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`
+		noFrames = `GET /(healthz|readyz|metrics|openapi.json|v1/session)$`
+		frames   = `/v1/(frames/|ingest$|ingest/|newest)|GET /v1/sources`
+		stored   = `/objects`
+	)
+	for _, c := range []struct{ role, patterns, allowed string }{
+		{"writer", "sources=* instances=*", always + "|" + frames + "|" + stored},
+		{"writer", "sources=*", always + "|" + frames},
+		{"writer", "sources=other instances=*", always + "|" + stored},
+		{"writer", "sources=other instances=other", always},
+		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|" + stored + ")|GET /v1/sources"},
+		{"consumer", "sources=*", always},
+	} {
+		tokens.grant(c.role, c.patterns)
+		for _, e := range endpoints() {
+			req := httptest.NewRequestWithContext(gone, e.method, e.path, strings.NewReader(e.body))
+			req.Header.Set("Authorization", "Bearer "+narrowToken)
+			rec := httptest.NewRecorder()
+			a.server.Handler().ServeHTTP(rec, req)
+			if allowed := regexp.MustCompile(c.allowed).MatchString(e.String()); allowed == (rec.Code == http.StatusForbidden) || rec.Code == http.StatusUnauthorized {
+				t.Errorf("%s %s: %s gets %d %.200s", c.role, c.patterns, e, rec.Code, rec.Body)
+			}
+		}
+	}
+
+	tokens.grant("writer", "sources=cam-*,lobby groups=mine")
+	for path, want := range map[string]int{
+		"/v1/status?brief": 200, "/v1/status?brief=false": 403,
+		"/v1/sources?prefix=cam-": 200, "/v1/sources?prefix=cam": 403, "/v1/sources?prefix=lobby": 403,
+		"/v1/ingest?source=cam-1": 200, "/v1/ingest?source=&source=cam-1": 403, "/v1/newest?source=cam-1&source=vault": 403,
+		"/v1/consume?count=1&source=cam-1?,lobby&group=mine": 200, "/v1/consume?count=1&source=cam-1,vault": 403,
+		"/v1/consume?count=1&source=*": 403, "/v1/consume?count=1&source=lobby&group=theirs": 403,
+	} {
+		if got := a.narrowly("GET", path, ""); got.status != want {
+			t.Errorf("%s: %d %.200s, want %d", path, got.status, got.body, want)
+		}
+	}
+}
+
+func TestNarrowTokenAndFramesAsObjects(t *testing.T) {
+	t.Parallel()
+	tokens := newNarrowTokens(t)
+	a, redis := withRedis(t, 1, tokens.configure)
+	const at, own, foreign, count = "/v1/framedbs/real/objects", "cam?0?0__1__8x8", "vault?0?0__1__8x8", "ref__vault?0?0__1"
+	if err := redis.Servers[0].Client().MSet(t.Context(), own, "frame", foreign, "secret", count, 1).Err(); err != nil {
+		t.Fatal(err)
+	}
+	tokens.grant("writer", "sources=cam instances=real")
+	a.narrowly("GET", at+"/"+url.PathEscape(own), "").want(t, 200)
+	a.narrowly("PUT", "/v1/framedbs/real-redis-node-0/objects/note", "text").want(t, 201)
+	a.narrowly("PUT", at+"/copy", "", wire.HeaderCopySource, "real/"+url.PathEscape(own)).want(t, 201)
+	for _, key := range []string{url.PathEscape(foreign), url.PathEscape(count)} {
+		for _, method := range []string{"GET", "HEAD", "PUT", "DELETE"} {
+			a.narrowly(method, at+"/"+key, "").want(t, 403)
+		}
+		a.narrowly("PUT", at+"/stolen", "", wire.HeaderCopySource, "real/"+key).refused(t, wire.CodeForbidden, wire.HeaderCopySource)
+		a.narrowly("GET", "/v1/frames/cam/"+key, "").want(t, 400)
+	}
+	a.narrowly("PUT", at+"/stolen", "", wire.HeaderCopySource, "other/note").refused(t, wire.CodeForbidden, wire.HeaderCopySource)
+	var keys []objects.Key
+	for cursor, more := "", true; more; more = cursor != "" {
+		page := decoded[objects.Page](t, a.narrowly("GET", at+"?cursor="+url.QueryEscape(cursor), "").want(t, 200))
+		for _, o := range page.Objects {
+			keys = append(keys, o.Key)
+		}
+		cursor = page.Next
+	}
+	if got := fmt.Sprint(keys); strings.Contains(got, "vault") || len(keys) != 3 {
+		t.Errorf("listed %s", got)
+	}
+}
+
+func TestNarrowTokenAndTheHelloOfAConsumer(t *testing.T) {
+	t.Parallel()
+	tokens := newNarrowTokens(t)
+	addr := newAPI(t, tokens.configure).serveOn(net.Listen("tcp", "127.0.0.1:0"))
+	tokens.grant("consumer", "sources=cam-*")
+	hello := func(fields string) *json.Decoder {
+		conn, in := begin(t, addr, "GET /v1/consume", narrowToken, upgrade...)
+		response(t, in, 101)
+		fmt.Fprintf(conn, "{\"consumer\":\"0123456789abcdef\",%s}\n\"next\"\n", fields)
+		return json.NewDecoder(in)
+	}
+	for _, fields := range []string{`"sources":["*"]`, `"sources":["cam-1"],"Sources":["vault"]`, `"sources":["vault"],"resumed":true`} {
+		var answer wire.Consuming
+		if err := hello(fields).Decode(&answer); err != nil || answer.Error == nil || answer.Error.Code != wire.CodeForbidden {
+			t.Errorf("%s: %+v, %v", fields, answer, err)
+		}
+	}
+	echo := hello(`"sources":["cam-*"],"memory":7`)
+	var served wire.Consume
+	var next string
+	if echo.Decode(&served) != nil || echo.Decode(&next) != nil || served.Memory != 0 || fmt.Sprint(served.Sources) != "[cam-*]" || next != "next" {
+		t.Errorf("the consumer is served as %+v, followed by %q", served, next)
+	}
+	if _, err := tokens.Admit(nil, narrowToken); wire.CodeOf(err) != wire.CodeForbidden {
+		t.Errorf("shared memory: %v", err)
+	}
+	tokens.grant("consumer", "sources=cam-1")
+	if err := echo.Decode(&next); err != io.EOF {
+		t.Errorf("after a change of the patterns: %v", err)
+	}
+}
