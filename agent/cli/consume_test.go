@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
@@ -33,5 +34,21 @@ func TestConsumeDirIgnoresPathsInFields(t *testing.T) {
 		if outside, _ := os.ReadDir(parent); err != nil || string(data) != "data" || len(outside) != 1 {
 			t.Errorf("%+v: got %q, %v; the parent directory has %v", c, data, err, outside)
 		}
+	}
+}
+
+func TestOutputEscapesTextFromPrograms(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	s := session{app: &app{}, out: &out}
+	s.groupTable(wire.GroupList{Groups: []wire.Group{{
+		Name: "g", Consumers: []wire.GroupConsumer{{ID: "a", Client: "K\u00e4fer\x1b[2J\nforged\trow"}}, Sources: []wire.GroupSource{{Source: "cam", Consumer: "a"}},
+	}}}, wire.GroupList{}, time.Second)
+	if err := s.describe(&client.Frame{ConsumedFrame: wire.ConsumedFrame{Meta: []byte("\"\u009b2J\x7f\"")}}); err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if len(lines) != 3 || !strings.Contains(lines[1], `Käfer\x1b[2J\nforged\trow`) || !strings.Contains(lines[2], `"\u009b2J\u007f"`) {
+		t.Errorf("got %q", lines)
 	}
 }

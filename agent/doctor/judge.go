@@ -280,7 +280,7 @@ func (r *report) passed(f *facts) {
 		{CheckRaft, string(s.Leader) + " leads"},
 		{CheckVersions, "all agents have " + s.Version},
 		{CheckLabels, "every tag that is needed is carried by a live node"},
-		{CheckGroups, "no consumer group is stuck or abandoned"},
+		{CheckGroups, "no consumer group is stuck, abandoned or skipping frames"},
 		{CheckFailover, "change a master with framedb cluster failover NAME; SENTINEL FAILOVER can lose writes and gets NOPERM once all agents are upgraded"},
 		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.Count(len(s.Storage), "persistent FrameDB") + ", nothing is degraded"},
 	} {

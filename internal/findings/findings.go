@@ -27,7 +27,7 @@ const (
 	Frames   = "frames"   // a cluster has lost its frames
 	Ingest   = "ingest"   // frames cannot be fetched or stored
 	Sources  = "sources"  // a source is silent, or its metadata are unusable
-	Groups   = "groups"   // a consumer group is behind, abandoned or stuck
+	Groups   = "groups"   // a consumer group is behind, abandoned, stuck or missing frames
 	Crashes  = "crashes"  // a part of an agent has panicked
 )
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
@@ -20,6 +21,8 @@ const (
 	// stuckAfter is how long a consumer may hold a frame before the consumer is reported. No
 	// model or encoder takes that long.
 	stuckAfter = time.Minute
+	// missedWithin is how long a group is reported after it has missed a frame.
+	missedWithin = 10 * time.Minute
 	// fullAt is the percentage of its memory limit at which a cluster is reported as full.
 	fullAt = 90
 )
@@ -44,6 +47,7 @@ func (a *Sample) Findings(v *state.View, cluster *wire.Cluster, now time.Time) [
 	}
 	for _, end := range a.ends {
 		list = append(list, stuckConsumers(DescribeGroup(cluster, end, a.groups[end.Group], a.at))...)
+		list = append(list, missedFrames(name, end.Group, a.groups[end.Group], now)...)
 	}
 	return slices.Concat(list, a.silentSources(v, name, now), a.groupFindings(name, now))
 }
@@ -64,6 +68,45 @@ func stuckConsumers(g wire.Group) (list []wire.Finding) {
 	return list
 }
 
+// missedFrames reports a group that has recently missed frames. Drops are what a group with
+// keep_last 1 asks for, and only a notice for other groups.
+func missedFrames(cluster wire.ClusterName, name wire.GroupName, g frames.GroupState, now time.Time) (list []wire.Finding) {
+	var skipped, dropped []frames.GroupSource
+	for _, s := range g.Sources {
+		if now.Sub(s.Skipped) < missedWithin {
+			skipped = append(skipped, s)
+		} else if now.Sub(s.Reported) < missedWithin && s.Dropped > 0 && g.KeepLast > 1 {
+			dropped = append(dropped, s)
+		}
+	}
+	finding := func(sources []frames.GroupSource, verb, totals, remedy string) wire.Finding {
+		of := "source " + string(sources[0].Source)
+		if len(sources) > 1 {
+			of += " and " + findings.Count(len(sources)-1, "other")
+		}
+		return wire.Finding{Grade: wire.GradeWarning, Check: findings.Groups, Cluster: cluster, Group: name, Source: sources[0].Source, Sources: len(sources),
+			What: fmt.Sprintf("group %s has %s frames of %s in the last %s (so far: %s)", name, verb, of, rounded(missedWithin), totals), Remedy: remedy, Command: "framedb group list"}
+	}
+	if len(skipped) > 0 {
+		var failed, lost, withoutSize int64
+		for _, s := range skipped {
+			failed, lost, withoutSize = failed+s.Failed, lost+s.Lost, withoutSize+s.WithoutSize
+		}
+		list = append(list, finding(skipped, "skipped", fmt.Sprintf("%d failed, %d lost, %d without the size", failed, lost, withoutSize),
+			"For failed frames, read the consumer's log and framedb group events. Lost frames were deleted or overwritten, or had invalid fields: check the writer. Frames without the size need another size in the consumer."))
+	}
+	if len(dropped) > 0 {
+		var n int64
+		for _, s := range dropped {
+			n += s.Dropped
+		}
+		f := finding(dropped, "dropped", fmt.Sprint(n), "Start more consumers for it, or raise its keep_last and the cluster's memory.")
+		f.Notice = true
+		list = append(list, f)
+	}
+	return list
+}
+
 // eachSource is the maximum number of silent sources that are reported individually. If
 // there are more, they share one finding.
 const eachSource = 5
@@ -72,7 +115,7 @@ func (a *Sample) silentSources(v *state.View, cluster wire.ClusterName, now time
 	var list []wire.Finding
 	for _, m := range v.MappingsTo(cluster) {
 		newest, found := a.Sources[m.Source]
-		if age := now.Sub(newest.At); found && !newest.At.IsZero() && age > silentAfter {
+		if age := now.Sub(newest.seen); found && !newest.seen.IsZero() && age > silentAfter {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Source: m.Source, Cluster: cluster, Age: age.Milliseconds(),
 				What:    fmt.Sprintf("source %s has sent nothing for %s", m.Source, rounded(age)),
 				Remedy:  fmt.Sprintf("Look at the camera, its network and the program that writes its frames. Cluster %s answers.", cluster),

@@ -2,11 +2,13 @@ package activity
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestAStuckConsumerIsReportedOnce(t *testing.T) {
@@ -40,5 +42,47 @@ func TestOnlyARunningClusterHasToAnswer(t *testing.T) {
 		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, time.Now()); len(got) != want {
 			t.Errorf("%s: %+v", phase, got)
 		}
+	}
+}
+
+func TestMissedFramesAreReportedForTenMinutes(t *testing.T) {
+	now := time.Now()
+	recent, old := now.Add(-missedWithin+time.Second), now.Add(-missedWithin)
+	for _, c := range []struct {
+		keep    int
+		sources []frames.GroupSource
+		want    string
+		notice  bool
+	}{
+		{1, []frames.GroupSource{{Source: "a", Failed: 1, Skipped: old}, {Source: "b", Dropped: 9, Reported: recent}, {Source: "c"}}, "", false},
+		{1, []frames.GroupSource{{Source: "a", Failed: 1, Skipped: recent}, {Source: "b", Lost: 2, WithoutSize: 3, Skipped: now}},
+			"group g has skipped frames of source a and 1 other in the last 10 min (so far: 1 failed, 2 lost, 3 without the size)", false},
+		{5, []frames.GroupSource{{Source: "a", Dropped: 9, Reported: recent}, {Source: "b", Dropped: 1, Reported: old}},
+			"group g has dropped frames of source a in the last 10 min (so far: 9)", true},
+	} {
+		got := missedFrames("c", "g", frames.GroupState{KeepLast: c.keep, Sources: c.sources}, now)
+		if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || got[0].What != c.want || got[0].Notice != c.notice) {
+			t.Errorf("got %+v, want %q", got, c.want)
+		}
+	}
+}
+
+func TestSilenceIgnoresTheWritersTime(t *testing.T) {
+	now := time.Now()
+	s := state.New()
+	for i, cmd := range []state.Command{
+		state.RegisterNode{Node: wire.Node{Name: "n", Tags: []wire.NodeTag{"t"}}},
+		state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "t", Replicas: 1, Quorum: 1}},
+		state.CreateMapping{Source: "cam", NodeTag: "t", Cluster: "c"},
+	} {
+		text, _ := state.Encode(cmd, "", now)
+		if res := s.Apply(uint64(i+1), text); res.Err != nil {
+			t.Fatal(res.Err)
+		}
+	}
+	f, _ := parseEntry(fmt.Sprintf("%d 0 0 5000 cam?0?0__1 8x8  ", now.UnixMicro())) // a camera without a clock
+	a := Sample{Sources: map[wire.SourceID]Frame{"cam": f}}
+	if early, late := a.silentSources(s.View(), "c", now), a.silentSources(s.View(), "c", now.Add(time.Minute)); len(early) != 0 || len(late) != 1 {
+		t.Errorf("got %+v, and a minute later %+v", early, late)
 	}
 }

@@ -69,6 +69,7 @@ func (s *scan) date(last scan) {
 		case !last.at.IsZero():
 			frame.At = s.at
 		}
+		frame.seen = frame.At
 		s.newest[source] = frame
 	}
 }

@@ -44,7 +44,13 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	revoked := web.Revoked(c)
 	defer context.AfterFunc(revoked, cancel)()
 	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(web.Unwrap(c.Writer)), count: count}
-	err = s.cfg.Consumers.Each(ctx, in, count, out.frame)
+	err = s.cfg.Consumers.Each(ctx, in, count, func(f wire.ConsumedFrame, data []byte) error {
+		if err := out.frame(f, data); err != nil || out.n == count {
+			return err
+		}
+		// The socket's buffer would otherwise hold seconds of frames for a slow viewer.
+		return web.AwaitSent(ctx, web.FrameGrace+time.Duration(len(data))*time.Second/web.FrameRate)
+	})
 	if out.n > 0 {
 		return web.Reply{Written: true}, nil // the client sees the end of the stream
 	}

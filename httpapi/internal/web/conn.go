@@ -11,7 +11,7 @@ import (
 // probes give up starts the time again, so a vanished peer is noticed within twice as long.
 const silentFor = 7 * time.Second
 
-type tcpKey struct{}
+type socketKey struct{}
 
 // WithConn records what handlers need to know about a connection. It looks through wrappers
 // that have the method NetConn.
@@ -20,8 +20,9 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 	case interface{ NetConn() net.Conn }:
 		return WithConn(ctx, c.NetConn())
 	case *net.TCPConn:
-		return context.WithValue(ctx, tcpKey{}, c)
+		return context.WithValue(ctx, socketKey{}, c)
 	case *net.UnixConn:
+		ctx = context.WithValue(ctx, socketKey{}, c)
 		if uid, err := peerUID(c); err == nil {
 			return WithUID(ctx, uid)
 		}
@@ -32,7 +33,7 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 // WatchPeer makes the connection of r fail soon if the client's machine is gone. The kernel's
 // defaults take minutes. stop restores them for further requests on the connection.
 func WatchPeer(r *http.Request) (stop func()) {
-	tcp, found := r.Context().Value(tcpKey{}).(*net.TCPConn)
+	tcp, found := r.Context().Value(socketKey{}).(*net.TCPConn)
 	if !found {
 		return func() {}
 	}

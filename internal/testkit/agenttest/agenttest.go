@@ -140,6 +140,9 @@ func (a *Agent) Kill() { a.end(syscall.SIGKILL) }
 // Stop ends the agent with SIGTERM. Its servers keep running.
 func (a *Agent) Stop() error { return a.end(syscall.SIGTERM) }
 
+// Signal sends a signal to the running agent, such as SIGSTOP.
+func (a *Agent) Signal(sig syscall.Signal) error { return a.cmd.Process.Signal(sig) }
+
 func (a *Agent) end(sig syscall.Signal) error {
 	cmd := a.cmd
 	if cmd == nil {

@@ -1,0 +1,212 @@
+package consumers
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime/multipart"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+func TestConsumerAtOneAgent(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, 1, agenttest.Binary())
+	for name, test := range map[string]func(*testing.T, *camera){
+		"canceled": canceledContextCostsNoFrame, "sigterm": sigtermCostsNoFrame, "closed": closeAfterAnErrorCounts, "outage": shortOutageCostsNoFrame,
+		"idle": endedLoopFreesItsSources, "groupless": agentWithoutGroupsIsPassedOver, "viewer": slowViewerGetsNewFrames,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b.camera(t, name))
+		})
+	}
+}
+
+// The agent of the latest release ignores why frames are returned.
+func TestConsumerAtAnOlderAgent(t *testing.T) {
+	t.Parallel()
+	_, release := agenttest.Release(t)
+	b := newBed(t, 1, release)
+	shortOutageCostsNoFrame(t, b.camera(t, "outage"))
+
+	cam := b.camera(t, "canceled")
+	cam.write(1)
+	ctx, cancel := context.WithCancel(t.Context())
+	consumer := cam.consume(ctx, b.db.Client(), false)
+	cam.next(consumer, 1)
+	cancel()
+	consumer.Close()
+	cam.next(cam.consume(t.Context(), b.db.Client(), false), 1)
+}
+
+func canceledContextCostsNoFrame(t *testing.T, cam *camera) {
+	cam.write(1, 2)
+	for _, how := range []string{"break", "continue", "nack", "manual"} {
+		for range 3 {
+			ctx, cancel := context.WithCancel(t.Context())
+			consumer := cam.consume(ctx, cam.db.Client(), how == "manual")
+			for f, err := range consumer.All() {
+				if errors.Is(err, context.Canceled) {
+					break
+				}
+				if must(t, err); string(f.Data) != "1" {
+					t.Fatalf("%s: got frame %s", how, f.Data)
+				}
+				if cancel(); how == "nack" {
+					must(t, f.Nack(ctx))
+				} else if how == "break" {
+					break
+				}
+			}
+			cancel()
+			consumer.Close()
+			cam.awaitNoConsumer()
+		}
+	}
+	if f := cam.next(cam.consume(t.Context(), cam.db.Client(), false), 1); f.Deliveries != 13 {
+		t.Errorf("it is delivery %d", f.Deliveries)
+	}
+}
+
+func sigtermCostsNoFrame(t *testing.T, cam *camera) {
+	cam.write(1, 2)
+	command := func(args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), agenttest.Binary(), append([]string{"consume", cam.name, "--group", cam.name, "--keep-last", "100000"}, args...)...)
+		cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+cam.agents[0].Socket())
+		return cmd
+	}
+	for range 3 {
+		cmd := command("--exec", "cat; echo; exec sleep 600")
+		out, err := cmd.StdoutPipe()
+		must(t, err)
+		must(t, cmd.Start())
+		line, err := bufio.NewReader(out).ReadString('\n')
+		cmd.Process.Signal(syscall.SIGTERM)
+		if cmd.Wait(); line != "1\n" {
+			t.Fatalf("the command got %q, %v", line, err)
+		}
+		if out, err := command("--exec", "/no/such/program").CombinedOutput(); !strings.Contains(string(out), "cannot run") {
+			t.Fatalf("a missing program: %s, %v", out, err)
+		}
+	}
+	if out, err := command("--count", "1").Output(); string(out) != "1" || err != nil {
+		t.Errorf("got frame %q, %v", out, err)
+	}
+}
+
+// A frame that makes its program fail must not block the source for good.
+func closeAfterAnErrorCounts(t *testing.T, cam *camera) {
+	cam.write(1, 2)
+	for _, cause := range []error{nil, io.ErrUnexpectedEOF, nil} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		consumer := cam.consume(ctx, cam.db.Client(), false)
+		if cam.next(consumer, 1); cause != nil {
+			cancel(cause) // as errgroup does
+		}
+		consumer.Close()
+		cancel(nil)
+	}
+	if f := cam.next(cam.consume(t.Context(), cam.db.Client(), false), 2); f.Dropped != 1 {
+		t.Errorf("the failed frame is not reported: %+v", f.ConsumedFrame)
+	}
+	polltest.Until(t, "a finding", func() error {
+		list, err := cam.db.Client().Findings(t.Context())
+		for _, f := range list {
+			if strings.Contains(f.What, "group closed has skipped frames") && strings.Contains(f.What, "1 failed") {
+				return nil
+			}
+		}
+		return fmt.Errorf("%+v, %v", list, err)
+	})
+}
+
+func shortOutageCostsNoFrame(t *testing.T, cam *camera) {
+	cam.write(1, 2, 3)
+	consumer := cam.consume(t.Context(), cam.db.Client(), false)
+	f := cam.next(consumer, 1)
+	if err := f.NackAfter(t.Context(), time.Hour); !errors.Is(err, wire.ErrInvalidArgument) {
+		t.Errorf("too long a delay: got %v", err)
+	}
+	for back := time.Now().Add(2 * time.Second); time.Now().Before(back); f = cam.next(consumer, 1) {
+		must(t, f.Nack(t.Context()))
+	}
+	cam.next(consumer, 2)
+}
+
+func endedLoopFreesItsSources(t *testing.T, cam *camera) {
+	cam.write(1)
+	for _, err := range cam.consume(t.Context(), cam.db.Client(), false).All() {
+		must(t, err)
+		break
+	}
+	cam.next(cam.consume(t.Context(), cam.db.Client(), false), 1)
+}
+
+func agentWithoutGroupsIsPassedOver(t *testing.T, cam *camera) {
+	asked := make(chan struct{}, 1)
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == wire.ConsumePath {
+			select {
+			case asked <- struct{}{}:
+			default:
+			}
+			w.WriteHeader(http.StatusNotFound)
+			io.WriteString(w, `{"code":"not_found","message":"no such route"}`)
+		}
+	}))
+	defer older.Close()
+	cam.write(1)
+	via := cam.connect(t, older.URL, "node-0:80")
+	polltest.Until(t, "the older agent is asked", func() error { // a busy machine may answer its probe late
+		consumer := cam.consume(t.Context(), via, false)
+		defer consumer.Close()
+		must(t, cam.next(consumer, 1).Release(t.Context()))
+		return polltest.Holds(func() bool { return len(asked) > 0 })()
+	})
+}
+
+// The viewer reads nothing while many frames are written. The agent's socket could hold them all.
+func slowViewerGetsNewFrames(t *testing.T, cam *camera) {
+	status, err := cam.db.Client().Status(t.Context())
+	must(t, err)
+	const size, written = 32 << 10, 16
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, size/8) })
+	}}
+	viewer := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	data := make([]byte, size)
+	must(t, cam.put(0, data, frames.PutOptions{}))
+	res, err := viewer.Get("http://" + status.Members[0].Address + wire.ConsumePath + "?last=1&source=" + cam.name)
+	must(t, err)
+	defer res.Body.Close()
+	for n := 1; n <= written; n++ {
+		data[0] = byte(n)
+		must(t, cam.put(n, data, frames.PutOptions{}))
+		cam.await(cam.db.Client(), "the viewer is connected", func(g wire.Group) bool { return g.Name.Anonymous() }) // gives the agent time to send
+	}
+	var seen []byte
+	for parts := multipart.NewReader(res.Body, "framedb"); len(seen) == 0 || seen[len(seen)-1] != written; {
+		part, err := parts.NextRawPart()
+		must(t, err)
+		_, err = io.ReadFull(part, data[:1])
+		must(t, err)
+		seen = append(seen, data[0])
+	}
+	if len(seen) > 3 {
+		t.Errorf("the viewer had to read the frames %v", seen)
+	}
+}
