@@ -44,12 +44,27 @@ func (a *api) write(t testing.TB, to *frames.Cluster, n uint64, data []byte, ann
 	return frame
 }
 
+// announceAnHourAgo announces a source's first frame, and backdates the marks of its entries.
+func announceAnHourAgo(t testing.TB, to *frames.Cluster, frame wire.FrameKey, size string) {
+	t.Helper()
+	_, err := to.Announce(t.Context(), []frames.Announcement{{Frame: frame, Sizes: []string{size}}})
+	rdb, failed := to.Redis(t.Context())
+	if err != nil || failed != nil {
+		t.Fatal(err, failed)
+	}
+	for _, list := range rdb.Keys(t.Context(), frames.WaitingKey("*", frame.Source())).Val() {
+		_, rest, _ := strings.Cut(rdb.LIndex(t.Context(), list, 0).Val(), " ")
+		rdb.LSet(t.Context(), list, 0, fmt.Sprint(time.Now().Add(-time.Hour).UnixMicro(), " ", rest))
+	}
+}
+
 type newest struct {
 	Source  wire.SourceID    `json:"source_id"`
 	NodeTag wire.NodeTag     `json:"node_tag"`
 	Cluster wire.ClusterName `json:"cluster"`
 	Frame   string           `json:"frame"`
 	At      *time.Time       `json:"at"`
+	Stored  *time.Time       `json:"stored_at"`
 	Age     *int64           `json:"age_ms"`
 	Sizes   map[string]int64 `json:"sizes"`
 }
@@ -146,9 +161,7 @@ func TestFindings(t *testing.T) {
 		t.Fatal(err)
 	}
 	frame := a.write(t, to, 1, []byte("x"), false)
-	if _, err := to.Announce(t.Context(), []frames.Announcement{{Frame: frame, Sizes: []string{"640x360"}, Time: time.Now().Add(-time.Hour)}}); err != nil {
-		t.Fatal(err)
-	}
+	announceAnHourAgo(t, to, frame, "640x360")
 	list := decoded[[]wire.Finding](t, a.get("/v1/findings").want(t, 200))
 	var what []string
 	for _, f := range list {

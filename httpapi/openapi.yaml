@@ -1973,6 +1973,7 @@ components:
         cluster: {$ref: '#/components/schemas/ClusterName'}
         frame: {type: string, description: '<source>?<updates>?<restarts>__<n>; absent when there is none in memory'}
         at: {type: string, format: date-time, description: capture time; absent if unknown}
+        stored_at: {type: string, format: date-time, description: when FrameDB learned of the frame; absent if unknown}
         age_ms: {type: integer, description: how long ago that was}
         sizes: {type: object, description: bytes of each size, additionalProperties: {type: integer}}
         format: {type: string}

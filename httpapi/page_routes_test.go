@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -102,9 +101,7 @@ func TestManySilentSources(t *testing.T) {
 		if err := to.Put(t.Context(), []frames.Pair{{Key: frame.Data("8x8"), Value: []byte("x")}, {Key: frame.Count(), Value: []byte("1")}}, frames.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := to.Announce(t.Context(), []frames.Announcement{{Frame: frame, Sizes: []string{"8x8"}, Time: time.Now().Add(-time.Hour)}}); err != nil {
-			t.Fatal(err)
-		}
+		announceAnHourAgo(t, to, frame, "8x8")
 	}
 	list := decoded[[]wire.Finding](t, a.get("/v1/findings").want(t, 200))
 	if len(list) != 3 || list[0].What != "8 sources have sent nothing for 60 min or more" || list[0].Sources != 8 {

@@ -10,14 +10,14 @@ export const agentTime = () => Date.now() / 1000 - (Number.isFinite(skew) ? skew
 
 // Source is a mapping of a source, with the samples of its frame numbers.
 class Source {
-	samples = []; // { t, n }: frame n was taken at t, in seconds of the agent's clock
+	samples = []; // { t, n }: frame n was stored at t, in seconds of the agent's clock
 	take(row) {
 		const now = Date.now() / 1000;
-		const taken = row.at && Date.parse(row.at) / 1000;
-		if (taken) skew = Math.min(skew, now - taken - row.age_ms / 1000);
+		const stored = row.stored_at && Date.parse(row.stored_at) / 1000;
+		if (stored) skew = Math.min(skew, now - stored - row.age_ms / 1000);
 		const [, prefix, n] = /^(.*)__(\d+)$/.exec(row.frame ?? '') ?? [];
 		if (prefix !== this.prefix) { this.samples = []; this.prefix = prefix; }
-		if (prefix && Number(n) !== this.samples.at(-1)?.n) this.samples.push({ t: taken || agentTime(), n: Number(n) });
+		if (prefix && Number(n) !== this.samples.at(-1)?.n) this.samples.push({ t: stored || agentTime(), n: Number(n) });
 		while (this.samples.length > 2 && this.samples[1].t < agentTime() - remembered) this.samples.shift();
 		this.first ??= agentTime();
 		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', unreachable: '' }, row, { seen: now });

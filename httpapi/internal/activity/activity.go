@@ -74,7 +74,7 @@ type Frame struct {
 	// At is the capture time, or the time at which a key scan first found the frame. It is
 	// zero for frames that the first scan found.
 	At     time.Time
-	seen   time.Time        // like At, but never the writer's time
+	Stored time.Time        // like At, but when the frame was announced, whatever time its writer gave
 	Sizes  map[string]int64 // the length in bytes of each size
 	Format string           // the format that the writer announced
 }

@@ -113,7 +113,7 @@ func parseEntry(entry string) (Frame, bool) {
 	for _, size := range d.Sizes {
 		sizes[size] = 0
 	}
-	return Frame{Frame: d.Frame, At: d.Time, seen: d.Mark.Announced(), Sizes: sizes, Format: d.Format}, err == nil
+	return Frame{Frame: d.Frame, At: d.Time, Stored: d.Mark.Announced(), Sizes: sizes, Format: d.Format}, err == nil
 }
 
 // measure fills in how many bytes each size has.

@@ -69,7 +69,7 @@ func (s *scan) date(last scan) {
 		case !last.at.IsZero():
 			frame.At = s.at
 		}
-		frame.seen = frame.At
+		frame.Stored = frame.At
 		s.newest[source] = frame
 	}
 }

@@ -54,9 +54,10 @@ type newestReport struct {
 	Cluster wire.ClusterName `json:"cluster"`
 	// Frame is empty if the source has no frame in memory.
 	Frame string `json:"frame,omitempty"`
-	// At is the capture time and Age the milliseconds since then. Both are absent if unknown.
-	At  *time.Time `json:"at,omitempty"`
-	Age *int64     `json:"age_ms,omitempty"`
+	// At is the capture time, and Age the milliseconds since Stored. All are absent if unknown.
+	Stored *time.Time `json:"stored_at,omitempty"`
+	At     *time.Time `json:"at,omitempty"`
+	Age    *int64     `json:"age_ms,omitempty"`
 	// Sizes maps each size of the frame to its length in bytes.
 	Sizes  map[string]int64 `json:"sizes,omitempty"`
 	Format string           `json:"format,omitempty"`
@@ -121,8 +122,8 @@ func newestIn(a *activity.Sample, m *wire.Mapping, now time.Time) newestReport {
 	}
 	r.Frame, r.Sizes, r.Format = newest.Frame.String(), newest.Sizes, newest.Format
 	if !newest.At.IsZero() {
-		age := max(0, now.Sub(newest.At).Milliseconds())
-		r.At, r.Age = &newest.At, &age
+		age := max(0, now.Sub(newest.Stored).Milliseconds())
+		r.At, r.Stored, r.Age = &newest.At, &newest.Stored, &age
 	}
 	return r
 }
