@@ -74,7 +74,7 @@ func (s *Service) SyncCluster(c *gin.Context) (web.Reply, error) {
 
 func (s *Service) Sync(c *gin.Context, in *control.SyncBody) (web.Reply, error) {
 	found, err := s.cfg.Control.Synchronize(c, in.Adopt)
-	return web.Reply{Body: control.SyncResult{web.EmptyNotNull(found)}}, err
+	return web.Reply{Body: control.SyncResult{Clusters: web.EmptyNotNull(found)}}, err
 }
 
 // FailoverCluster answers when the cluster has its new master.
