@@ -69,6 +69,7 @@ type agent struct {
 	certs     *certs.Certs    // nil without TLS
 	tokens    *httpapi.Tokens // nil without authentication
 	listeners []net.Listener
+	s3        net.Listener // nil without s3_listen
 	store     *raftstore.Store
 	gossip    *cluster.Cluster
 	peers     *peers
@@ -135,7 +136,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -300,7 +301,7 @@ func (a *agent) openGossip(context.Context) error {
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: a.cfg.announced(a.cfg.GossipBind),
-		Meta:   cluster.Meta{API: a.reachable(), Raft: a.store.Addr(), Version: version, Fields: fieldsKept, Spec: wire.SpecVersion},
+		Meta:   cluster.Meta{API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: fieldsKept, Spec: wire.SpecVersion},
 		Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {
@@ -377,7 +378,7 @@ func (a *agent) serve(context.Context) error {
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
-		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts,
+		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, S3URL: a.s3URL(),
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a},
 	})
@@ -387,6 +388,9 @@ func (a *agent) serve(context.Context) error {
 	a.life.started("REST API", server.Shutdown)
 	for _, l := range a.listeners {
 		a.background("REST API", func() error { return server.Serve(l) })
+	}
+	if a.s3 != nil {
+		a.background("S3 endpoint", func() error { return server.ServeS3(a.s3) })
 	}
 	return nil
 }
@@ -412,12 +416,12 @@ func wait(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// reachable returns the API address for other agents. It replaces a wildcard host by the
+// reachable returns the address of a listener for other machines. It replaces a wildcard host by the
 // advertised one.
-func (a *agent) reachable() string {
-	host, port, err := net.SplitHostPort(a.cfg.Listen)
+func (a *agent) reachable(listen string) string {
+	host, port, err := net.SplitHostPort(listen)
 	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
-		return a.cfg.Listen
+		return listen
 	}
 	return net.JoinHostPort(a.cfg.Advertise, port)
 }

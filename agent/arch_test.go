@@ -62,7 +62,7 @@ var keepers = []struct{ library, folder, why string }{
 	{"k8s.io", "deploy/kubernetes", "nobody else inherits Kubernetes' modules"},
 	{"sigs.k8s.io/kustomize", "deploy/kustomize", "manifests are rendered in one place"},
 	{"github.com/spf13/cobra", "agent/cli", "commands are in one place"},
-	{"github.com/minio/minio-go", "internal/backup", "S3 is spoken in one place"},
+	{"github.com/minio/minio-go", "internal/backup", "backups are the only client of S3; tests and benchmarks use it to call the S3 endpoint"},
 }
 
 func TestImportsPointDownwards(t *testing.T) {
@@ -128,6 +128,9 @@ func checkAPI(t *testing.T, file, folder, path string) {
 func checkKeeper(t *testing.T, file, folder, path string) {
 	for _, k := range keepers {
 		mayToo := k.library == "github.com/spf13/cobra" && folder == "agent" || below(folder, "internal/testkit")
+		if k.library == "github.com/minio/minio-go" && (strings.HasSuffix(file, "_test.go") || folder == "internal/bench") {
+			continue
+		}
 		if below(path, k.library) && !below(folder, k.folder) && !mayToo {
 			t.Errorf("%s imports %s, but only %s does: %s", file, path, k.folder, k.why)
 		}

@@ -44,6 +44,9 @@ type Config struct {
 	// Listen is the host:port of the REST API. An empty host means all addresses. Without an
 	// APITokensFile, anyone who reaches the port can change FrameDB.
 	Listen string `koanf:"listen"`
+	// S3Listen is the host:port of the S3 endpoint, or empty for none. It uses the REST API's
+	// TLS files, tokens, audit log and metrics.
+	S3Listen string `koanf:"s3_listen"`
 	// Socket is the path of the agent's unix socket, at most 107 bytes.
 	Socket string `koanf:"socket"`
 	// SocketDir is where the Redis sockets and <node tag>.sock are.
@@ -242,6 +245,7 @@ func Flags(f *pflag.FlagSet) {
 	f.Bool("dev", false, "run a single development node, on loopback unless --listen or --advertise is set (FRAMEDB_DEV)")
 	f.String("data-dir", "", "directory for the agent's persistent state (FRAMEDB_DATA_DIR)")
 	f.String("listen", "", "host:port of the REST API (FRAMEDB_LISTEN)")
+	f.String("s3-listen", "", "host:port of the S3 endpoint; default: none (FRAMEDB_S3_LISTEN)")
 	f.String("socket", "", "path of the agent's unix socket (FRAMEDB_SOCKET)")
 	f.String("node-name", "", "identity of this node; default: the host name (FRAMEDB_NODE_NAME)")
 	f.StringSlice("node-tag", nil, "tag that this node carries; repeatable (FRAMEDB_NODE_TAG)")

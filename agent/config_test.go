@@ -89,6 +89,7 @@ func TestBadConfigurationNamesTheKey(t *testing.T) {
 		{"no boolean", nil, nil, "dev: [1]", "dev"},
 		{"list in a list", nil, nil, "join: [[a]]", "join[0]"},
 		{"address", []string{"--listen", "5000"}, nil, "", "listen"},
+		{"S3 address", []string{"--s3-listen", "5003"}, nil, "", "s3_listen"},
 		{"port", []string{"--listen", "h:70000"}, nil, "", "listen"},
 		{"long socket", []string{"--socket", long}, nil, "", "socket"},
 		{"long data dir", []string{"--data-dir", long}, nil, "", "socket"},

@@ -46,6 +46,9 @@ func TestTheManifestsConfigureAnAgent(t *testing.T) {
 			if production := overlay == "production"; production != (cfg.GossipKeyFile != "") || production != (cfg.TLSCertFile != "") || production != (cfg.Listen == "10.0.0.7:5000") {
 				t.Errorf("%s, gossip key %q", cfg.Listen, cfg.GossipKeyFile)
 			}
+			if want := strings.TrimSuffix(cfg.Listen, "5000") + "5003"; cfg.S3Listen != want {
+				t.Errorf("s3_listen is %q, want %q", cfg.S3Listen, want)
+			}
 			layout := cfg.layout()
 			if err := layout.Complete(); err != nil {
 				t.Error(err)

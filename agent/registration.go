@@ -64,7 +64,7 @@ func (a *agent) register(ctx context.Context) error {
 // propose registers the node. A memory of 0 omits that field.
 func (a *agent) propose(ctx context.Context, memory int64) error {
 	self := state.RegisterNode{Node: wire.Node{
-		Name: a.node, Address: a.reachable(), Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir,
+		Name: a.node, Address: a.reachable(a.cfg.Listen), Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir,
 		DataID: a.store.DataID(), Version: version, Driver: a.driver.Name(), Memory: memory,
 	}}
 	for {

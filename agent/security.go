@@ -22,6 +22,10 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 		notice(fmt.Sprintf("the API listens on %s without tokens: anyone who reaches it can read and change everything", a.cfg.Listen),
 			"Set api_tokens_file on all agents, or listen on 127.0.0.1.", "")
 	}
+	if addr, err := netip.ParseAddrPort(a.cfg.S3Listen); err == nil && !addr.Addr().IsLoopback() && a.tokens == nil && len(list) == 0 {
+		notice(fmt.Sprintf("the S3 endpoint listens on %s without tokens: anyone who reaches it can read and change all objects", a.cfg.S3Listen),
+			"Set api_tokens_file on all agents, or set s3_listen to an address of 127.0.0.1.", "")
+	}
 	for _, file := range a.cfg.secretFiles() {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {
 			notice(fmt.Sprintf("the secret file %s is open to all users of node %s (mode %04o)", file, a.node, info.Mode().Perm()),

@@ -30,6 +30,7 @@ func (c *Config) Validate() error {
 		err error
 	}{
 		{"listen", checkHostPort(c.Listen)},
+		{"s3_listen", optional(c.S3Listen, func() error { return checkHostPort(c.S3Listen) })},
 		{"socket", checkSocket(c.Socket)},
 		{"socket_dir", checkSocketDir(c.SocketDir, c.NodeTags)},
 		{"node_name", optional(c.NodeName, c.NodeName.Validate)},

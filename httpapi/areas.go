@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/ingestapi"
 	"github.com/framedb/framedb/httpapi/internal/objectapi"
 	"github.com/framedb/framedb/httpapi/internal/resources"
+	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -121,7 +122,7 @@ func newAreas(cfg *Config, s *shared) areas {
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
-			Members: cfg.Members, Findings: cfg.Findings, Ready: cfg.Ready, Gatherer: cfg.Gatherer,
+			Members: cfg.Members, Findings: cfg.Findings, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Others: s.others, Stopping: s.stopping,
 		}),
 		frames: frameapi.New(frameapi.Config{
@@ -139,4 +140,11 @@ func newAreas(cfg *Config, s *shared) areas {
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Stopping: s.stopping,
 		}),
 	}
+}
+
+// newS3 returns the handler of the S3 endpoint, which has a listener of its own.
+func newS3(cfg *Config, s *shared) http.Handler {
+	return s3.New(s3.Config{
+		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
@@ -50,6 +51,8 @@ type Config struct {
 	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // the Redis password, for /v1/credentials and the frames routes
 	Tokens    *Tokens  // nil disables authentication
+	// S3URL is where the listener of ServeS3 is reached; empty for none.
+	S3URL string
 	// PageHosts are further host names under which browsers may use the agent. Optional.
 	PageHosts []string
 	// Members returns the agents currently known to gossip and Raft.
@@ -83,6 +86,7 @@ type Config struct {
 type Server struct {
 	cfg  Config
 	http *http.Server
+	s3   *http.Server
 	shared
 	areas
 }
@@ -96,8 +100,14 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.areas = newAreas(&s.cfg, &s.shared)
-	s.http = &http.Server{
-		Handler:           s.engine(),
+	s.http = cfg.newHTTPServer(s.engine())
+	s.s3 = cfg.newHTTPServer(newS3(&s.cfg, &s.shared))
+	return s, nil
+}
+
+func (cfg *Config) newHTTPServer(h http.Handler) *http.Server {
+	return &http.Server{
+		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,
 		WriteTimeout:      web.WriteTimeout,
 		IdleTimeout:       idleTimeout,
@@ -105,7 +115,6 @@ func New(cfg Config) (*Server, error) {
 		ConnContext:       web.WithConn,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
-	return s, nil
 }
 
 func (cfg *Config) dialOther(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -137,8 +146,16 @@ func (s *Server) engine() *gin.Engine {
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
 // Serve serves requests on l. It returns nil after Shutdown.
-func (s *Server) Serve(l net.Listener) error {
-	if err := s.http.Serve(bound(l, s.cfg.connections())); !errors.Is(err, http.ErrServerClosed) {
+func (s *Server) Serve(l net.Listener) error { return serve(s.http, bound(l, s.cfg.connections())) }
+
+// ServeS3 serves the S3 API on l, with half the connections of another listener. It returns
+// nil after Shutdown.
+func (s *Server) ServeS3(l net.Listener) error {
+	return serve(s.s3, bound(l, max(s.cfg.connections()/2, 1)))
+}
+
+func serve(server *http.Server, l net.Listener) error {
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -148,10 +165,14 @@ func (s *Server) Serve(l net.Listener) error {
 // finish or ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
-	err := s.http.Shutdown(ctx)
-	if err != nil {
-		s.http.Close()
+	var servers errgroup.Group
+	for _, server := range []*http.Server{s.http, s.s3} {
+		servers.Go(func() error {
+			defer server.Close() // ends the requests that outlast ctx
+			return server.Shutdown(ctx)
+		})
 	}
+	err := servers.Wait()
 	s.clusters.Close()
 	s.others.CloseIdleConnections()
 	return err

@@ -2003,6 +2003,7 @@ components:
         tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}
+        s3_url: {type: string, description: the agent's S3 endpoint; absent without s3_listen}
     GroupList:
       type: object
       required: [groups]

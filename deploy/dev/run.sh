@@ -9,14 +9,17 @@ if pid=$(agent_pid); then
   echo "agent is up already (pid $pid)${FRAMEDB_LISTEN:+; to apply FRAMEDB_LISTEN, run make stop first}"
 else
   mkdir -p -m 700 "$data"
-  FRAMEDB_STOP_PROCESSES_ON_EXIT=true setsid bin/framedb agent --dev --data-dir "$data" >"$data/agent.log" 2>&1 </dev/null &
+  s3_port=5003
+  [[ -z ${FRAMEDB_LISTEN:-} ]] || s3_port=0 # what holds port 5000 may be an agent that holds 5003 too
+  FRAMEDB_S3_LISTEN=${FRAMEDB_S3_LISTEN-127.0.0.1:$s3_port} FRAMEDB_STOP_PROCESSES_ON_EXIT=true \
+    setsid bin/framedb agent --dev --data-dir "$data" >"$data/agent.log" 2>&1 </dev/null &
   echo $! >"$pidfile"
   for _ in $(seq 150); do
     curl -fs --unix-socket "$data/agent.sock" http://agent/readyz >/dev/null 2>&1 && break
     agent_pid >/dev/null || {
       echo "the agent did not start:" >&2
       tail -n 20 "$data/agent.log" >&2
-      echo "If the port is taken, give another one: FRAMEDB_LISTEN=127.0.0.1:5055 make run" >&2
+      echo "If a port is taken, give another one: FRAMEDB_LISTEN=127.0.0.1:5055 make run" >&2
       exit 1
     }
     sleep 0.1
@@ -35,5 +38,13 @@ The agent stays up, and shows itself in a browser at http://${FRAMEDB_LISTEN:-12
     bin/framedb status
     bin/framedb consume demo-cam --last 1 --count 1 > now.jpg
     make stop
+EOF
+s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
+[[ -z $s3_url ]] || cat <<EOF
+
+Each instance is also an S3 bucket (docs/s3.md). These lines point the AWS CLI at the agent:
+
+    export AWS_ENDPOINT_URL=$s3_url AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
+    aws s3 ls
 EOF
 exit $status

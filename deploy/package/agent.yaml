@@ -9,6 +9,9 @@ node_tag: [node-1]
 # "listen: :5000", give api_tokens_file: without it whoever reaches the API may do everything.
 listen: 127.0.0.1:5000
 
+# The S3 endpoint, for pandas, DuckDB, rclone and the AWS CLI. It uses the same tokens.
+#s3_listen: 127.0.0.1:5003
+
 # Several servers: the address at which the others reach this one, and some of theirs.
 #advertise: 192.0.2.1
 #join: [192.0.2.2:5002, 192.0.2.3:5002]

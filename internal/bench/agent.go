@@ -44,7 +44,7 @@ func (b *bench) newAgent() *agent {
 	a.api = must(client.New(configFor(a)))
 	b.cleanup(func() error {
 		a.api.Close()
-		for _, pid := range a.redisPIDs() { // Redis outlives an agent that was killed
+		for _, pid := range a.serverPIDs("redis") { // Redis outlives an agent that was killed
 			syscall.Kill(pid, syscall.SIGKILL)
 		}
 		return nil
@@ -76,13 +76,13 @@ func (b *bench) start(agents ...*agent) {
 	}
 }
 
-// redisPIDs finds the Redis processes whose working directory is below the agent's.
-func (a *agent) redisPIDs() (pids []int) {
+// serverPIDs finds the processes of a program whose working directory is below the agent's.
+func (a *agent) serverPIDs(program string) (pids []int) {
 	all, _ := procfs.AllProcs()
 	for _, p := range all {
 		cwd, _ := p.Cwd()
 		exe, _ := p.Executable()
-		if strings.HasPrefix(cwd, a.dir+"/") && strings.Contains(filepath.Base(exe), "redis") {
+		if strings.HasPrefix(cwd, a.dir+"/") && strings.Contains(filepath.Base(exe), program) {
 			pids = append(pids, p.PID)
 		}
 	}

@@ -48,7 +48,7 @@ func (b *bench) startNode() *node {
 	b.start(n.agent)
 	b.createCluster(n.agent, 1)
 	b.mapSource(n.api, benchSource, nil)
-	n.pids = append(n.redisPIDs(), n.Pid, os.Getpid())
+	n.pids = append(n.serverPIDs("redis"), n.Pid, os.Getpid())
 	n.db, n.unix = b.connect(n.agent)
 	n.tcp = b.connectTCP(n.agent)
 	return n

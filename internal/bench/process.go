@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -96,10 +97,12 @@ func memoryMiB(pid int) (now, peak float64) {
 	return float64(status.VmRSS) / (1 << 20), float64(status.VmHWM) / (1 << 20)
 }
 
-// cpuTime returns the total processor time of the processes, in steps of 10 ms.
+// cpuTime returns the total processor time of the processes.
 func cpuTime(pids ...int) (total time.Duration) {
 	for _, pid := range pids {
-		total += time.Duration(must(must(procfs.NewProc(pid)).Stat()).CPUTime() * float64(time.Second))
+		var used unix.Timespec
+		check(unix.ClockGettime(int32(^pid<<3|2), &used)) // the clock of clock_getcpuclockid(3); /proc counts in steps of 10 ms
+		total += time.Duration(used.Nano())
 	}
 	return total
 }

@@ -22,6 +22,7 @@ type Config struct {
 	Driver         string
 	Socket         string
 	SocketDir      string
+	S3URL          string
 	StartedAt      time.Time
 	Password       string
 	OtherPasswords func() []string

@@ -17,6 +17,8 @@ type session struct {
 	// Name is the token's name, or empty if the caller needs no token.
 	Name string `json:"name,omitempty"`
 	Role string `json:"role"`
+	// S3URL is the agent's S3 endpoint, if it has one.
+	S3URL string `json:"s3_url,omitempty"`
 }
 
 func (s *Service) Session(c *gin.Context) (web.Reply, error) {
@@ -27,5 +29,5 @@ func (s *Service) Session(c *gin.Context) (web.Reply, error) {
 			return web.Reply{}, err
 		}
 	}
-	return web.OK(session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: who.Name, Role: who.Role.String()})
+	return web.OK(session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: who.Name, Role: who.Role.String(), S3URL: s.cfg.S3URL})
 }

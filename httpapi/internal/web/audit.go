@@ -52,10 +52,14 @@ func (s *Server) Audited(r Route, next gin.HandlerFunc) gin.HandlerFunc {
 		c.Request = &request
 		next(c)
 		e.Request, e.Status = auditedFields(body.Bytes()), c.Writer.Status()
-		line, _ := json.Marshal(e)
-		if err := appendAudit(s.cfg.AuditFile, append(line, '\n')); err != nil {
-			s.cfg.Logger.Error("cannot write to audit_file", "err", err, "entry", string(line))
-		}
+		s.writeAudit(e)
+	}
+}
+
+func (s *Server) writeAudit(e auditEntry) {
+	line, _ := json.Marshal(e)
+	if err := appendAudit(s.cfg.AuditFile, append(line, '\n')); err != nil {
+		s.cfg.Logger.Error("cannot write to audit_file", "err", err, "entry", string(line))
 	}
 }
 

@@ -45,13 +45,10 @@ func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
 	if err := FirstError(s.checkBrowser(c.Request), s.checkDeployment(c.Request), s.authorize(c, &r)); err != nil {
 		return Reply{}, err
 	}
-	if !r.Early && !s.wasReady.Load() {
-		if err := s.cfg.Ready(); err != nil {
+	if !r.Early {
+		if err := s.CheckReady(); err != nil {
 			return Reply{}, err
 		}
-		s.wasReady.Store(true)
-	}
-	if !r.Early {
 		if err := s.cfg.Freshen(c, r); err != nil {
 			return Reply{}, err
 		}

@@ -79,19 +79,22 @@ type API struct {
 	Socket string
 	// URL is the agent's TCP address.
 	URL string
+	// S3URL is the agent's S3 endpoint.
+	S3URL string
 
 	t     testing.TB
 	store *store
 }
 
 // Start serves until the test ends.
-func Start(t testing.TB) *API { return start(t, false) }
+func Start(t testing.TB) *API { return StartWith(t, func(*httpapi.Config) {}) }
 
 // StartFar imitates an agent on another machine. It hides its socket from TCP clients, so
 // they get no password.
-func StartFar(t testing.TB) *API { return start(t, true) }
+func StartFar(t testing.TB) *API { return StartWith(t, func(cfg *httpapi.Config) { cfg.Socket = "" }) }
 
-func start(t testing.TB, far bool) *API {
+// StartWith is like Start, and lets configure change the server's configuration.
+func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {
@@ -99,22 +102,20 @@ func start(t testing.TB, far bool) *API {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	a := &API{t: t, store: &store{State: state.New()}, Socket: filepath.Join(dir, "agent.sock")}
-	told := a.Socket
-	if far {
-		told = ""
-	}
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
 	objects := pool.New(pool.Config{
 		Locator:   httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View},
 		Sentinels: sentinels,
 	})
 	metrics := prometheus.NewRegistry()
-	server, err := httpapi.New(httpapi.Config{
-		Node: "n1", Socket: told, StartedAt: time.Unix(1_700_000_000, 0), Password: redistest.Password,
+	cfg := httpapi.Config{
+		Node: "n1", Socket: a.Socket, StartedAt: time.Unix(1_700_000_000, 0), Password: redistest.Password,
 		Store: a.store, Raft: idle{}, Sync: idle{}, Sentinels: sentinels, Objects: objects,
 		Members: func() []wire.Member { return nil }, Ready: func() error { return nil },
 		Logger: slog.New(slog.DiscardHandler), Gatherer: metrics, Registerer: metrics,
-	})
+	}
+	configure(&cfg)
+	server, err := httpapi.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,8 +140,13 @@ func (a *API) listen(server *httpapi.Server) *sync.WaitGroup {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	a.URL = "http://" + tcp.Addr().String()
+	s3, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.URL, a.S3URL = "http://"+tcp.Addr().String(), "http://"+s3.Addr().String()
 	var serving sync.WaitGroup
+	serving.Go(func() { server.ServeS3(s3) })
 	for _, l := range []net.Listener{unix, tcp} {
 		serving.Go(func() { server.Serve(l) })
 	}

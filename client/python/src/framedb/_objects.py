@@ -15,6 +15,7 @@ from urllib.parse import quote
 from ._client import Client, path
 from ._errors import invalid
 from ._http import Agent
+from ._settings import read_token
 from ._values import header_text, header_value, meta_headers
 
 _PIECE = 1 << 20
@@ -182,6 +183,25 @@ class Objects:
     def delete(self, key: str) -> None:
         """Delete an object. Raises NotFoundError."""
         self._client.ask("DELETE", self._at(key))
+
+    def storage_options(self) -> dict[str, Any]:
+        """Return the options with which pandas and s3fs reach `s3://<instance>/` at the agent's S3 endpoint.
+
+        They contain the API token. Raises InvalidArgumentError if the agent has no `s3_listen`, or if it asks for a
+        token and the client has none.
+        """
+        session, settings = self._client.ask("GET", path("session")).json(), self._client.settings
+        if "s3_url" not in session:
+            raise invalid("s3_listen", f"the agent {session['node']} has no S3 endpoint: start it with --s3-listen")
+        if session["tokens"] and "name" not in session:
+            raise invalid("token_file", "S3 needs a token, also on this node: give token_file or FRAMEDB_TOKEN_FILE")
+        return {
+            "endpoint_url": session["s3_url"],
+            "key": session.get("name", "any"),
+            "secret": read_token(settings.token_file) or "any",
+            "client_kwargs": {"region_name": "us-east-1", "verify": settings.ca_file or None},
+            "config_kwargs": {"signature_version": "s3v4", "s3": {"addressing_style": "path"}},
+        }
 
 
 class _CallerError(Exception):

@@ -64,6 +64,8 @@ spec:
           value: /var/lib/framedb/sockets/agent.sock
         - name: FRAMEDB_SOCKET_DIR
           value: /var/lib/framedb/sockets
+        - name: FRAMEDB_S3_LISTEN
+          value: ":5003"
         - name: GOMEMLIMIT
           value: 640MiB
         ports:
@@ -76,6 +78,8 @@ spec:
         - name: gossip-udp
           containerPort: 5002
           protocol: UDP
+        - name: s3
+          containerPort: 5003
         startupProbe: # a million mappings are read in 13 s
           httpGet:
             path: /healthz

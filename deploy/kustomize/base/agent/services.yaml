@@ -1,4 +1,4 @@
-# The REST API of any agent. To reach a particular agent, use port 5000 of its node.
+# The REST API and the S3 endpoint of any agent. To reach a particular agent, use the same ports of its node.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,6 +10,9 @@ spec:
   - name: http
     port: 5000
     targetPort: http
+  - name: s3
+    port: 5003
+    targetPort: s3
 ---
 # Where agents find each other, also before they are ready.
 apiVersion: v1

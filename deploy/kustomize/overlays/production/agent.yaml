@@ -10,6 +10,8 @@ spec:
       containers:
       - name: agent
         env:
+        - name: FRAMEDB_S3_LISTEN # kustomization.yaml appends it
+          $patch: delete
         - name: FRAMEDB_GOSSIP_KEY_FILE
           value: /etc/framedb/gossip/keys
         - name: FRAMEDB_TLS_CERT_FILE

@@ -9,7 +9,7 @@ patches:
   target:
     kind: DaemonSet
     name: framedb-agent
-# Listen only on the node's address. This is appended, because a variable can refer only to
+# Listen only on the node's address. These are appended, because a variable can refer only to
 # earlier ones, and merged variables come first.
 - target:
     kind: DaemonSet
@@ -20,3 +20,8 @@ patches:
       value:
         name: FRAMEDB_LISTEN
         value: $(FRAMEDB_ADVERTISE):5000
+    - op: add
+      path: /spec/template/spec/containers/0/env/-
+      value:
+        name: FRAMEDB_S3_LISTEN
+        value: $(FRAMEDB_ADVERTISE):5003

@@ -1,0 +1,145 @@
+"""boto3 against the S3 endpoint of a real agent, with TLS and tokens."""
+
+from __future__ import annotations
+
+import hashlib
+import random
+import ssl
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import boto3
+import pytest
+from agents import Agent
+from boto3.s3.transfer import TransferConfig
+from botocore.config import Config
+from botocore.exceptions import ClientError
+
+import framedb
+
+TOKENS = {"ada": "the-token-of-the-writer", "bob": "the-token-of-the-reader"}
+PARTS = TransferConfig(multipart_threshold=5 << 20, multipart_chunksize=5 << 20)
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("s3")
+
+
+@pytest.fixture(scope="module")
+def served(agent: Agent, files: Path) -> Iterator[Agent]:
+    """An agent with the persistent instance `archive` and the cluster `hot`."""
+    agent.run("certs", "--dir", str(files), "127.0.0.1")
+    (files / "tokens").write_text(f"ada writer {TOKENS['ada']}\nbob reader {TOKENS['bob']}\n")
+    for name, token in TOKENS.items():
+        (files / name).write_text(token)
+    served = Agent(
+        "--s3-listen=127.0.0.1:0",
+        FRAMEDB_TLS_CERT_FILE=str(files / "127.0.0.1.crt"),
+        FRAMEDB_TLS_KEY_FILE=str(files / "127.0.0.1.key"),
+        FRAMEDB_TLS_CA_FILE=str(files / "ca.crt"),
+        FRAMEDB_API_TOKENS_FILE=str(files / "tokens"),
+    )
+    try:
+        served.start()
+        served.run("storage", "create", "archive")
+        served.run("cluster", "create", "hot", "--replicas=1")
+        yield served
+    finally:
+        served.remove()
+
+
+@pytest.fixture(autouse=True)
+def no_aws_settings(monkeypatch: pytest.MonkeyPatch, files: Path) -> None:
+    monkeypatch.delenv("AWS_PROFILE", raising=False)
+    monkeypatch.setenv("AWS_CONFIG_FILE", str(files / "none"))
+    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(files / "none"))
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+
+
+def connect(served: Agent, files: Path, name: str, **changes: str) -> Any:
+    """Return a client that is configured by `storage_options`, as s3fs does it."""
+    with framedb.connect(served.tcp, ca_file=str(files / "ca.crt"), token_file=str(files / name)) as db:
+        options = db.objects("hot").storage_options() | changes
+    return boto3.Session().client(
+        "s3",
+        endpoint_url=options["endpoint_url"],
+        aws_access_key_id=options["key"],
+        aws_secret_access_key=options["secret"],
+        config=Config(**options["config_kwargs"]),
+        **options["client_kwargs"],
+    )
+
+
+@pytest.fixture
+def s3(served: Agent, files: Path, no_aws_settings: None) -> Iterator[Any]:
+    client = connect(served, files, "ada")
+    yield client
+    client.close()
+
+
+@pytest.mark.parametrize("bucket", ["archive", "hot"])
+@pytest.mark.parametrize("size", [0, 1000, 6 << 20])
+def test_s3_and_the_command_line_read_each_other(
+    s3: Any, served: Agent, tmp_path: Path, bucket: str, size: int
+) -> None:
+    data, file, copy = random.randbytes(size), tmp_path / "file", tmp_path / "copy"
+    file.write_bytes(data)
+    s3.upload_file(str(file), bucket, f"{size}/by s3+é", Config=PARTS)
+    served.run("object", "get", f"{bucket}/{size}/by s3+é", str(copy))
+    assert copy.read_bytes() == data
+
+    served.run("object", "put", f"{bucket}/{size}/by framedb", str(file))
+    copy.unlink()
+    s3.download_file(bucket, f"{size}/by framedb", str(copy), Config=PARTS)
+    assert copy.read_bytes() == data
+
+    listed = {o["Key"]: o["ETag"].strip('"') for o in s3.list_objects_v2(Bucket=bucket, Prefix=f"{size}/")["Contents"]}
+    assert list(listed) == [f"{size}/by framedb", f"{size}/by s3+é"]
+    foreign, own = listed.values()
+    assert foreign.endswith("-1")
+    assert own.endswith("-2") if size > 5 << 20 else own == hashlib.md5(data).hexdigest()
+
+
+def test_s3_copies_from_disk_into_memory(s3: Any) -> None:
+    data = random.randbytes(6 << 20)
+    s3.put_object(Bucket="archive", Key="large", Body=data, ChecksumAlgorithm="SHA256")
+    assert "ContentEncoding" not in s3.head_object(Bucket="archive", Key="large")
+    s3.copy({"Bucket": "archive", "Key": "large"}, "hot", "large", Config=PARTS)
+    assert s3.get_object(Bucket="hot", Key="large")["Body"].read() == data
+
+
+def test_s3_presigned_url_serves_a_range(s3: Any, files: Path) -> None:
+    s3.put_object(Bucket="archive", Key="v.mp4", Body=b"0123456789")
+    url = s3.generate_presigned_url("get_object", {"Bucket": "archive", "Key": "v.mp4"})
+    request = urllib.request.Request(url, headers={"Range": "bytes=6-"})
+    with urllib.request.urlopen(request, context=ssl.create_default_context(cafile=files / "ca.crt")) as response:
+        assert response.read() == b"6789"
+
+
+@pytest.mark.parametrize(
+    ("name", "changes", "code"),
+    [
+        ("bob", {}, "AccessDenied"),
+        ("ada", {"secret": TOKENS["bob"]}, "SignatureDoesNotMatch"),
+        ("ada", {"key": "eve"}, "InvalidAccessKeyId"),
+    ],
+)
+def test_s3_refuses_a_wrong_token(
+    s3: Any, served: Agent, files: Path, name: str, changes: dict[str, str], code: str
+) -> None:
+    s3.put_object(Bucket="hot", Key="kept", Body=b"kept")
+    other = connect(served, files, name, **changes)
+    with pytest.raises(ClientError, match=code):
+        other.put_object(Bucket="hot", Key="kept", Body=b"lost")
+    other.close()
+    assert s3.get_object(Bucket="hot", Key="kept")["Body"].read() == b"kept"
+
+
+def test_storage_options_say_what_is_missing(db: framedb.FrameDB, served: Agent) -> None:
+    with pytest.raises(framedb.Error, match="s3_listen"):
+        db.objects("alpha").storage_options()
+    with framedb.connect(served.addr) as local, pytest.raises(framedb.Error, match="FRAMEDB_TOKEN_FILE"):
+        local.objects("hot").storage_options()

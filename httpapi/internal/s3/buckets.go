@@ -1,0 +1,91 @@
+package s3
+
+import (
+	"encoding/xml"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// maxBuckets is the largest page of ListBuckets.
+const maxBuckets = 10_000
+
+// openBucket returns the store of an instance. Like the REST API, it also accepts the ID of
+// a cluster's member.
+func (c *call) openBucket(name string) (*objects.Store, error) {
+	id := wire.FrameDBID(name)
+	if err := c.caller.Scope.Instance(id); err != nil {
+		return nil, err
+	}
+	exists := func(v *state.View) bool {
+		_, persistent := v.Persistent(id)
+		_, cluster := v.Cluster(wire.ClusterName(name))
+		_, member := v.Instance(id)
+		return persistent || cluster || member
+	}
+	if !exists(c.cfg.Control.ViewWith(c.ctx, exists)) {
+		return nil, noSuchBucket.errorf("there is no instance %.80q: create it with `framedb storage create` or `framedb cluster create`, and address it in path style", name)
+	}
+	return c.cfg.Objects.Store(id), nil
+}
+
+type bucketEntry struct {
+	Name         string
+	CreationDate string
+}
+
+func (c *call) listBuckets() error {
+	limit, err := c.limit("max-buckets", maxBuckets)
+	if err != nil {
+		return err
+	}
+	var names []string
+	view := c.cfg.Store.View()
+	for _, p := range view.PersistentInstances() {
+		names = append(names, string(p.ID))
+	}
+	for _, cluster := range view.Clusters() {
+		names = append(names, string(cluster.Name))
+	}
+	slices.Sort(names)
+	result := struct {
+		Owner             owner
+		Buckets           struct{ Bucket []bucketEntry }
+		Prefix            string `xml:",omitempty"`
+		ContinuationToken string `xml:",omitempty"`
+	}{Owner: theOwner, Prefix: c.query.Get("prefix")}
+	after := c.query.Get("continuation-token")
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		return name <= after || !strings.HasPrefix(name, result.Prefix) || c.caller.Scope.Instance(wire.FrameDBID(name)) != nil
+	})
+	if limit > 0 && len(names) > limit {
+		names, result.ContinuationToken = names[:limit], names[limit-1]
+	}
+	for _, name := range names {
+		// Clients require a date, but FrameDB does not record when an instance was created.
+		result.Buckets.Bucket = append(result.Buckets.Bucket, bucketEntry{name, xmlTime(time.Time{})})
+	}
+	return c.respond("ListAllMyBucketsResult", result)
+}
+
+// headBucket has nothing to add, because every call on a bucket checks that it exists.
+func (c *call) headBucket() error { return nil }
+
+// createBucket succeeds for an existing instance, because some clients create the bucket
+// before each upload.
+func (c *call) createBucket() error {
+	c.w.Header().Set("Location", "/"+escape(c.bucket))
+	return nil
+}
+
+// getBucketLocation returns the empty location, which means us-east-1.
+func (c *call) getBucketLocation() error { return c.respond("LocationConstraint", xml.CharData(nil)) }
+
+// owner is the owner of buckets and uploads. Some clients require one.
+type owner struct{ ID, DisplayName string }
+
+var theOwner = owner{"framedb", "framedb"}

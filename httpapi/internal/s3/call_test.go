@@ -1,0 +1,40 @@
+package s3
+
+import (
+	"encoding/xml"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSlowCallSendsSpaces(t *testing.T) {
+	for _, c := range []struct {
+		takes            time.Duration
+		err              error
+		status, recorded int
+		begins           string
+	}{
+		{time.Second, nil, http.StatusOK, http.StatusOK, "<Result"},
+		{time.Second, invalidPart.errorf("no"), http.StatusBadRequest, http.StatusBadRequest, "<Error><Code>InvalidPart"},
+		{3*keepAliveEvery + time.Second, nil, http.StatusOK, http.StatusOK, "   <Result"},
+		{keepAliveEvery + time.Second, invalidPart.errorf("no"), http.StatusOK, http.StatusBadRequest, " <Error><Code>InvalidPart"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := httptest.NewRecorder()
+			slow := &call{w: w}
+			err := slow.respondSlowly("Result", func() (any, error) {
+				<-time.After(c.takes)
+				return struct{}{}, c.err
+			})
+			if err != nil {
+				slow.fail(toAPIError(err))
+			}
+			if w.Code != c.status || slow.status != c.recorded || !strings.HasPrefix(w.Body.String(), xml.Header+c.begins) {
+				t.Errorf("%+v: status %d, recorded as %d:\n%s", c, w.Code, slow.status, w.Body)
+			}
+		})
+	}
+}

@@ -1,0 +1,120 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// code is one of S3's error codes with its HTTP status.
+type code struct {
+	name   string
+	status int
+}
+
+var (
+	accessDenied          = code{"AccessDenied", http.StatusForbidden}
+	badDigest             = code{"BadDigest", http.StatusBadRequest}
+	entityTooLarge        = code{"EntityTooLarge", http.StatusBadRequest}
+	entityTooSmall        = code{"EntityTooSmall", http.StatusBadRequest}
+	incompleteBody        = code{"IncompleteBody", http.StatusBadRequest}
+	insufficientStorage   = code{"InsufficientStorage", http.StatusInsufficientStorage}
+	internalError         = code{"InternalError", http.StatusInternalServerError}
+	invalidAccessKeyID    = code{"InvalidAccessKeyId", http.StatusForbidden}
+	invalidArgument       = code{"InvalidArgument", http.StatusBadRequest}
+	invalidDigest         = code{"InvalidDigest", http.StatusBadRequest}
+	invalidPart           = code{"InvalidPart", http.StatusBadRequest}
+	invalidPartOrder      = code{"InvalidPartOrder", http.StatusBadRequest}
+	invalidRange          = code{"InvalidRange", http.StatusRequestedRangeNotSatisfiable}
+	invalidRequest        = code{"InvalidRequest", http.StatusBadRequest}
+	keyTooLong            = code{"KeyTooLongError", http.StatusBadRequest}
+	malformedHeader       = code{"AuthorizationHeaderMalformed", http.StatusBadRequest}
+	malformedQuery        = code{"AuthorizationQueryParametersError", http.StatusBadRequest}
+	malformedTrailer      = code{"MalformedTrailerError", http.StatusBadRequest}
+	malformedXML          = code{"MalformedXML", http.StatusBadRequest}
+	messageTooLong        = code{"MaxMessageLengthExceeded", http.StatusBadRequest}
+	metadataTooLarge      = code{"MetadataTooLarge", http.StatusBadRequest}
+	missingContentLength  = code{"MissingContentLength", http.StatusLengthRequired}
+	noSuchBucket          = code{"NoSuchBucket", http.StatusNotFound}
+	noSuchKey             = code{"NoSuchKey", http.StatusNotFound}
+	noSuchUpload          = code{"NoSuchUpload", http.StatusNotFound}
+	notImplemented        = code{"NotImplemented", http.StatusNotImplemented}
+	operationAborted      = code{"OperationAborted", http.StatusConflict}
+	preconditionFailed    = code{"PreconditionFailed", http.StatusPreconditionFailed}
+	serviceUnavailable    = code{"ServiceUnavailable", http.StatusServiceUnavailable}
+	sha256Mismatch        = code{"XAmzContentSHA256Mismatch", http.StatusBadRequest}
+	signatureDoesNotMatch = code{"SignatureDoesNotMatch", http.StatusForbidden}
+	slowDown              = code{"SlowDown", http.StatusServiceUnavailable}
+	timeTooSkewed         = code{"RequestTimeTooSkewed", http.StatusForbidden}
+)
+
+// apiError is an error in S3's terms. It is also the body of an error response.
+type apiError struct {
+	Code    string
+	Message string
+	status  int
+}
+
+func (e *apiError) Error() string { return e.Code + ": " + e.Message }
+
+func (c code) errorf(format string, args ...any) *apiError {
+	return &apiError{Code: c.name, Message: fmt.Sprintf(format, args...), status: c.status}
+}
+
+// toAPIError translates an error of the object store. It returns nil for an error without
+// a code, which is a server bug.
+func toAPIError(err error) *apiError {
+	if e, ok := errors.AsType[*apiError](err); ok {
+		return e
+	}
+	if e, ok := errors.AsType[*wire.Error](err); ok {
+		return codeOf(e).errorf("%s", wire.AsError(err).Message)
+	}
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return serviceUnavailable.errorf("the request was canceled or timed out; retry it")
+	}
+	return nil
+}
+
+func codeOf(e *wire.Error) code {
+	switch e.Code {
+	case wire.CodeNotFound:
+		if e.Field == "framedb_id" {
+			return noSuchBucket
+		}
+		return noSuchKey
+	case wire.CodeInvalidArgument:
+		return invalidArgument
+	case wire.CodeMalformed:
+		return incompleteBody
+	case wire.CodeUnauthorized, wire.CodeForbidden:
+		return accessDenied
+	case wire.CodeConflict:
+		return operationAborted
+	case wire.CodePrecondition:
+		return preconditionFailed
+	case wire.CodeRange:
+		return invalidRange
+	case wire.CodeChecksum:
+		return badDigest
+	case wire.CodeTooLarge:
+		return entityTooLarge
+	case wire.CodeOverloaded:
+		return slowDown
+	case wire.CodeDiskFull:
+		return insufficientStorage
+	case wire.CodeUnavailable, wire.CodeOutcomeUnknown, wire.CodeNoLeader, wire.CodeTimeout:
+		return serviceUnavailable
+	}
+	return internalError
+}
+
+// isMissing reports whether err says that an object does not exist, as opposed to its
+// instance.
+func isMissing(err error) bool {
+	e, ok := errors.AsType[*wire.Error](err)
+	return ok && codeOf(e) == noSuchKey
+}

@@ -1,0 +1,122 @@
+package s3
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+func (c *call) headObject() error {
+	info, err := c.store.Stat(c.ctx, c.key)
+	if err != nil {
+		return err
+	}
+	if done, err := c.checkConditions(&info); done || err != nil {
+		return err
+	}
+	part, err := web.ParseRange(c.r.Header.Get("Range"))
+	if err != nil {
+		return err
+	}
+	offset, length := int64(0), info.Size
+	if part != nil {
+		if offset, length, err = part.Within(info.Size); err != nil {
+			return err
+		}
+	}
+	c.beginObject(&info, offset, length, part != nil)
+	return nil
+}
+
+// getObject evaluates the conditions after it has opened the object, so they apply to the
+// version that it sends.
+func (c *call) getObject() error {
+	part, err := web.ParseRange(c.r.Header.Get("Range"))
+	if err != nil {
+		return err
+	}
+	if err := c.reserve(downloadMemory(part, -1)); err != nil {
+		return err
+	}
+	reader, err := c.store.Get(c.ctx, c.key, objects.GetOptions{Range: part})
+	if err != nil && !errors.Is(err, wire.ErrRange) {
+		return err
+	}
+	var info objects.Info
+	if err == nil {
+		defer reader.Close()
+		info = reader.Info()
+	} else if info, err = c.store.Stat(c.ctx, c.key); err != nil {
+		return err
+	}
+	if done, err := c.checkConditions(&info); done || err != nil {
+		return err
+	}
+	switch {
+	case part != nil && !isSameVersion(c.r.Header.Get("If-Range"), &info):
+		if reader != nil {
+			reader.Close()
+		}
+		c.r.Header.Del("Range")
+		return c.getObject()
+	case reader == nil:
+		c.w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", info.Size))
+		return invalidRange.errorf("the range begins after the object's %d bytes", info.Size)
+	}
+	if err := c.reserve(downloadMemory(part, info.Size)); err != nil {
+		return err
+	}
+	offset, length := reader.Section()
+	return c.send(reader, func() { c.beginObject(&info, offset, length, part != nil) })
+}
+
+// isSameVersion evaluates If-Range. A date never matches, because an object can change
+// twice within a second.
+func isSameVersion(ifRange string, info *objects.Info) bool {
+	return ifRange == "" || ifRange == digestsOf(info).quotedETag()
+}
+
+// checkConditions evaluates the conditions of a read. It reports whether it has responded.
+func (c *call) checkConditions(info *objects.Info) (done bool, err error) {
+	notModified, err := checkRead(c.r.Header, "", info)
+	if notModified {
+		setValidators(c.w.Header(), info)
+		c.writeHeader(http.StatusNotModified)
+	}
+	return notModified, err
+}
+
+// beginObject sends the status and the headers of an object or a range of it.
+func (c *call) beginObject(info *objects.Info, offset, length int64, partial bool) {
+	h := c.w.Header()
+	setMetadata(h, info)
+	for parameter := range c.query {
+		if header, ok := strings.CutPrefix(parameter, "response-"); ok {
+			h.Set(header, c.query.Get(parameter))
+		}
+	}
+	h.Set("Content-Length", strconv.FormatInt(length, 10))
+	if partial {
+		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, info.Size))
+		c.writeHeader(http.StatusPartialContent)
+		return
+	}
+	if c.r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
+		digestsOf(info).checksum.setHeader(h)
+	}
+	c.writeHeader(http.StatusOK)
+}
+
+// getObjectTagging returns no tags. The AWS CLI asks for them before it copies a large object.
+func (c *call) getObjectTagging() error {
+	if _, err := c.store.Stat(c.ctx, c.key); err != nil {
+		return err
+	}
+	return c.respond("Tagging", struct{ TagSet struct{} }{})
+}

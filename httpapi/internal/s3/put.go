@@ -1,0 +1,53 @@
+package s3
+
+import (
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+func (c *call) putObject() error {
+	opts, err := metadataOf(c.r.Header)
+	if err != nil {
+		return err
+	}
+	if opts.Condition, err = c.writeCondition(); err != nil {
+		return err
+	}
+	return c.storeBody(c.store, c.key, opts)
+}
+
+func (c *call) writeCondition() (objects.Condition, error) {
+	return writeCondition(c.ctx, c.store, c.key, c.r.Header.Get("If-Match"), c.r.Header.Get("If-None-Match"))
+}
+
+// storeBody stores the request's body with its digests, and sets them in the response.
+func (c *call) storeBody(store *objects.Store, key objects.Key, opts objects.PutOptions) error {
+	body, err := c.payload()
+	if err != nil {
+		return err
+	}
+	if body.size > objects.MaxSize {
+		return tooLarge()
+	}
+	if body.size >= 0 {
+		opts.Size = &body.size
+	}
+	if err := c.reserve(web.UploadMemory(body.size)); err != nil {
+		return err
+	}
+	var d digests
+	opts.UserAtEnd = func(sum objects.Sum) map[string]string {
+		d = digests{etag: body.etag(), checksum: body.checksum}
+		return d.entries(sum)
+	}
+	if _, err := store.Put(c.ctx, key, body, opts); err != nil {
+		return err
+	}
+	c.w.Header()["ETag"] = []string{d.quotedETag()}
+	d.checksum.setHeader(c.w.Header())
+	return nil
+}
+
+func tooLarge() error {
+	return entityTooLarge.errorf("an object has at most %d bytes", objects.MaxSize)
+}

@@ -1,0 +1,170 @@
+// Package s3 serves the S3 API over the object stores of instances. Each persistent instance
+// and each cluster is a bucket.
+package s3
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+// Config configures a Handler.
+type Config struct {
+	// Store says which instances exist, and Objects opens one.
+	Store   control.Store
+	Objects interface {
+		Store(wire.FrameDBID) *objects.Store
+	}
+	// Tokens is nil if any signature or none is accepted.
+	Tokens *web.Tokens
+	// Web has the REST API's metrics, audit log and checks.
+	Web     *web.Server
+	Control *control.Service
+	// Memory counts the bytes that transfers of objects hold, also those of the REST API.
+	Memory *web.Budget
+	Logger *slog.Logger
+}
+
+// Handler serves the S3 API. It keeps no state between requests.
+type Handler struct{ cfg Config }
+
+// New returns a Handler.
+func New(cfg Config) *Handler { return &Handler{cfg} }
+
+// unreadBodyTimeout limits the wait for a body that the call does not read.
+const unreadBodyTimeout = 30 * time.Second
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c := &call{cfg: &h.cfg, ctx: r.Context(), w: w, r: r}
+	done := h.cfg.Web.Track(r)
+	defer func() {
+		if p := recover(); p != nil {
+			h.cfg.Logger.Error("handler panicked", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+			c.fail(internalFault())
+		}
+		c.release()
+		c.audit()
+		if c.op == nil {
+			done("", "s3:unknown", c.caller.Name, c.status)
+		} else {
+			done(c.op.method, "s3:"+c.op.name, c.caller.Name, c.status)
+		}
+	}()
+	if r.ContentLength != 0 {
+		http.NewResponseController(w).SetReadDeadline(time.Now().Add(unreadBodyTimeout))
+	}
+	if err := c.run(); err != nil {
+		c.fail(c.explain(err))
+	} else if c.status == 0 {
+		c.writeHeader(http.StatusOK)
+	}
+}
+
+// run checks the request and calls its operation.
+func (c *call) run() (err error) {
+	if c.query, err = url.ParseQuery(c.r.URL.RawQuery); err != nil {
+		return invalidArgument.errorf("the query is not valid: %.200s", err)
+	}
+	at := c.parsePath()
+	err = c.authenticate()
+	c.takeHeadersFromQuery()
+	c.op = findOperation(c.r, at, c.query)
+	switch {
+	case err != nil:
+		return err
+	case c.op == nil:
+		return notImplemented.errorf("FrameDB does not support this %.16s call", c.r.Method)
+	case c.caller.Role < c.op.role():
+		return accessDenied.errorf("%s needs the role %s, and the token %q has the role %s", c.op.name, c.op.role(), c.caller.Name, c.caller.Role)
+	}
+	if err := cmp.Or(c.op.checkSupported(c.r.Header, c.query), c.cfg.Web.CheckReady()); err != nil {
+		return err
+	}
+	if at != onService {
+		if c.store, err = c.openBucket(c.bucket); err != nil {
+			return err
+		}
+	}
+	if at == onObject {
+		if err := c.allowKey(c.key); err != nil {
+			return err
+		}
+	}
+	return c.op.handle(c)
+}
+
+// parsePath splits /<bucket>/<key>. The key is never cleaned.
+func (c *call) parsePath() level {
+	bucket, key, _ := strings.Cut(strings.TrimPrefix(c.r.URL.Path, "/"), "/")
+	c.bucket, c.key = bucket, objects.Key(key)
+	switch {
+	case key != "":
+		return onObject
+	case bucket != "":
+		return onBucket
+	}
+	return onService
+}
+
+func checkKey(key objects.Key) error {
+	if len(key) > objects.MaxKey {
+		return keyTooLong.errorf("the key has %d bytes: at most %d are allowed", len(key), objects.MaxKey)
+	}
+	return key.Validate()
+}
+
+// allowKey checks that a key is valid, and that it is no frame that the token may not reach.
+func (c *call) allowKey(key objects.Key) error { return cmp.Or(checkKey(key), c.caller.Scope.Key(key)) }
+
+// authenticate sets the caller. Without tokens, it only keeps other web sites from using the
+// endpoint through a visitor's browser; with tokens, the signature does that.
+func (c *call) authenticate() error {
+	if c.cfg.Tokens == nil {
+		c.caller.Role = web.Admin
+		return c.cfg.Web.CheckBrowser(c.r)
+	}
+	s, err := parseSignature(c.r.Header, c.query)
+	if err != nil {
+		return err
+	}
+	secret, caller, known := c.cfg.Tokens.Secret(s.accessKey)
+	if !known {
+		return invalidAccessKeyID.errorf("the access key is not the name of a token: ask your FrameDB operator for a valid one")
+	}
+	if c.signatures, err = s.verify(c.r, c.query, secret, time.Now()); err != nil {
+		return err
+	}
+	c.caller = caller
+	return nil
+}
+
+// takeHeadersFromQuery applies the x-amz-* headers that a presigned URL carries in its query.
+func (c *call) takeHeadersFromQuery() {
+	for name, values := range c.query {
+		if isAmzName(name) {
+			c.r.Header[http.CanonicalHeaderKey(name)] = values
+		}
+	}
+}
+
+// audit logs a deletion. Requests without a valid signature are left out, so that strangers
+// cannot fill the disk.
+func (c *call) audit() {
+	if c.op == nil || !c.op.deletes() || c.caller.Role == 0 {
+		return
+	}
+	request := map[string]any{"s3": c.op.name}
+	if c.deleted != nil {
+		request["deleted"] = c.deleted
+	}
+	c.cfg.Web.Audit(c.r, c.caller.Name, request, c.status)
+}
