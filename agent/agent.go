@@ -324,7 +324,7 @@ func (a *agent) startActors(context.Context) error {
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{}, Backups: a.backups},
-		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters}, Ingest: a.ingest.intake.Actor,
+		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions,
 		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: a.cfg.timing,
@@ -377,7 +377,7 @@ func (a *agent) serve(context.Context) error {
 	server, err := httpapi.New(httpapi.Config{
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
-		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
+		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, S3URL: a.s3URL(),
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a},

@@ -135,6 +135,10 @@ type Config struct {
 	// backup then lose their frames. Default: true only with Dev in a temporary directory.
 	StopProcessesOnExit bool `koanf:"stop_processes_on_exit"`
 
+	// SumGroupMetrics exports the metrics of each consumer group without the label source. That
+	// keeps /metrics small with many sources and groups, but does not show which source lags.
+	SumGroupMetrics bool `koanf:"sum_group_metrics"`
+
 	// Kubeconfig is the file by which the kubernetes driver finds the API server. By default
 	// the driver uses the in-cluster configuration of the agent's pod. The driver's other keys
 	// must be the same for all agents.

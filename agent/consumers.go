@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 )
 
@@ -13,12 +14,22 @@ import (
 func (a *agent) openConsumers(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.consumers = groups.New(groups.Config{
-		Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Store: a.store, CatchUp: a.store.CatchUp,
+		Older: func() []wire.NodeName {
+			return lacking(fieldsGroups, a.node, a.gossip.Members(), a.store.View().Nodes())
+		},
 	})
-	a.life.started("consumers", func(context.Context) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	expiring := a.background("group records", func() error {
+		a.consumers.ExpireRecords(ctx, func() bool { return a.store.Status().IsLeader })
+		return nil
+	})
+	a.life.started("consumers", func(stop context.Context) error {
+		cancel()
 		a.consumers.Close()
 		pool.Close()
-		return nil
+		return wait(stop, expiring)
 	})
 	return nil
 }

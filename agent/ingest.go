@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/ingest/intake"
+	"github.com/framedb/framedb/client/frames"
 	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
@@ -35,6 +37,9 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.keep = func(fields int) bool { return allKeep(fields, a.node, a.gossip.Members(), a.store.View().Nodes()) }
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Logger: a.log,
+		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
+			return groups.ForLane(a.store.View(), to, source)
+		},
 	})
 	var err error
 	a.ingest.Service, err = ingest.New(ingest.Config{

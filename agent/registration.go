@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -30,7 +29,8 @@ const (
 	fieldsSubfolders   = 2 // wire.IngestDirectory.Subfolders
 	fieldsAddress      = 3 // wire.ClusterStatus.StableAddress
 	fieldsFailoverUser = 4 // no field: the agent starts failovers as a Sentinel user of its own
-	fieldsKept         = fieldsFailoverUser
+	fieldsGroups       = 5 // the commands and tables of recorded groups
+	fieldsKept         = fieldsGroups
 )
 
 // register records this node in the store once there is a leader. Until then the API
@@ -143,11 +143,21 @@ func (a *agent) allHaveFailoverUser() bool {
 // gossip has not seen may have any version, so it counts as lacking support. However, a
 // node that has registered its memory size is known to support fieldsMemory.
 func allKeep(fields int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) bool {
+	return len(lacking(fields, self, members, nodes)) == 0
+}
+
+// lacking returns the registered agents that keep allKeep from being true.
+func lacking(fields int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) (names []wire.NodeName) {
 	keeps := map[wire.NodeName]bool{self: true}
 	for _, m := range members {
 		keeps[m.Name] = keeps[m.Name] || m.Meta.Fields >= fields
 	}
-	return !slices.ContainsFunc(nodes, func(n *wire.Node) bool { return !keeps[n.Name] && (n.Memory == 0 || fields > fieldsMemory) })
+	for _, n := range nodes {
+		if !keeps[n.Name] && (n.Memory == 0 || fields > fieldsMemory) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // nodeMemory returns the bytes available to this node's instances, or 0 if unknown. Child

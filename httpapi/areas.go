@@ -46,6 +46,8 @@ type (
 	Hold = ingestapi.Hold
 	// Consumers is the part of groups.Hub that the handlers use.
 	Consumers = groupapi.Consumers
+	// Groups is the part of groups.Hub that maintains recorded groups.
+	Groups = groupapi.Groups
 	// Counters records the results of decrement batches.
 	Counters = frameapi.Counters
 )
@@ -80,7 +82,7 @@ func newShared(cfg *Config) (s shared, err error) {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
-		Nodes: cfg.Nodes, Consumers: cfg.Consumers, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
+		Nodes: cfg.Nodes, Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
 		Clusters: s.clusters, Others: s.others, Stopping: s.stopping,
 	})
 	s.web, err = web.New(web.Config{
@@ -130,7 +132,7 @@ func newAreas(cfg *Config, s *shared) areas {
 			Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
 		}),
 		groups: groupapi.New(groupapi.Config{
-			Store: cfg.Store, Consumers: cfg.Consumers, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
+			Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
 		}),
 		ingest: ingestapi.New(ingestapi.Config{
 			Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,

@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/groups"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
@@ -271,8 +273,14 @@ func newAPI(t testing.TB, change ...func(*httpapi.Config)) *api {
 	reg := prometheus.NewRegistry()
 	sentinels := sentinel.New(sentinel.Config{Password: password})
 	t.Cleanup(func() { sentinels.Close() })
+	hub := groups.New(groups.Config{
+		Node: "n1", View: a.store.View, Logger: slog.New(slog.DiscardHandler),
+		Path: func(*state.View, wire.ClusterName) (*frames.Cluster, error) { return nil, wire.ErrUnavailable },
+	})
+	t.Cleanup(hub.Close)
 	a.cfg = httpapi.Config{
-		Node: "n1", Version: "v1.2.3", Driver: "process", Namespace: "framedb",
+		Groups: hub,
+		Node:   "n1", Version: "v1.2.3", Driver: "process", Namespace: "framedb",
 		Socket: "/run/f/agent.sock", SocketDir: "/run/f", StartedAt: time.Unix(1_700_000_000, 0).UTC(),
 		Store: a.store, Raft: a.raft, Sync: a.actors, Sentinels: sentinels, Password: password,
 		Members: func() []wire.Member {
@@ -326,6 +334,7 @@ func (a *api) populate() *api {
 	}
 	a.store.must(a.t, state.CreateStorage{ID: "disk-1", Spec: wire.StorageSpec{NodeTag: "node-1"}})
 	a.store.reportStorage("disk-1")
+	a.store.must(a.t, state.CreateGroup{CreateGroup: wire.CreateGroup{Name: "recorder", Sources: []string{"door"}, KeepLast: 1}})
 	a.store.must(a.t, state.PutIngestion{Source: "cam-1", Spec: wire.IngestionSpec{Ack: wire.AckMaster}})
 	return a
 }

@@ -47,6 +47,7 @@ type Config struct {
 	Backups   Backups // nil where there are no backup targets
 	Ingest    Ingest  // nil disables ingestion
 	Consumers Consumers
+	Groups    Groups   // nil disables changes of groups
 	Counters  Counters // nil for none
 	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // the Redis password, for /v1/credentials and the frames routes

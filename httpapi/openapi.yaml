@@ -1757,6 +1757,41 @@ paths:
       responses:
         '200': {description: the groups, content: {application/json: {schema: {$ref: '#/components/schemas/GroupList'}}}}
         default: *failure
+    post:
+      operationId: createGroup
+      tags: [frames]
+      summary: Create a permanent consumer group
+      description: |
+        The group collects frames from now on, with or without consumers, and its settings override theirs. A group that consumers
+        created becomes permanent and keeps its frames. The error `conflict` names agents that must be upgraded first.
+      parameters: &groupKey [{$ref: '#/components/parameters/key'}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CreateGroup'}}}}
+      responses:
+        '201': &oneGroup {description: the group's record, content: {application/json: {schema: {$ref: '#/components/schemas/GroupRecord'}}}}
+        default: *failure
+  /v1/groups/{name}:
+    parameters: [{name: name, in: path, required: true, schema: {$ref: '#/components/schemas/GroupName'}}]
+    get:
+      operationId: getGroup
+      tags: [frames]
+      summary: Get the record of a named consumer group
+      responses: {'200': *oneGroup, default: *failure}
+    patch:
+      operationId: updateGroup
+      tags: [frames]
+      summary: Change a permanent consumer group
+      parameters: *groupKey
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateGroup'}}}}
+      responses: {'200': *oneGroup, default: *failure}
+    delete:
+      operationId: removeGroup
+      tags: [frames]
+      summary: Remove a named consumer group and release its frames
+      description: The group need not be permanent. The request fails with `conflict` while it has consumers.
+      parameters: *groupKey
+      responses:
+        '200': {description: the group is removed, content: {application/json: {schema: {$ref: '#/components/schemas/RemovedGroup'}}}}
+        default: *failure
   /v1/credentials:
     get:
       operationId: credentials
@@ -2004,11 +2039,46 @@ components:
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}
         s3_url: {type: string, description: the agent's S3 endpoint; absent without s3_listen}
+    GroupName: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]*$', maxLength: 100}
+    CreateGroup:
+      type: object
+      required: [group, sources]
+      additionalProperties: false
+      properties:
+        group: {$ref: '#/components/schemas/GroupName'}
+        sources: &groupSources {type: array, minItems: 1, maxItems: 1000, items: {type: string}, description: 'names, or patterns with * ? and [a-z]; they need not be mapped'}
+        keep_last: &groupKeepLast {type: integer, minimum: 1, maximum: 1000000, description: how many frames of a source may wait; 1 for a new group}
+        spread: &groupSpread {type: boolean, description: several consumers may have frames of one source at the same time}
+        node_tag: &groupTag {type: string, description: the copy to read of sources that are mapped on several node tags; empty for any}
+    UpdateGroup:
+      type: object
+      description: Fields that are absent stay as they are. `sources` replaces the whole list.
+      additionalProperties: false
+      properties: {sources: *groupSources, keep_last: *groupKeepLast, spread: *groupSpread, node_tag: *groupTag}
+    GroupRecord:
+      type: object
+      required: [group, permanent, sources, keep_last, create_index, modify_index]
+      properties:
+        group: {$ref: '#/components/schemas/GroupName'}
+        permanent: {type: boolean, description: false for a group that ends ten minutes after its last consumer has left}
+        sources: {type: array, items: {type: string}, description: 'the names and patterns of a permanent group, or else those that consumers asked for'}
+        keep_last: *groupKeepLast
+        spread: *groupSpread
+        node_tag: *groupTag
+        create_index: {type: integer}
+        modify_index: {type: integer}
+    RemovedGroup:
+      type: object
+      required: [group, frames]
+      properties:
+        group: {$ref: '#/components/schemas/GroupName'}
+        frames: {type: integer, description: how many frames were still waiting}
     GroupList:
       type: object
       required: [groups]
       properties:
         groups: {type: array, items: {$ref: '#/components/schemas/Group'}}
+        records: {type: array, description: 'the named groups, also those without a mapped source', items: {$ref: '#/components/schemas/GroupRecord'}}
         unread:
           type: array
           description: sources that are mapped for groups and have written frames, but have no group
@@ -2046,6 +2116,7 @@ components:
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         keep_last: {type: integer, description: how many frames of a source may wait}
         spread: {type: boolean, description: several consumers may have frames of one source at the same time}
+        permanent: {type: boolean, description: the group never ends}
         ends_in_ms: {type: integer, description: the time until a group without a consumer ends}
         consumers:
           type: array

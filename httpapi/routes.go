@@ -129,6 +129,10 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Writer.Get("/v1/consume", s.groups.Consume).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/groups", s.groups.ListGroups),
+		web.Admin.Post("/v1/groups", web.Strict(s.groups.CreateGroup, "group", "sources")),
+		web.Reader.Get("/v1/groups/:name", s.groups.GetGroup),
+		web.Admin.Patch("/v1/groups/:name", web.Strict(s.groups.UpdateGroup)),
+		web.Admin.Delete("/v1/groups/:name", s.groups.RemoveGroup),
 
 		web.Reader.Get("/v1/leases", s.frames.ListLeases),
 		web.Writer.Post("/v1/leases/:lease", web.Strict(s.frames.TakeLease, "ttl_ms", "uses")),

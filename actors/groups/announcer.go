@@ -41,6 +41,7 @@ const Events = "E$"
 type announcer struct {
 	to        *frames.Cluster
 	sources   func() Sources
+	subscribe func(context.Context) error // creates the subscriptions that frames must find
 	log       *slog.Logger
 	known     Sources // the sources scanned since the connection was opened
 	assembled *assembler
@@ -209,6 +210,9 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 	}
 	if !some {
 		return nil
+	}
+	if err := a.subscribe(ctx); err != nil {
+		return err
 	}
 	missed, err := a.to.Unannounced(ctx, isNew)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // description holds the details of a consumer that are stored in Redis.
 type description struct {
 	Sources     []string      `json:"sources"`
-	Node        wire.NodeName `json:"node"` // of its agent
+	Node        wire.NodeName `json:"node"`               // of its agent
+	NodeTag     wire.NodeTag  `json:"node_tag,omitempty"` // that it asked for
 	Client      string        `json:"client,omitempty"`
 	PinnedBytes int64         `json:"pinned_bytes,omitempty"`
 	Session     string        `json:"session"` // see frames.Consumer
@@ -27,7 +28,7 @@ const maxBalances = 10
 // balance shares the sources of a group among its consumers.
 func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	for range maxBalances {
-		s, err := to.GroupState(ctx, g)
+		s, err := to.GroupOwners(ctx, g)
 		if err != nil || s.Spread || len(s.Consumers) == 0 {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ type bed struct {
 	*Hub
 	t       testing.TB
 	servers *redistest.Cluster
-	state   *state.State
+	state   *store
 	rdb     *redis.Client
 	cluster *frames.Cluster
 	paths   *sync.Map // *frames.Cluster by name
@@ -37,22 +38,52 @@ func newBed(t testing.TB, sources ...wire.SourceID) *bed { return newBedOf(t, 1,
 
 // newBedOf returns a bed whose cluster has the given number of members.
 func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *bed {
-	b := &bed{t: t, state: state.New(), paths: &sync.Map{}}
+	b := &bed{t: t, state: &store{State: state.New()}, paths: &sync.Map{}}
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
 	b = b.another("c1", "t1", members)
 	for _, s := range sources {
 		b.mapSource(s, withGroups)
 	}
-	b.Hub = New(Config{
-		Node: "n1", View: b.state.View, Logger: slog.New(slog.DiscardHandler),
+	b.Hub = b.hub("n1")
+	return b
+}
+
+// hub returns the Hub of an agent.
+func (b *bed) hub(node wire.NodeName) *Hub {
+	h := New(Config{
+		Node: node, View: b.state.View, Store: b.state, Logger: slog.New(slog.DiscardHandler),
 		Path: func(_ *state.View, name wire.ClusterName) (*frames.Cluster, error) {
 			to, _ := b.paths.Load(name)
 			return to.(*frames.Cluster), nil
 		},
 	})
-	b.patience = time.Minute
-	t.Cleanup(b.Hub.Close)
-	return b
+	h.patience, h.recordWithin = time.Minute, time.Minute
+	b.t.Cleanup(h.Close)
+	return h
+}
+
+// store is the replicated state of a deployment with one voter.
+type store struct {
+	*state.State
+	leaderless atomic.Bool
+	mu         sync.Mutex
+}
+
+func (s *store) Propose(_ context.Context, _ wire.RequestID, cmd state.Command) (state.Result, error) {
+	if s.leaderless.Load() {
+		return state.Result{}, wire.ErrNoLeader
+	}
+	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
+	if err != nil {
+		return state.Result{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	res := s.Apply(s.View().Index()+1, text)
+	if res.Err != nil {
+		return res, res.Err
+	}
+	return res, nil
 }
 
 // another starts a further cluster, and returns a bed that writes there.
@@ -72,21 +103,25 @@ func (b *bed) mapSource(s wire.SourceID, metadata string) {
 	b.do(state.CreateMapping{Source: s, NodeTag: "t1", Cluster: b.cluster.Name(), Metadata: json.RawMessage(metadata)})
 }
 
-func (b *bed) do(cmd state.Command) {
+func (b *bed) do(cmd state.Command) (index uint64) {
 	b.t.Helper()
-	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
+	res, err := b.state.Propose(b.t.Context(), "", cmd)
 	if err != nil {
-		b.t.Fatal(err)
+		b.t.Fatalf("%s: %v", cmd.Type(), err)
 	}
-	if res := b.state.Apply(b.state.View().Index()+1, text); res.Err != nil {
-		b.t.Fatalf("%s: %v", cmd.Type(), res.Err)
-	}
+	return res.Index
+}
+
+// request applies a command as the API does.
+func (b *bed) request(cmd state.Command) {
+	b.t.Helper()
+	b.Committed(b.t.Context(), cmd, b.do(cmd))
 }
 
 // keep runs a Keeper until stop is called or the test ends.
 func (b *bed) keep() (stop func()) {
 	var tracker SourceTracker
-	k := Keeper{Cluster: b.cluster, Logger: slog.New(slog.DiscardHandler), Sources: func() Sources { return tracker.Read(b.state.View(), b.cluster.Name()) }}
+	k := Keeper{Cluster: b.cluster, Store: b.state, Logger: slog.New(slog.DiscardHandler), Sources: func() Sources { return tracker.Read(b.state.View(), b.cluster.Name()) }}
 	k.Sources()
 	ctx, cancel := context.WithCancel(b.t.Context())
 	var running sync.WaitGroup

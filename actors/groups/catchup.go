@@ -11,7 +11,7 @@ import (
 // miss a source: another agent may have mapped it, or enabled its groups, a moment ago. A
 // consumer that resumes never waits.
 func (h *Hub) catchUp(ctx context.Context, in *wire.Consume) {
-	if h.cfg.CatchUp == nil || in.Resumed {
+	if in.Resumed {
 		return
 	}
 	v := h.cfg.View()

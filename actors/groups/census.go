@@ -2,25 +2,29 @@ package groups
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
-// census compares the sources and groups in a cluster with the mappings. It sets each
-// source's history length, removes the state of unmapped sources, updates the metrics and
-// logs failed frames.
+// census compares what a cluster holds with the store. It removes what is no longer wanted,
+// reports what has ended, updates the metrics and logs failed frames.
 type census struct {
-	cluster *frames.Cluster
-	log     *slog.Logger
-	metrics *groupMetrics
+	cluster    *frames.Cluster
+	subscriber *subscriber
+	log        *slog.Logger
+	metrics    *groupMetrics
 
 	taken   time.Time
-	sources Sources                     // as of the last census
+	sources Sources                     // as of the last call of forget
 	strays  map[wire.SourceID]time.Time // sources in Redis without a mapping, and since when
+	served  map[wire.GroupName]bool     // groups that have no subscription with a deadline
 	logged  int64                       // AtMS of the last event in the log
 }
 
@@ -28,12 +32,30 @@ type census struct {
 // a new mapping before this one does.
 const strayFor = 8 * time.Second
 
-func (c *census) take(ctx context.Context, sources Sources) error {
+// forget releases the histories of the sources that have left since the last call.
+func (c *census) forget(ctx context.Context, sources Sources) error {
+	for source := range c.sources {
+		if !sources.has(source) {
+			if err := c.cluster.ForgetSource(ctx, source); err != nil {
+				return err
+			}
+		}
+	}
+	c.sources = sources
+	return nil
+}
+
+// take runs a census. sources must be of v or of a later view.
+func (c *census) take(ctx context.Context, v *state.View, sources Sources) error {
+	expected, err := c.subscriber.expect(ctx)
+	if err != nil {
+		return err
+	}
 	states, err := c.cluster.SourceStates(ctx)
 	if err != nil {
 		return err
 	}
-	groups, err := c.groups(ctx)
+	groups, err := c.groups(ctx, v)
 	if err != nil {
 		return err
 	}
@@ -48,26 +70,35 @@ func (c *census) take(ctx context.Context, sources Sources) error {
 		}
 		return time.Since(strays[source]) >= strayFor
 	}
-	if err := c.setHistories(ctx, sources, states, isGone); err != nil {
+	err = c.setHistories(ctx, sources, states, isGone)
+	if err == nil {
+		err = c.retire(ctx, v, groups, isGone)
+	}
+	if err == nil {
+		err = c.neglect(ctx, v, groups)
+	}
+	if err != nil {
 		return err
 	}
-	for name, g := range groups {
-		for _, s := range g.Sources {
-			if isGone(s.Source) && err == nil {
-				err = c.cluster.RetireSource(ctx, name, s.Source)
-			}
-		}
-	}
-	c.taken, c.sources, c.strays = time.Now(), sources, strays
-	return errors.Join(err, c.logFailures(ctx))
+	c.taken, c.strays = time.Now(), strays
+	return errors.Join(c.subscriber.compare(ctx, expected, groups), c.logFailures(ctx))
 }
 
-func (c *census) groups(ctx context.Context) (map[wire.GroupName]frames.GroupState, error) {
+// groups returns the groups in Redis. It first removes those that were permanent until their
+// record was removed.
+func (c *census) groups(ctx context.Context, v *state.View) (map[wire.GroupName]frames.GroupState, error) {
 	ends, err := c.cluster.Groups(ctx)
 	groups := map[wire.GroupName]frames.GroupState{}
-	for _, g := range ends {
-		if groups[g.Group], err = c.cluster.GroupState(ctx, g.Group); err != nil {
-			break
+	for _, end := range ends {
+		g, err := c.cluster.GroupState(ctx, end.Group)
+		if err != nil {
+			return nil, err
+		}
+		groups[end.Group] = g
+		if _, recorded := v.Group(end.Group); !recorded && g.Permanent && len(g.Consumers) == 0 {
+			if err := c.cluster.RemoveGroup(ctx, end.Group, v.Index()); err != nil && !errors.Is(err, wire.ErrConflict) {
+				return nil, err
+			}
 		}
 	}
 	return groups, err
@@ -77,7 +108,7 @@ func (c *census) setHistories(ctx context.Context, sources Sources, states []fra
 	has := map[wire.SourceID]int{}
 	for _, s := range states {
 		has[s.Source] = s.History
-		if isGone(s.Source) || c.sources.has(s.Source) && !sources.has(s.Source) {
+		if isGone(s.Source) {
 			if err := c.cluster.ForgetSource(ctx, s.Source); err != nil {
 				return err
 			}
@@ -90,6 +121,111 @@ func (c *census) setHistories(ctx context.Context, sources Sources, states []fra
 			}
 		}
 	}
+	return nil
+}
+
+// retire removes the drained subscriptions to sources that have left the cluster, and to
+// copies that their group has given up. It ends the cluster's handovers.
+func (c *census) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState, isGone func(wire.SourceID) bool) error {
+	type subscription struct {
+		group  wire.GroupName
+		source wire.SourceID
+	}
+	handovers := map[subscription]*state.Handover{}
+	for _, h := range v.HandoversOn(c.cluster.Name()) {
+		handovers[subscription{h.Group, h.Source}] = h
+	}
+	for name, g := range groups {
+		displaced := c.displaced(v, name, g)
+		for _, s := range g.Sources {
+			h := handovers[subscription{name, s.Source}]
+			delete(handovers, subscription{name, s.Source})
+			closed := displaced(s.Source)
+			if closed {
+				if err := c.cluster.CloseSource(ctx, name, s.Source); err != nil {
+					return err
+				}
+			} else if !isGone(s.Source) {
+				continue
+			}
+			r, retired, err := c.cluster.Unsubscribe(ctx, name, s.Source, v.Index(), h != nil || closed)
+			if err != nil {
+				return err
+			}
+			if retired && h != nil {
+				c.endHandover(h, r)
+			}
+		}
+	}
+	for _, h := range handovers { // the subscription is gone, and nobody knows with how many frames
+		c.endHandover(h, frames.Report{Restarted: true})
+	}
+	return nil
+}
+
+func (c *census) endHandover(h *state.Handover, r frames.Report) {
+	c.subscriber.reporter.add(state.GroupReport{Kind: state.SourceRetired, Group: h.Group, Source: h.Source, Index: h.Index, Dropped: r.Dropped, Restarted: r.Restarted})
+}
+
+// displaced returns a function that reports whether a source is mapped to this cluster,
+// although the group reads another copy of it.
+func (c *census) displaced(v *state.View, name wire.GroupName, g frames.GroupState) func(wire.SourceID) bool {
+	record, recorded := v.Group(name)
+	return func(source wire.SourceID) bool {
+		if !recorded || len(v.MappingsOf(source)) < 2 {
+			return false
+		}
+		mappings := v.GroupedMappings(source)
+		here := slices.IndexFunc(mappings, func(m *wire.Mapping) bool { return m.Cluster == c.cluster.Name() })
+		copies := record.Copies(mappings)
+		if here < 0 || len(copies) == 0 || slices.ContainsFunc(copies, func(c state.Copy) bool { return c.Mapping == mappings[here] }) {
+			return false
+		}
+		// A consumer may ask for this copy, and have no leader to record that.
+		return record.NodeTag != "" || !slices.ContainsFunc(descriptions(g), func(d description) bool {
+			return d.NodeTag == mappings[here].NodeTag && matches(d.Sources, source)
+		})
+	}
+}
+
+func descriptions(g frames.GroupState) (all []description) {
+	for _, info := range g.Consumers {
+		var d description
+		json.Unmarshal(info, &d) // a consumer without a description asks for nothing
+		all = append(all, d)
+	}
+	return all
+}
+
+// neglect lets the subscriptions expire that neither a consumer nor a permanent group asks for.
+func (c *census) neglect(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState) error {
+	served := map[wire.GroupName]bool{}
+	for name, g := range groups {
+		var patterns []string
+		for _, d := range descriptions(g) {
+			patterns = append(patterns, d.Sources...)
+		}
+		record, recorded := v.Group(name)
+		var unasked []wire.SourceID
+		for _, s := range g.Sources {
+			if !matches(patterns, s.Source) && !(recorded && record.Declares(s.Source)) {
+				unasked = append(unasked, s.Source)
+			}
+		}
+		if served[name] = len(unasked) == 0; served[name] && c.served[name] {
+			continue
+		}
+		ended, err := c.cluster.NeglectSources(ctx, name, g.Generation, unasked)
+		if errors.Is(err, wire.ErrConflict) {
+			served[name] = false
+		} else if err != nil {
+			return err
+		}
+		for _, source := range ended {
+			c.log.Info("a group no longer collects a source that none of its consumers asks for", "group", name, "source", source)
+		}
+	}
+	c.served = served
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
@@ -33,18 +34,19 @@ type Consumer struct {
 	workers *job.Group
 	opened  chan struct{} // closed when Open has succeeded
 	ready   chan struct{} // signals that frames may be waiting
-	moving  chan struct{} // signals that sources may be held back after a move
+	moves   moves
+	// reading is replaced with mu held. Callbacks read it without the lock.
+	reading atomic.Pointer[reading]
 
 	// mu is held during the Redis calls that deliver or finish frames, so that held can be
 	// compared with the state in Redis.
 	mu        sync.Mutex
-	seats     map[wire.ClusterName]*seat     // guarded by mu
-	tags      map[wire.SourceID]wire.NodeTag // guarded by mu, never modified: the node tag from which each source is read
-	held      map[string]holding             // guarded by mu; by frame ID
-	claimed   map[string]bool                // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
-	later     []delivery                     // guarded by mu: frames that have failed before, each returned alone by a later Take
-	exclusive string                         // guarded by mu: the ID of the latest frame that was on its last delivery
-	late      bool                           // guarded by mu: the consumer exceeded AckWithin and has left its group
+	seats     map[wire.ClusterName]*seat // guarded by mu
+	held      map[string]holding         // guarded by mu; by frame ID
+	claimed   map[string]bool            // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
+	later     []delivery                 // guarded by mu: frames that have failed before, each returned alone by a later Take
+	exclusive string                     // guarded by mu: the ID of the latest frame that was on its last delivery
+	late      bool                       // guarded by mu: the consumer exceeded AckWithin and has left its group
 
 	idle idleness
 
@@ -52,6 +54,13 @@ type Consumer struct {
 	retryIn time.Duration               // when to ask again for a frame that is held back; 0 if none is
 	largest int                         // bytes of the largest frame so far
 	lent    map[string]*framecache.Loan // by frame ID: what the consumer sees in shared memory
+}
+
+// reading says what a consumer reads, as of one view. It is never modified.
+type reading struct {
+	index   uint64
+	targets targets
+	record  *state.Group // nil if the group has none
 }
 
 type holding struct {
@@ -80,46 +89,61 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 		return nil, wire.Consuming{}, err
 	}
 	h.catchUp(ctx, &in)
-	view := h.cfg.View()
-	f, err := find(view, h.cfg.Node, &in, nil)
+	m := &matcher{node: h.cfg.Node, group: groupOf(&in), spec: &in, former: map[wire.SourceID][]wire.ClusterName{}}
+	notes, err := m.check(h.cfg.View())
 	if err != nil && !in.Resumed {
 		return nil, wire.Consuming{}, err
 	}
+	if err := h.recordFirst(ctx, &in); err != nil {
+		return nil, wire.Consuming{}, err
+	}
+	view := h.cfg.View()
+	notes = append(notes, overridden(&in, recordOf(view, &in))...)
 	c := h.newConsumer(in)
 	defer func() {
 		if !c.isOpen() { // after an error or a panic
 			c.Close(in.Resumed)
 		}
 	}()
-	var notes []string
-	if err = c.place(view, f); err == nil {
-		notes, err = c.joinAll(ctx)
+	m.advance(view)
+	if err := c.place(view, m); err != nil {
+		return nil, wire.Consuming{}, err
 	}
+	unreachable, err := c.joinAll(ctx)
 	if err != nil {
 		return nil, wire.Consuming{}, err
 	}
+	notes, sources := append(notes, unreachable...), len(m.targets)
 	if in.Last > c.spec.KeepLast {
 		notes = append(notes, fmt.Sprintf("last is %d, but keep_last is %d: the next new frame drops the earlier ones; raise keep_last", in.Last, c.spec.KeepLast))
 	}
 	close(c.opened)
-	c.workers.Go(func() { c.followMappings(view) })
+	c.workers.Go(func() { c.followMappings(view, m) })
 	c.workers.Go(c.followMoves)
+	if !c.me.Group.Anonymous() {
+		c.workers.Go(c.keepRecorded)
+	}
 	if in.AckWithin > 0 {
 		c.workers.Go(c.watchAcks)
 	}
-	return c, wire.Consuming{Group: in.Group, Sources: len(f.tags), Notes: append(f.notes, notes...), Movable: true}, nil
+	return c, wire.Consuming{Group: in.Group, Sources: sources, Notes: notes, Movable: true}, nil
+}
+
+// groupOf returns the name that a consumer's group has in Redis.
+func groupOf(in *wire.Consume) wire.GroupName {
+	if in.Group == "" || in.Transient {
+		return "~" + cmp.Or(in.Group, wire.GroupName(in.Consumer))
+	}
+	return in.Group
 }
 
 func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	in.KeepLast = max(in.KeepLast, 1)
-	group := in.Group
-	if group == "" || in.Transient {
-		group = "~" + cmp.Or(group, wire.GroupName(in.Consumer))
-	}
+	group := groupOf(&in)
 	c := &Consumer{
 		hub: h, spec: in, me: frames.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()},
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
-		opened: make(chan struct{}), ready: make(chan struct{}, 1), moving: make(chan struct{}, 1),
+		opened: make(chan struct{}), ready: make(chan struct{}, 1), moves: moves{due: make(chan struct{}, 1)},
 		seats: map[wire.ClusterName]*seat{}, held: map[string]holding{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 	}
 	for _, id := range in.Held {
@@ -156,58 +180,54 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 // settleFor is the minimum interval between two reads of the mappings.
 const settleFor = 200 * time.Millisecond
 
-// followMappings adjusts the seats whenever the mappings change.
-func (c *Consumer) followMappings(view *state.View) {
+// followMappings adjusts the seats whenever the mappings or the group's record change.
+func (c *Consumer) followMappings(view *state.View, m *matcher) {
 	for failed := false; failed || view.Changed(c.ctx) == nil; {
 		view = c.hub.cfg.View()
-		f, _ := find(view, c.hub.cfg.Node, &c.spec, c.sourceTags()) // an unmapped source is added when it is mapped again
-		err := c.place(view, f)
-		if !failed {
-			c.warn("cannot follow the sources' mappings", err)
+		pause := replanAfter
+		if m.advance(view) || failed {
+			err := c.place(view, m)
+			if !failed {
+				c.warn("cannot follow the sources' mappings", err)
+			}
+			failed, pause = err != nil, settleFor
 		}
-		if failed = err != nil; !retry.Sleep(c.ctx, settleFor) {
+		if !retry.Sleep(c.ctx, pause) {
 			return
 		}
 	}
 }
 
 // place tells each seat which sources are mapped to its cluster, and adds missing seats.
-func (c *Consumer) place(v *state.View, f found) error {
+func (c *Consumer) place(v *state.View, m *matcher) error {
+	wanted := map[wire.ClusterName]targets{}
+	for _, name := range m.formerClusters() {
+		wanted[name] = targets{}
+	}
+	for source, t := range m.targets {
+		if wanted[t.Cluster] == nil {
+			wanted[t.Cluster] = targets{}
+		}
+		wanted[t.Cluster][source] = t
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	before := c.reading.Swap(&reading{index: v.Index(), targets: m.targets, record: m.record})
 	var errs []error
-	for name := range f.sources {
+	for name := range wanted {
 		errs = append(errs, c.addSeatLocked(v, name))
 	}
 	for name, s := range c.seats {
-		if _, exists := v.Cluster(name); !exists {
+		if !isOpen(v, name) {
 			c.removeSeatLocked(s)
 			continue
 		}
-		wanted := map[wire.SourceID]int{}
-		for _, source := range f.sources[name] {
-			last, known := s.wanted[source]
-			if !known {
-				last = c.spec.Last
-			}
-			if c.tags != nil && c.tags[source] == "" {
-				last = frames.FromStart
-			}
-			wanted[source] = last
-		}
-		if !maps.Equal(wanted, s.wanted) && c.tags != nil {
+		if before != nil && (!s.member || !maps.Equal(wanted[name], s.wanted)) {
 			signal(s.changed)
 		}
-		s.wanted = wanted
+		s.wanted = wanted[name]
 	}
-	c.tags = f.tags
 	return errors.Join(errs...)
-}
-
-func (c *Consumer) sourceTags() map[wire.SourceID]wire.NodeTag {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.tags
 }
 
 func (c *Consumer) all() []*seat {

@@ -33,12 +33,17 @@ const (
 	patience = 3 * time.Second
 )
 
-// Config configures a Hub. All fields except CatchUp, Memory, Registerer and Crashes are required.
+// Config configures a Hub. Node, View, Path and Logger are required.
 type Config struct {
 	Node wire.NodeName
 	View func() *state.View
-	// CatchUp waits until View has all changes that any agent has acknowledged.
+	// Store records named groups; nil for none. It must be the source of View.
+	Store Store
+	// CatchUp returns once View contains all that any agent acknowledged before the call; nil if
+	// it always does.
 	CatchUp func(context.Context) error
+	// Older returns the registered agents that cannot store such records; nil for none.
+	Older func() []wire.NodeName
 	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
 	// Memory serves frames to consumers on this node; nil disables shared memory.
@@ -53,10 +58,11 @@ type Config struct {
 // Hub serves the consumers that are connected to this agent. Safe for concurrent
 // use.
 type Hub struct {
-	cfg      Config
-	metrics  hubMetrics
-	patience time.Duration
-	leader   *catchup.Limiter
+	cfg          Config
+	metrics      hubMetrics
+	patience     time.Duration
+	recordWithin time.Duration
+	leader       *catchup.Limiter
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -70,7 +76,13 @@ type Hub struct {
 
 // New returns a Hub. The caller must close it.
 func New(cfg Config) *Hub {
-	h := &Hub{cfg: cfg, patience: patience, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	if cfg.Store == nil {
+		cfg.Store = readOnly(cfg.View)
+	}
+	if cfg.CatchUp == nil {
+		cfg.CatchUp = func(context.Context) error { return nil }
+	}
+	h := &Hub{cfg: cfg, patience: patience, recordWithin: recordWithin, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // tend is the interval between checks for expired consumers and groups.
@@ -22,14 +24,18 @@ const tend = 500 * time.Millisecond
 // consumers.
 const reconnectWithin = 2 * renewal
 
-// Keeper maintains the groups of one cluster and runs on the cluster's owner. It announces
-// frames that their writers did not announce. It also removes expired consumers, and
-// groups that have no consumers. Several Keepers may safely run for the same cluster.
+// Keeper maintains the groups of one cluster and runs on the cluster's owner. It subscribes
+// recorded groups, announces frames that their writers did not announce, and removes expired
+// consumers and what nobody asks for. Several Keepers may safely run for the same cluster.
 type Keeper struct {
 	Cluster *frames.Cluster
 	// Sources returns the sources with groups that are mapped to the cluster.
 	Sources func() Sources
-	Logger  *slog.Logger
+	// Store holds the records of named groups; nil for none.
+	Store  Store
+	Logger *slog.Logger
+	// SumMetrics exports each group's metrics once, instead of once for each source.
+	SumMetrics bool
 	// Registerer gets the metrics while Run runs; nil for none.
 	Registerer prometheus.Registerer
 }
@@ -38,39 +44,46 @@ type Keeper struct {
 // in Run.
 func (k *Keeper) Run(ctx context.Context) {
 	log := k.Logger.With("cluster", k.Cluster.Name())
-	metrics := newGroupMetrics(k.Cluster.Name())
-	announcer := &announcer{to: k.Cluster, sources: k.Sources, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
+	metrics := newGroupMetrics(k.Cluster.Name(), k.SumMetrics)
+	store := k.Store
+	if store == nil {
+		store = readOnly(state.New().View)
+	}
+	subscriber := &subscriber{to: k.Cluster, store: store, reporter: newReporter(k.Cluster.Name(), store, log), log: log}
+	announcer := &announcer{to: k.Cluster, sources: k.Sources, subscribe: subscriber.apply, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
 	if k.Registerer != nil {
 		if err := k.Registerer.Register(metrics); err != nil {
 			log.Warn("cannot register consumer group metrics", "err", err)
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
-	job.Run(ctx, announcer.run, func(ctx context.Context) { k.maintain(ctx, log, metrics) })
+	census := &census{cluster: k.Cluster, subscriber: subscriber, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
+	job.Run(ctx, subscriber.run, subscriber.reporter.run, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, census) })
 }
 
-func (k *Keeper) maintain(ctx context.Context, log *slog.Logger, metrics *groupMetrics) {
-	census := census{cluster: k.Cluster, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
+func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, census *census) {
 	reached := time.Now() // when the master last became reachable
 	for failed, inUse := false, true; retry.Sleep(ctx, tend); {
+		v := store.View()
 		now := k.Sources()
 		var err error
-		if len(now) > 0 {
+		if len(now) > 0 || isRecorded(v, k.Cluster.Name()) {
 			inUse = true
 		} else if inUse { // groups outlast the last source
 			inUse, err = k.Cluster.UsesGroups(ctx)
 		}
 		if !inUse || err != nil {
-			metrics.set(nil, nil)
+			census.metrics.set(nil, nil)
 			continue
 		}
 		begin := time.Now()
-		err = k.tend(ctx, log, begin.Sub(reached) >= reconnectWithin)
+		ended, err := k.tend(ctx, log, begin.Sub(reached) >= reconnectWithin)
 		if err != nil || time.Since(begin) > patience {
 			reached = time.Now()
 		}
-		if !maps.Equal(now, census.sources) || time.Since(census.taken) >= observeEvery {
-			err = errors.Join(err, census.take(ctx, now))
+		err = errors.Join(err, census.forget(ctx, now))
+		if ended || time.Since(census.taken) >= observeEvery {
+			err = errors.Join(err, census.take(ctx, v, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {
 			log.Warn("cannot maintain consumer groups; retrying", "err", err)
@@ -79,33 +92,40 @@ func (k *Keeper) maintain(ctx context.Context, log *slog.Logger, metrics *groupM
 	}
 }
 
-func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) error {
+// isRecorded reports whether the store expects subscriptions on a cluster.
+func isRecorded(v *state.View, cluster wire.ClusterName) bool {
+	return len(v.HandoversOn(cluster)) > 0 || slices.ContainsFunc(v.Groups(), func(g *state.Group) bool { return slices.Contains(g.Clusters, cluster) })
+}
+
+// tend removes expired consumers and groups, and reports whether a named group has ended.
+func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) (ended bool, err error) {
 	for expire {
 		m, held, err := k.Cluster.ExpireConsumer(ctx)
 		if err != nil {
-			return err
+			return ended, err
 		}
 		if m.ID == "" {
 			break
 		}
 		log.Warn("a consumer expired; its frames are redelivered to its group", "group", m.Group, "consumer", m.ID, "frames", held)
 		if err := balance(ctx, k.Cluster, m.Group); err != nil {
-			return err
+			return ended, err
 		}
 	}
 	for {
 		g, more, err := k.Cluster.EndGroup(ctx)
 		if err != nil {
-			return err
+			return ended, err
 		}
 		if g == "" {
 			break
 		}
 		if !more && !g.Anonymous() {
+			ended = true
 			log.Info("a group without a consumer has ended", "group", g)
 		}
 	}
-	return k.relieve(ctx, log)
+	return ended, k.relieve(ctx, log)
 }
 
 // relieveAtOnce bounds the Relieve calls of one round.

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -25,21 +26,21 @@ type listener struct {
 	made atomic.Int64
 
 	mu       sync.Mutex
-	channels map[string]map[*seat]func() // guarded by mu
-	pubsub   *redis.PubSub               // guarded by mu; nil while there is no connection
+	channels map[string]map[*seat]func(wire.SourceID) // guarded by mu
+	pubsub   *redis.PubSub                            // guarded by mu; nil while there is no connection
 }
 
 func newListener(to *frames.Cluster, log *slog.Logger) *listener {
-	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(){}}
+	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(wire.SourceID){}}
 }
 
-// subscribe registers f for each message on the channel. f is also called after each
-// reconnect, because messages may have been lost.
-func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func()) {
+// subscribe registers f for each message on the channel, which names a source. f is also
+// called without a source after each reconnect, because messages may have been lost.
+func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func(wire.SourceID)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.channels[channel] == nil {
-		l.channels[channel] = map[*seat]func(){}
+		l.channels[channel] = map[*seat]func(wire.SourceID){}
 	}
 	l.channels[channel][s] = f
 	if l.pubsub != nil {
@@ -91,9 +92,9 @@ func (l *listener) receive(ctx context.Context) (received bool, err error) {
 		switch m := message.(type) {
 		case *redis.Subscription:
 			received = true
-			l.call(m.Channel)
+			l.call(m.Channel, "")
 		case *redis.Message:
-			l.call(m.Channel)
+			l.call(m.Channel, wire.SourceID(m.Payload))
 		}
 	}
 }
@@ -113,10 +114,10 @@ func (l *listener) disconnect() {
 	l.pubsub = nil
 }
 
-func (l *listener) call(channel string) {
+func (l *listener) call(channel string, source wire.SourceID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.channels[channel] {
-		f()
+		f(source)
 	}
 }

@@ -1,64 +1,202 @@
 package groups
 
 import (
+	"cmp"
 	"fmt"
-	"path"
-	"strings"
+	"maps"
+	"slices"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // matches reports whether any of the names or patterns matches the source.
 func matches(patterns []string, source wire.SourceID) bool {
-	for _, p := range patterns {
-		if p == string(source) {
-			return true
-		}
-		if ok, _ := path.Match(p, string(source)); ok {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, source.Matches)
 }
 
-// found is a consumer's sources, resolved against the current mappings.
-type found struct {
-	sources map[wire.ClusterName][]wire.SourceID
-	tags    map[wire.SourceID]wire.NodeTag
-	notes   []string
+// target is the copy of a source that a consumer reads, with its subscription. It is never
+// modified, and replaced only if it changes.
+type target struct {
+	*wire.Mapping
+	subscription frames.Subscription
 }
 
-// find resolves the sources of a consumer and makes v watch the rows that it reads. A
-// source keeps the node tag before[source] as long as it has a mapping on that tag,
-// because reading from two tags would duplicate its frames.
+// targets is never modified.
+type targets map[wire.SourceID]*target
+
+// matcher resolves a consumer's sources from view to view. For a source that its group's
+// record selects, it plans what the Keeper plans. For others it plans from the consumer's
+// request, and from what it remembers of the source.
+type matcher struct {
+	node  wire.NodeName
+	group wire.GroupName
+	spec  *wire.Consume
+
+	targets targets // nil before the first view
+	// former lists the clusters that each source has left since the consumer connected.
+	former map[wire.SourceID][]wire.ClusterName
+
+	// As of the last view:
+	index, clusters uint64 // its index, and that of the table of clusters
+	record          *state.Group
+	handovers       []*state.Handover
+}
+
+// check returns notes about the consumer's patterns.
 //
-// Errors, returned along with the usable sources: ErrNotFound (a name without a mapping),
-// ErrConflict (a source that cannot have groups).
-func find(v *state.View, node wire.NodeName, in *wire.Consume, before map[wire.SourceID]wire.NodeTag) (f found, first error) {
-	f = found{sources: map[wire.ClusterName][]wire.SourceID{}, tags: map[wire.SourceID]wire.NodeTag{}}
-	choose := func(source wire.SourceID) (*wire.Mapping, error) {
-		if m, ok := v.Mapping(source, before[source]); ok {
-			return m, nil
-		}
-		return nearest(v, node, in.NodeTag, source)
-	}
-	for _, name := range in.Sources {
-		if wire.IsPattern(name) {
-			f.pattern(v, name, choose)
+// Errors: ErrNotFound (a name without a mapping), ErrConflict (a source that cannot have groups).
+func (m *matcher) check(v *state.View) (notes []string, first error) {
+	record := recordOf(v, m.spec)
+	for _, name := range m.spec.Sources {
+		if !wire.IsPattern(name) {
+			_, err := m.choose(v, record, wire.SourceID(name))
+			waits := record != nil && slices.ContainsFunc(v.HandoversOf(m.group, wire.SourceID(name)), func(h *state.Handover) bool { return h.Cluster != "" })
+			if err != nil && waits {
+				notes = append(notes, fmt.Sprintf("only the frames that are waiting can be delivered: %v", err))
+			} else if err != nil && first == nil {
+				first = wire.InField("sources", err)
+			}
 			continue
 		}
-		m, err := choose(wire.SourceID(name))
-		if err == nil {
-			err = usable(v, m)
+		matched, refused, why := 0, 0, error(nil)
+		for source := range v.SourcesMatching(name) {
+			if _, err := m.choose(v, record, source); err == nil {
+				matched++
+			} else if wire.CodeOf(err) == wire.CodeConflict { // others are not on the node tag
+				refused, why = refused+1, err
+			}
 		}
-		if err == nil {
-			f.add(m)
-		} else if first == nil {
-			first = wire.InField("sources", err)
+		if refused > 0 {
+			notes = append(notes, fmt.Sprintf("%d sources that match %s are skipped; for example, %v", refused, name, why))
+		}
+		if matched == 0 {
+			notes = append(notes, fmt.Sprintf("no source matches %s yet", name))
 		}
 	}
-	return f, first
+	return notes, first
+}
+
+// advance updates the targets, and makes v watch what they depend on. It reports whether
+// the consumer's seats may have to change.
+func (m *matcher) advance(v *state.View) (changed bool) {
+	record, clusters, handovers := recordOf(v, m.spec), v.TableIndex(wire.TableClusters), v.Handovers(m.group)
+	sources, known := v.SourcesChanged(m.index)
+	if changed = !known || m.targets == nil || record != m.record || clusters != m.clusters; changed {
+		sources = slices.AppendSeq(slices.Collect(maps.Keys(m.targets)), maps.Keys(m.former))
+		for _, pattern := range m.spec.Sources {
+			sources = slices.AppendSeq(sources, v.SourcesMatching(pattern))
+		}
+	}
+	sources = slices.DeleteFunc(append(sources, plan.HandedOver(m.handovers, handovers)...), func(s wire.SourceID) bool { return !matches(m.spec.Sources, s) })
+	m.index, m.clusters, m.record, m.handovers = v.Index(), clusters, record, handovers
+	if !changed && len(sources) == 0 {
+		return false
+	}
+	next := targets{}
+	maps.Copy(next, m.targets)
+	slices.Sort(sources)
+	for _, source := range slices.Compact(sources) {
+		if next[source] = m.resolve(v, source); next[source] == nil {
+			delete(next, source) // it is added when it is mapped again
+		}
+	}
+	m.targets = next
+	return true
+}
+
+// resolve returns the target of a source, or nil if the consumer cannot read it now.
+func (m *matcher) resolve(v *state.View, source wire.SourceID) *target {
+	before := m.targets[source]
+	c, err := m.choose(v, m.record, source)
+	if before != nil && (err != nil || before.Cluster != c.Cluster) && !slices.Contains(m.former[source], before.Cluster) {
+		m.former[source] = append(m.former[source], before.Cluster)
+	}
+	if err != nil {
+		return nil
+	}
+	t := &target{Mapping: c.Mapping}
+	if c.Pattern != nil {
+		t.subscription = plan.Subscription(v, m.group, c)
+		if m.targets == nil && t.subscription.Last > 0 { // those were for the pattern's first consumer
+			t.subscription.Last = m.spec.Last
+		}
+		delete(m.former, source) // the handovers know more
+	} else {
+		t.subscription = m.subscription(v, before, c.Mapping)
+	}
+	if before != nil && before.Mapping == t.Mapping && plan.Equal(before.subscription, t.subscription) {
+		return before
+	}
+	return t
+}
+
+// subscription plans for a source that no record selects.
+func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping) frames.Subscription {
+	s := frames.Subscription{Group: m.group, Last: frames.FromStart, Since: now.ModifyIndex}
+	switch {
+	case m.targets == nil:
+		s.Last = m.spec.Last
+	case before != nil && before.Cluster == now.Cluster:
+		s = before.subscription
+	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
+		s.Last, s.Restart = 0, true
+	}
+	former := slices.DeleteFunc(m.former[now.Source], func(name wire.ClusterName) bool {
+		if !isOpen(v, name) {
+			s.Reports = []frames.Report{{Index: v.Index(), Restarted: true}}
+		}
+		return name == now.Cluster || !isOpen(v, name)
+	})
+	if m.former[now.Source], s.Held = former, len(former) > 0; !s.Held {
+		delete(m.former, now.Source)
+	}
+	return s
+}
+
+// isOpen reports whether a cluster exists and is not being removed.
+func isOpen(v *state.View, name wire.ClusterName) bool {
+	cluster, exists := v.Cluster(name)
+	return exists && cluster.Status.Phase != wire.PhaseRemoving
+}
+
+// choose returns the copy of a source to read. Its Pattern is nil unless the record selects
+// it. Without a record, a source keeps its node tag as long as it has a mapping there.
+//
+// Errors: ErrNotFound, ErrConflict.
+func (m *matcher) choose(v *state.View, record *state.Group, source wire.SourceID) (c state.Copy, err error) {
+	tag := m.spec.NodeTag
+	if record != nil {
+		tag = cmp.Or(record.NodeTag, tag)
+		for _, c := range record.Copies(v.GroupedMappings(source)) {
+			if tag == "" || c.NodeTag == tag {
+				return c, usable(v, c.Mapping)
+			}
+		}
+	}
+	if before := m.targets[source]; before != nil && tag == "" {
+		c.Mapping, _ = v.Mapping(source, before.NodeTag)
+	}
+	if c.Mapping == nil {
+		if c.Mapping, err = nearest(v, m.node, tag, source); err != nil {
+			return c, err
+		}
+	}
+	return c, usable(v, c.Mapping)
+}
+
+// formerClusters returns the clusters on which the record expects frames for the consumer,
+// although their sources have left.
+func (m *matcher) formerClusters() (clusters []wire.ClusterName) {
+	for _, h := range m.handovers {
+		onTag := m.spec.NodeTag == "" || m.spec.NodeTag == h.NodeTag || m.record.NodeTag != ""
+		if h.Cluster != "" && onTag && !slices.Contains(clusters, h.Cluster) && matches(m.spec.Sources, h.Source) {
+			clusters = append(clusters, h.Cluster)
+		}
+	}
+	return clusters
 }
 
 // usable returns an error if the mapping or its cluster does not allow consumer groups.
@@ -70,49 +208,6 @@ func usable(v *state.View, m *wire.Mapping) error {
 		return cluster.CheckGroups()
 	}
 	return nil
-}
-
-func (f *found) add(m *wire.Mapping) {
-	if f.tags[m.Source] == "" {
-		f.tags[m.Source] = m.NodeTag
-		f.sources[m.Cluster] = append(f.sources[m.Cluster], m.Source)
-	}
-}
-
-// pageOfSources is how many sources are looked at in one step.
-const pageOfSources = 1000
-
-func (f *found) pattern(v *state.View, pattern string, choose func(wire.SourceID) (*wire.Mapping, error)) {
-	prefix := pattern[:strings.IndexAny(pattern, `*?[`)]
-	matched, refused, why := 0, 0, error(nil)
-	for after := wire.SourceID(""); ; {
-		page := v.SourcesAfter(prefix, after, pageOfSources)
-		for _, source := range page {
-			after = source
-			if ok, _ := path.Match(pattern, string(source)); !ok {
-				continue
-			}
-			m, err := choose(source)
-			if err != nil {
-				continue // not on this tag
-			}
-			if err := usable(v, m); err != nil {
-				refused, why = refused+1, err
-				continue
-			}
-			matched++
-			f.add(m)
-		}
-		if len(page) < pageOfSources {
-			break
-		}
-	}
-	if refused > 0 {
-		f.notes = append(f.notes, fmt.Sprintf("%d sources that match %s are skipped; for example, %v", refused, pattern, why))
-	}
-	if matched == 0 {
-		f.notes = append(f.notes, fmt.Sprintf("no source matches %s yet", pattern))
-	}
 }
 
 // nearest returns the source's mapping on tag. If tag is empty, it returns a mapping on

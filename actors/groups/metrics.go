@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,8 @@ const observeEvery = 5 * time.Second
 // groupMetrics exports the Keeper's latest view of one cluster's named groups. Private
 // groups are omitted, because each has a new name.
 type groupMetrics struct {
+	summed bool // each group has one set of series, without the label source
+
 	lag, age, pending, pendingAge, newest, frames, redelivered *prometheus.Desc
 
 	announces, sourceAnnounced, sourceNewest *prometheus.Desc
@@ -28,11 +31,16 @@ type groupMetrics struct {
 	sources []frames.SourceState                 // guarded by mu; never modified
 }
 
-func newGroupMetrics(cluster wire.ClusterName) *groupMetrics {
+func newGroupMetrics(cluster wire.ClusterName, summed bool) *groupMetrics {
+	subject := []string{"group", "source"}
+	if summed {
+		subject = subject[:1]
+	}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("framedb_group_"+name, help, append([]string{"group", "source"}, labels...), prometheus.Labels{"cluster": string(cluster)})
+		return prometheus.NewDesc("framedb_group_"+name, help, slices.Concat(subject, labels), prometheus.Labels{"cluster": string(cluster)})
 	}
 	return &groupMetrics{
+		summed: summed,
 		announces: prometheus.NewDesc("framedb_group_announced_total",
 			"Frames that the agent announced to consumer groups, because their writer only stored them.", nil, prometheus.Labels{"cluster": string(cluster)}),
 		sourceAnnounced: prometheus.NewDesc("framedb_group_source_announced_total",
@@ -74,15 +82,38 @@ func (m *groupMetrics) Collect(ch chan<- prometheus.Metric) {
 		if name.Anonymous() {
 			continue
 		}
+		if m.summed {
+			m.collect(ch, sum(state.Sources), age, string(name))
+			continue
+		}
 		for _, s := range state.Sources {
-			m.collect(ch, string(name), s, age)
+			m.collect(ch, s, age, string(name), string(s.Source))
 		}
 	}
 }
 
-func (m *groupMetrics) collect(ch chan<- prometheus.Metric, group string, s frames.GroupSource, age func(time.Time) float64) {
+// sum adds the counts of a group's sources. Of their times, it keeps the earliest.
+func sum(sources []frames.GroupSource) (all frames.GroupSource) {
+	earliest := func(a, b time.Time) time.Time {
+		if a.IsZero() || !b.IsZero() && b.Before(a) {
+			return b
+		}
+		return a
+	}
+	for _, s := range sources {
+		all = frames.GroupSource{
+			Waiting: all.Waiting + s.Waiting, Pending: all.Pending + s.Pending, Redelivered: all.Redelivered + s.Redelivered,
+			Acknowledged: all.Acknowledged + s.Acknowledged, Dropped: all.Dropped + s.Dropped, Failed: all.Failed + s.Failed,
+			Lost: all.Lost + s.Lost, WithoutSize: all.WithoutSize + s.WithoutSize,
+			Oldest: earliest(all.Oldest, s.Oldest), PendingSince: earliest(all.PendingSince, s.PendingSince), Newest: earliest(all.Newest, s.Newest),
+		}
+	}
+	return all
+}
+
+func (m *groupMetrics) collect(ch chan<- prometheus.Metric, s frames.GroupSource, age func(time.Time) float64, labels ...string) {
 	gauge := func(d *prometheus.Desc, v float64) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, group, string(s.Source))
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	gauge(m.lag, float64(s.Waiting))
 	gauge(m.age, age(s.Oldest))
@@ -91,11 +122,11 @@ func (m *groupMetrics) collect(ch chan<- prometheus.Metric, group string, s fram
 	if !s.Newest.IsZero() {
 		gauge(m.newest, age(s.Newest))
 	}
-	ch <- prometheus.MustNewConstMetric(m.redelivered, prometheus.CounterValue, float64(s.Redelivered), group, string(s.Source))
+	ch <- prometheus.MustNewConstMetric(m.redelivered, prometheus.CounterValue, float64(s.Redelivered), labels...)
 	for outcome, n := range map[string]int64{
 		"acknowledged": s.Acknowledged, "dropped": s.Dropped, "failed": s.Failed, "lost": s.Lost, "without_size": s.WithoutSize,
 	} {
-		ch <- prometheus.MustNewConstMetric(m.frames, prometheus.CounterValue, float64(n), group, string(s.Source), outcome)
+		ch <- prometheus.MustNewConstMetric(m.frames, prometheus.CounterValue, float64(n), append(labels, outcome)...)
 	}
 }
 

@@ -2,142 +2,180 @@ package groups
 
 import (
 	"context"
-	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
-// finishWithin is how long an unacknowledged frame on a source's former cluster holds back
-// the frames on its new cluster. The wait is limited because some programs acknowledge a
-// frame only after they have received the next one.
-const finishWithin = 5 * time.Second
+const (
+	// orderAfter is the least interval between two checks of the order.
+	orderAfter = 10 * time.Millisecond
+	// orderEvery is their interval while frames wait for those on another cluster.
+	orderEvery = 100 * time.Millisecond
+)
 
-// PrepareMove copies the groups of a source to the cluster that it is about to move to, so
-// that they miss no frame. An unreachable cluster does not prevent the move: consumers
-// then recreate their groups.
-//
-// Errors: ErrConflict (the cluster evicts frames, or has one of the groups with other settings).
-func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
-	v := h.cfg.View()
-	m, mapped := v.Mapping(source, tag)
-	target, exists := v.Cluster(name)
-	if !mapped || !exists || target.NodeTag != tag || m.Cluster == name || !wire.HasGroups(m.Metadata) {
-		return nil
-	}
-	if err := target.CheckGroups(); err != nil {
-		return wire.InField("cluster", err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, h.patience)
-	defer cancel()
-	from, err1 := h.cfg.Path(v, m.Cluster)
-	to, err2 := h.cfg.Path(v, name)
-	err := errors.Join(err1, err2)
-	if err == nil {
-		if err = from.CopyGroups(ctx, source, to); errors.Is(err, wire.ErrConflict) {
-			return wire.InField("cluster", wire.Errorf(wire.CodeConflict, "a consumer group of %s has other settings on cluster %s: %v", source, name, err))
-		}
-	}
-	if err != nil {
-		h.cfg.Logger.Warn("a source moves without its consumer groups; they start again when a consumer is connected", "source", source, "err", err)
-	}
-	return nil
+// moves holds what makes a consumer check the order of its sources' frames on several
+// clusters. Its methods never block.
+type moves struct {
+	due chan struct{}
+
+	mu       sync.Mutex
+	held     map[wire.SourceID]bool // guarded by mu: the sources that were held back at the last check
+	suspects map[wire.SourceID]bool // guarded by mu: sources to check in any case
 }
 
-// followMoves starts the deliveries of sources that moved, once their former clusters are drained.
+// suspect has a source checked, which may have frames on a former cluster.
+func (m *moves) suspect(source wire.SourceID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.suspects == nil {
+		m.suspects = map[wire.SourceID]bool{}
+	}
+	m.suspects[source] = true
+	signal(m.due)
+}
+
+// arrived is called when a source's queue gets a frame.
+func (m *moves) arrived(source wire.SourceID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.held[source] {
+		signal(m.due)
+	}
+}
+
+func (m *moves) takeSuspects() []wire.SourceID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer clear(m.suspects)
+	return slices.Collect(maps.Keys(m.suspects))
+}
+
+// setHeld reports whether a source is new among those that are held back.
+func (m *moves) setHeld(held map[wire.SourceID]bool) (added bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for source := range held {
+		added = added || !m.held[source]
+	}
+	m.held = held
+	return added
+}
+
+// followMoves keeps the frames of sources that moved in order, until the consumer ends.
 func (c *Consumer) followMoves() {
-	for {
+	for again := (<-chan time.Time)(nil); retry.Sleep(c.ctx, orderAfter); {
 		select {
-		case <-c.moving:
+		case <-c.moves.due:
+		case <-again:
 		case <-c.ctx.Done():
 			return
 		}
-		for c.finishMoves() && retry.Sleep(c.ctx, settleFor) {
+		if again = nil; c.order() {
+			again = time.After(orderEvery)
 		}
 	}
 }
 
-// backlog is a group's unfinished frames of one source on one cluster.
-type backlog struct {
-	frames.GroupSource
-	on     *frames.Cluster
-	mapped bool // the source writes to this cluster
-}
-
-// precedes reports whether b has frames that must finish before the frames of other are
-// delivered.
-func (b backlog) precedes(other backlog) bool {
-	return b.Moved.Before(other.Moved) && (b.Waiting > 0 || b.Pending > 0 && time.Since(b.PendingSince) < finishWithin)
-}
-
-// finishMoves adds seats on the former clusters that still hold frames of moved sources.
-// It resumes delivery for each source that has no such frames left. It reports whether any
-// source is still held back.
-func (c *Consumer) finishMoves() (more bool) {
-	for source, list := range c.backlogs() {
+// order decides for each source that is held back which cluster may deliver it. It reports
+// whether it must run again even without a notification.
+//
+// It reads the clusters twice. A writer stores its last frame on the former cluster before
+// its first on the new one. So if the first reading saw that first frame, the second one
+// sees all that precede it.
+func (c *Consumer) order() (again bool) {
+	v := c.hub.cfg.View()
+	var seated []wire.ClusterName
+	for _, s := range c.all() {
+		seated = append(seated, s.to.Name())
+	}
+	first, failed := c.backlogs(v, seated, c.moves.takeSuspects())
+	held, sources, clusters := map[wire.SourceID]bool{}, []wire.SourceID(nil), []wire.ClusterName(nil)
+	for of, list := range first {
+		if sources = append(sources, of.source); slices.ContainsFunc(list, func(b backlog) bool { return b.Held }) {
+			held[of.source] = true
+		}
+		for _, cluster := range v.ClustersOnTag(of.tag) {
+			if failed[cluster.Name] == nil && cluster.Status.Phase != wire.PhaseRemoving && !slices.Contains(clusters, cluster.Name) {
+				clusters = append(clusters, cluster.Name)
+			}
+		}
+	}
+	again = c.moves.setHeld(held) // a notification may have come too early to count
+	second, _ := c.backlogs(v, clusters, sources)
+	for of, list := range second {
 		for _, b := range list {
-			if !b.mapped && b.Waiting+b.Pending > 0 {
+			if b.Waiting+b.Pending > 0 {
 				c.visit(b.on.Name())
 			}
-			if b.Moved.IsZero() || !b.mapped && b.Waiting == 0 { // not held back, or the move is only prepared
-				continue
+		}
+		m, _ := v.Mapping(of.source, of.tag)
+		steps, waits := sequence(m, first[of], list)
+		for _, s := range steps {
+			waits = c.perform(s) != nil || waits
+		}
+		again = again || waits
+	}
+	return again
+}
+
+// copyOf names one copy of a source.
+type copyOf struct {
+	source wire.SourceID
+	tag    wire.NodeTag
+}
+
+// backlogs returns the group's backlogs of the given sources and of those that are held
+// back, as far as the consumer reads them.
+func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources []wire.SourceID) (all map[copyOf][]backlog, failed map[wire.ClusterName]error) {
+	all = map[copyOf][]backlog{}
+	var mu sync.Mutex
+	failed = c.hub.onEach(c.ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
+		list, err := to.Backlogs(ctx, c.me.Group, sources)
+		cluster, exists := v.Cluster(to.Name())
+		mu.Lock()
+		defer mu.Unlock()
+		for _, b := range list {
+			if exists && matches(c.spec.Sources, b.Source) {
+				of := copyOf{b.Source, cluster.NodeTag}
+				all[of] = append(all[of], backlog{b, to})
 			}
-			behind := false
-			for _, other := range list {
-				behind = behind || other.precedes(b)
-			}
-			more = behind || b.on.SourceArrived(c.ctx, c.me.Group, source) != nil || more
+		}
+		return err
+	})
+	return all, failed
+}
+
+func (c *Consumer) perform(s step) error {
+	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
+	defer cancel()
+	if !s.open {
+		return s.on.HoldSource(ctx, c.me.Group, s.Source)
+	}
+	var report frames.Report
+	for _, b := range s.drained {
+		report.Dropped, report.Restarted = report.Dropped+b.Unreported.Dropped, report.Restarted || b.Unreported.Restarted
+	}
+	taken, err := s.on.OpenSource(ctx, c.me.Group, s.Source, s.until, report)
+	for _, b := range s.drained {
+		if taken { // if this fails, the report is repeated later
+			c.warn("cannot pass on the drops of a source that moved", b.on.ForgetReport(ctx, c.me.Group, s.Source, b.Unreported))
 		}
 	}
-	return more
+	return err
 }
 
 // visit takes a seat on a cluster, even if none of the consumer's sources is mapped to it.
 func (c *Consumer) visit(name wire.ClusterName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seats[name] == nil && c.addSeatLocked(c.hub.cfg.View(), name) == nil {
+	if v := c.hub.cfg.View(); c.seats[name] == nil && isOpen(v, name) && c.addSeatLocked(v, name) == nil {
 		signal(c.seats[name].changed)
 	}
-}
-
-// backlogs returns the group's backlogs by source. It queries all clusters on the node
-// tags of the consumer's sources, and omits clusters that do not answer.
-func (c *Consumer) backlogs() map[wire.SourceID][]backlog {
-	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
-	defer cancel()
-	v, tags, used := c.hub.cfg.View(), c.sourceTags(), map[wire.NodeTag]bool{}
-	mapped := map[wire.SourceID]wire.ClusterName{}
-	for source, tag := range tags {
-		if m, ok := v.Mapping(source, tag); ok {
-			used[tag], mapped[source] = true, m.Cluster
-		}
-	}
-	all := map[wire.SourceID][]backlog{}
-	var mu sync.Mutex
-	var asking job.Group
-	for tag := range used {
-		for _, cluster := range v.ClustersOnTag(tag) {
-			to, err := c.hub.cfg.Path(v, cluster.Name)
-			if err != nil {
-				continue
-			}
-			asking.Go(func() {
-				state, _ := to.GroupState(ctx, c.me.Group)
-				mu.Lock()
-				defer mu.Unlock()
-				for _, s := range state.Sources {
-					if tags[s.Source] == tag {
-						all[s.Source] = append(all[s.Source], backlog{s, to, mapped[s.Source] == cluster.Name})
-					}
-				}
-			})
-		}
-	}
-	asking.Wait()
-	return all
 }

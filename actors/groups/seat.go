@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
@@ -20,11 +21,12 @@ type seat struct {
 	to       *frames.Cluster
 	listener *listener
 	stop     context.CancelFunc
-	changed  chan struct{} // signals that sync should run
-	uneven   chan struct{} // signals that some sources may have no consumer
+	changed  chan struct{}      // signals that sync should run
+	uneven   chan struct{}      // signals that the group's sources must be assigned again
+	unowned  chan wire.SourceID // sources that have frames and no consumer
 
 	// Guarded by Consumer.mu:
-	wanted  map[wire.SourceID]int         // the sources that are mapped here, with their Join.Last; never modified
+	wanted  targets                       // the sources that are mapped here
 	member  bool                          // the consumer has joined
 	expired bool                          // the consumer has to leave; see expireIfOverdue
 	down    error                         // why the last call to the cluster failed
@@ -34,10 +36,15 @@ type seat struct {
 	asked   int64                         // listener.made at the last reconciliation
 
 	// Used only by sync:
-	joined map[wire.SourceID]int // the value of wanted last stored in Redis; nil if unknown
-	born   string                // identifies this incarnation of the group
-	synced int64                 // listener.made at the last sync
+	claims    []wire.SourceID // sources that may need a consumer
+	rebalance bool            // all sources must be assigned again
+	joined    targets         // the value of wanted last stored in Redis; nil if unknown
+	born      string          // identifies this incarnation of the group
+	synced    int64           // listener.made at the last sync
 }
+
+// maxUnowned bounds seat.unowned. If that is full, all sources are assigned again.
+const maxUnowned = 16
 
 // addSeatLocked makes sure that the consumer has a seat on a cluster.
 func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
@@ -53,6 +60,7 @@ func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
 	}
 	ctx, stop := context.WithCancel(c.ctx)
 	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, returns: map[frames.Mark]frames.Return{}, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
+	s.unowned = make(chan wire.SourceID, maxUnowned)
 	c.seats[name] = s
 	c.workers.Go(func() { c.maintain(ctx, s) })
 	return nil
@@ -73,12 +81,7 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 	case <-ctx.Done():
 		return
 	}
-	s.listener.subscribe(c.hub.ctx, c.me.ReadyChannel(), s, func() { signal(c.ready) })
-	s.listener.subscribe(c.hub.ctx, frames.Consumer{Group: c.me.Group}.ReadyChannel(), s, func() {
-		if signal(c.ready); !c.spec.Spread {
-			signal(s.uneven)
-		}
-	})
+	c.subscribe(s)
 	defer s.listener.unsubscribe(c.hub.ctx, s)
 	tick := time.NewTicker(renewal)
 	defer tick.Stop()
@@ -87,7 +90,9 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 		case <-ctx.Done():
 			return
 		case <-s.uneven:
-			s.joined = nil
+			s.rebalance = true
+		case source := <-s.unowned:
+			s.claims = append(s.claims, source)
 		case <-s.changed:
 		case <-tick.C:
 		}
@@ -103,6 +108,43 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 			signal(s.changed)
 		}
 	}
+}
+
+// subscribe connects a seat to the notifications of its cluster.
+func (c *Consumer) subscribe(s *seat) {
+	ready := func(source wire.SourceID) {
+		signal(c.ready)
+		if t := c.reading.Load().targets[source]; t != nil && t.Cluster != s.to.Name() {
+			c.moves.suspect(source)
+		} else {
+			c.moves.arrived(source)
+		}
+	}
+	s.listener.subscribe(c.hub.ctx, c.me.ReadyChannel(), s, ready)
+	s.listener.subscribe(c.hub.ctx, frames.Consumer{Group: c.me.Group}.ReadyChannel(), s, func(source wire.SourceID) {
+		ready(source)
+		if source == "" {
+			signal(s.uneven)
+		} else if !c.groupPlan(s).Spread && matches(c.spec.Sources, source) {
+			select {
+			case s.unowned <- source:
+			default:
+				signal(s.uneven)
+			}
+		}
+	})
+	s.listener.subscribe(c.hub.ctx, c.me.MovedChannel(), s, func(wire.SourceID) { signal(c.moves.due) })
+}
+
+// groupPlan describes the consumer's group to a seat's cluster.
+func (c *Consumer) groupPlan(s *seat) (g frames.GroupPlan) {
+	if record := c.reading.Load().record; record != nil {
+		g = plan.Group(record, s.to.Name())
+	}
+	if !g.Permanent {
+		g.KeepLast, g.Spread = c.spec.KeepLast, c.spec.Spread
+	}
+	return g
 }
 
 // boundLocked adds a timeout to ctx if the consumer uses several clusters, so that a slow
@@ -157,12 +199,14 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 
 func (c *Consumer) joining(s *seat, d time.Duration) frames.Join {
 	info, _ := json.Marshal(description{ // cannot fail
-		Sources: c.spec.Sources, Node: c.hub.cfg.Node, Client: c.spec.Client, PinnedBytes: c.pinnedBytes(), Session: c.me.Session, Idle: c.idle.declared.Load(),
+		Sources: c.spec.Sources, Node: c.hub.cfg.Node, NodeTag: c.spec.NodeTag, Client: c.spec.Client,
+		PinnedBytes: c.pinnedBytes(), Session: c.me.Session, Idle: c.idle.declared.Load(),
 	})
-	return frames.Join{Consumer: c.me, KeepLast: c.spec.KeepLast, Spread: c.spec.Spread, For: d, Info: info, Born: s.born, Resumed: c.spec.Resumed && !c.isOpen()}
+	g := c.groupPlan(s)
+	return frames.Join{Consumer: c.me, KeepLast: g.KeepLast, Spread: g.Spread, For: d, Info: info, Born: s.born, Resumed: c.spec.Resumed && !c.isOpen()}
 }
 
-func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
+func (c *Consumer) join(ctx context.Context, s *seat, wanted targets) error {
 	made := s.listener.made.Load()
 	j, err := s.to.JoinGroup(ctx, c.joining(s, consumerTTL))
 	if err != nil {
@@ -191,7 +235,7 @@ func (c *Consumer) join(ctx context.Context, s *seat, wanted map[wire.SourceID]i
 	}
 	s.born, s.synced = j.Born, made
 	if j.Moving {
-		defer signal(c.moving)
+		defer signal(c.moves.due)
 	}
 	return c.addSources(ctx, s, wanted)
 }
@@ -214,34 +258,28 @@ func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
 	}
 }
 
-// joinAtOnce bounds the sources that are added in one Redis call.
-const joinAtOnce = 500
-
 // addSources adds the sources that the group may lack, and shares them among its consumers.
-func (c *Consumer) addSources(ctx context.Context, s *seat, wanted map[wire.SourceID]int) error {
-	if s.joined != nil && maps.Equal(s.joined, wanted) {
-		return nil
-	}
-	byLast := map[int][]wire.SourceID{}
-	for source, last := range wanted {
-		if _, joined := s.joined[source]; !joined {
-			byLast[last] = append(byLast[last], source)
+func (c *Consumer) addSources(ctx context.Context, s *seat, wanted targets) error {
+	p := frames.Plan{Index: c.reading.Load().index, Groups: map[wire.GroupName]frames.GroupPlan{c.me.Group: c.groupPlan(s)}, Asked: true}
+	for source, t := range wanted {
+		if s.joined[source] != t {
+			p.Sources = append(p.Sources, frames.SourcePlan{Source: source, Stay: t.ModifyIndex, Subscriptions: []frames.Subscription{t.subscription}})
+			s.claims = append(s.claims, source)
 		}
 	}
-	j := c.joining(s, consumerTTL)
-	for last, sources := range byLast {
-		for some := range slices.Chunk(sources, joinAtOnce) {
-			j.Last, j.Sources = last, some
-			joined, err := s.to.JoinGroup(ctx, j)
-			if err != nil {
-				return err
-			}
-			if joined.Born != s.born { // Redis lost the group meanwhile, which the next frame must report
-				return c.join(ctx, s, wanted)
-			}
+	claims, all := s.claims, s.rebalance || s.joined == nil
+	s.claims, s.rebalance = nil, false // after an error, s.joined is nil
+	if err := s.to.Subscribe(ctx, p); err != nil {
+		return err
+	}
+	if s.joined = wanted; wanted == nil {
+		s.joined = targets{}
+	}
+	if !all {
+		if done, err := s.to.ClaimSources(ctx, c.me, claims); done || err != nil {
+			return err
 		}
 	}
-	s.joined = wanted
 	return balance(ctx, s.to, c.me.Group)
 }
 

@@ -3,9 +3,7 @@ package groups
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -16,7 +14,7 @@ import (
 // arrive moves a source to the bed's cluster, as the API does.
 func (b *bed) arrive(source wire.SourceID) {
 	b.must(b.PrepareMove(b.t.Context(), source, "t1", b.cluster.Name()))
-	b.do(state.ReassignSource{Source: source, NodeTag: "t1", Cluster: b.cluster.Name()})
+	b.request(state.ReassignSource{Source: source, NodeTag: "t1", Cluster: b.cluster.Name()})
 }
 
 func TestGroupsMoveWithTheirSource(t *testing.T) {
@@ -101,11 +99,7 @@ func TestAnUnmappedSourceLeavesItsGroupsWhenDrained(t *testing.T) {
 	defer c.Close(false)
 	b.put("cam-1", 1, 2)
 	b.do(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	census := census{cluster: b.cluster, log: slog.New(slog.DiscardHandler), metrics: newGroupMetrics("c1")}
-	take := func() {
-		census.strays = map[wire.SourceID]time.Time{"cam-1": time.Now().Add(-strayFor)}
-		b.must(census.take(t.Context(), nil))
-	}
+	take := b.census()
 	take()
 	b.want(c, 1, 2)
 	redistest.Eventually(t, "the consumer leaves the cluster", func() error {

@@ -13,7 +13,7 @@ func newKeeper(cfg Config, sources *groups.SourceTracker) *service {
 	return &service{cfg: cfg, work: func(ctx context.Context, cluster *frames.Cluster) error {
 		keeper := groups.Keeper{
 			Cluster: cluster, Sources: func() groups.Sources { return sources.Read(cfg.Store.View(), cfg.Cluster) },
-			Logger: cfg.Logger, Registerer: cfg.Counts.Registerer,
+			Store: cfg.Store, SumMetrics: cfg.Counts.SumGroupMetrics, Logger: cfg.Logger, Registerer: cfg.Counts.Registerer,
 		}
 		keeper.Run(ctx)
 		return nil

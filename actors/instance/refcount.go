@@ -19,6 +19,8 @@ type Counts struct {
 	// nil.
 	Registerer prometheus.Registerer
 	Counters   *refcount.Counters // see refcount.Config
+	// SumGroupMetrics is groups.Keeper.SumMetrics.
+	SumGroupMetrics bool
 }
 
 // newCounter returns the actor that maintains a cluster's reference counts.

@@ -39,6 +39,11 @@ func (a *app) entries() []entry {
 			complete: a.completeClusters(-1), question: "Remove %s with all data?", waits: true, run: removeAll(removeCluster)},
 
 		{group: "group", use: "events", short: "List failed frames, consumers that died, and groups that ended", long: groupEventsHelp, run: groupEvents},
+		{group: "group", use: "show NAME", aliases: "info", short: "Show the sources and settings of a named consumer group",
+			complete: a.offer(1, groupNames, nil), run: byName(api.Group, oneRow((*session).groupRecords))},
+		{group: "group", use: "remove NAME", aliases: "rm delete", short: "Remove a consumer group and release its frames",
+			long:     "The group need not be permanent. Stop its consumers first.",
+			complete: a.offer(1, groupNames, nil), question: "Remove group %s with the frames that wait for it?", run: byName(api.RemoveGroup, (*session).printGroupRemoved)},
 
 		{group: "ingestion", use: "list", aliases: "ls", short: "List the sources that have ingestion settings", run: listAll(api.Ingestions, (*session).ingestionTable)},
 		{group: "ingestion", use: "show SOURCE", short: "Show the ingestion settings of a source",

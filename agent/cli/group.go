@@ -23,7 +23,7 @@ const (
 )
 
 func (a *app) groupCommand() *cobra.Command {
-	return group("group", "Inspect consumer groups", a.groupList())
+	return group("group", "Manage consumer groups", a.groupList(), a.groupCreate(), a.groupUpdate())
 }
 
 func (a *app) groupList() *cobra.Command {
@@ -50,6 +50,9 @@ Rates are measured over one second. (!) marks what needs attention.`,
 				if list, err = s.client.Groups(ctx, wire.ClusterName(cluster)); err != nil {
 					return err
 				}
+			}
+			if !s.json() && (cluster != "" || len(list.Unreachable) > 0) {
+				list.Records = nil // their sources may be on the other clusters
 			}
 			return s.print(list, func() { s.groupTable(list, before, time.Since(asked)) })
 		}),
@@ -91,6 +94,11 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 				now.Acknowledged, dropped, now.Failed, now.Lost, groupRemarks(g, now))
 		}
 	}
+	for _, r := range list.Records {
+		if !slices.ContainsFunc(list.Groups, func(g wire.Group) bool { return g.Name == r.Name && len(g.Sources) > 0 }) {
+			t.row(r.Name, r.NodeTag, "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "waits for "+strings.Join(r.Sources, " "))
+		}
+	}
 	for _, u := range list.Unread {
 		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS), "-", "-", "-", "-", "-", "-", "")
 	}
@@ -114,7 +122,9 @@ func lastFrameCell(ms int64) string {
 
 func groupRemarks(g wire.Group, source wire.GroupSource) string {
 	var remarks []string
-	if len(g.Consumers) == 0 {
+	if g.Permanent {
+		remarks = append(remarks, "permanent")
+	} else if len(g.Consumers) == 0 {
 		remarks = append(remarks, "ends in "+(time.Duration(g.EndsIn)*time.Millisecond).Round(time.Second).String())
 	}
 	if source.WithoutSize > 0 {

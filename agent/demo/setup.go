@@ -129,6 +129,9 @@ func (s *stage) idleGroups(ctx context.Context) error {
 	}
 	for _, g := range list.Groups {
 		has := slices.ContainsFunc(g.Sources, func(f wire.GroupSource) bool { return f.Source == s.opts.Source })
+		if has && len(g.Consumers) == 0 && g.Permanent {
+			return wire.Errorf(wire.CodeConflict, "frames of source %s would wait for the permanent group %s, which has no consumer: give another --source", s.opts.Source, g.Name)
+		}
 		if has && len(g.Consumers) == 0 && !slices.Contains(groups[:], g.Name) {
 			return wire.Errorf(wire.CodeConflict, "frames of source %s would wait for group %s, which has no consumer and ends in %v: give another --source",
 				s.opts.Source, g.Name, (time.Duration(g.EndsIn) * time.Millisecond).Round(time.Second))

@@ -33,7 +33,7 @@ var groupDeliverScript string
 var groupMemberScript string
 
 func groupScripts() string {
-	return keysScript + groupScript + groupDeliverScript + groupMemberScript + groupSourceScript
+	return keysScript + groupScript + groupDeliverScript + groupMemberScript + groupSourceScript + groupMoveScript + groupPlanScript
 }
 
 const (
@@ -53,7 +53,6 @@ const (
 	fnGroupHistory  function = "group_history"
 	fnGroupExport   function = "group_export"
 	fnGroupImport   function = "group_import"
-	fnGroupArrive   function = "group_arrive"
 	fnGroupRetire   function = "group_retire"
 	fnGroupRecord   function = "group_record"
 )
@@ -61,7 +60,8 @@ const (
 func groupFunctions() []function {
 	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupAdopt, fnGroupTake, fnGroupAck, fnGroupNack,
 		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve,
-		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupArrive, fnGroupRetire, fnGroupRecord}
+		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupRetire, fnGroupRecord,
+		fnGroupSubscribe, fnGroupClaim, fnGroupNeglect, fnGroupClose, fnGroupRemove, fnGroupBacklogs, fnGroupHold, fnGroupOpen, fnGroupReported}
 }
 
 // Mark uniquely identifies an announced frame within a cluster, even if its key is reused.

@@ -32,6 +32,8 @@
 --    framedb:ended            sorted set: the groups that ended, by when
 --    framedb:positions:<G>    hash: for each source that G has left, how many of its
 --                             frames G had received or reported; expires
+--    framedb:earlier:<S>      the frames of S that framedb:announced has forgotten; exists
+--                             as long as a position in S may
 --    framedb:failed           list: {group, frame, mark, at} of frames that ended
 --                             after max_deliveries, the newest 10,000
 --    framedb:events           list: the newest 100 events, as JSON
@@ -60,8 +62,13 @@ end
 
 local function millis() return math.floor(micros() / 1000) end
 
--- stamp is millis as digits: some versions of Redis would store the number with an exponent.
-local function stamp() return string.format('%.0f', millis()) end
+-- digits formats a number: some versions of Redis would store it with an exponent.
+local function digits(n) return string.format('%.0f', n) end
+
+local function stamp() return digits(millis()) end
+
+-- subscriptions returns the key of the hash that group_plan.lua describes.
+local function subscriptions(g) return 'framedb:subscriptions:' .. g end
 
 local function source_of(frame) return (frame:match('^[^?]+')) end
 

@@ -1,5 +1,5 @@
 -- Delivery of frames to consumers. This file continues group.lua, which describes the keys.
--- luacheck: read globals drop finish is_marked make_ready micros millis note parse record report_again reported source_of stamp
+-- luacheck: read globals drop finish is_marked make_ready micros millis note parse record report_again reported source_of stamp subscriptions
 -- luacheck: ignore 211/group_.* 211/unreported 211/forget 212/keys (used by later files, and called by Redis)
 
 local max_deliveries, keep_failed = 3, 10000
@@ -172,13 +172,30 @@ local function has_moved(info, session) return (session_of(info) or session) ~= 
 -- taken (entries), restarted (marks), retry (ms), and aside (sources to put back into
 -- ready, with their scores).
 
+-- is_held reports whether a source's next frame waits for frames on another cluster; see
+-- group_move.lua. It skips frames that are gone, so that next_entry cannot pass the limit.
+local function is_held(g, source)
+  if redis.call('HEXISTS', 'framedb:moved:' .. g, source) == 0 then return false end
+  local list, last = 'framedb:waiting:' .. g .. ':' .. source, tonumber(redis.call('HGET', subscriptions(g), 'until ' .. source) or -1)
+  while true do
+    local entry = redis.call('LINDEX', list, 0)
+    if not entry then return false end
+    local mark, _, dropped, _, frame = parse(entry)
+    if tonumber(mark) > last then return true end
+    if is_marked(frame, mark) then return false end
+    redis.call('LPOP', list)
+    skip(g, 'l', source)
+    report_again(g, source, dropped)
+  end
+end
+
 -- is_paused reports whether a source delivers nothing for now: it is moving between
 -- consumers or clusters, or its first frame was returned with a delay.
 local function is_paused(t, source)
   local group = 'framedb:group:' .. t.g
   local handover, pause = unpack(redis.call('HMGET', group, 'w' .. source, 'u' .. source))
   if handover and t.now < tonumber(handover) then return true end
-  if t.moved and redis.call('HEXISTS', 'framedb:moved:' .. t.g, source) == 1 then return true end
+  if t.moved and is_held(t.g, source) then return true end
   if not pause then return false end
   local last, due = pause:match('^(%d+) (%d+)$')
   local left = due - t.now

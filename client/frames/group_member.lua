@@ -1,6 +1,6 @@
 -- Groups and their consumers. This file continues group.lua, which describes the keys.
--- luacheck: read globals count_prefix finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
--- luacheck: read globals forget give has_moved put_back restart session_of unreported
+-- luacheck: read globals count_prefix digits finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
+-- luacheck: read globals forget give has_moved put_back restart session_of subscriptions unreported
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 
 -- restart_ms is how long the sources that are added to a restarted group report the restart.
@@ -14,12 +14,16 @@ local function announced(source)
   return (by[1] or 0) + (by[2] or 0)
 end
 
+-- position_of returns how many frames of a source this cluster has had, as positions count them.
+local function position_of(source) return announced(source) + (redis.call('GET', 'framedb:earlier:' .. source) or 0) end
+
 -- begin subscribes a group to a source and queues up to last frames of its history. With
 -- last -1, the group expects all frames of the source, so earlier ones count as dropped.
 -- A group that had the source before counts the frames since then, and reports a restart.
 local function begin(g, source, keep, last)
-  local all = last < 0
-  if all then last = tonumber(keep) end
+  local group, position = 'framedb:group:' .. g, redis.call('HGET', 'framedb:positions:' .. g, source)
+  local missed = position and position_of(source) - position or last < 0 and announced(source)
+  if last < 0 then last = math.min(tonumber(keep), missed) end
   redis.call('HSET', 'framedb:groups:' .. source, g, keep)
   local n = 0
   for _, entry in ipairs(last > 0 and redis.call('LRANGE', 'framedb:waiting::' .. source, -last, -1) or {}) do
@@ -31,11 +35,8 @@ local function begin(g, source, keep, last)
     end
   end
   if n > 0 then make_ready(g, source) end
-  local group, position = 'framedb:group:' .. g, redis.call('HGET', 'framedb:positions:' .. g, source)
-  if all or position then
-    redis.call('HSET', group, 'd' .. source, math.max(0, announced(source) - (position or 0) - n))
-    redis.call('HDEL', 'framedb:positions:' .. g, source)
-  end
+  if missed then redis.call('HSET', group, 'd' .. source, digits(math.max(0, missed - n))) end
+  if position then redis.call('HDEL', 'framedb:positions:' .. g, source) end
   local restarted = redis.call('HGET', group, 'x')
   if position or restarted and millis() - restarted < restart_ms then restart(g, source) end
 end
@@ -47,12 +48,12 @@ local function restart_group(g)
 end
 
 -- configure stores the settings of a group. Returns an error reply if the group is in use
--- with different settings.
+-- with different settings. A permanent group keeps its own.
 local function configure(g, keep, spread)
   local group = 'framedb:group:' .. g
   if redis.call('HEXISTS', group, 'ending') == 1 then return redis.error_reply('ENDING wait') end
   local before = redis.call('HMGET', group, 'keep', 'spread')
-  if before[1] == keep and before[2] == spread then return end
+  if before[1] == keep and before[2] == spread or redis.call('HEXISTS', subscriptions(g), 'permanent') == 1 then return end
   if before[1] and (redis.call('EXISTS', 'framedb:members:' .. g) == 1 or redis.call('EXISTS', 'framedb:ready:' .. g .. ':') == 1) then
     return redis.error_reply('DIFFERS ' .. before[1] .. ' ' .. before[2] .. ' ' .. keep .. ' ' .. spread)
   end
@@ -82,12 +83,21 @@ local function group_join(keys, args)
   redis.call('ZADD', 'framedb:ends', 'inf', g)
   for i = 10, #args do
     if redis.call('SADD', 'framedb:sources:' .. g, args[i]) == 1 then
-      begin(g, args[i], keep, tonumber(args[6]))
+      begin(g, args[i], redis.call('HGET', group, 'keep'), tonumber(args[6]))
       changed = true
     end
   end
   if changed then redis.call('HINCRBY', group, 'generation', 1) end
   return {born, created, ended, entered, redis.call('EXISTS', 'framedb:moved:' .. g), 1 - redis.call('EXISTS', 'framedb:sources:' .. g)}
+end
+
+-- schedule decides when a group ends, unless it has consumers.
+local function schedule(g)
+  if redis.call('EXISTS', 'framedb:members:' .. g) == 1 then return end
+  local at = millis() + linger_ms
+  if redis.call('HEXISTS', subscriptions(g), 'permanent') == 1 then at = 'inf' end
+  if g:sub(1, 1) == '~' or redis.call('EXISTS', 'framedb:sources:' .. g) == 0 then at = 0 end
+  redis.call('ZADD', 'framedb:ends', at, g)
 end
 
 -- leave removes a consumer and returns how many frames it held.
@@ -109,9 +119,7 @@ local function leave(g, c)
     who = ok and type(who) == 'table' and who or {}
     record({kind = 'consumer_left', group = g, node = who.node, client = who.client, frames = n})
   end
-  if redis.call('EXISTS', 'framedb:members:' .. g) == 0 then
-    redis.call('ZADD', 'framedb:ends', (g:sub(1, 1) == '~' or redis.call('EXISTS', 'framedb:sources:' .. g) == 0) and 0 or millis() + linger_ms, g)
-  end
+  schedule(g)
   return n
 end
 
@@ -147,10 +155,16 @@ end
 local function end_source(g, source)
   if redis.call('HDEL', 'framedb:groups:' .. source, g) == 1 and g:sub(1, 1) ~= '~' then
     local unseen = redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source) + unreported(g, source)
-    redis.call('HSET', 'framedb:positions:' .. g, source, string.format('%.0f', announced(source) - unseen))
-    redis.call('PEXPIRE', 'framedb:positions:' .. g, string.format('%.0f', position_ms))
+    redis.call('HSET', 'framedb:positions:' .. g, source, digits(position_of(source) - unseen))
+    redis.call('PEXPIRE', 'framedb:positions:' .. g, digits(position_ms))
+    redis.call('SET', 'framedb:earlier:' .. source, redis.call('GET', 'framedb:earlier:' .. source) or 0, 'PX', digits(position_ms))
   end
   forget(g, source)
+end
+
+-- forget_stays deletes the stays of a source that has neither groups nor a history.
+local function forget_stays(source)
+  if redis.call('EXISTS', 'framedb:groups:' .. source) == 0 then redis.call('DEL', 'framedb:stays:' .. source) end
 end
 
 -- group_end removes one expired group, if any, releasing up to ARGV[1] frames per call.
@@ -159,15 +173,21 @@ local function group_end(keys, args)
   local g = redis.call('ZRANGEBYSCORE', 'framedb:ends', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not g then return {} end
   local group, left = 'framedb:group:' .. g, tonumber(args[1])
+  local permanent, removed = unpack(redis.call('HMGET', subscriptions(g), 'permanent', 'removed'))
+  local in_use = redis.call('EXISTS', 'framedb:sources:' .. g) == 1 and not removed
+  if permanent and in_use then
+    redis.call('ZADD', 'framedb:ends', 'inf', g)
+    return {g, 1}
+  end
   redis.call('HSET', group, 'ending', 1)
-  local in_use = redis.call('EXISTS', 'framedb:sources:' .. g) == 1
   for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
     end_source(g, source)
     left = left - empty(g, source, left)
     if left <= 0 then return {g, 1} end
     redis.call('SREM', 'framedb:sources:' .. g, source)
+    forget_stays(source)
   end
-  redis.call('UNLINK', group, 'framedb:moved:' .. g, 'framedb:members:' .. g, 'framedb:ready:' .. g .. ':')
+  redis.call('UNLINK', group, subscriptions(g), 'framedb:moved:' .. g, 'framedb:members:' .. g, 'framedb:ready:' .. g .. ':')
   redis.call('ZREM', 'framedb:ends', g)
   if in_use and g:sub(1, 1) ~= '~' then
     record({kind = 'group_ended', group = g})
@@ -195,21 +215,22 @@ end
 
 -- Without ARGV, group_list returns each group and the milliseconds until it expires (-1
 -- for never). Given G, it returns the group's hash, its consumers, its sources (name,
--- number of waiting frames, first entry, newest history entry) and the sources that moved
--- here.
+-- number of waiting frames, first entry, newest history entry), the sources that moved here,
+-- and 1 if it is permanent. With a second argument, it leaves out what is in the queues.
 local function group_list(keys, args)
   if #args == 0 then
     local all, at = redis.call('ZRANGE', 'framedb:ends', 0, -1, 'WITHSCORES'), millis()
     for i = 2, #all, 2 do all[i] = all[i] == 'inf' and -1 or math.max(0, all[i] - at) end
     return all
   end
-  local g, sources = args[1], {}
+  local g, queues, sources = args[1], #args == 1, {}
   for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
     local list = 'framedb:waiting:' .. g .. ':' .. source
     sources[#sources + 1] = source
-    sources[#sources + 1] = redis.call('LLEN', list)
-    sources[#sources + 1] = redis.call('LINDEX', list, 0) or ''
-    sources[#sources + 1] = redis.call('LINDEX', 'framedb:waiting::' .. source, -1) or ''
+    sources[#sources + 1] = queues and redis.call('LLEN', list) or 0
+    sources[#sources + 1] = queues and redis.call('LINDEX', list, 0) or ''
+    sources[#sources + 1] = queues and redis.call('LINDEX', 'framedb:waiting::' .. source, -1) or ''
   end
-  return {redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:members:' .. g), sources, redis.call('HGETALL', 'framedb:moved:' .. g)}
+  return {redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:members:' .. g), sources,
+    redis.call('HGETALL', 'framedb:moved:' .. g), redis.call('HEXISTS', subscriptions(g), 'permanent')}
 end

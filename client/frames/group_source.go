@@ -3,7 +3,6 @@ package frames
 import (
 	"context"
 	_ "embed"
-	"errors"
 	"strconv"
 	"time"
 
@@ -53,32 +52,4 @@ func (c *Cluster) SetHistory(ctx context.Context, source wire.SourceID, frames i
 // ForgetSource releases the history of a source that no longer has groups on this cluster.
 func (c *Cluster) ForgetSource(ctx context.Context, source wire.SourceID) error {
 	return c.SetHistory(ctx, source, 0)
-}
-
-// CopyGroups prepares a source's move by creating its groups on another cluster. They
-// collect frames there but deliver none until SourceArrived, so that the frames on this
-// cluster come first.
-//
-// Errors: those of JoinGroup.
-func (c *Cluster) CopyGroups(ctx context.Context, source wire.SourceID, to *Cluster) error {
-	reply, err := c.run(ctx, fnGroupExport, true, nil, []string{string(source)})
-	groups, _ := reply.([]any)
-	for _, g := range groups {
-		_, failed := to.number(ctx, fnGroupImport, append([]string{string(source)}, texts(g)...))
-		err = errors.Join(err, failed)
-	}
-	return err
-}
-
-// SourceArrived starts the deliveries of a source that moved to this cluster.
-func (c *Cluster) SourceArrived(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
-	_, err := c.number(ctx, fnGroupArrive, []string{string(g), string(source)})
-	return err
-}
-
-// RetireSource removes a source from a group. It does nothing while the source has waiting
-// or pending frames.
-func (c *Cluster) RetireSource(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
-	_, err := c.number(ctx, fnGroupRetire, []string{string(g), string(source)})
-	return err
 }

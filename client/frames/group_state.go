@@ -16,14 +16,15 @@ import (
 type GroupEnd struct {
 	Group wire.GroupName
 	// In is the time until a group without consumers is removed. It is negative while the
-	// group has consumers.
+	// group has consumers, and for a permanent group.
 	In time.Duration
 }
 
 // GroupState is the state of one group on a cluster.
 type GroupState struct {
-	KeepLast int
-	Spread   bool
+	KeepLast  int
+	Spread    bool
+	Permanent bool
 	// Generation changes with the consumers and the sources; see AssignSources.
 	Generation string
 	Consumers  map[string]json.RawMessage // by ID, with Join.Info
@@ -69,13 +70,22 @@ func (c *Cluster) Groups(ctx context.Context) ([]GroupEnd, error) {
 
 // GroupState returns the state of a group. The state of an unknown group is empty.
 func (c *Cluster) GroupState(ctx context.Context, g wire.GroupName) (GroupState, error) {
-	reply, err := c.run(ctx, fnGroupList, true, nil, []string{string(g)})
+	return c.groupState(ctx, string(g))
+}
+
+// GroupOwners is like GroupState, but much cheaper: it leaves out Waiting, Oldest and Newest.
+func (c *Cluster) GroupOwners(ctx context.Context, g wire.GroupName) (GroupState, error) {
+	return c.groupState(ctx, string(g), "owners")
+}
+
+func (c *Cluster) groupState(ctx context.Context, args ...string) (GroupState, error) {
+	reply, err := c.run(ctx, fnGroupList, true, nil, args)
 	answer, _ := reply.([]any)
-	if err != nil || len(answer) != 4 {
+	if err != nil || len(answer) != 5 {
 		return GroupState{}, err
 	}
 	fields := pairsOf(texts(answer[0]))
-	s := GroupState{Spread: fields["spread"] == "1", Generation: fields["generation"], Consumers: map[string]json.RawMessage{}}
+	s := GroupState{Spread: fields["spread"] == "1", Permanent: answer[4] == int64(1), Generation: fields["generation"], Consumers: map[string]json.RawMessage{}}
 	s.KeepLast, _ = strconv.Atoi(fields["keep"])
 	for id, info := range pairsOf(texts(answer[1])) {
 		s.Consumers[id] = json.RawMessage(info)

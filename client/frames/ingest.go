@@ -51,7 +51,7 @@ func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) 
 	}
 	timeout := 2*stall + time.Duration(s.bytes/slowest)*time.Second + s.opts.ReplicaTimeout
 	maybe := false // an attempt was sent and not answered
-	err = c.do(ctx, true, func(cn *conn) error {
+	attempt := func(cn *conn) error {
 		end := cn.Within(ctx, timeout)
 		s.sent = false
 		err := s.run(cn)
@@ -62,7 +62,12 @@ func (c *Cluster) StoreOnce(ctx context.Context, lanes []Lane, opts PutOptions) 
 			maybe = true
 		}
 		return err
-	})
+	}
+	for err = c.do(ctx, true, attempt); err == nil && s.lacking != nil; err = c.do(ctx, true, attempt) {
+		if err = s.subscribe(ctx); err != nil {
+			break
+		}
+	}
 	if len(s.unannounced) > 0 {
 		// The Lua library was not loaded. This call loads it, before the lanes' next frames can
 		// overtake these.
@@ -86,6 +91,9 @@ type storing struct {
 	results [][]Stored
 	// unannounced holds the arguments of an announcement that failed in the transaction.
 	unannounced []string
+	// groups holds the lanes' Groups, and lacking those that the last attempt did not find.
+	groups, lacking []*LaneGroups
+	subscribed      int // calls of subscribe
 }
 
 func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
@@ -102,6 +110,9 @@ func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
 			continue
 		}
 		s.results[i] = make([]Stored, len(l.Frames))
+		if l.Groups != nil {
+			s.groups = append(s.groups, l.Groups)
+		}
 		if l.ID != "" {
 			s.watched = append(s.watched, LanePrefix+l.ID)
 		}
@@ -122,6 +133,10 @@ func (s *storing) run(cn *conn) error {
 		if err != nil {
 			return err
 		}
+		if s.lacking = s.unsubscribed(known[len(s.watched):]); s.lacking != nil {
+			_, err := cn.Do("UNWATCH")
+			return err
+		}
 		done, err := s.store(cn, s.plan(known))
 		if err != nil || done {
 			return err
@@ -130,10 +145,36 @@ func (s *storing) run(cn *conn) error {
 	return final{wire.Errorf(wire.CodeConflict, "too many conflicts with other writers of the same frames; retry later")}
 }
 
-// look watches the keys and reads them.
+// unsubscribed returns the groups whose plans the cluster lacks, given the applied indexes.
+func (s *storing) unsubscribed(applied []any) (lacking []*LaneGroups) {
+	for i, g := range s.groups {
+		if indexOf(applied[i]) < g.Index {
+			lacking = append(lacking, g)
+		}
+	}
+	return lacking
+}
+
+func (s *storing) subscribe(ctx context.Context) error {
+	if s.subscribed++; s.subscribed > maxConflicts {
+		return wire.Errorf(wire.CodeUnavailable, "the cluster keeps losing the consumer groups of %s; retry later", s.lacking[0].Source)
+	}
+	for _, g := range s.lacking {
+		if err := g.Subscribe(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// look watches the keys and reads them, followed by the applied index for each of s.groups.
 func (s *storing) look(cn *conn) ([]any, error) {
 	cn.Command(append([]string{"WATCH"}, s.watched...)...)
-	cn.Command(append([]string{"MGET"}, s.watched...)...)
+	read := append([]string{"MGET"}, s.watched...)
+	for _, g := range s.groups {
+		read = append(read, appliedKey+":"+string(g.Source))
+	}
+	cn.Command(read...)
 	if err := cn.Flush(); err != nil {
 		return nil, err
 	}
@@ -146,7 +187,7 @@ func (s *storing) look(cn *conn) ([]any, error) {
 		err = refused
 	}
 	known, _ := reply.([]any)
-	if err == nil && len(known) != len(s.watched) {
+	if err == nil && len(known) != len(read)-1 {
 		err = resp.ErrProtocol
 	}
 	return known, err

@@ -1,10 +1,13 @@
 package frames
 
 import (
+	"context"
 	"encoding/base64"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // FrameToken is an idempotency key that identifies a frame and its data.
@@ -43,6 +46,17 @@ func parseLaneSeq(text string) LaneSeq {
 type Lane struct {
 	ID     string // identifies the writer; at most 200 bytes
 	Frames []LaneFrame
+	// Groups is optional. It makes sure that the frames find their consumer groups.
+	Groups *LaneGroups
+}
+
+// LaneGroups describes the subscriptions that must exist before a lane's frames are stored.
+type LaneGroups struct {
+	Source wire.SourceID
+	// Index is the least Plan.Index of a plan that has given the source a History.
+	Index uint64
+	// Subscribe applies such a plan. It is called only if the cluster has none.
+	Subscribe func(context.Context) error
 }
 
 // LaneFrame is one frame of a lane.

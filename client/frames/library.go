@@ -86,7 +86,7 @@ func (f function) registered() string { return "framedb_" + string(f) + "_" + f.
 func (f function) registration() string {
 	flags := ""
 	switch {
-	case f == fnLeases || f == fnWaiting || f == fnGroupList || f == fnGroupSources || f == fnGroupExport:
+	case f == fnLeases || f == fnWaiting || f == fnGroupList || f == fnGroupSources || f == fnGroupExport || f == fnGroupBacklogs:
 		flags = "'no-writes'"
 	case f.whenFull():
 		flags = "'allow-oom'"

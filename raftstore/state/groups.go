@@ -3,7 +3,9 @@ package state
 import (
 	"cmp"
 	"encoding/binary"
+	"iter"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -81,10 +83,45 @@ func (v *View) Group(name wire.GroupName) (*Group, bool) {
 // Groups returns the records of all groups by name.
 func (v *View) Groups() []*Group { return many[Group](v, tableGroups, byID) }
 
+// HasGroups reports whether any group is recorded.
+func (v *View) HasGroups() bool {
+	for range rows[Group](v, tableGroups, byID) {
+		return true
+	}
+	return false
+}
+
 // Handovers returns the handovers of a group by source. A source's reports come first, the
 // oldest at the front.
 func (v *View) Handovers(g wire.GroupName) []*Handover {
 	return many[Handover](v, tableHandovers, byID, string(g))
+}
+
+// HandoversOf returns the Handovers of one source.
+func (v *View) HandoversOf(g wire.GroupName, s wire.SourceID) []*Handover {
+	return many[Handover](v, tableHandovers, byID, string(g), string(s))
+}
+
+// SourcesMatching yields the mapped sources that have a name or match a pattern, in order.
+// It watches all mappings.
+func (v *View) SourcesMatching(pattern string) iter.Seq[wire.SourceID] {
+	v.TableIndex(wire.TableMappings)
+	prefix, wildcard := pattern, strings.IndexAny(pattern, `*?[`)
+	if wildcard >= 0 {
+		prefix = pattern[:wildcard]
+	}
+	return func(yield func(wire.SourceID) bool) {
+		var last wire.SourceID
+		for m := range v.mappings().from(wire.SourceID(prefix)) {
+			if !strings.HasPrefix(string(m.Source), prefix) || wildcard < 0 && string(m.Source) != prefix {
+				return
+			}
+			if m.Source != last && m.Source.Matches(pattern) && !yield(m.Source) {
+				return
+			}
+			last = m.Source
+		}
+	}
 }
 
 // HandoversOn returns the handovers whose frames may wait on a cluster.
@@ -149,6 +186,11 @@ func (p *Pattern) choose(mappings []*wire.Mapping) *wire.Mapping {
 // Has reports whether the group has recorded a name or pattern with that node tag.
 func (g *Group) Has(sources string, tag wire.NodeTag) bool {
 	return slices.ContainsFunc(g.Patterns, func(p Pattern) bool { return p.Sources == sources && p.NodeTag == tag })
+}
+
+// Declares reports whether a permanent pattern matches the source.
+func (g *Group) Declares(s wire.SourceID) bool {
+	return g.Permanent && slices.ContainsFunc(g.Patterns, func(p Pattern) bool { return p.Permanent && s.Matches(p.Sources) })
 }
 
 // Record describes the group for the API.

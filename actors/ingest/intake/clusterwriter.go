@@ -16,18 +16,22 @@ import (
 // all its members die.
 const learnAgain = 5 * time.Minute
 
+// Groups returns the subscriptions that a source's frames need on a cluster, or nil.
+type Groups func(*frames.Cluster, wire.SourceID) *frames.LaneGroups
+
 // clusterWriter stores frames in one cluster, and records the sizes of each source's frames.
 // A decrement of a reference count needs these sizes if its caller names none.
 type clusterWriter struct {
 	*ingest.Memory
 	cluster *frames.Cluster
+	groups  Groups // may be nil
 
 	mu      sync.Mutex
 	learned map[wire.SourceID]map[string]time.Time // guarded by mu: when each size was recorded
 }
 
-func newClusterWriter(c *frames.Cluster) *clusterWriter {
-	return &clusterWriter{Memory: ingest.NewMemory(c), cluster: c, learned: map[wire.SourceID]map[string]time.Time{}}
+func newClusterWriter(c *frames.Cluster, groups Groups) *clusterWriter {
+	return &clusterWriter{Memory: ingest.NewMemory(c), cluster: c, groups: groups, learned: map[wire.SourceID]map[string]time.Time{}}
 }
 
 // Store implements ingest.Destination. It records the sizes before it stores the
@@ -35,6 +39,10 @@ func newClusterWriter(c *frames.Cluster) *clusterWriter {
 func (w *clusterWriter) Store(ctx context.Context, partition frames.Lane, opts frames.PutOptions) ([]frames.Stored, error) {
 	if err := w.learn(ctx, partition); err != nil {
 		return make([]frames.Stored, len(partition.Frames)), err
+	}
+	if w.groups != nil && len(partition.Frames) > 0 {
+		frame, _ := wire.ParseFrame(partition.Frames[0].Frame)
+		partition.Groups = w.groups(w.cluster, frame.Source())
 	}
 	return w.Memory.Store(ctx, partition, opts)
 }

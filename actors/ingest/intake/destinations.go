@@ -15,6 +15,7 @@ import (
 // destinations holds one destination for each cluster and persistent instance in use.
 type destinations struct {
 	objects func(wire.FrameDBID) *objects.Store
+	groups  Groups
 	changed chan struct{} // signals that a destination was added or removed
 
 	mu       sync.Mutex
@@ -28,7 +29,7 @@ type destinations struct {
 
 func newDestinations(cfg Config) *destinations {
 	ds := &destinations{
-		objects: cfg.Objects, changed: make(chan struct{}, 1),
+		objects: cfg.Objects, groups: cfg.Groups, changed: make(chan struct{}, 1),
 		clusters: map[wire.ClusterName]*clusterDestination{}, storage: map[wire.FrameDBID]*destination{},
 	}
 	ds.pool = clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, ds.forgetLocked)
@@ -53,7 +54,7 @@ func (ds *destinations) clusterLocked(v *state.View, name wire.ClusterName) (*cl
 	}
 	d := ds.clusters[name]
 	if d == nil {
-		d = &clusterDestination{newDestination(func() ingest.Destination { return newClusterWriter(c) }), ingest.NewMemory(c)}
+		d = &clusterDestination{newDestination(func() ingest.Destination { return newClusterWriter(c, ds.groups) }), ingest.NewMemory(c)}
 		ds.clusters[name] = d
 		ds.signal()
 	}

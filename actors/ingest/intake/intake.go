@@ -22,6 +22,7 @@ type Config struct {
 	Sentinels *sentinel.Client
 	// Objects returns the object store of a persistent instance.
 	Objects func(wire.FrameDBID) *objects.Store
+	Groups  Groups // nil for none
 	Logger  *slog.Logger
 }
 

@@ -136,7 +136,7 @@ func TestInputsTellOfTrouble(t *testing.T) {
 
 // A size is recorded once, and again after learnAgain.
 func TestSizesAreLearnedOnce(t *testing.T) {
-	p := newClusterWriter(nil)
+	p := newClusterWriter(nil, nil)
 	partition := frames.Lane{Frames: []frames.LaneFrame{{Pairs: []frames.Pair{{Key: "cam?0?0__1__8x8"}, {Key: "ref__cam?0?0__1"}}}, {Pairs: []frames.Pair{{Key: "cam?0?0__2__8x8"}, {Key: "cam?0?0__2__4x4"}}}}}
 	now := time.Unix(1_700_000_000, 0)
 	found := p.unknown(partition, now)

@@ -158,6 +158,9 @@ func (a *Sample) groupFindings(cluster wire.ClusterName, now time.Time) []wire.F
 		if len(g.Consumers) == 0 {
 			f.What = fmt.Sprintf("group %s has no consumer, and frames of %s wait for it", end.Group, of)
 			f.Remedy = fmt.Sprintf("Start its program again. Without a consumer the group ends in %s.", rounded(end.In))
+			if g.Permanent {
+				f.Remedy = fmt.Sprintf("Start its program again, or remove the permanent group: framedb group remove %s", end.Group)
+			}
 		} else {
 			f.Notice = true
 			f.What = fmt.Sprintf("group %s is %s behind %s", end.Group, rounded(time.Duration(f.Age)*time.Millisecond), of)

@@ -59,6 +59,7 @@ type Config struct {
 	Backups   Backups
 	Nodes     Nodes
 	Consumers Mover
+	Groups    Subscriber
 	Tokens    *web.Tokens
 	Members   func() []wire.Member
 
@@ -72,6 +73,12 @@ type Config struct {
 // Mover is told about a source before it moves to another cluster.
 type Mover interface {
 	PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error
+}
+
+// Subscriber is told about each command that was applied.
+type Subscriber interface {
+	// Committed returns when the consumer groups have the subscriptions that result from cmd.
+	Committed(ctx context.Context, cmd state.Command, index uint64)
 }
 
 // Service runs the operations. It is safe for concurrent use.

@@ -79,6 +79,9 @@ func (s *Service) applyAs(c *gin.Context, asked, cmd state.Command) (state.Resul
 	if err != nil {
 		return state.Result{}, err
 	}
+	if s.cfg.Groups != nil {
+		s.cfg.Groups.Committed(ctx, cmd, res.Index)
+	}
 	c.Set(web.Changed, true)
 	SetIndex(c, res.Index)
 	return res, nil

@@ -13,6 +13,7 @@ import (
 type Config struct {
 	Store     control.Store
 	Consumers Consumers
+	Groups    Groups
 
 	Web      *web.Server
 	Control  *control.Service

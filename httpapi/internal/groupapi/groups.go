@@ -40,6 +40,9 @@ func (s *Service) ListGroups(c *gin.Context) (web.Reply, error) {
 		clusters = slices.DeleteFunc(slices.Clone(clusters), func(c *wire.Cluster) bool { return c.Name != name })
 	}
 	list := groupLister{server: s, view: v, list: wire.GroupList{Groups: []wire.Group{}}}
+	for _, g := range v.Groups() {
+		list.list.Records = append(list.list.Records, g.Record())
+	}
 	var queries errgroup.Group
 	queries.SetLimit(askGroupsAtOnce)
 	for _, cluster := range clusters {

@@ -1,0 +1,212 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// askAtOnce bounds the clusters that one call of the API asks at the same time.
+const askAtOnce = 16
+
+// PrepareMove copies the groups of a source to the cluster that it is about to move to, so
+// that they miss no frame. An unreachable cluster does not prevent the move: the groups
+// then subscribe afterwards, and count what they have missed.
+//
+// Errors: ErrConflict (the cluster evicts frames, or has one of the groups with other settings).
+func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
+	ctx, cancel := context.WithTimeout(ctx, h.patience)
+	defer cancel()
+	if m, mapped := h.cfg.View().Mapping(source, tag); !mapped || wire.HasGroups(m.Metadata) {
+		h.leader.Wait(ctx) // without a leader, the move fails anyway
+	}
+	v := h.cfg.View()
+	m, mapped := v.Mapping(source, tag)
+	target, exists := v.Cluster(name)
+	if !mapped || !exists || target.NodeTag != tag || m.Cluster == name || !wire.HasGroups(m.Metadata) {
+		return nil
+	}
+	if err := target.CheckGroups(); err != nil {
+		return wire.InField("cluster", err)
+	}
+	from, err1 := h.cfg.Path(v, m.Cluster)
+	to, err2 := h.cfg.Path(v, name)
+	err := errors.Join(err1, err2)
+	if err == nil {
+		// The move's own index is not known yet. This one sorts in the same place.
+		err = to.Subscribe(ctx, frames.Plan{Sources: []frames.SourcePlan{{Source: source, Stay: m.ModifyIndex + 1}}})
+	}
+	if err == nil {
+		if err = from.CopyGroups(ctx, source, to); errors.Is(err, wire.ErrConflict) {
+			return wire.InField("cluster", wire.Errorf(wire.CodeConflict, "a consumer group of %s has other settings on cluster %s: %v", source, name, err))
+		}
+	}
+	if err != nil {
+		h.cfg.Logger.Warn("a source moves ahead of its consumer groups; they follow it", "source", source, "err", err)
+	}
+	return nil
+}
+
+// Committed creates the subscriptions that result from a command, so that they exist when
+// its caller writes the next frame. It leaves unreachable clusters to their Keepers.
+func (h *Hub) Committed(ctx context.Context, cmd state.Command, index uint64) {
+	affected := affectedBy(cmd, index)
+	if affected == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.patience)
+	defer cancel()
+	if awaitIndex(ctx, h.cfg.Store, index) != nil {
+		return
+	}
+	v := h.cfg.View()
+	if !v.HasGroups() {
+		return
+	}
+	plans := affected(v)
+	maps.DeleteFunc(plans, func(_ wire.ClusterName, p frames.Plan) bool { return len(p.Groups) == 0 })
+	var clusters []wire.ClusterName
+	for name := range plans {
+		clusters = append(clusters, name)
+	}
+	h.onEach(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error { return to.Subscribe(ctx, plans[to.Name()]) })
+}
+
+// affectedBy returns a function that plans what a command has changed, or nil if it adds no
+// subscriptions.
+func affectedBy(cmd state.Command, index uint64) func(*state.View) plan.ByCluster {
+	source := func(s wire.SourceID, grouped bool) func(*state.View) plan.ByCluster {
+		if !grouped {
+			return nil
+		}
+		return func(v *state.View) plan.ByCluster { return plan.Sources(v, s) }
+	}
+	group := func(name wire.GroupName) func(*state.View) plan.ByCluster {
+		return func(v *state.View) plan.ByCluster { return plan.WholeGroup(v, name) }
+	}
+	switch c := cmd.(type) {
+	case state.CreateMapping:
+		return source(c.Source, wire.HasGroups(c.Metadata))
+	case state.UpdateMetadata:
+		return source(c.Source, wire.HasGroups(c.Metadata))
+	case state.ReassignSource:
+		return source(c.Source, true)
+	case state.ReassignInstance, state.RemoveCluster:
+		return func(v *state.View) plan.ByCluster {
+			moved, _ := v.SourcesChanged(index - 1) // too many are left to the Keepers
+			return plan.Sources(v, moved...)
+		}
+	case state.CreateGroup:
+		return group(c.Name)
+	case state.UpdateGroup:
+		return group(c.Name)
+	}
+	return nil
+}
+
+// onEach calls f for several clusters, and returns the errors by cluster.
+func (h *Hub) onEach(ctx context.Context, v *state.View, clusters []wire.ClusterName, f func(context.Context, *frames.Cluster) error) map[wire.ClusterName]error {
+	failed := map[wire.ClusterName]error{}
+	var mu sync.Mutex
+	var calls errgroup.Group
+	calls.SetLimit(askAtOnce)
+	for _, name := range clusters {
+		calls.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, h.patience)
+			defer cancel()
+			to, err := h.cfg.Path(v, name)
+			if err == nil {
+				err = f(ctx, to)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				failed[name] = err
+			}
+			return nil
+		})
+	}
+	calls.Wait() // failed has the errors
+	return failed
+}
+
+// RemoveGroup removes a named group and releases its frames. It calls unrecord to delete the
+// group's record, if there is one. A cluster that is unreachable releases the frames later.
+//
+// Errors: ErrNotFound, ErrConflict (the group has consumers), those of unrecord.
+func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error) {
+	h.leader.Wait(ctx) // without a leader, unrecord fails
+	v := h.cfg.View()
+	found := h.locate(ctx, v, name)
+	removed, clusters := wire.RemovedGroup{Name: name}, []wire.ClusterName(nil)
+	for cluster, g := range found {
+		if len(g.Consumers) > 0 {
+			return wire.RemovedGroup{}, wire.Errorf(wire.CodeConflict, "group %q has consumers on cluster %s: stop them first; framedb group list names them", name, cluster)
+		}
+		for _, source := range g.Sources {
+			removed.Frames += source.Waiting
+		}
+		clusters = append(clusters, cluster)
+	}
+	if _, recorded := v.Group(name); recorded {
+		if err := unrecord(); err != nil {
+			return wire.RemovedGroup{}, err
+		}
+	} else if len(found) == 0 {
+		return wire.RemovedGroup{}, wire.Errorf(wire.CodeNotFound, "group %q is unknown", name)
+	}
+	v = h.cfg.View()
+	for _, err := range h.onEach(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error { return to.RemoveGroup(ctx, name, v.Index()) }) {
+		if errors.Is(err, wire.ErrConflict) { // a consumer has just joined, and records the group again
+			return wire.RemovedGroup{}, err
+		}
+	}
+	return removed, nil
+}
+
+// locate returns the state of a group on each reachable cluster that has it.
+func (h *Hub) locate(ctx context.Context, v *state.View, name wire.GroupName) map[wire.ClusterName]frames.GroupState {
+	var clusters []wire.ClusterName
+	for _, c := range v.Clusters() {
+		clusters = append(clusters, c.Name)
+	}
+	found := map[wire.ClusterName]frames.GroupState{}
+	var mu sync.Mutex
+	h.onEach(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
+		if uses, err := to.UsesGroups(ctx); !uses || err != nil {
+			return err
+		}
+		g, err := to.GroupState(ctx, name)
+		mu.Lock()
+		defer mu.Unlock()
+		if g.KeepLast > 0 {
+			found[to.Name()] = g
+		}
+		return err
+	})
+	return found
+}
+
+// ForLane returns the subscriptions that must exist before ingestion writes a source's frames
+// to a cluster, or nil if none can be missing.
+func ForLane(v *state.View, to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
+	if !v.HasGroups() {
+		return nil
+	}
+	for _, m := range v.GroupedMappings(source) {
+		if m.Cluster == to.Name() {
+			return &frames.LaneGroups{Source: source, Index: m.ModifyIndex, Subscribe: func(ctx context.Context) error {
+				return to.Subscribe(ctx, plan.Sources(v, source)[to.Name()])
+			}}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+// Package plan derives the subscriptions of recorded groups from the replicated state. It
+// is pure: owners, consumers, the API and ingestion all get the same result from one view.
+package plan
+
+import (
+	"slices"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Group describes a recorded group to a cluster.
+func Group(g *state.Group, cluster wire.ClusterName) frames.GroupPlan {
+	return frames.GroupPlan{KeepLast: g.KeepLast, Spread: g.Spread, Permanent: g.Permanent, Existed: slices.Contains(g.Clusters, cluster)}
+}
+
+// Subscription plans how a group reads a copy. A pattern that is newer than the mapping
+// starts with the next frame. Otherwise the group expects all frames of the mapping.
+func Subscription(v *state.View, g wire.GroupName, c state.Copy) frames.Subscription {
+	s := frames.Subscription{Group: g, Last: frames.FromStart, Since: max(c.Pattern.Index, c.ModifyIndex)}
+	if c.Pattern.Index > c.ModifyIndex {
+		s.Last = c.Pattern.Last
+	}
+	for _, h := range v.HandoversOf(g, c.Source) {
+		switch {
+		case h.Cluster == "":
+			s.Reports = append(s.Reports, frames.Report{Index: h.Index, Dropped: h.Dropped, Restarted: h.Restarted})
+		case h.NodeTag == c.NodeTag:
+			s.Held = true
+		}
+		if h.NodeTag != c.NodeTag && h.Index > s.Since {
+			// The group's copy is gone, and this one was there before. Nothing tells which of
+			// its frames the group has had.
+			s.Last, s.Restart = 0, true
+		}
+	}
+	return s
+}
+
+// Equal reports whether two subscriptions are planned alike.
+func Equal(a, b frames.Subscription) bool {
+	return a.Group == b.Group && a.Last == b.Last && a.Since == b.Since && a.Restart == b.Restart && a.Held == b.Held && slices.Equal(a.Reports, b.Reports)
+}
+
+// ByCluster holds a plan for each cluster.
+type ByCluster map[wire.ClusterName]frames.Plan
+
+func (b ByCluster) add(v *state.View, cluster wire.ClusterName, s frames.SourcePlan) {
+	p, begun := b[cluster]
+	if !begun {
+		p = newPlan(v)
+	}
+	for _, sub := range s.Subscriptions {
+		g, _ := v.Group(sub.Group)
+		p.Groups[g.Name] = Group(g, cluster)
+	}
+	p.Sources = append(p.Sources, s)
+	b[cluster] = p
+}
+
+// Sources plans the subscriptions of all groups to some sources.
+func Sources(v *state.View, sources ...wire.SourceID) ByCluster {
+	plans, groups := ByCluster{}, v.Groups()
+	for _, source := range sources {
+		mappings := v.GroupedMappings(source)
+		for _, m := range mappings {
+			s := sourcePlan(m)
+			for _, g := range groups {
+				if sub, reads := subscriptionTo(v, g, m, mappings); reads {
+					s.Subscriptions = append(s.Subscriptions, sub)
+				}
+			}
+			plans.add(v, m.Cluster, s)
+		}
+	}
+	return plans
+}
+
+// WholeGroup plans all subscriptions of one group.
+func WholeGroup(v *state.View, name wire.GroupName) ByCluster {
+	plans, seen := ByCluster{}, map[wire.SourceID]bool{}
+	g, recorded := v.Group(name)
+	if !recorded {
+		return plans
+	}
+	for _, pattern := range g.Patterns {
+		for source := range v.SourcesMatching(pattern.Sources) {
+			if seen[source] {
+				continue
+			}
+			seen[source] = true
+			for _, c := range g.Copies(v.GroupedMappings(source)) {
+				plans.add(v, c.Cluster, frames.SourcePlan{Source: source, Stay: c.ModifyIndex, Subscriptions: []frames.Subscription{Subscription(v, name, c)}})
+			}
+		}
+	}
+	return plans
+}
+
+func newPlan(v *state.View) frames.Plan {
+	return frames.Plan{Index: v.Index(), Groups: map[wire.GroupName]frames.GroupPlan{}}
+}
+
+func sourcePlan(m *wire.Mapping) frames.SourcePlan {
+	history, _ := wire.HistoryOf(m.Metadata) // the default if it is invalid
+	return frames.SourcePlan{Source: m.Source, Stay: m.ModifyIndex, History: history}
+}
+
+// subscriptionTo plans the subscription to m, if that is a copy which the group reads.
+func subscriptionTo(v *state.View, g *state.Group, m *wire.Mapping, mappings []*wire.Mapping) (s frames.Subscription, reads bool) {
+	for _, c := range g.Copies(mappings) {
+		if c.Mapping == m {
+			return Subscription(v, g.Name, c), true
+		}
+	}
+	return s, false
+}

@@ -1,0 +1,192 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// recordWithin is how long a new consumer waits for its group to be recorded.
+	recordWithin = time.Second
+	// renewRecord is the interval at which consumers renew a record that is on no cluster.
+	renewRecord = time.Minute
+	// keepRecord is how long such a record lasts: the ten minutes that Redis grants a group,
+	// after the last renewal that was due.
+	keepRecord = 10*time.Minute + renewRecord
+)
+
+// Store is the part of raftstore.Store that the groups use.
+type Store interface {
+	View() *state.View
+	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
+}
+
+// readOnly stands in for a Store that is not configured.
+type readOnly func() *state.View
+
+func (r readOnly) View() *state.View { return r() }
+
+func (readOnly) Propose(context.Context, wire.RequestID, state.Command) (state.Result, error) {
+	return state.Result{}, wire.Errorf(wire.CodeNoLeader, "there is no store for the records of groups")
+}
+
+// propose applies a command and waits until the view shows its result.
+func propose(ctx context.Context, store Store, cmd state.Command) error {
+	res, err := store.Propose(ctx, "", cmd)
+	if err != nil {
+		return err
+	}
+	return awaitIndex(ctx, store, res.Index)
+}
+
+func awaitIndex(ctx context.Context, store Store, index uint64) error {
+	for v := store.View(); v.Index() < index; v = store.View() {
+		v.WatchIndex()
+		if err := v.Changed(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckRecords returns an ErrConflict that names the agents which cannot store the records
+// of groups. If there is a record, all of them could when it was made.
+func (h *Hub) CheckRecords() error {
+	if h.cfg.View().HasGroups() || h.cfg.Older == nil {
+		return nil
+	}
+	var older []string
+	for _, name := range h.cfg.Older() {
+		older = append(older, string(name))
+	}
+	if len(older) > 0 {
+		return wire.Errorf(wire.CodeConflict, "every agent must support recorded groups: first upgrade, start or remove the agents on %s", strings.Join(older, ", "))
+	}
+	return nil
+}
+
+// overridden applies the settings of a permanent group to a consumer's request. It returns
+// a note for each setting that the consumer gave differently.
+func overridden(in *wire.Consume, g *state.Group) (notes []string) {
+	if g == nil || !g.Permanent {
+		return nil
+	}
+	note := func(given bool, name string, asked, used any) {
+		if given && asked != used {
+			notes = append(notes, fmt.Sprintf("group %s is permanent and has %s %v, which overrides %v; change it with framedb group update", g.Name, name, used, asked))
+		}
+	}
+	note(in.KeepLast > 1, "keep_last", in.KeepLast, g.KeepLast)
+	note(in.Spread, "spread", in.Spread, g.Spread)
+	note(in.NodeTag != "" && g.NodeTag != "", "node_tag", in.NodeTag, g.NodeTag)
+	in.KeepLast, in.Spread = g.KeepLast, g.Spread
+	return notes
+}
+
+// recordOf returns the record of the consumer's group, or nil.
+func recordOf(v *state.View, in *wire.Consume) *state.Group {
+	if in.Group == "" || in.Transient {
+		return nil
+	}
+	g, _ := v.Group(in.Group)
+	return g
+}
+
+// covers reports whether a record has all that the consumer asks for. g may be nil.
+func covers(g *state.Group, in *wire.Consume) bool {
+	return g != nil && !slices.ContainsFunc(in.Sources, func(s string) bool { return !g.Has(s, cmp.Or(g.NodeTag, in.NodeTag)) })
+}
+
+// disagrees reports whether a record that consumers made has other settings. g may be nil.
+func disagrees(g *state.Group, in *wire.Consume) bool {
+	return g != nil && !g.Permanent && (g.KeepLast != max(in.KeepLast, 1) || g.Spread != in.Spread)
+}
+
+// record proposes what a consumer asks for. accepted says that Redis has accepted its settings.
+func (h *Hub) record(ctx context.Context, in *wire.Consume, accepted bool) error {
+	if err := h.CheckRecords(); err != nil {
+		return err
+	}
+	cmd := state.JoinGroup{Name: in.Group, Sources: in.Sources, NodeTag: in.NodeTag, KeepLast: max(in.KeepLast, 1), Spread: in.Spread, Accepted: accepted}
+	if cmd.Last = in.Last; in.Resumed {
+		cmd.Last = 0
+	}
+	if self, ok := h.cfg.View().Node(h.cfg.Node); ok {
+		cmd.Near = slices.DeleteFunc(append(slices.Clone(self.Tags), self.Label), func(t wire.NodeTag) bool { return t == "" })
+	}
+	return propose(ctx, h.cfg.Store, cmd)
+}
+
+// recordFirst records a new consumer of a named group, so that all of them select the same
+// copies. If that is not possible now, or if Redis may yet refuse the consumer's settings,
+// it is left to keepRecorded.
+func (h *Hub) recordFirst(ctx context.Context, in *wire.Consume) error {
+	if g := recordOf(h.cfg.View(), in); in.Group == "" || in.Transient || covers(g, in) || disagrees(g, in) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.recordWithin)
+	defer cancel()
+	if err := h.record(ctx, in, false); errors.Is(err, wire.ErrTooLarge) {
+		return err
+	}
+	return nil
+}
+
+// keepRecorded makes sure that the record of a named group has the consumer's patterns for
+// as long as it is connected.
+func (c *Consumer) keepRecorded() {
+	pause := retry.NewBackoff(settleFor, 2*time.Second)
+	for accepted, renew := len(c.all()) > 0, false; c.ctx.Err() == nil; {
+		v := c.hub.cfg.View()
+		g := recordOf(v, &c.spec)
+		if !covers(g, &c.spec) || accepted && disagrees(g, &c.spec) || renew && len(g.Clusters) == 0 && !g.Permanent {
+			if err := c.hub.record(c.ctx, &c.spec, accepted); err != nil {
+				c.log.Debug("the group is not recorded yet", "err", err)
+				pause.Sleep(c.ctx)
+			} else {
+				accepted, renew = false, false
+			}
+			continue
+		}
+		pause.Reset()
+		waiting, cancel := context.WithTimeout(c.ctx, renewRecord)
+		accepted, renew = false, v.Changed(waiting) != nil
+		cancel()
+	}
+}
+
+// ExpireRecords removes the records that are on no cluster and that no consumer renews,
+// until ctx ends. Records that are on a cluster end through its Keeper. Only the leader acts.
+func (h *Hub) ExpireRecords(ctx context.Context, leads func() bool) {
+	for seen := (unchanged{}); retry.Sleep(ctx, renewRecord); {
+		seen = h.expireRecords(ctx, seen, time.Now(), leads())
+	}
+}
+
+// unchanged says since when this agent has seen each version of a record.
+type unchanged map[state.RemoveGroup]time.Time
+
+func (h *Hub) expireRecords(ctx context.Context, before unchanged, now time.Time, act bool) unchanged {
+	seen := unchanged{}
+	for _, g := range h.cfg.View().Groups() {
+		if g.Permanent || len(g.Clusters) > 0 {
+			continue
+		}
+		cmd := state.RemoveGroup{Name: g.Name, ModifyIndex: g.ModifyIndex}
+		if seen[cmd] = cmp.Or(before[cmd], now); act && now.Sub(seen[cmd]) >= keepRecord {
+			if err := propose(ctx, h.cfg.Store, cmd); err != nil {
+				h.cfg.Logger.Debug("cannot remove the record of a group; retrying", "group", g.Name, "err", err)
+			}
+		}
+	}
+	return seen
+}

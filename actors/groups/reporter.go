@@ -1,0 +1,81 @@
+package groups
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// reportAtOnce bounds the reports of one command, which must fit into a Raft entry.
+const reportAtOnce = 500
+
+// reporter stores what a Keeper did in Redis, whenever there is a leader. Its queue holds
+// each kind of report once for a subscription. If the queue is lost, the next Keeper finds
+// the same again, or else reports a restart.
+type reporter struct {
+	cluster wire.ClusterName
+	store   Store
+	log     *slog.Logger
+	added   chan struct{}
+
+	mu     sync.Mutex
+	queue  []state.GroupReport        // guarded by mu
+	queued map[state.GroupReport]bool // guarded by mu; by subject
+}
+
+func newReporter(cluster wire.ClusterName, store Store, log *slog.Logger) *reporter {
+	return &reporter{cluster: cluster, store: store, log: log, added: make(chan struct{}, 1), queued: map[state.GroupReport]bool{}}
+}
+
+func subject(r state.GroupReport) state.GroupReport {
+	r.Dropped, r.Restarted = 0, false
+	return r
+}
+
+// add queues a report, unless one with the same subject is waiting.
+func (r *reporter) add(report state.GroupReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.queued[subject(report)] {
+		r.queued[subject(report)], r.queue = true, append(r.queue, report)
+		signal(r.added)
+	}
+}
+
+func (r *reporter) run(ctx context.Context) {
+	pause := retry.NewBackoff(settleFor, 2*time.Second)
+	for ctx.Err() == nil {
+		some := r.next(0)
+		if len(some) == 0 {
+			select {
+			case <-r.added:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if err := propose(ctx, r.store, state.ReportGroups{Cluster: r.cluster, Reports: some}); err != nil {
+			r.log.Debug("cannot update the records of consumer groups; retrying", "err", err)
+			pause.Sleep(ctx)
+			continue
+		}
+		pause.Reset()
+		r.next(len(some))
+	}
+}
+
+// next removes the first done reports, and returns those to send next.
+func (r *reporter) next(done int) []state.GroupReport {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, report := range r.queue[:done] {
+		delete(r.queued, subject(report))
+	}
+	r.queue = r.queue[done:]
+	return slices.Clone(r.queue[:min(len(r.queue), reportAtOnce)])
+}

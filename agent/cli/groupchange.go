@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// groupFlags are the settings of a permanent group.
+type groupFlags struct {
+	keepLast int
+	spread   bool
+	nodeTag  wire.NodeTag
+}
+
+func (o *groupFlags) register(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.IntVar(&o.keepLast, "keep-last", 1, "how many frames of a source may wait; the oldest are dropped")
+	f.BoolVar(&o.spread, "spread", false, "let several consumers have frames of one source at the same time")
+	f.StringVar((*string)(&o.nodeTag), "node-tag", "", "read the copy on this node tag of sources that have several")
+}
+
+// update returns the settings that were given.
+func (o *groupFlags) update(cmd *cobra.Command) (u wire.UpdateGroup) {
+	if cmd.Flags().Changed("keep-last") {
+		u.KeepLast = &o.keepLast
+	}
+	if cmd.Flags().Changed("spread") {
+		u.Spread = &o.spread
+	}
+	if cmd.Flags().Changed("node-tag") {
+		u.NodeTag = &o.nodeTag
+	}
+	return u
+}
+
+func (a *app) groupCreate() *cobra.Command {
+	var o groupFlags
+	cmd := &cobra.Command{
+		Use:   "create NAME SOURCE...",
+		Short: "Create a permanent consumer group",
+		Long: `Create a consumer group that collects frames from now on, with or without consumers,
+until it is removed. Its settings override those of its consumers. Sources are names or
+patterns, and need not be mapped yet. A group that consumers created keeps its frames.`,
+		ValidArgsFunction: a.offer(1, groupNames, a.offer(-1, sourceNames, nil)),
+		Example:           "  framedb group create recorder 'camera-*' --keep-last 3000",
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			u := o.update(s.cmd)
+			if err := u.Validate(); err != nil {
+				return err
+			}
+			g, err := s.client.CreateGroup(ctx, wire.CreateGroup{Name: wire.GroupName(args[0]), Sources: args[1:], KeepLast: o.keepLast, Spread: o.spread, NodeTag: o.nodeTag})
+			if err != nil {
+				return err
+			}
+			return s.print(g, func() { s.groupRecords([]wire.GroupRecord{g}) })
+		}),
+	}
+	o.register(cmd)
+	return cmd
+}
+
+func (a *app) groupUpdate() *cobra.Command {
+	var o groupFlags
+	cmd := &cobra.Command{
+		Use:   "update NAME [SOURCE...]",
+		Short: "Change a permanent consumer group",
+		Long: `Change the settings that are given. Sources, if any, replace the group's list. Running
+consumers follow the change. A lower --keep-last drops the oldest waiting frames.`,
+		Example:           "  framedb group update recorder --keep-last 9000\n  framedb group update recorder 'camera-*' door",
+		ValidArgsFunction: a.offer(1, groupNames, a.offer(-1, sourceNames, nil)),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			u := o.update(s.cmd)
+			if len(args) > 1 {
+				u.Sources = args[1:]
+			} else if u.KeepLast == nil && u.Spread == nil && u.NodeTag == nil {
+				return usagef(s.cmd, "give sources, --keep-last, --spread or --node-tag")
+			}
+			g, err := s.client.UpdateGroup(ctx, wire.GroupName(args[0]), u)
+			if err != nil {
+				return err
+			}
+			return s.print(g, func() { s.groupRecords([]wire.GroupRecord{g}) })
+		}),
+	}
+	o.register(cmd)
+	return cmd
+}
+
+// groupRecords prints what groups ask for.
+func (s *session) groupRecords(list []wire.GroupRecord) {
+	t := newTable(s.out, "GROUP", "PERMANENT", "KEEP LAST", "SPREAD", "TAG", "SOURCES")
+	for _, g := range list {
+		t.row(g.Name, g.Permanent, g.KeepLast, g.Spread, g.NodeTag, strings.Join(g.Sources, " "))
+	}
+	t.flush()
+}
+
+func (s *session) printGroupRemoved(g *wire.RemovedGroup) {
+	fmt.Fprintf(s.out, "group %s is removed; frames released: %d\n", g.Name, g.Frames)
+}
+
+func groupNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+	list, err := c.Groups(ctx, "")
+	return namesOf(list.Records, func(g wire.GroupRecord) wire.GroupName { return g.Name }), err
+}

@@ -1,0 +1,213 @@
+package frames
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+//go:embed group_plan.lua
+var groupPlanScript string
+
+const (
+	fnGroupSubscribe function = "group_subscribe"
+	fnGroupClaim     function = "group_claim"
+	fnGroupNeglect   function = "group_neglect"
+	fnGroupClose     function = "group_close"
+	fnGroupRemove    function = "group_remove"
+)
+
+const (
+	// appliedKey holds the index of the owner's last plan. With ":<source>" appended, it
+	// holds that of the source's last complete plan.
+	appliedKey = "framedb:applied"
+	// subscribeAtOnce bounds the subscriptions of one Redis call, to a few milliseconds of work.
+	subscribeAtOnce = 250
+)
+
+// Plan lists subscriptions that must exist on a cluster. A subscription is a group's queue
+// for one source. Indexes are positions in the agents' Raft log.
+type Plan struct {
+	// Index is the position at which the plan was made.
+	Index uint64 `json:"index"`
+	// Groups holds each group that Sources names.
+	Groups  map[wire.GroupName]GroupPlan `json:"groups,omitempty"`
+	Sources []SourcePlan                 `json:"sources,omitempty"`
+	// Asked says that a consumer asks for the subscriptions; see [Cluster.NeglectSources].
+	Asked bool `json:"asked,omitempty"`
+}
+
+// GroupPlan describes a group of a [Plan].
+type GroupPlan struct {
+	// KeepLast and Spread are used if the group is new or permanent.
+	KeepLast  int  `json:"keep"`
+	Spread    bool `json:"spread,omitempty"`
+	Permanent bool `json:"permanent,omitempty"`
+	// Existed says that the cluster has had the group. If it lacks the group now, it has lost
+	// its data.
+	Existed bool `json:"existed,omitempty"`
+}
+
+// SourcePlan describes a source of a [Plan], which is mapped to the cluster.
+type SourcePlan struct {
+	Source wire.SourceID `json:"source"`
+	// Stay is the index of the source's mapping; see [Backlog].
+	Stay uint64 `json:"stay"`
+	// History is the length of the source's history. It is set only by those who plan for all
+	// recorded groups, and then marks the source as ready for ingestion; see [Lane].
+	History       int            `json:"history,omitempty"`
+	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+}
+
+// Subscription describes a group's subscription in a [SourcePlan].
+type Subscription struct {
+	Group wire.GroupName `json:"group"`
+	// Last is as in [Join], and is used if the subscription is new.
+	Last int `json:"last"`
+	// Since is the index from which the subscription has been wanted. If the cluster lost the
+	// group after that, the subscription starts with FromStart and its next frame is restarted.
+	Since uint64 `json:"since"`
+	// Restart marks the next frame as restarted if the subscription is new.
+	Restart bool `json:"restart,omitempty"`
+	// Held holds the deliveries back, because earlier frames may wait on another cluster; see
+	// [Cluster.OpenSource].
+	Held bool `json:"held,omitempty"`
+	// Reports is sorted by Index. The subscription takes each of them over once.
+	Reports []Report `json:"reports,omitempty"`
+}
+
+// Report is what a subscription has not told its consumers yet.
+type Report struct {
+	Index     uint64 `json:"index"`
+	Dropped   int64  `json:"dropped"`
+	Restarted bool   `json:"restarted,omitempty"`
+}
+
+// Subscribe creates what the cluster lacks of a plan. It removes nothing, and is idempotent.
+//
+// Errors: ErrUnavailable (a group is being removed; the others have been subscribed).
+func (c *Cluster) Subscribe(ctx context.Context, p Plan) error {
+	return c.subscribe(ctx, planPart{}, p)
+}
+
+// Apply is Subscribe for the cluster's owner, whose plan adds to the one that it applied at
+// the index after. It stores p.Index for [Cluster.Applied].
+//
+// Errors: those of Subscribe; ErrUnavailable (the cluster has lost the earlier plan).
+func (c *Cluster) Apply(ctx context.Context, p Plan, after uint64) error {
+	return c.subscribe(ctx, planPart{Owner: true, After: after}, p)
+}
+
+// planPart is what one Redis call gets of a plan.
+type planPart struct {
+	Plan
+	Owner bool   `json:"owner,omitempty"`
+	After uint64 `json:"after"`
+}
+
+func (c *Cluster) subscribe(ctx context.Context, part planPart, p Plan) error {
+	ending := 0
+	for rest := p.Sources; len(rest) > 0; part.After = p.Index {
+		part.Plan = Plan{Index: p.Index, Asked: p.Asked, Groups: map[wire.GroupName]GroupPlan{}}
+		for n := 0; n < subscribeAtOnce && len(rest) > 0; rest = rest[1:] {
+			part.Sources = append(part.Sources, rest[0])
+			n += 1 + len(rest[0].Subscriptions)
+			for _, s := range rest[0].Subscriptions {
+				part.Groups[s.Group] = p.Groups[s.Group]
+			}
+		}
+		text, _ := json.Marshal(part) // cannot fail
+		n, err := c.number(ctx, fnGroupSubscribe, []string{string(text)})
+		if n < 0 {
+			err = wire.Errorf(wire.CodeUnavailable, "cluster %s has lost its subscriptions", c.Name())
+		}
+		if err != nil {
+			return err
+		}
+		ending += n
+	}
+	if ending > 0 {
+		return wire.InField("group", wire.Errorf(wire.CodeUnavailable, "the group is being removed: retry in a second"))
+	}
+	return nil
+}
+
+// Applied returns the highest index that Apply has stored. It is lower than expected
+// if the cluster has lost data.
+func (c *Cluster) Applied(ctx context.Context) (uint64, error) {
+	reply, err := c.readGroupKey(ctx, "GET", appliedKey)
+	return indexOf(reply), err
+}
+
+// indexOf parses a reply that holds an index. A missing key gives 0.
+func indexOf(reply any) uint64 {
+	text, _ := reply.(string)
+	index, _ := strconv.ParseUint(text, 10, 64)
+	return index
+}
+
+// ClaimSources assigns the sources to m if it is its group's only consumer. It reports
+// whether all of them now have a consumer or need none.
+func (c *Cluster) ClaimSources(ctx context.Context, m Consumer, sources []wire.SourceID) (bool, error) {
+	for some := range slices.Chunk(sources, subscribeAtOnce) {
+		if n, err := c.number(ctx, fnGroupClaim, withSources([]string{string(m.Group), m.ID}, some)); n == 0 {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func withSources(args []string, sources []wire.SourceID) []string {
+	for _, s := range sources {
+		args = append(args, string(s))
+	}
+	return args
+}
+
+// NeglectSources names all subscriptions of a group that nobody asks for. Each of them
+// ends once it has been named for ten minutes without a break, and its frames are released.
+// The result lists those that have ended.
+//
+// Errors: ErrConflict (the group's generation has changed).
+func (c *Cluster) NeglectSources(ctx context.Context, g wire.GroupName, generation string, sources []wire.SourceID) (ended []wire.SourceID, err error) {
+	args := withSources([]string{string(g), generation, strconv.Itoa(endAtOnce)}, sources)
+	for more := true; more; {
+		reply, err := c.run(ctx, fnGroupNeglect, true, nil, args)
+		answer := texts(reply)
+		if err != nil || len(answer) == 0 {
+			return ended, cmp.Or(err, error(wire.Errorf(wire.CodeConflict, "group %q has changed", g)))
+		}
+		more, args[1] = answer[0] == "1", answer[1]
+		for _, source := range answer[2:] {
+			ended = append(ended, wire.SourceID(source))
+		}
+	}
+	return ended, nil
+}
+
+// CloseSource stops a subscription from collecting frames, until it is subscribed again.
+// The frames that it has are still delivered.
+func (c *Cluster) CloseSource(ctx context.Context, g wire.GroupName, source wire.SourceID) error {
+	_, err := c.number(ctx, fnGroupClose, []string{string(g), string(source)})
+	return err
+}
+
+// RemoveGroup ends a group now and releases its frames. It spares a group that a plan has
+// made permanent after index.
+//
+// Errors: ErrConflict (the group has consumers).
+func (c *Cluster) RemoveGroup(ctx context.Context, g wire.GroupName, index uint64) error {
+	consumers, err := c.number(ctx, fnGroupRemove, []string{string(g), strconv.FormatUint(index, 10)})
+	if consumers > 0 {
+		return wire.Errorf(wire.CodeConflict, "group %q has consumers on cluster %s: stop them first", g, c.Name())
+	}
+	for ended := g; err == nil && ended != ""; {
+		ended, _, err = c.EndGroup(ctx)
+	}
+	return err
+}

@@ -1,0 +1,92 @@
+package groupapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Groups is the part of groups.Hub that maintains recorded groups.
+type Groups interface {
+	control.Subscriber
+	// CheckRecords returns an ErrConflict that names the agents which cannot record groups.
+	CheckRecords() error
+	// RemoveGroup releases the frames of a group that has no consumers. It calls unrecord to
+	// delete the group's record.
+	RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error)
+}
+
+func errNoGroups() error {
+	return wire.Errorf(wire.CodeUnavailable, "this agent does not maintain consumer groups")
+}
+
+// GetGroup returns the record of a named group.
+func (s *Service) GetGroup(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.GroupName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	g, found := s.cfg.Store.View().Group(name)
+	if !found {
+		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "group %q is not recorded", name)
+	}
+	return web.Reply{Body: g.Record()}, nil
+}
+
+// CreateGroup declares a permanent group.
+func (s *Service) CreateGroup(c *gin.Context, in *wire.CreateGroup) (web.Reply, error) {
+	if err := in.Validate(); err != nil {
+		return web.Reply{}, err
+	}
+	in.KeepLast = max(in.KeepLast, 1)
+	record, err := s.declare(c, state.CreateGroup{CreateGroup: *in})
+	return web.Reply{Status: http.StatusCreated, Body: record}, err
+}
+
+// UpdateGroup changes a permanent group.
+func (s *Service) UpdateGroup(c *gin.Context, in *wire.UpdateGroup) (web.Reply, error) {
+	name, err := web.PathName[wire.GroupName](c, "name")
+	if err == nil {
+		err = in.Validate()
+	}
+	if err != nil {
+		return web.Reply{}, err
+	}
+	record, err := s.declare(c, state.UpdateGroup{Name: name, UpdateGroup: *in})
+	return web.Reply{Body: record}, err
+}
+
+func (s *Service) declare(c *gin.Context, cmd state.Command) (record wire.GroupRecord, err error) {
+	if s.cfg.Groups == nil {
+		return record, errNoGroups()
+	}
+	if err = s.cfg.Groups.CheckRecords(); err == nil {
+		record, _, err = control.Propose[wire.GroupRecord](s.cfg.Control, c, cmd)
+	}
+	return record, err
+}
+
+// RemoveGroup removes a named group and releases its frames.
+func (s *Service) RemoveGroup(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.GroupName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if s.cfg.Groups == nil {
+		return web.Reply{}, errNoGroups()
+	}
+	removed, err := s.cfg.Groups.RemoveGroup(c.Request.Context(), name, func() error {
+		_, _, err := control.Propose[wire.RemovedGroup](s.cfg.Control, c, state.RemoveGroup{Name: name})
+		return err
+	})
+	if err == nil {
+		c.Set(web.Changed, true)
+	}
+	return web.Reply{Body: removed}, err
+}
