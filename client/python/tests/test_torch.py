@@ -57,7 +57,7 @@ def test_four_workers_share_the_frames(db: framedb.FrameDB, sources: Callable[[i
 
 
 LOADERS = {
-    "two workers": {"batch_size": 4, "num_workers": 2, "in_order": False},
+    "more workers than sources, in turn": {"batch_size": 4, "num_workers": 3, "batches": 3},
     "no worker": {"batch_size": 4},
     "without sources": {"batch_size": 4, "num_workers": 1, "kind": "collate"},
     "more than 64 frames ahead": {"batch_size": 40, "num_workers": 1, "batches": 1},

@@ -2,7 +2,7 @@
 
 A DataLoader reads ahead, and discards those batches at the end of an epoch. It has no interface that reports which
 batches reached the program. So this module wraps two of its methods: the one that builds a batch, and the one that
-hands it out. Batches without frames pass through both unchanged. With other loaders, or if PyTorch renames these
+receives it. Batches without frames pass through both unchanged. With other loaders, or if PyTorch renames these
 methods, a frame is acknowledged when its source's name is unpickled.
 """
 
@@ -41,9 +41,8 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
             ...
 
     It takes the arguments of `framedb.consume`. Each worker of a DataLoader is a consumer. A frame is acknowledged
-    when the loop gets its batch; frames that were only read ahead return to the group. Give `in_order=False`:
-    otherwise the loader asks its workers in turn, and one whose cameras are silent stops all others. Without `group`
-    the workers' group ends with them.
+    when the loop gets its batch; frames that were only read ahead return to the group. Batches come as soon as they
+    are ready, as with `in_order=False`. Without `group` the workers' group ends with them.
     """
 
     def __init__(self, *sources: str, group: str | None = None, **options: Any) -> None:
@@ -141,13 +140,17 @@ def _with_receipts(build: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any
     return fetch
 
 
-def _confirming(process: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(process)
-    def process_data(*args: Any, **options: Any) -> Any:
-        data = process(*args, **options)
-        return data.hand_out() if isinstance(data, _Batch) else data
+def _confirming(receive: Callable[[Any], tuple[Any, Any]]) -> Callable[[Any], tuple[Any, Any]]:
+    @functools.wraps(receive)
+    def get_data(loop: Any) -> tuple[Any, Any]:
+        index, data = receive(loop)
+        if not isinstance(data, _Batch) or sys._getframe(1).f_code.co_name == "_reset":  # which discards it
+            return index, data
+        # The batch must not wait for another worker's: that worker may be waiting for the sources of these frames.
+        loop._in_order = False
+        return index, data.hand_out()
 
-    return process_data
+    return get_data
 
 
 def _wrap_data_loader() -> None:
@@ -155,7 +158,7 @@ def _wrap_data_loader() -> None:
         from torch.utils.data._utils.fetch import _IterableDatasetFetcher as Fetcher
         from torch.utils.data.dataloader import _MultiProcessingDataLoaderIter as Loop
 
-        Fetcher.fetch, Loop._process_data = _with_receipts(Fetcher.fetch), _confirming(Loop._process_data)
+        Fetcher.fetch, Loop._get_data = _with_receipts(Fetcher.fetch), _confirming(Loop._get_data)
 
 
 _wrap_data_loader()

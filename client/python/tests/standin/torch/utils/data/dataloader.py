@@ -1,3 +1,4 @@
+import itertools
 import multiprocessing
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -29,26 +30,31 @@ class DataLoader:
 
 class _MultiProcessingDataLoaderIter:
     def batches(self, loader: DataLoader) -> Iterator[Any]:
-        workers = {}
+        workers, self._in_order = {}, loader.in_order
         for _ in range(loader.num_workers):
             here, there = multiprocessing.Pipe()
             workers[here] = multiprocessing.get_context("fork").Process(target=work, args=(loader, there), daemon=True)
             workers[here].start()
             here.send(True)
             here.send(True)
+        self.pipes, early = list(workers), {pipe: [] for pipe in workers}
         try:
-            while True:
-                for pipe, data in [(pipe, pipe.recv()) for pipe in wait(workers)]:
-                    pipe.send(True)
-                    yield self._process_data(data)
+            for turn in itertools.cycle(workers):
+                while not early[turn]:
+                    pipe, data = self._get_data()
+                    early[pipe].append(data)
+                    turn = turn if self._in_order else pipe
+                turn.send(True)
+                if isinstance(data := early[turn].pop(0), Exception):
+                    raise data
+                yield data
         finally:
             for pipe, worker in workers.items():
                 pipe.send(False)
-                worker.join(0.5)
+                worker.join(0.1)
                 worker.terminate()
                 worker.join()
 
-    def _process_data(self, data: Any) -> Any:
-        if isinstance(data, Exception):
-            raise data
-        return data
+    def _get_data(self) -> tuple[Any, Any]:
+        pipe = wait(self.pipes)[0]
+        return pipe, pipe.recv()
