@@ -279,6 +279,10 @@ func (s *sweeps) Sweep(_ context.Context, id wire.FrameDBID) (objects.Swept, err
 	return objects.Swept{}, nil
 }
 
+func (s *sweeps) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
+	return s.Sweep(ctx, id+" quickly")
+}
+
 // TestOwnersSweep has every FrameDB swept by its owner alone, every ten minutes.
 func TestOwnersSweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -298,6 +302,9 @@ func TestOwnersSweep(t *testing.T) {
 			if n := s1.of[id]; n < 9 || n > 11 {
 				t.Errorf("%s was swept %d times in 101 minutes", id, n)
 			}
+		}
+		if disk, memory := s1.of["corpus quickly"], s1.of["alpha quickly"]; disk < 1190 || memory > 0 {
+			t.Errorf("%d quick sweeps of the database and %d of the cluster", disk, memory)
 		}
 		if len(s2.of) > 0 {
 			t.Errorf("the other node swept %v", s2.of)

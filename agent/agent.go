@@ -78,6 +78,7 @@ type agent struct {
 	storage   deploy.StorageDriver
 	sentinels *sentinel.Client
 	objects   *pool.Pool
+	space     *space
 	backups   *backups
 	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
@@ -136,7 +137,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -323,7 +324,7 @@ func (a *agent) startActors(context.Context) error {
 	}
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver,
-		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{}, Backups: a.backups},
+		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions,

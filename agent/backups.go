@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // planned is the job name of scheduled backups. An instance has one plan at a time, and
@@ -149,8 +150,13 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 	}
 	report, err := backup.Run(ctx, backup.Job{
 		Name: planned, Instant: schedule.Last(b.now()), FrameDB: id, Store: b.store(id),
-		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep,
+		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep, SkipDamaged: true,
 	})
+	if err == nil && report.SkippedDamaged > 0 {
+		err := fmt.Errorf("backup %s lacks %s: see framedb backup list %s",
+			report.Name, findings.Count(int(report.SkippedDamaged), "damaged object"), id)
+		return string(report.Name), report.Created, err
+	}
 	if err != nil && report.Name != "" {
 		err = fmt.Errorf("backup %s succeeded, but deleting old backups failed: %w", report.Name, err)
 	}

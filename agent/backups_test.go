@@ -138,6 +138,25 @@ func TestOneBackupOfEachInstant(t *testing.T) {
 	}
 }
 
+// A scheduled backup leaves out a damaged object, and says so.
+func TestScheduledBackupReportsDamage(t *testing.T) {
+	t.Parallel()
+	s3, rdb := s3test.Start(t), redistest.Start(t).Client()
+	s3.MakeBucket("backups")
+	store := objects.New(redisstore.New(redisstore.Config{Master: fixed{rdb}}))
+	rdb.MSet(t.Context(), "good", "x", "bad", "x")
+	rdb.HSet(t.Context(), wire.ObjectPrefix+"bad", "size", "?")
+	b, err := newBackups([]backup.Target{targetAt(s3, s3.Endpoint)}, backup.Config{}, func(wire.FrameDBID) *objects.Store { return store })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+	name, _, err := b.Run(t.Context(), "disk", wire.BackupPlan{Schedule: "@daily", Target: "s3"})
+	if name == "" || err == nil || !strings.Contains(err.Error(), "lacks 1 damaged object") {
+		t.Errorf("backup %q, %v", name, err)
+	}
+}
+
 // lastLine sends a long-running request, calls heard for each response line, and returns
 // the last line.
 func (p *proc) lastLine(path, body string, heard func(map[string]any)) (map[string]any, error) {

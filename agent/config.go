@@ -131,6 +131,8 @@ type Config struct {
 	MariaDB    string `koanf:"mariadbd"`
 	// StoragePort is where the search for a persistent instance's free port starts.
 	StoragePort int `koanf:"storage_port"`
+	// StorageMinFree is the disk space in bytes that persistent instances leave free.
+	StorageMinFree int64 `koanf:"storage_min_free"`
 	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without
 	// backup then lose their frames. Default: true only with Dev in a temporary directory.
 	StopProcessesOnExit bool `koanf:"stop_processes_on_exit"`
@@ -455,6 +457,7 @@ func (c *Config) fillIngest() {
 	fill(&c.IngestSpoolBytes, ingest.DefaultSpoolBytes)
 	fill(&c.IngestSpoolAge, ingest.DefaultSpoolAge)
 	fill(&c.IngestSpoolMinFree, spool.DefaultMinFree)
+	fill(&c.StorageMinFree, defaultStorageMinFree)
 	fill(&c.IngestSpillAfter, ingest.DefaultSpillAfter)
 }
 

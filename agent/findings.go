@@ -32,6 +32,7 @@ const (
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
+	list = append(list, a.space.findings()...)
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)

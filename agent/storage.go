@@ -12,7 +12,7 @@ import (
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.
-type database struct{}
+type database struct{ space *space }
 
 var _ storage.Database = database{}
 
@@ -21,13 +21,40 @@ func (database) Ask(ctx context.Context, at sqlstore.Server) (wire.Engine, strin
 	return about.Engine, about.Version, err
 }
 
-func (database) Prepare(ctx context.Context, at sqlstore.Server) error { return at.Prepare(ctx) }
+// Prepare also limits a local database, so that not even its first puts can fill the disk.
+func (d database) Prepare(ctx context.Context, at sqlstore.Server) error {
+	if at.Socket == "" {
+		return at.Prepare(ctx)
+	}
+	b, err := sqlstore.OpenServer(ctx, at, sqlstore.Config{PoolSize: 1})
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	disk, err := d.space.disk()
+	if err == nil {
+		_, err = b.SetRoom(ctx, disk)
+	}
+	if err != nil {
+		d.space.log.Warn("a new database is not limited by storage_min_free yet", "err", err)
+	}
+	return nil
+}
 
 // sweeper implements sweep.Objects with the pool's stores.
 type sweeper struct{ pool *pool.Pool }
 
-var _ sweep.Objects = sweeper{}
+var (
+	_ sweep.Objects      = sweeper{}
+	_ sweep.QuickObjects = sweeper{}
+)
 
 func (s sweeper) Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
 	return s.pool.Store(id).Sweep(ctx, objects.DefaultSweepAges())
+}
+
+func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
+	ages := objects.DefaultSweepAges()
+	ages.Quick = true
+	return s.pool.Store(id).Sweep(ctx, ages)
 }

@@ -58,6 +58,7 @@ func (c *Config) Validate() error {
 		{"ingest_memory_bytes", checkRange(c.IngestMemoryBytes, 16<<20, 1<<40)},
 		{"ingest_spool_bytes", checkRange(c.IngestSpoolBytes, 64<<20, 1<<50)},
 		{"ingest_spool_age", checkRange(c.IngestSpoolAge, time.Minute, maxSpoolAge)},
+		{"storage_min_free", checkRange(c.StorageMinFree, 1<<20, 1<<50)},
 		{"ingest_spool_min_free", checkRange(c.IngestSpoolMinFree, 1<<20, 1<<50)},
 		{"ingest_sync_every", checkRange(c.IngestSyncEvery, 0, time.Minute)},
 		{"ingest_spill_after", checkRange(c.IngestSpillAfter, time.Millisecond, time.Hour)},

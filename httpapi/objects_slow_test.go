@@ -198,3 +198,41 @@ func TestTransfersAreBounded(t *testing.T) {
 		a.do("PUT", "/v1/framedbs/zeros/objects/zeros", "x").want(t, 201)
 	})
 }
+
+// A download reserves only what it buffers. Without memory it waits, and is refused only
+// after a while.
+func TestDownloadsQueueForMemory(t *testing.T) {
+	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
+		statuses := make(chan string, 1)
+		get := func(header string) net.Conn {
+			c := dial()
+			t.Cleanup(func() { c.Close() })
+			send(t, c, "GET "+zerosPath+header+"\r\n")
+			go func() {
+				status := make([]byte, len("HTTP/1.1 200"))
+				io.ReadFull(c, status) // and then stall
+				statuses <- string(status[9:])
+			}()
+			return c
+		}
+		expect := func(what, want string) {
+			t.Helper()
+			if got := <-statuses; got != want {
+				t.Fatalf("%s: status %s, want %s", what, got, want)
+			}
+		}
+		var slow net.Conn
+		for i := range 76 {
+			slow = get("")
+			expect(fmt.Sprint("slow reader ", i), "200")
+		}
+		get("Range: bytes=0-4095\r\n")
+		expect("a small range", "206")
+		get("")
+		synctest.Wait()
+		slow.Close()
+		expect("a download that waits for another's memory", "200")
+		get("")
+		expect("a download that waits in vain", "429")
+	})
+}

@@ -2247,6 +2247,7 @@ components:
         modified: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         foreign: {type: boolean}
+        damaged: {type: boolean, description: 'in a listing: its metadata cannot be read; replace or delete it'}
     ObjectPage:
       type: object
       required: [objects]

@@ -40,7 +40,7 @@ func (s *Storage) Receive(c actor.Context) {
 		job.Spawn(c, crashlog.Sweeper, func() actor.Actor {
 			return sweep.New(sweep.Config{
 				Context: s.cfg.Context, Jobs: s.cfg.Jobs, ID: s.cfg.ID, Objects: s.cfg.Objects,
-				Every: cmp.Or(s.cfg.Timing.Sweep, sweep.DefaultEvery), Logger: s.cfg.Logger,
+				Every: cmp.Or(s.cfg.Timing.Sweep, sweep.DefaultEvery), QuickEvery: sweep.DefaultQuickEvery, Logger: s.cfg.Logger,
 			})
 		})
 	}

@@ -44,7 +44,7 @@ type Backups interface {
 	// Run makes one backup, unless another owner has already made it, and prunes old backups
 	// according to the plan. Only ctx limits its duration. at is the start of the backup;
 	// later writes may be missing from it. A name together with an error means that the backup
-	// succeeded and pruning failed.
+	// was made, but lacks damaged objects or pruning failed.
 	Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPlan) (name string, at time.Time, err error)
 }
 

@@ -16,13 +16,25 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// DefaultEvery is the pause between two sweeps.
-const DefaultEvery = 10 * time.Minute
+const (
+	// DefaultEvery is the pause between two full sweeps.
+	DefaultEvery = 10 * time.Minute
+	// DefaultQuickEvery is the pause between two quick sweeps. It determines how soon expired
+	// objects are freed.
+	DefaultQuickEvery = 5 * time.Second
+	// firstWithin spreads the first sweeps of different instances. It is short, because S3
+	// lists what older versions stored in a cluster only after a sweep.
+	firstWithin = 10 * time.Second
+)
 
-// Objects sweeps the objects of an in-memory or persistent instance. Each sweep does a
-// bounded amount of work.
+// Objects sweeps the objects of an in-memory or persistent instance.
 type Objects interface {
 	Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, error)
+}
+
+// QuickObjects also offers a sweep that is cheap if there is nothing to free.
+type QuickObjects interface {
+	SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error)
 }
 
 // Config configures a Sweeper.
@@ -35,6 +47,9 @@ type Config struct {
 	Objects Objects
 	Every   time.Duration
 	Logger  *slog.Logger
+	// QuickEvery is the pause between quick sweeps, if Objects implements QuickObjects. With
+	// 0 there are none.
+	QuickEvery time.Duration
 }
 
 type (
@@ -52,6 +67,10 @@ type Sweeper struct {
 	cfg   Config
 	jobs  *job.Jobs
 	timer *time.Timer
+
+	// Only the running sweep uses these fields.
+	nextFull time.Time
+	failures int // consecutive
 }
 
 // New returns a Sweeper that schedules its first sweep when it receives actor.Started.
@@ -63,7 +82,7 @@ func (s *Sweeper) Receive(c actor.Context) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
 		s.jobs = job.Start(s.cfg.Context, c, s.cfg.Jobs)
-		s.rest(c, rand.N(s.cfg.Every+1)) // spread the sweeps of different instances
+		s.rest(c, rand.N(min(s.cfg.Every, firstWithin)+1))
 	case *actor.Stopping, *actor.Restarting:
 		s.timer.Stop()
 	case due:
@@ -74,7 +93,7 @@ func (s *Sweeper) Receive(c actor.Context) {
 		})
 	case swept:
 		if msg.by == s { // ignore sweeps from before a restart
-			s.rest(c, s.cfg.Every)
+			s.rest(c, s.pause())
 		}
 	}
 }
@@ -84,17 +103,40 @@ func (s *Sweeper) rest(c actor.Context, pause time.Duration) {
 	s.timer = time.AfterFunc(pause, func() { root.Send(self, due{}) })
 }
 
+// pause returns the time until the next sweep. A failed one is retried early, with backoff.
+func (s *Sweeper) pause() time.Duration {
+	if _, quick := s.cfg.Objects.(QuickObjects); quick && s.cfg.QuickEvery > 0 {
+		return s.cfg.QuickEvery
+	}
+	if s.failures > 0 {
+		return min(DefaultQuickEvery<<min(s.failures-1, 10), s.cfg.Every)
+	}
+	return s.cfg.Every
+}
+
 func (s *Sweeper) sweep() {
 	ctx, cancel := context.WithTimeout(s.jobs.Context(), s.cfg.Every)
 	defer cancel()
-	s.cfg.Logger.Debug("sweeping objects", "framedb_id", s.cfg.ID)
-	freed, err := s.cfg.Objects.Sweep(ctx, s.cfg.ID)
-	switch {
-	case s.jobs.Context().Err() != nil:
-	case err != nil:
-		s.cfg.Logger.Warn("objects could not be swept, will try again", "framedb_id", s.cfg.ID, "in", s.cfg.Every, "err", err)
-	case freed != objects.Swept{}:
-		s.cfg.Logger.Info("objects were swept", "framedb_id", s.cfg.ID,
+	run, level, nextFull := s.cfg.Objects.Sweep, slog.LevelInfo, time.Now().Add(s.cfg.Every)
+	if quick, ok := s.cfg.Objects.(QuickObjects); ok && time.Now().Before(s.nextFull) {
+		run, level, nextFull = quick.SweepQuickly, slog.LevelDebug, s.nextFull
+	} else {
+		s.cfg.Logger.Debug("sweeping objects", "framedb_id", s.cfg.ID)
+	}
+	freed, err := run(ctx, s.cfg.ID)
+	if err != nil {
+		// The first failure is usually an instance that is still starting.
+		if s.failures++; s.failures%warnEvery == 2 && s.jobs.Context().Err() == nil {
+			s.cfg.Logger.Warn("objects could not be swept, will try again", "framedb_id", s.cfg.ID, "err", err)
+		}
+		return
+	}
+	s.failures, s.nextFull = 0, nextFull
+	if freed != (objects.Swept{}) {
+		s.cfg.Logger.Log(ctx, level, "objects were swept", "framedb_id", s.cfg.ID,
 			"expired", freed.Expired, "uploads", freed.Uploads, "chunks", freed.Chunks, "stale", freed.Stale)
 	}
 }
+
+// warnEvery is how many consecutive failures share one warning.
+const warnEvery = 20

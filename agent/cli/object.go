@@ -22,7 +22,8 @@ func (a *app) objectCommand() *cobra.Command {
 An object is named <framedb-id>/<key>. The ID is that of a persistent instance, of
 any member of a cluster, or the name of a cluster. The key is used literally and may
 contain slashes. A key that ends with a slash, or is empty, stands for all objects
-with that prefix, like a directory.
+with that prefix, like a directory. It does not stand for the frames that share the
+instance, unless you give --frames.
 
 On a node this goes to Redis or the database directly; from elsewhere it goes
 through the agent.`
@@ -48,6 +49,14 @@ func (n objectName) String() string { return string(n.id) + "/" + n.key }
 
 // isDirectory reports whether the name stands for all objects with its prefix.
 func (n objectName) isDirectory() bool { return n.key == "" || strings.HasSuffix(n.key, "/") }
+
+// asPrefix returns the key as the name of a directory.
+func (n objectName) asPrefix() string {
+	if n.isDirectory() {
+		return n.key
+	}
+	return n.key + "/"
+}
 
 // base returns the part of the key after the last slash.
 func (n objectName) base() string { return n.key[strings.LastIndexByte(n.key, '/')+1:] }
@@ -124,7 +133,7 @@ func (a *app) objectList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, more, err := listObjects(ctx, at.Store, n.key, max(limit, 1))
+			list, more, err := s.listBelow(ctx, at, n.key, max(limit, 1))
 			if err != nil {
 				return err
 			}
@@ -134,6 +143,7 @@ func (a *app) objectList() *cobra.Command {
 			return s.print(notNil(list), func() { s.objectTable(list) })
 		}),
 	}
+	addFramesFlag(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of objects")
 	return cmd
 }
@@ -141,14 +151,43 @@ func (a *app) objectList() *cobra.Command {
 func (s *session) objectTable(list []objects.Info) {
 	t := newTable(s.out, "KEY", "SIZE", "MODIFIED", "EXPIRES", "TYPE")
 	for _, o := range list {
+		if o.Damaged {
+			t.row(o.Key, "damaged", "", "", "")
+			continue
+		}
 		t.row(o.Key, formatBytes(o.Size), when(o.Modified), when(o.Expires), o.ContentType)
 	}
 	t.flush()
 }
 
+func addFramesFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("frames", false, "treat the frames below a prefix as objects")
+}
+
+// listBelow is like listObjects, but omits frames unless the command has --frames.
+func (s *session) listBelow(ctx context.Context, at objectStore, prefix string, limit int) (list []objects.Info, more bool, err error) {
+	withFrames, _ := s.cmd.Flags().GetBool("frames")
+	return listObjects(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
+}
+
+// storedBelow returns the objects with a prefix by their keys.
+func storedBelow(ctx context.Context, at objectStore, prefix string) (map[objects.Key]objects.Info, error) {
+	list, _, err := listObjects(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
+	stored := make(map[objects.Key]objects.Info, len(list))
+	for _, o := range list {
+		stored[o.Key] = o
+	}
+	return stored, err
+}
+
+// isFolder reports whether o stands for a directory, as S3 clients write them.
+func isFolder(o objects.Info) bool {
+	return o.Size == 0 && !o.Damaged && strings.HasSuffix(string(o.Key), "/")
+}
+
 // listObjects returns up to limit objects, or all if limit is negative. It sorts and
 // deduplicates them, because an in-memory instance does neither.
-func listObjects(ctx context.Context, store *objects.Store, prefix string, limit int) (list []objects.Info, more bool, err error) {
+func listObjects(ctx context.Context, store *objects.Store, prefix string, limit int, omit func(objects.Info) bool) (list []objects.Info, more bool, err error) {
 	opts := objects.ListOptions{Prefix: prefix}
 	for {
 		if limit >= 0 {
@@ -158,7 +197,7 @@ func listObjects(ctx context.Context, store *objects.Store, prefix string, limit
 		if err != nil {
 			return nil, false, err
 		}
-		list = append(list, page.Objects...)
+		list = append(list, slices.DeleteFunc(page.Objects, omit)...)
 		opts.Cursor = page.Next
 		if opts.Cursor == "" || limit >= 0 && len(list) >= limit {
 			break

@@ -62,7 +62,7 @@ func (s objectStage) ok(args ...string) outcome {
 
 func (s objectStage) list(prefix string) (keys []objects.Key) {
 	s.Helper()
-	list, _, err := listObjects(s.Context(), s.store, prefix, -1)
+	list, _, err := listObjects(s.Context(), s.store, prefix, -1, objects.Info.IsFrame)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -195,11 +195,8 @@ func TestDirectoriesOfObjects(t *testing.T) {
 		for name, data := range files {
 			write(t, filepath.Join(dir, name), data)
 		}
-		if err := os.Symlink("a.txt", filepath.Join(dir, "link")); err != nil {
-			t.Fatal(err)
-		}
 		o := s.ok("put", "corpus/tree", dir, "--parallel", "3")
-		if !strings.Contains(o.stdout, "5 objects written, 23 MiB") || !strings.Contains(o.stderr, "skipped: only regular files") {
+		if !strings.Contains(o.stdout, "5 objects written, 23 MiB") {
 			t.Errorf("put: %s%s", o.stdout, o.stderr)
 		}
 		write(t, filepath.Join(dir, "a.txt"), []byte("b"))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -32,6 +33,7 @@ func (a *app) objectRemove() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below a key that ends with a slash")
+	addFramesFlag(cmd)
 	addParallelFlag(cmd, &parallel)
 	return cmd
 }
@@ -68,7 +70,7 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 			all = append(all, victim{at, objects.Key(n.key), false})
 			continue
 		}
-		list, _, err := listObjects(ctx, at.Store, n.key, -1)
+		list, _, err := s.listBelow(ctx, at, n.key, -1)
 		if err != nil {
 			return err
 		}
@@ -116,6 +118,7 @@ skipped, so an interrupted copy can be repeated.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail if the object exists")
+	addFramesFlag(cmd)
 	addParallelFlag(cmd, &parallel)
 	return cmd
 }
@@ -152,8 +155,13 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 		return err
 	}
 	var list []objects.Info
+	var stored map[objects.Key]objects.Info
 	if many {
-		list, _, err = listObjects(ctx, in.Store, src.key, -1)
+		if list, _, err = s.listBelow(ctx, in, src.key, -1); err == nil {
+			stored, err = storedBelow(ctx, out, dst.key)
+		}
+		// The top of an instance has no object that stands for it.
+		list = slices.DeleteFunc(list, func(o objects.Info) bool { return dst.key == "" && string(o.Key) == src.key && isFolder(o) })
 	} else {
 		list = make([]objects.Info, 1)
 		list[0], err = in.Stat(ctx, objects.Key(src.key))
@@ -165,14 +173,11 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.key + strings.TrimPrefix(string(o.Key), src.key))
 		m := moved{Object: string(dst.id) + "/" + string(key), From: string(src.id) + "/" + string(o.Key)}
-		if many {
-			there, err := out.Stat(ctx, key)
-			if err == nil && !o.Foreign && there.Sum == o.Sum && there.Size == o.Size {
-				m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
-				t.count(o.Size)
-				t.end(m, nil)
-				return
-			}
+		if there := stored[key]; hasSum(o) && there.Sum == o.Sum && there.Size == o.Size {
+			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
+			t.count(o.Size)
+			t.end(m, nil)
+			return
 		}
 		info, err := copyObject(ctx, out, key, in, o.Key, cond, t)
 		m.Size, m.Sum = &info.Size, &info.Sum
@@ -180,6 +185,9 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	})
 	return t.finish(ctx)
 }
+
+// hasSum reports whether a listing gave the object's checksum.
+func hasSum(listed objects.Info) bool { return !listed.Foreign && !listed.Damaged }
 
 func totalSize(list []objects.Info) (total int64) {
 	for _, o := range list {

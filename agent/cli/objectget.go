@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,7 @@ func (a *app) objectGet() *cobra.Command {
 		Short: "Read an object, or all below a key, into files or stdout",
 		Long: `Read an object into a file, or to stdout (-, or no FILE). With a KEY that ends
 with a slash all objects below it go into the directory FILE (default: this one).
+An empty object whose key ends with a slash becomes a directory.
 
 Files that already have the same bytes are skipped. An incomplete file is named
 <FILE>.<checksum>.part, and repeating the command resumes it. It is renamed after
@@ -42,6 +44,7 @@ its checksum is verified.`,
 			return s.getObject(ctx, args[0], argument(args, 1, "-"))
 		}),
 	}
+	addFramesFlag(cmd)
 	addParallelFlag(cmd, &parallel)
 	return cmd
 }
@@ -100,13 +103,14 @@ func (s *session) getDirectory(ctx context.Context, from objectName, dir string,
 	if err != nil {
 		return err
 	}
-	list, _, err := listObjects(ctx, at.Store, from.key, -1)
+	list, _, err := s.listBelow(ctx, at, from.key, -1)
 	if err != nil {
 		return err
 	}
 	if len(list) == 0 {
 		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", from.key)
 	}
+	list = slices.DeleteFunc(list, func(o objects.Info) bool { return isFolder(o) && makeFolder(o.Key, from.key, dir) == nil })
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
 	each(ctx, parallel, list, func(ctx context.Context, info objects.Info) {
 		m, err := getBelow(ctx, at, info, from.key, dir, t)
@@ -115,23 +119,49 @@ func (s *session) getDirectory(ctx context.Context, from objectName, dir string,
 	return t.finish(ctx)
 }
 
-// getBelow downloads one object of a directory. It validates the key, because other
-// programs can store any name.
-func getBelow(ctx context.Context, at objectStore, listed objects.Info, prefix, dir string, t *transfer) (moved, error) {
-	m := moved{Object: string(at.id) + "/" + string(listed.Key)}
-	rel := strings.TrimPrefix(string(listed.Key), prefix)
-	if err := listed.Key.Validate(); err != nil {
-		return m, err
+// pathBelow returns the path of an object of a directory. It validates the key, because
+// other programs can store any name.
+func pathBelow(key objects.Key, prefix, dir string) (string, error) {
+	if err := key.Validate(); err != nil {
+		return "", err
 	}
-	if !filepath.IsLocal(filepath.FromSlash(strings.TrimLeft(rel, "/"))) || strings.HasSuffix(rel, "/") {
-		return m, notAFile(listed.Key)
+	rel := filepath.FromSlash(strings.TrimLeft(strings.TrimPrefix(string(key), prefix), "/"))
+	if rel != "" && !filepath.IsLocal(rel) {
+		return "", notAFile(key)
 	}
-	info, err := at.Stat(ctx, listed.Key) // the listing may be stale
+	return filepath.Join(dir, rel), nil
+}
+
+func makeFolder(key objects.Key, prefix, dir string) error {
+	path, err := pathBelow(key, prefix, dir)
 	if err != nil {
+		return err
+	}
+	return os.MkdirAll(path, 0o755)
+}
+
+// getBelow downloads one object of a directory. It relies on the listing unless that turns
+// out to be stale.
+func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, dir string, t *transfer) (moved, error) {
+	m := moved{Object: string(at.id) + "/" + string(info.Key)}
+	file, err := pathBelow(info.Key, prefix, dir)
+	switch {
+	case err != nil:
+		return m, err
+	case isFolder(info):
+		return m, makeFolder(info.Key, prefix, dir)
+	case strings.HasSuffix(string(info.Key), "/"):
+		return m, notAFile(info.Key)
+	}
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return m, err
 	}
-	file := filepath.Join(dir, filepath.FromSlash(rel))
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+	if hasSum(info) && info.Size > 0 { // the download of an empty object asks nobody
+		if m, err := download(ctx, at, info, file, t); !errors.Is(err, wire.ErrPrecondition) {
+			return m, err
+		}
+	}
+	if info, err = at.Stat(ctx, info.Key); err != nil {
 		return m, err
 	}
 	return download(ctx, at, info, file, t)
@@ -147,7 +177,7 @@ func download(ctx context.Context, at objectStore, info objects.Info, file strin
 	}
 	part := partOf(file, info.Sum)
 	err := fetch(ctx, at, info, part, t)
-	if errors.Is(err, wire.ErrCorrupt) {
+	if errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrPrecondition) || errors.Is(err, wire.ErrNotFound) {
 		os.Remove(part) // it cannot be resumed
 	}
 	if err != nil {

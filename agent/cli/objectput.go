@@ -2,7 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -10,13 +10,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 )
 
 // objectPut holds the flags of object put.
@@ -38,8 +38,9 @@ appended to KEY. A file goes to a KEY that ends with a slash under its own name.
 object becomes visible only when it is complete.
 
 In a directory, an object that already exists with the same bytes and metadata is
-skipped, so an interrupted put can be repeated. The content type is guessed from the
-name unless it is given.`,
+skipped, so a repeated put sends only what differs. Links to files are followed.
+Anything else that is not a file is left out, and the command then fails. The
+content type is guessed from the name unless it is given.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
@@ -69,7 +70,14 @@ type source struct {
 	file string // "-" for stdin
 	key  objects.Key
 	size int64 // -1 when not known
+	err  error // why the file is left out
 }
+
+// smallParallel is the default number of concurrent puts of small files. A database commits
+// them together.
+const smallParallel = 64
+
+func (s source) isSmall() bool { return s.size >= 0 && s.size <= 64<<10 }
 
 func (s *session) putObjects(ctx context.Context, object, file string, o objectPut) error {
 	to, err := parseObject(object)
@@ -87,6 +95,12 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	if err != nil {
 		return err
 	}
+	var stored map[objects.Key]objects.Info
+	if isDirectory := len(sources) != 1 || sources[0].file != file; isDirectory {
+		if stored, err = storedBelow(ctx, at, to.asPrefix()); err != nil {
+			return err
+		}
+	}
 	var total int64
 	for _, src := range sources {
 		if total += src.size; src.size < 0 {
@@ -95,11 +109,12 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 		}
 	}
 	t := s.newTransfer("writing", "written", len(sources), total)
-	resume := !(len(sources) == 1 && sources[0].file == file)
-	each(ctx, o.parallel, sources, func(ctx context.Context, src source) {
-		m, err := s.putObject(ctx, at, src, o, resume, t)
-		t.end(m, err)
-	})
+	put := func(ctx context.Context, src source) { t.end(s.putObject(ctx, at, src, o, stored, t)) }
+	if at.rest == nil && !s.cmd.Flags().Changed("parallel") {
+		each(ctx, smallParallel, slices.DeleteFunc(slices.Clone(sources), func(src source) bool { return !src.isSmall() }), put)
+		sources = slices.DeleteFunc(sources, source.isSmall)
+	}
+	each(ctx, o.parallel, sources, put)
 	return t.finish(ctx)
 }
 
@@ -107,7 +122,7 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 func (s *session) sources(to objectName, file string) ([]source, error) {
 	if file == "-" {
 		one, err := s.oneObject(to.String())
-		return []source{{"-", objects.Key(one.key), -1}}, err
+		return []source{{file: "-", key: objects.Key(one.key), size: -1}}, err
 	}
 	st, err := os.Stat(file)
 	if err != nil {
@@ -122,48 +137,56 @@ func (s *session) sources(to objectName, file string) ([]source, error) {
 			size = -1 // a pipe
 		}
 		one, err := s.oneObject(to.String())
-		return []source{{file, objects.Key(one.key), size}}, err
+		return []source{{file: file, key: objects.Key(one.key), size: size}}, err
 	}
-	prefix := to.key
-	if !to.isDirectory() {
-		prefix += "/"
-	}
-	return s.filesBelow(file, prefix)
+	return filesBelow(file, to.asPrefix())
 }
 
-func (s *session) filesBelow(dir, prefix string) (all []source, err error) {
+// filesBelow returns the files below dir, and what is left out.
+func filesBelow(dir, prefix string) (all []source, err error) {
 	root, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return nil, err
 	}
-	others := 0
 	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		switch {
-		case err != nil:
+		case name == root:
 			return err
-		case d.IsDir(), isPart(d.Name()):
-			return nil
-		case !d.Type().IsRegular():
-			others++
+		case err == nil && (d.IsDir() || isPart(d.Name())):
 			return nil
 		}
-		st, err := d.Info()
-		if err != nil {
-			return err
+		src := source{file: name, err: err}
+		if err == nil {
+			src.size, src.err = regularSize(name)
 		}
 		rel, err := filepath.Rel(root, name)
-		all = append(all, source{name, objects.Key(prefix + filepath.ToSlash(rel)), st.Size()})
+		src.key = objects.Key(prefix + filepath.ToSlash(rel))
+		all = append(all, src)
 		return err
 	})
-	if others > 0 {
-		s.note("%s skipped: only regular files are stored", plural(others, "file"))
-	}
 	return all, err
 }
 
-// putObject stores one file. With resume, it skips a file that is already stored.
-func (s *session) putObject(ctx context.Context, at objectStore, src source, o objectPut, resume bool, t *transfer) (moved, error) {
+// regularSize returns the size of a regular file, following links.
+func regularSize(name string) (int64, error) {
+	st, err := os.Stat(name)
+	switch {
+	case err != nil:
+		return 0, err
+	case st.IsDir():
+		return 0, fmt.Errorf("%s is left out: it is a link to a directory; put that directory separately", name)
+	case !st.Mode().IsRegular():
+		return 0, fmt.Errorf("%s is left out: it is not a regular file", name)
+	}
+	return st.Size(), nil
+}
+
+// putObject stores one file, unless stored has an identical object.
+func (s *session) putObject(ctx context.Context, at objectStore, src source, o objectPut, stored map[objects.Key]objects.Info, t *transfer) (moved, error) {
 	m := moved{Object: string(at.id) + "/" + string(src.key), File: src.file, Size: &src.size}
+	if src.err != nil {
+		return m, src.err
+	}
 	opts := objects.PutOptions{ContentType: o.contentType, User: o.meta, TTL: o.ttl, Condition: objects.Condition{IfAbsent: o.ifAbsent}}
 	if opts.ContentType == "" {
 		opts.ContentType = typeByName(src)
@@ -176,8 +199,8 @@ func (s *session) putObject(ctx context.Context, at objectStore, src source, o o
 		}
 		defer f.Close()
 		in = f
-		if resume {
-			same, err := isStored(ctx, at, src, opts, f)
+		if info, listed := stored[src.key]; listed && o.describes(info, src) {
+			same, err := hasBytes(f, info)
 			if same {
 				t.count(src.size)
 				m.Skipped = true
@@ -207,24 +230,25 @@ func typeByName(src source) string {
 	return mime.TypeByExtension(filepath.Ext(src.file))
 }
 
-// isStored reports whether an identical object exists. It reads the file only if size and
-// metadata match, and then rewinds it.
-func isStored(ctx context.Context, at objectStore, src source, opts objects.PutOptions, f *os.File) (bool, error) {
-	info, err := at.Stat(ctx, src.key)
-	switch {
-	case errors.Is(err, wire.ErrNotFound):
-		return false, nil
-	case err != nil:
-		return false, err
-	case info.Size != src.size || info.ContentType != opts.ContentType || opts.TTL > 0 || !info.Expires.IsZero() || !maps.Equal(info.User, opts.User):
-		return false, nil
-	}
+// describes reports whether a listed object has the size and the metadata that a put of src
+// asks for. It ignores what the put would only guess, and what the S3 endpoint records.
+func (o objectPut) describes(info objects.Info, src source) bool {
+	user := maps.Clone(info.User)
+	maps.DeleteFunc(user, func(name, _ string) bool { return strings.HasPrefix(name, s3Metadata) })
+	return hasSum(info) && info.Size == src.size && o.ttl == 0 && info.Expires.IsZero() && maps.Equal(user, o.meta) &&
+		(o.contentType == "" || o.contentType == info.ContentType)
+}
+
+// s3Metadata begins the names of the metadata that the S3 endpoint keeps with an object.
+const s3Metadata = "framedb-s3-"
+
+// hasBytes reports whether f has the checksum of an object, and rewinds f.
+func hasBytes(f *os.File, info objects.Info) (bool, error) {
 	sum := objects.NewSummer()
 	if _, err := io.Copy(sum, f); err != nil {
 		return false, err
 	}
-	_, err = f.Seek(0, io.SeekStart)
-	return sum.Sum() == info.Sum, err
+	return sum.Sum() == info.Sum, seekStart(f)
 }
 
 // counter adds the bytes that it reads to the progress of a transfer.

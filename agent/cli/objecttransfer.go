@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -108,22 +109,17 @@ func (t *transfer) end(m moved, err error) {
 
 // each calls f for every item, up to parallel at a time. It stops early only if ctx ends.
 func each[T any](ctx context.Context, parallel int, items []T, f func(context.Context, T)) {
-	next := make(chan T)
-	var work sync.WaitGroup
-	for range min(parallel, len(items)) {
-		work.Go(func() {
-			for item := range next {
-				f(ctx, item)
-			}
-		})
-	}
+	var work errgroup.Group
+	work.SetLimit(parallel)
 	for _, item := range items {
 		if ctx.Err() != nil {
 			break
 		}
-		next <- item
+		work.Go(func() error {
+			f(ctx, item)
+			return nil
+		})
 	}
-	close(next)
 	work.Wait()
 }
 

@@ -40,7 +40,7 @@ type Backend interface {
 }
 
 // Object is an open object. It yields the version that was opened or an error, never a mix
-// of versions. It is not safe for concurrent use. See MaxBuffered for its memory.
+// of versions. It is not safe for concurrent use. See Reader.Buffered for its memory.
 type Object interface {
 	Info() Info
 	// Checked reports whether all bytes are in memory and were verified against Info, so that

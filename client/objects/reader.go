@@ -38,8 +38,7 @@ func (r Range) Within(size int64) (off, n int64, err error) {
 	return off, n, nil
 }
 
-// MaxBuffered is the most memory that a Reader of the Redis and SQL backends holds, in
-// bytes. One that reads n bytes holds at most 2n + 1 MiB.
+// MaxBuffered is the most memory that a Reader of the Redis and SQL backends holds, in bytes.
 const MaxBuffered = 6 << 20
 
 // Reader reads an object or a range of it. It returns io.EOF only after all bytes have
@@ -88,6 +87,20 @@ func (r *Reader) Info() Info { return r.obj.Info() }
 
 // Section returns the range that is being read.
 func (r *Reader) Section() (offset, length int64) { return r.offset, r.length }
+
+// Buffered returns the most memory that this reader holds while its caller is slow, in
+// bytes. The value is for the Redis and SQL backends.
+func (r *Reader) Buffered() int64 {
+	size := r.obj.Info().Size
+	most := 2*r.length + 128<<10 // buffers have sizes that are powers of two
+	if r.length < size {
+		most += 1 << 20 // a range is read in whole parts
+	}
+	if size > MaxBuffered {
+		return min(most, 5<<20) // only a row of a database is held whole
+	}
+	return min(most, MaxBuffered)
+}
 
 func (r *Reader) Read(p []byte) (int, error) {
 	if len(p) == 0 {

@@ -59,6 +59,13 @@ groups:
     annotations:
       summary: '{{ $value }} persistent instances are degraded.'
       runbook: docs/runbook.md#framedbstoragedegraded
+  - alert: FrameDBBackupsFailing
+    expr: max by (job) (framedb_storage_backups_failing) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The scheduled backups of {{ $value }} persistent instances fail.'
+      runbook: docs/runbook.md#framedbbackupsfailing
   - alert: FrameDBFramesLost
     expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900
     labels: {severity: critical}

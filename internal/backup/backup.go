@@ -18,7 +18,7 @@ type Options struct {
 	// Selection chooses the objects. The zero value selects all.
 	Selection Selection
 	// SkipDamaged omits damaged objects and counts them in the Summary. Otherwise a damaged
-	// object fails the backup.
+	// object fails the backup, unless the damage is in its metadata.
 	SkipDamaged bool
 	// Parallel is the number of concurrent transfers, 1 to MaxParallel; 0 means
 	// DefaultParallel. Each uses up to 32 MiB of memory.

@@ -149,3 +149,17 @@ func TestDamagedSource(t *testing.T) {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
+
+func TestBackupSkipsAnObjectWithDamagedMetadata(t *testing.T) {
+	t.Parallel()
+	repo := open(t, target(startS3(t)))
+	store, rdb := newRedis(t)
+	for _, key := range []objects.Key{"a", "bad", "c", "worse"} {
+		put(t, store, key, []byte(key), objects.PutOptions{})
+	}
+	rdb.HSet(t.Context(), wire.ObjectPrefix+"bad", "size", "?")
+	rdb.Set(t.Context(), wire.ObjectPrefix+"worse", "no hash", 0)
+	if r := make1(t, repo, store, "one"); r.Objects != 2 || r.SkippedDamaged != 2 || len(r.FirstSkipped) != 2 {
+		t.Errorf("%+v", r)
+	}
+}

@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -28,39 +30,19 @@ func checkParallel(n int) (int, error) {
 	return n, nil
 }
 
-// each calls do for every item that feed sends, using n goroutines. It stops when a call
-// fails, waits for all goroutines and returns the first error.
+// each calls do for every item that feed sends, up to n at a time. It stops when a call
+// fails, waits for all calls and returns the first error.
 func each[T any](ctx context.Context, n int, feed func(send func(T) error) error, do func(context.Context, T) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	items := make(chan T)
-	var wg sync.WaitGroup
-	for range n {
-		wg.Go(func() {
-			for item := range items {
-				if err := do(ctx, item); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
-	err := feed(func(item T) error {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+	calls, running := errgroup.WithContext(ctx)
+	calls.SetLimit(n)
+	fed := feed(func(item T) error {
+		if running.Err() == nil {
+			calls.Go(func() error { return do(running, item) })
 		}
-		select {
-		case items <- item:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+		return context.Cause(running)
 	})
-	close(items)
-	wg.Wait()
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
+	failed := calls.Wait()
+	return cmp.Or(context.Cause(ctx), failed, fed)
 }
 
 // objectTries limits the attempts to transfer one object.

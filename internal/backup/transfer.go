@@ -119,7 +119,7 @@ func (m *backupRun) transfer(ctx context.Context, it item) error {
 		m.gone.Add(1)
 	case code == wire.CodeInvalidArgument && ours && !it.named: // a foreign key that is not a valid object key
 		m.skipped.add(key, err)
-	case code == wire.CodeCorrupt && m.opts.SkipDamaged:
+	case code == wire.CodeCorrupt && (m.opts.SkipDamaged || it.info.Damaged):
 		m.skipped.add(key, err)
 	default:
 		return ofObject(key, err)
@@ -159,7 +159,7 @@ func (m *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, erro
 // reuse returns an object's entry without reading it, if S3 has all its pieces. It
 // confirms with Stat, because a listing can miss other programs' writes.
 func (m *backupRun) reuse(ctx context.Context, listed objects.Info) (e Entry, ok bool, err error) {
-	if listed.Foreign {
+	if listed.Foreign || listed.Damaged {
 		return Entry{}, false, nil
 	}
 	pieces, ok := m.index.object(content{listed.Sum, listed.Size})

@@ -14,15 +14,17 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// startDatabase starts MariaDB, which syncs its log at each commit, and connects to it.
+// startDatabase starts MariaDB with the process driver's buffers, and connects to it. The
+// server syncs its log at each commit.
 func (b *bench) startDatabase() (socket string, db *sql.DB) {
 	dir := b.tempDir()
 	socket = filepath.Join(dir, "s")
 	s := b.startServer(command("mariadbd", []string{
 		"--no-defaults", "--user=root", "--datadir=" + dir, "--socket=" + socket, "--skip-networking", "--skip-grant-tables",
-		"--character-set-server=utf8mb4", "--collation-server=utf8mb4_bin", "--innodb-buffer-pool-size=2G", "--innodb-log-file-size=512M",
+		"--character-set-server=utf8mb4", "--collation-server=utf8mb4_bin", "--innodb-buffer-pool-size=" + b.bufferPool, "--innodb-log-file-size=96M",
 	}), dir)
-	b.cleanup(s.Kill) // a clean shutdown would flush gigabytes
+	b.cleanup(s.Kill) // a clean shutdown would flush the buffer pool
+	b.database = s.Pid
 	open := func(name string) *sql.DB {
 		cfg := mysql.NewConfig()
 		cfg.User, cfg.Net, cfg.Addr, cfg.DBName, cfg.MaxAllowedPacket = wire.DefaultStorageUser, "unix", socket, name, 0

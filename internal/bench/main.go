@@ -42,10 +42,12 @@ type bench struct {
 	ctx                   context.Context
 	groups                []group
 	binary, match         string
+	bufferPool            string
 	rounds, starts, kills int
 	slot, idle            time.Duration
 	json                  bool
 
+	database int // process ID of the latest startDatabase
 	rows     []row
 	cleanups []func() error
 }
@@ -80,6 +82,7 @@ func (b *bench) parseFlags(args []string) error {
 	run := f.String("run", strings.Join(names, ","), "groups to run")
 	f.StringVar(&b.match, "match", "", `skip comparisons whose name lacks this text, such as "6 MiB, TCP"`)
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
+	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")
 	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")
 	f.DurationVar(&b.slot, "slot", 120*time.Millisecond, "how long each side runs in a round, 10ms to 10s")
 	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")

@@ -3,10 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
@@ -24,6 +26,7 @@ func measureObjects(b *bench) {
 	o := objectsBench{bench: b, objects: b.openObjects(socket)}
 	must(o.objects.Exists(b.ctx, "o")) // creates the tables
 	o.peer = newPlainSQL(db)
+	o.compareSmallPuts()
 	o.compareSize(1<<10, b.rounds, 0, 0.8)
 	o.compareSize(1<<20, b.rounds, 0.9, 0.9)
 	o.compareSize(256<<20, min(b.rounds, 7), 0.9, 0.9)
@@ -55,6 +58,41 @@ func (o objectsBench) compareSize(size, rounds int, leastPut, leastGet float64) 
 	c.ours = o.serial(1, func() error { return readObject(o.ctx, o.objects, "o", length) })
 	c.theirs = o.serial(1, func() error { return o.peer.get(o.ctx, size) })
 	o.compare(c)
+}
+
+// compareSmallPuts compares the processor time of client and server for objects of 4 KiB.
+// The peer always makes one INSERT at a time.
+func (o objectsBench) compareSmallPuts() {
+	data, size := newData(4<<10), int64(4<<10)
+	insert := must(o.peer.db.Prepare("INSERT INTO data_table (`key`, data) VALUES (?, ?)"))
+	var keys atomic.Int64
+	newKey := func() string { return fmt.Sprintf("small/%09d", keys.Add(1)) }
+	put := func(key string) error {
+		return errOf(o.objects.Put(o.ctx, objects.Key(key), bytes.NewReader(data), objects.PutOptions{Size: &size}))
+	}
+	compare := func(name string, least float64, workers int, ours, theirs func(int) error) {
+		o.compare(comparison{name: name + ", per processor time", peer: "go-sql-driver/mysql", least: least, slot: 4 * o.slot,
+			ours: o.perCPU(workers, ours), theirs: o.perCPU(1, theirs)})
+	}
+	putNew := func(int) error { return put(newKey()) }
+	insertNew := func(int) error { return errOf(insert.ExecContext(o.ctx, newKey(), data)) }
+	compare("put a new object of 4 KiB", 0.5, 1, putNew, insertNew)
+	compare("put 64 new objects of 4 KiB at a time", 1, 64, putNew, insertNew)
+	changed := func() []byte { // the server skips a write that changes nothing
+		binary.BigEndian.PutUint64(data, uint64(keys.Add(1)))
+		return data
+	}
+	compare("replace an object of 4 KiB", 0, 1, func(int) error { changed(); return put("o") }, func(int) error { return o.peer.put(o.ctx, changed()) })
+}
+
+// perCPU returns a side whose rate is the calls of op per second of processor time in this
+// process and the database.
+func (o objectsBench) perCPU(workers int, op func(worker int) error) side {
+	return func(d time.Duration) float64 {
+		before := cpuTime(os.Getpid(), o.database)
+		_, calls := o.timeCalls(workers, d, op)
+		return float64(len(calls)) / max(cpuTime(os.Getpid(), o.database)-before, 10*time.Millisecond).Seconds()
+	}
 }
 
 // freeReplaced deletes old chunks, so that both sides insert new ones.

@@ -24,6 +24,7 @@ const (
 	TLS      = "tls"      // a certificate expires
 	Security = "security" // tokens, secret files and passwords
 	FrameDBs = "framedbs" // a cluster or persistent instance is unhealthy
+	Backups  = "backups"  // a scheduled backup fails
 	Frames   = "frames"   // a cluster has lost its frames
 	Ingest   = "ingest"   // frames cannot be fetched or stored
 	Sources  = "sources"  // a source is silent, or its metadata are unusable

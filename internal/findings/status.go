@@ -13,7 +13,7 @@ import (
 // OfStatus applies the rules that need only a status. own lists the problems reported by
 // the responding agent's actors, which know its clusters better than the store does.
 func OfStatus(s *wire.Status, own []string) []wire.Finding {
-	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s))
+	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s), backups(s))
 	own = slices.DeleteFunc(slices.Clone(own), func(what string) bool {
 		return slices.ContainsFunc(list, func(f wire.Finding) bool { return f.What == what })
 	})
@@ -61,6 +61,17 @@ func stored(s *wire.Status) (list []wire.Finding) {
 	for _, p := range s.Storage {
 		if p.Status.Owner != s.Node && p.Status.Phase == wire.PhaseDegraded {
 			list = append(list, OfOwner(p.Status.Owner, []string{fmt.Sprintf("persistent FrameDB %s: %s", p.ID, p.Status.Reason)})...)
+		}
+	}
+	return list
+}
+
+func backups(s *wire.Status) (list []wire.Finding) {
+	for _, p := range s.Storage {
+		if p.Status.BackupReason != "" {
+			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Backups, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
+				What:   fmt.Sprintf("the scheduled backups of persistent FrameDB %s need attention: %s", p.ID, p.Status.BackupReason),
+				Remedy: "Remove the cause. A failed backup is retried every ten minutes."})
 		}
 	}
 	return list

@@ -49,9 +49,13 @@ func parseMeta(key objects.Key, values []any) (*meta, error) {
 		err = json.Unmarshal([]byte(f["user"]), &m.info.User)
 	}
 	if !ok || err != nil || !m.plausible() {
-		return nil, wire.Errorf(wire.CodeCorrupt, "the metadata of %q is damaged: replace or delete the object", key)
+		return nil, damagedMeta(key)
 	}
 	return m, nil
+}
+
+func damagedMeta(key objects.Key) error {
+	return wire.Errorf(wire.CodeCorrupt, "the metadata of %q is damaged: replace or delete the object", key)
 }
 
 // plausible reports whether the sizes are consistent, so that arithmetic on them is safe.

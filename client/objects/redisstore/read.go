@@ -69,6 +69,9 @@ func (b *Backend) peek(ctx context.Context, rdb *redis.Client, key objects.Key, 
 		if kind.Err() == nil && kind.Val() != "string" && kind.Val() != "none" {
 			return found{}, notBytes(key)
 		}
+		if redis.HasErrorPrefix(hash.Err(), "WRONGTYPE") {
+			return found{}, damagedMeta(key)
+		}
 		return found{}, err
 	}
 	if before, _ := hash.Val()[0].(string); before != again.Val() {

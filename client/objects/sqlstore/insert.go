@@ -137,7 +137,9 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	if err != nil {
 		return notInserted
 	}
-	if err := b.insertInto(ctx, tx, len(batch), metas, rows); err != nil {
+	// Watching a context costs the driver two goroutine switches per statement. The
+	// connection's timeouts bound these statements, as they bound COMMIT.
+	if err := b.insertInto(context.WithoutCancel(ctx), tx, len(batch), metas, rows); err != nil {
 		tx.Rollback()
 		return notInserted
 	}

@@ -64,9 +64,9 @@ func (o *partsObject) Next(ctx context.Context) ([]byte, error) {
 
 // loadBytes is the size of one load, and loads is the number of loads kept in memory. All
 // loads except the one being consumed are fetched concurrently, each on its own
-// connection.
+// connection. objects.Reader.Buffered depends on these values.
 const (
-	loadBytes = objects.MaxBuffered/loads - 64<<10
+	loadBytes = 10 * maxChunk
 	loads     = 2
 )
 

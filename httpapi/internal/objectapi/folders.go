@@ -22,43 +22,25 @@ type folderPage struct {
 	Folders []string `json:"folders"`
 }
 
-// isFrame reports whether key belongs to a frame. Frames share the Redis keyspace with
-// objects, but folder listings omit them.
-func isFrame(key string) bool {
-	_, _, data := wire.ParseDataKey(key)
-	_, count := wire.ParseCountKey(key)
-	return data || count
-}
-
 // listFolders reads object pages until the result is full or folderPages is reached.
 func listFolders(ctx context.Context, store *objects.Store, ask objects.ListOptions, delimiter string) (folderPage, error) {
 	if strings.Contains(delimiter, "\x00") || len(delimiter) > 16 {
 		return folderPage{}, wire.InField("delimiter", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid delimiter: give up to 16 bytes without NUL, such as /", web.Clip(delimiter)))
 	}
 	all := folderPage{Page: objects.Page{Objects: []objects.Info{}}, Folders: []string{}}
-	most := ask.Limit
+	ask.Delimiter = delimiter
 	for range folderPages {
 		page, err := store.List(ctx, ask)
 		if err != nil {
 			return all, err
 		}
-		for _, o := range page.Objects {
-			if o.Foreign && isFrame(string(o.Key)) {
-				continue
-			}
-			name := strings.TrimPrefix(string(o.Key), ask.Prefix)
-			folder, _, within := strings.Cut(name, delimiter)
-			if !within {
-				all.Objects = append(all.Objects, o)
-			} else if folder = ask.Prefix + folder + delimiter; !slices.Contains(all.Folders, folder) {
-				all.Folders = append(all.Folders, folder)
-			}
-		}
+		all.Objects, all.Folders = append(all.Objects, page.Objects...), append(all.Folders, page.Folders...)
+		slices.Sort(all.Folders)
+		all.Folders = slices.Compact(all.Folders)
 		ask.Cursor, all.Next = page.Next, page.Next
-		if page.Next == "" || len(all.Objects)+len(all.Folders) >= most {
+		if page.Next == "" || len(all.Objects)+len(all.Folders) >= ask.Limit {
 			break
 		}
 	}
-	slices.Sort(all.Folders)
 	return all, nil
 }

@@ -234,25 +234,21 @@ func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	hold, err := s.cfg.Memory.Take(web.LeastMemory)
-	if err != nil {
-		return web.Reply{}, err
-	}
-	defer hold.Release()
-	got, err := at.open(c.Request.Context(), ask)
+	var got download
+	done, err := s.cfg.Memory.Download(c.Request.Context(), func() (_ *objects.Reader, err error) {
+		got, err = at.open(c.Request.Context(), ask)
+		return got.reader, err
+	})
 	if err != nil {
 		if errors.Is(err, wire.ErrRange) {
 			c.Header("Content-Range", "bytes */"+strconv.FormatInt(got.info.Size, 10))
 		}
 		return web.Reply{}, objectError(err)
 	}
+	defer done()
 	if got.reader == nil {
 		objectHeaders(c.Writer.Header(), &got.info)
 		return web.EmptyReply(c, http.StatusNotModified)
-	}
-	defer got.reader.Close()
-	if err := hold.Resize(min(got.info.Size+web.LeastMemory, web.DownloadMemory)); err != nil {
-		return web.Reply{}, err
 	}
 	return web.Reply{Written: true}, objectError(got.send(c))
 }

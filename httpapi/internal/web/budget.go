@@ -1,17 +1,32 @@
 package web
 
 import (
+	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Budget is a weighted semaphore that fails instead of blocking.
+// Budget is a weighted semaphore. Take fails at once if it is exhausted, and Wait queues first.
 type Budget struct {
-	mu   sync.Mutex
-	left int64 // guarded by mu
+	mu    sync.Mutex
+	left  int64     // guarded by mu
+	queue []*waiter // guarded by mu; at most maxQueue
 }
+
+// waiter is a call of Wait. granted is closed when its units are reserved.
+type waiter struct {
+	n       int64
+	granted chan struct{}
+}
+
+// Wait refuses a request if maxQueue others are waiting, or after maxQueueTime.
+const (
+	maxQueue     = 1024
+	maxQueueTime = 10 * time.Second
+)
 
 // NewBudget returns a budget of most units.
 func NewBudget(most int64) *Budget { return &Budget{left: most} }
@@ -20,6 +35,42 @@ func NewBudget(most int64) *Budget { return &Budget{left: most} }
 func (b *Budget) Take(n int64) (*share, error) {
 	s := &share{from: b}
 	return s, s.Resize(n)
+}
+
+// Wait is like Take, but first waits for other requests to release enough units.
+func (b *Budget) Wait(ctx context.Context, n int64) (*share, error) {
+	w := &waiter{n, make(chan struct{})}
+	b.mu.Lock()
+	b.queue = append(b.queue, w)
+	b.grantLocked()
+	waits := len(b.queue) <= maxQueue && slices.Contains(b.queue, w)
+	b.mu.Unlock()
+	if waits {
+		select {
+		case <-w.granted:
+		case <-ctx.Done():
+		case <-time.After(maxQueueTime):
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i := slices.Index(b.queue, w); i >= 0 {
+		b.queue = slices.Delete(b.queue, i, i+1)
+		return nil, overloaded()
+	}
+	return &share{from: b, held: n}, nil
+}
+
+// grantLocked serves the waiters that fit, the oldest first.
+func (b *Budget) grantLocked() {
+	b.queue = slices.DeleteFunc(b.queue, func(w *waiter) bool {
+		if w.n > b.left {
+			return false
+		}
+		b.left -= w.n
+		close(w.granted)
+		return true
+	})
 }
 
 // Left returns the units that are not reserved.
@@ -42,11 +93,16 @@ func (s *share) Resize(n int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if n-s.held > b.left {
-		return RetryableError(wire.CodeOverloaded, "too many requests in progress; retry later")
+		return overloaded()
 	}
 	b.left -= n - s.held
 	s.held = n
+	b.grantLocked()
 	return nil
+}
+
+func overloaded() error {
+	return RetryableError(wire.CodeOverloaded, "too many requests in progress; retry later")
 }
 
 // Release frees the whole share.

@@ -1,12 +1,14 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"os"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -14,7 +16,7 @@ import (
 // client/objects and the database driver's copies.
 const (
 	LeastMemory       = 64 << 10
-	DownloadMemory    = 16 << 20
+	DownloadMemory    = objects.MaxBuffered
 	maxUploadMemory   = 24 << 20
 	MaxTransferMemory = 384 << 20
 )
@@ -25,6 +27,33 @@ func UploadMemory(length int64) int64 {
 		return maxUploadMemory
 	}
 	return length + LeastMemory
+}
+
+// Download calls open and reserves what its reader buffers. If that is not available, it
+// closes the reader, waits and calls open again. open may return a nil reader. After a
+// success, the caller must call done, which closes the reader.
+//
+// Errors: ErrOverloaded, and those of open.
+func (b *Budget) Download(ctx context.Context, open func() (*objects.Reader, error)) (done func(), err error) {
+	for need := int64(LeastMemory); ; {
+		hold, err := b.Wait(ctx, need)
+		if err != nil {
+			return nil, err
+		}
+		r, err := open()
+		if err != nil || r == nil {
+			hold.Release()
+			return func() {}, err
+		}
+		done := func() {
+			r.Close()
+			hold.Release()
+		}
+		if need = r.Buffered(); hold.Resize(need) == nil {
+			return done, nil
+		}
+		done()
+	}
 }
 
 // An object transfer has no overall deadline, but a slow client ties up the shared memory

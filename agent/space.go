@@ -1,0 +1,145 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/client/objects/pool"
+	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	defaultStorageMinFree = 256 << 20
+	// spaceEvery is the pause between two measurements. Instances that share a disk can
+	// exceed storage_min_free by what they write in that time.
+	spaceEvery = time.Second
+	// spaceWithin limits the queries of one instance.
+	spaceWithin = 5 * time.Second
+	// An instance is reported above nearlyFull percent of its size.
+	nearlyFull = 90
+)
+
+// space tells the persistent instances on this node's disk how much they may write, and
+// reports those that run out of space.
+type space struct {
+	node    wire.NodeName
+	dir     string
+	minFree int64
+	view    func() *state.View
+	objects *pool.Pool
+	log     *slog.Logger
+
+	mu    sync.Mutex
+	found []wire.Finding // guarded by mu
+}
+
+// watchSpace runs only with the process driver. On Kubernetes each instance has its own
+// volumes.
+func (a *agent) watchSpace(context.Context) error {
+	a.space = &space{node: a.node, dir: a.dir.join(storageDir), minFree: a.cfg.StorageMinFree, view: a.store.View, objects: a.objects, log: a.log}
+	if !a.storage.StorageNodeBound() {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("disk space", func() error {
+		for retry.Sleep(ctx, spaceEvery) {
+			a.space.measureAll(ctx)
+		}
+		return nil
+	})
+	a.life.started("disk space", func(ctx context.Context) error {
+		cancel()
+		return wait(ctx, done)
+	})
+	return nil
+}
+
+func (s *space) disk() (sqlstore.Disk, error) {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(s.dir, &fs); err != nil {
+		return sqlstore.Disk{}, fmt.Errorf("measure the free space in %s: %w", s.dir, err)
+	}
+	if fs.Blocks == 0 { // a file system without a size
+		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
+	}
+	return sqlstore.Disk{Free: int64(fs.Bavail) * int64(fs.Bsize), MinFree: s.minFree}, nil
+}
+
+func (s *space) measureAll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, spaceWithin)
+	defer cancel()
+	instances := s.view().PersistentInstances()
+	found := make([][]wire.Finding, len(instances))
+	var queries errgroup.Group
+	for i, p := range instances {
+		if p.External == nil && p.Status.Owner == s.node && p.Status.Phase == wire.PhaseReady {
+			queries.Go(func() (err error) {
+				found[i], err = s.measure(ctx, p)
+				return err
+			})
+		}
+	}
+	if err := queries.Wait(); err != nil {
+		s.log.Debug("the space of a persistent FrameDB could not be measured", "err", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.found = findings.Merge(found...)
+}
+
+// measure sets the room of one instance and returns its findings.
+func (s *space) measure(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
+	disk, err := s.disk()
+	if err != nil {
+		return nil, err
+	}
+	room, err := s.objects.SetRoom(ctx, p.ID, disk)
+	if err != nil {
+		return nil, err
+	}
+	if room < 1<<20 {
+		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
+			What:   fmt.Sprintf("persistent FrameDB %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
+			Remedy: "Delete objects, or free some space on that file system.", Command: "df -h " + s.dir})
+	}
+	used, err := s.objects.Usage(ctx, p.ID)
+	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 {
+		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
+			What:   fmt.Sprintf("persistent FrameDB %s uses %.0f %% of its size of %s", p.ID, 100*float64(used)/size, p.StorageSize),
+			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
+	}
+	return found, err
+}
+
+func (s *space) findings() []wire.Finding {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.found
+}
+
+// bytesOf converts a size that wire.StorageSpec.Validate accepts.
+func bytesOf(size string) float64 {
+	unit := strings.TrimLeft(size, "0123456789")
+	n, _ := strconv.ParseFloat(strings.TrimSuffix(size, unit), 64)
+	if unit == "" {
+		return n
+	}
+	base := 1000.0
+	if strings.HasSuffix(unit, "i") {
+		base = 1024
+	}
+	return n * math.Pow(base, float64(strings.Index("KMGTP", strings.ToUpper(unit[:1]))+1))
+}
