@@ -159,10 +159,11 @@ func grantsOf(lines []line, before map[[sha256.Size]byte]*grant) map[[sha256.Siz
 	return known
 }
 
-// Secret returns the token with a name, for protocols that sign requests with it.
+// Secret returns the token with a name, for protocols that sign requests with it. The
+// protocol must check the Scope of a narrow token.
 func (t *Tokens) Secret(name string) (secret string, who Caller, found bool) {
 	for _, g := range t.now.Load().known {
-		if g.Name == name && g.Scope == nil {
+		if g.Name == name {
 			return g.token, g.Caller, true
 		}
 	}
