@@ -2,12 +2,15 @@ package s3
 
 import (
 	"encoding/xml"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 func TestSlowCallSendsSpaces(t *testing.T) {
@@ -37,4 +40,24 @@ func TestSlowCallSendsSpaces(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReserveQueuesBeforeSlowDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := &Config{Memory: web.NewBudget(10)}
+		first, second := &call{cfg: cfg, ctx: t.Context()}, &call{cfg: cfg, ctx: t.Context()}
+		if err := errors.Join(first.reserve(6), second.reserve(1)); err != nil {
+			t.Fatal(err)
+		}
+		if err := second.reserve(6); codeName(err) != "SlowDown" {
+			t.Errorf("got %v", err)
+		}
+		time.AfterFunc(time.Second, first.release)
+		if err := second.reserve(6); err != nil {
+			t.Error(err)
+		}
+		if second.release(); cfg.Memory.Left() != 10 {
+			t.Errorf("%d of 10 are free", cfg.Memory.Left())
+		}
+	})
 }

@@ -41,16 +41,17 @@ func (c *call) getObject() error {
 	if err != nil {
 		return err
 	}
-	if err := c.reserve(downloadMemory(part, -1)); err != nil {
-		return err
-	}
-	reader, err := c.store.Get(c.ctx, c.key, objects.GetOptions{Range: part})
+	var reader *objects.Reader // nil if the range is outside the object
+	release, err := c.cfg.Memory.Download(c.ctx, func() (_ *objects.Reader, err error) {
+		reader, err = c.store.Get(c.ctx, c.key, objects.GetOptions{Range: part})
+		return reader, err
+	})
 	if err != nil && !errors.Is(err, wire.ErrRange) {
 		return err
 	}
 	var info objects.Info
 	if err == nil {
-		defer reader.Close()
+		defer release()
 		info = reader.Info()
 	} else if info, err = c.store.Stat(c.ctx, c.key); err != nil {
 		return err
@@ -61,16 +62,13 @@ func (c *call) getObject() error {
 	switch {
 	case part != nil && !isSameVersion(c.r.Header.Get("If-Range"), &info):
 		if reader != nil {
-			reader.Close()
+			release()
 		}
 		c.r.Header.Del("Range")
 		return c.getObject()
 	case reader == nil:
 		c.w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", info.Size))
 		return invalidRange.errorf("the range begins after the object's %d bytes", info.Size)
-	}
-	if err := c.reserve(downloadMemory(part, info.Size)); err != nil {
-		return err
 	}
 	offset, length := reader.Section()
 	return c.send(reader, func() { c.beginObject(&info, offset, length, part != nil) })

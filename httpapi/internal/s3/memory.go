@@ -1,9 +1,6 @@
 package s3
 
-import (
-	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/httpapi/internal/web"
-)
+import "github.com/framedb/framedb/httpapi/internal/web"
 
 // listMemory covers one page of a listing and its XML.
 const listMemory = 4 << 20
@@ -14,14 +11,16 @@ type reservation interface {
 	Release()
 }
 
-// reserve sets the memory that the call holds until it ends.
+// reserve sets the memory that the call holds until it ends. It releases its share before it
+// waits for a larger one, so that waiting calls cannot block each other.
 //
 // Errors: ErrOverloaded.
 func (c *call) reserve(bytes int64) error {
-	if c.memory != nil {
-		return c.memory.Resize(bytes)
+	if c.memory != nil && c.memory.Resize(bytes) == nil {
+		return nil
 	}
-	share, err := c.cfg.Memory.Take(bytes)
+	c.release()
+	share, err := c.cfg.Memory.Wait(c.ctx, bytes)
 	if err == nil {
 		c.memory = share
 	}
@@ -34,13 +33,8 @@ func (c *call) release() {
 	}
 }
 
-// In the following functions, a negative size means unknown.
+// copyMemory covers a reader and an upload. A negative size means unknown.
+func copyMemory(size int64) int64 { return web.DownloadMemory + web.UploadMemory(size) }
 
-func downloadMemory(_ *objects.Range, size int64) int64 {
-	return min(max(size, 0)+web.LeastMemory, web.DownloadMemory)
-}
-
-func copyMemory(size int64) int64 { return web.UploadMemory(size) + downloadMemory(nil, size) }
-
-// documentMemory covers an XML body and its parsed form.
+// documentMemory covers an XML body and its parsed form. A negative size means unknown.
 func documentMemory(size int64) int64 { return web.UploadMemory(8 * size) }
