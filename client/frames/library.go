@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -118,7 +119,7 @@ func invoke[T any](cn *conn, f function, do func(command, what string) (T, error
 	if resp.CodeOf(err) != "ERR" {
 		return answer, refused(err)
 	}
-	// The function was missing, though another client may have loaded it since.
+	// The function was missing or replaced, though another client may have loaded it since.
 	switch err := load(cn, f.library()); {
 	case resp.CodeOf(err) == "OOM" && f.whenFull():
 		answer, err := do("EVAL", f.evalCode())
@@ -130,14 +131,50 @@ func invoke[T any](cn *conn, f function, do func(command, what string) (T, error
 	return answer, refused(err)
 }
 
-// load loads the library unless the server already has it.
+// load loads the library unless the server already has it, with our code.
 func load(cn *conn, l *library) error {
-	there, err := cn.Do("FUNCTION", "LIST", "LIBRARYNAME", l.registered())
-	if list, _ := there.([]any); err != nil || len(list) > 0 {
+	code, err := l.loaded(cn)
+	if err != nil || code == l.code() {
 		return err
 	}
 	_, err = cn.Do("FUNCTION", "LOAD", "REPLACE", l.code())
 	return err
+}
+
+// loaded returns the code that the server has under the library's name, or "".
+func (l *library) loaded(cn *conn) (string, error) {
+	cn.Command("FUNCTION", "LIST", "LIBRARYNAME", l.registered(), "WITHCODE")
+	if err := cn.Flush(); err != nil {
+		return "", err
+	}
+	reply, err := cn.Reply(maxReply)
+	list, _ := reply.([]any)
+	for _, entry := range list {
+		fields, _ := entry.([]any)
+		if at := slices.Index(fields, any("library_code")); at >= 0 && at+1 < len(fields) {
+			code, _ := fields[at+1].(string)
+			return code, err
+		}
+	}
+	return "", err
+}
+
+// repairLibraries restores the libraries that somebody has replaced. A call notices that only
+// if its function fails.
+func (c *Cluster) repairLibraries(ctx context.Context) error {
+	return c.counted(ctx, true, func(cn *conn) error {
+		for _, l := range []*library{countLibrary, groupLibrary} {
+			code, err := l.loaded(cn)
+			if err == nil && code != "" && code != l.code() {
+				c.log.Warn("restoring a Lua library that was replaced", "library", l.registered())
+				err = load(cn, l)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // refused converts the error replies of the Lua functions to wire errors.

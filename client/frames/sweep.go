@@ -101,10 +101,16 @@ func NewSweeper(c *Cluster, cfg SweepConfig) *Sweeper {
 }
 
 // Round scans all keys and deletes those that are due, in small steps. It also records the
-// sizes it finds (see [Cluster.Learn]). A failed round may have done part of its work.
+// sizes it finds (see [Cluster.Learn]), and restores Lua libraries that were replaced. A
+// failed round may have done part of its work.
 //
 // Errors: ErrOutcomeUnknown.
 func (s *Sweeper) Round(ctx context.Context, rules map[wire.SourceID]SourceRule) (Swept, error) {
+	if !s.cfg.DryRun {
+		if err := s.c.repairLibraries(ctx); err != nil { // a full Redis refuses that, and needs the sweep
+			s.c.log.Debug("cannot check the Lua libraries", "err", err)
+		}
+	}
 	r := s.newRound(rules)
 	if err := r.scan(ctx); err != nil {
 		return r.done, err
