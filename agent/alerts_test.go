@@ -43,6 +43,21 @@ func TestLostFramesAreReportedAndAlerted(t *testing.T) {
 	checkAlerts(t, p.metrics())
 }
 
+// The PodMonitors' jobs are named <namespace>/<name>.
+func TestAgentDownAlertIgnoresRedisExporters(t *testing.T) {
+	text, err := os.ReadFile("../deploy/grafana/alerts.yaml")
+	selector := regexp.MustCompile(`up\{job=~"(.*?)", job!~"(.*?)"\} == 0`).FindStringSubmatch(string(text))
+	if selector == nil {
+		t.Fatalf("the alert's selector is missing: %v", err)
+	}
+	matches := func(pattern, job string) bool { return regexp.MustCompile("^(?:" + pattern + ")$").MatchString(job) }
+	for job, want := range map[string]bool{"framedb": true, "framedb/framedb-agent": true, "framedb/framedb-redis": false, "node": false} {
+		if got := matches(selector[1], job) && !matches(selector[2], job); got != want {
+			t.Errorf("job %s is selected: %v", job, got)
+		}
+	}
+}
+
 // checkAlerts checks that each alert has a runbook entry and uses metrics that exist.
 func checkAlerts(t *testing.T, metrics string) {
 	text, errRules := os.ReadFile("../deploy/grafana/alerts.yaml")

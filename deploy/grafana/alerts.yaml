@@ -1,10 +1,11 @@
 # Prometheus alert rules for FrameDB. Each deployment needs a scrape job of its own, with
-# "framedb" in its name. docs/runbook.md has an entry for each alert.
+# "framedb" in its name; the job of the Redis exporters ends in "framedb-redis".
+# docs/runbook.md has an entry for each alert.
 groups:
 - name: framedb
   rules:
   - alert: FrameDBAgentDown
-    expr: up{job=~".*framedb.*"} == 0
+    expr: up{job=~".*framedb.*", job!~".*framedb-redis"} == 0
     for: 2m
     labels: {severity: critical}
     annotations:
