@@ -161,3 +161,14 @@ func (a *Actors) DataLosses() map[wire.ClusterName]instance.DataLoss {
 	}
 	return all
 }
+
+// SkippedSettings returns, for each cluster of this node, the settings that its servers lack.
+func (a *Actors) SkippedSettings() map[wire.ClusterName][]string {
+	all := map[wire.ClusterName][]string{}
+	for name, record := range a.records.all() {
+		if skipped := record.SkippedSettings(); len(skipped) > 0 {
+			all[name] = skipped
+		}
+	}
+	return all
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/findings"
 )
 
@@ -31,10 +32,11 @@ const (
 // findings returns the problems that only this agent can see. Disk findings come first,
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
-	list := slices.Concat(a.diskFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
+	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
 	list = append(list, a.space.findings()...)
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
+	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
@@ -73,6 +75,29 @@ func (a *agent) diskFindings() []wire.Finding {
 		return nil
 	}
 	return []wire.Finding{f}
+}
+
+// addressFindings reports that the node has lost the address on which the agent and its
+// servers listen.
+func (a *agent) addressFindings() []wire.Finding {
+	if a.driver.Name() == kubernetesDriver || !process.AddressGone(a.cfg.Advertise) {
+		return nil
+	}
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Members, Node: a.node,
+		What:    fmt.Sprintf("node %s no longer has its address %s, so nothing can reach its agent and its clusters", a.node, a.cfg.Advertise),
+		Remedy:  "Restore the address. Or put the new one in advertise, if that is set, and restart the agent: the clusters move there with their frames.",
+		Command: "systemctl restart framedb"}}
+}
+
+func skippedSettingFindings(skipped map[wire.ClusterName][]string) (list []wire.Finding) {
+	for _, name := range slices.Sorted(maps.Keys(skipped)) {
+		for _, setting := range skipped[name] {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.FrameDBs, Notice: true, Cluster: name,
+				What:   fmt.Sprintf("the setting %s of cluster %s has no effect, because its server lacks that parameter", setting, name),
+				Remedy: "Remove the setting.", Command: fmt.Sprintf("framedb cluster update %s --unset %s", name, setting)})
+		}
+	}
+	return list
 }
 
 func (a *agent) raftFindings() (list []wire.Finding) {

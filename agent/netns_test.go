@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -25,6 +26,9 @@ type lab struct {
 	size int
 }
 
+// labs numbers the labs of this process, because tests run in parallel.
+var labs atomic.Int64
+
 // newLab creates the network. It requires root, and otherwise ends the test with a
 // message.
 func newLab(t *testing.T, size int) *lab {
@@ -35,7 +39,7 @@ func newLab(t *testing.T, size int) *lab {
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("network namespaces need ip, of iproute2")
 	}
-	l := &lab{t: t, name: fmt.Sprint("fdb", os.Getpid()), size: size}
+	l := &lab{t: t, name: fmt.Sprint("fdb", os.Getpid(), "x", labs.Add(1)), size: size}
 	t.Cleanup(l.remove)
 	l.ip("netns add %s", l.name)
 	l.ip("-n %s link add bridge type bridge", l.name)

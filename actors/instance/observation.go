@@ -19,6 +19,8 @@ type Observation struct {
 	Exists    bool
 	FilesLost bool     // see deploy.Deployment
 	Members   []Member // by ordinal
+
+	skipped []string // see Member.skips
 }
 
 // Member is one member as the driver, its Redis and its Sentinel show it.

@@ -39,6 +39,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 		}
 	}
 	asking.Wait()
+	o.skipped = skippedSettings(spec.Settings, o.Members)
 	w.cfg.Record.conns.Keep(endpoints(o.Members))
 	return o
 }

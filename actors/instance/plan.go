@@ -157,7 +157,10 @@ func (p *planner) options(m *Member) map[string]string {
 		options["appendonly"] = map[bool]string{true: "yes", false: "no"}[spec.Backup]
 	}
 	for name, value := range spec.Settings {
-		// Set an unknown parameter anyway, so that Redis' error is reported.
+		if m.skips(name) {
+			continue
+		}
+		// Set another unknown parameter anyway, so that Redis' error is reported.
 		if was, known := have.Others[name]; !known || !wire.SameSetting(name, was, value) {
 			options[name] = value
 		}

@@ -412,6 +412,14 @@ func TestAMemberThatCannotSaveIsDegraded(t *testing.T) {
 	})
 }
 
+// Valkey lacks dynamic-hz, and CONFIG SET would refuse all parameters with it.
+func TestPlanSkipsDynamicHzOnServerWithoutIt(t *testing.T) {
+	t.Parallel()
+	run(t, []planCase{
+		{"the server lacks it", 1, func(in *Input) { in.Cluster.Settings = wire.RedisSettings{"dynamic-hz": "no"} }, "", ""},
+	})
+}
+
 func TestPlanSetsUp(t *testing.T) {
 	t.Parallel()
 	run(t, []planCase{

@@ -65,7 +65,7 @@ func (a *clusterApply) run(ctx context.Context) error {
 	if err := a.observe(); err != nil {
 		return err
 	}
-	if err := a.move(); err != nil {
+	if err := a.move(ctx); err != nil {
 		return err
 	}
 	// A server that cannot be given the passwords must not keep others from starting.

@@ -32,8 +32,12 @@ func (d *Driver) askWithoutTimeout(ctx context.Context, e wire.Endpoint, f func(
 
 // askWith calls f with a new connection that logs in with password.
 func askWith(ctx context.Context, e wire.Endpoint, password string, f func(context.Context, *redis.Client) error) error {
+	return askAt(ctx, "tcp", address(e), password, f)
+}
+
+func askAt(ctx context.Context, network, addr, password string, f func(context.Context, *redis.Client) error) error {
 	// Dial here, because go-redis would write each refused connection to the standard log.
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(e))
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
 		return err
 	}

@@ -171,7 +171,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	if err != nil || !c.exists() {
 		return deploy.Deployment{}, err
 	}
-	deployment := deploy.Deployment{Exists: true, FilesLost: !c.complete() || !stamped(c.dir, d.accepted())}
+	deployment := deploy.Deployment{Exists: true, FilesLost: !c.complete() || !stamped(c.dir, d.accepted()) || d.stranded(c)}
 	for _, m := range c.members {
 		redis, err := d.observe(t, c, m.redis(d))
 		if err != nil {

@@ -27,7 +27,7 @@ type forwarderFile struct {
 }
 
 // ServeMaster implements deploy.Driver. It links the cluster's socket and starts
-// the forwarder if that does not run. The forwarder finds the master by itself.
+// the forwarder if that does not run or is frozen. The forwarder finds the master by itself.
 func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.Endpoint, error) {
 	name, _, ok := master.SplitMember()
 	if !ok {
@@ -41,18 +41,25 @@ func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.E
 	var at wire.Endpoint
 	linkErr := d.linkCluster(name, master)
 	if d.cfg.Forwarder != "" {
-		at, err = d.ensureForwarder(ctx, name)
+		at, err = d.ensureForwarder(ctx, t, name)
 	}
 	return at, errors.Join(err, linkErr)
 }
 
-func (d *Driver) ensureForwarder(ctx context.Context, name wire.ClusterName) (wire.Endpoint, error) {
+func (d *Driver) ensureForwarder(ctx context.Context, t *turn, name wire.ClusterName) (wire.Endpoint, error) {
 	c, running, err := d.seeForwarder(name)
 	if err != nil {
 		return wire.Endpoint{}, err
 	}
 	if len(c.members) == 0 {
 		return wire.Endpoint{}, wire.Errorf(wire.CodeNotFound, "cluster %s has no members on this node", name)
+	}
+	if running && t.frozen(ctx, c.forwarder.Endpoint) {
+		d.log.Warn("a forwarder does not answer and is replaced", "cluster", name, "log", c.forwarder.log())
+		if err := d.end(ctx, c.forwarder, 0); err != nil {
+			return wire.Endpoint{}, fmt.Errorf("forwarder: %w", err)
+		}
+		running, t.silentProbes = false, 0
 	}
 	if host := c.members[0].file.Host; running && c.forwarder.Host == host {
 		err = d.updateForwarder(c, c.members)

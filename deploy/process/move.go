@@ -1,18 +1,25 @@
 package process
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 )
 
-// move gives the members the node's current address. It does so only while none of the
-// cluster's servers runs, because stopping them would lose frames. It writes each
-// ports.json after the Sentinels' files, so that the next Apply repeats an interrupted
-// move.
-func (a *clusterApply) move() error {
-	if slices.ContainsFunc(a.c.members, func(m *member) bool { return a.runs[m.redis(a.Driver).conf()] || a.runs[m.sentinel().conf()] }) ||
-		!slices.ContainsFunc(a.c.members, func(m *member) bool { return m.file.Host != a.cfg.Host }) {
+// move gives the members the node's current address. Running servers stay where they are as
+// long as clients can reach them. It writes each ports.json after the Sentinels' files, so
+// that the next Apply repeats an interrupted move.
+func (a *clusterApply) move(ctx context.Context) error {
+	if !slices.ContainsFunc(a.c.members, func(m *member) bool { return m.file.Host != a.cfg.Host }) {
 		return nil
+	}
+	if slices.ContainsFunc(a.c.members, func(m *member) bool { return a.runs[m.redis(a.Driver).conf()] || a.runs[m.sentinel().conf()] }) {
+		if !a.stranded(a.c) {
+			return nil
+		}
+		if err := a.rebind(ctx); err != nil {
+			return err
+		}
 	}
 	a.log.Info("the cluster moves to the node's new address", "cluster", a.c.name, "host", a.cfg.Host)
 	for _, m := range a.c.members {

@@ -199,7 +199,7 @@ func (d *Driver) fork(s server) (identity, error) {
 		Files: []*os.File{null, logFile, logFile},
 		Sys:   processAttr(d.cfg.DieWithParent),
 	}
-	p, err := os.StartProcess(program, append([]string{program}, s.args()...), attr)
+	p, err := startProcess(program, append([]string{program}, s.args()...), attr)
 	if err != nil {
 		os.Remove(s.pidFile())
 		return identity{}, wire.Errorf(wire.CodeUnavailable, "start %s: %v", program, err)

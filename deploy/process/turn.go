@@ -16,6 +16,8 @@ type turn struct {
 	// reasons holds the latest Process.Reason for each configuration file. It is guarded by
 	// the turn itself.
 	reasons map[string]string
+	// silentProbes counts the consecutive probes that the forwarder has not answered.
+	silentProbes int
 }
 
 // take validates the name and locks the cluster.
@@ -64,7 +66,7 @@ func (d *Driver) acquire(ctx context.Context, dir string) (*turn, error) {
 
 // give releases the turn.
 func (d *Driver) give(t *turn) {
-	forget := len(t.reasons) == 0
+	forget := len(t.reasons) == 0 && t.silentProbes == 0
 	t.token <- struct{}{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
