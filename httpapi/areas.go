@@ -20,38 +20,6 @@ import (
 	"github.com/framedb/framedb/internal/clusterpool"
 )
 
-// The parts of the agent that the handlers use. Each is documented where it is declared.
-type (
-	// Store is the part of raftstore.Store that the handlers use.
-	Store = control.Store
-	// Raft provides the operator's Raft actions.
-	Raft = resources.Raft
-	// Synchronizer is the part of actors.Actors that the handlers use.
-	Synchronizer = control.Synchronizer
-	// Specs reports which cluster specs the deployment supports.
-	Specs = control.Specs
-	// Nodes gives access to the nodes, labels and pods that Kubernetes keeps.
-	Nodes = control.Nodes
-	// KubeNode is a Kubernetes node.
-	KubeNode = control.KubeNode
-	// KubePod is a member's pod.
-	KubePod = control.KubePod
-	// Objects opens the object stores of instances.
-	Objects = objectapi.Objects
-	// Backups gives access to the agent's configured backup targets.
-	Backups = control.Backups
-	// Ingest is the ingestion service.
-	Ingest = ingestapi.Ingest
-	// Hold is memory reserved for frames.
-	Hold = ingestapi.Hold
-	// Consumers is the part of groups.Hub that the handlers use.
-	Consumers = groupapi.Consumers
-	// Groups is the part of groups.Hub that maintains recorded groups.
-	Groups = groupapi.Groups
-	// Counters records the results of decrement batches.
-	Counters = frameapi.Counters
-)
-
 // shared holds what several areas use.
 type shared struct {
 	web      *web.Server
@@ -82,7 +50,7 @@ func newShared(cfg *Config) (s shared, err error) {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
-		Nodes: cfg.Nodes, Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
+		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
 		Clusters: s.clusters, Others: s.others, Stopping: s.stopping,
 	})
 	s.web, err = web.New(web.Config{
@@ -116,7 +84,7 @@ func newAreas(cfg *Config, s *shared) areas {
 	samples := activity.NewCache(s.clusters, s.listings)
 	return areas{
 		compat: compat.New(compat.Config{
-			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: cfg.Nodes, Control: s.control, Clusters: s.clusters,
+			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
 		}),
 		resources: resources.New(resources.Config{
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
@@ -135,7 +103,7 @@ func newAreas(cfg *Config, s *shared) areas {
 			Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
 		}),
 		ingest: ingestapi.New(ingestapi.Config{
-			Store: cfg.Store, Ingest: cfg.Ingest, Logger: cfg.Logger, Web: s.web, Control: s.control,
+			Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 			Connections: cfg.connections(), Stopping: s.stopping,
 		}),
 		objects: objectapi.New(objectapi.Config{

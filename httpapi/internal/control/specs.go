@@ -4,11 +4,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Specs reports which cluster specs the deployment supports.
+// Specs is httpapi.Specs, which documents it.
 type Specs interface {
-	// Versions returns the wire.SpecVersion of each agent that gossip has seen.
 	Versions() map[wire.NodeName]int
-	// Check returns an error that names a field if the driver cannot deploy the spec.
 	Check(*wire.ClusterSpec) error
 }
 

@@ -8,11 +8,9 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
-// Counters records the results of decrement batches per cluster and transport ("http" or
-// "socket").
+// Counters is httpapi.Counters, which documents it.
 type Counters interface {
 	Decremented(cluster wire.ClusterName, by string, results []wire.Decremented)
-	// Forget drops the series of a removed cluster.
 	Forget(cluster wire.ClusterName, by ...string)
 }
 

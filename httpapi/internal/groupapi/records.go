@@ -12,13 +12,10 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// Groups is the part of groups.Hub that maintains recorded groups.
+// Groups is httpapi.Groups, which documents it.
 type Groups interface {
 	control.Subscriber
-	// CheckRecords returns an ErrConflict that names the agents which cannot record groups.
 	CheckRecords() error
-	// RemoveGroup releases the frames of a group that has no consumers. It calls unrecord to
-	// delete the group's record.
 	RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error)
 }
 

@@ -64,13 +64,10 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: node}, s.cfg.Raft.Forget(c.Request.Context(), name)
 }
 
-// Raft provides the operator's Raft actions.
+// Raft is httpapi.Raft, which documents it.
 type Raft interface {
 	RaftStatus() wire.RaftStatus
-	// TransferLeadership makes a voter the leader. If to is empty, it picks the most
-	// up-to-date one.
 	TransferLeadership(ctx context.Context, to wire.NodeName) error
-	// Forget removes a permanently lost agent from Raft.
 	Forget(ctx context.Context, name wire.NodeName) error
 }
 
