@@ -164,8 +164,7 @@ class FrameDB:
 
         Raises NotFoundError and ConflictError, whose messages say how to prepare a source.
         """
-        if not isinstance(keep_last, int) or keep_last < 1:
-            raise invalid("keep_last", f"{keep_last!r} is out of range: give 1 (always the newest frame) to 1000000")
+        _check_keep_last(keep_last)
         if ack_within is not None and (ack_within < 0.1 or not group):
             raise invalid(
                 "ack_within", "give at least 0.1 seconds, and a group: without one nobody else gets the frames"
@@ -278,6 +277,7 @@ class FrameDB:
         The arguments are those of `consume`, and override a consumer's. A group that consumers made becomes
         permanent and keeps its frames. Raises ConflictError if it is permanent already.
         """
+        _check_keep_last(keep_last)
         body = {"group": name, "sources": _names(sources), "keep_last": keep_last, "spread": spread, "node_tag": tag}
         return _group(self._client.ask("POST", path("groups"), json_body=body).json())
 
@@ -288,6 +288,8 @@ class FrameDB:
 
         Raises NotFoundError if there is no permanent group of that name.
         """
+        if keep_last is not None:
+            _check_keep_last(keep_last)
         given = {"sources": _names(sources) or None, "keep_last": keep_last, "spread": spread, "node_tag": tag}
         body = {k: v for k, v in given.items() if v is not None}
         return _group(self._client.ask("PATCH", path("groups", name), json_body=body).json())
@@ -318,6 +320,11 @@ class FrameDB:
 
     def __exit__(self, kind: type[BaseException] | None, e: BaseException | None, at: TracebackType | None) -> None:
         self.close()
+
+
+def _check_keep_last(keep_last: int) -> None:
+    if not isinstance(keep_last, int) or keep_last < 1:
+        raise invalid("keep_last", f"{keep_last!r} is out of range: give 1 (always the newest frame) to 1000000")
 
 
 def _names(sources: tuple[str, ...]) -> tuple[str, ...]:
