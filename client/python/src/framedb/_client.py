@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import json
+import os
 import random
-import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -95,7 +95,7 @@ class Client:
         if json_body is not None:
             body, head["Content-Type"] = json.dumps(json_body, default=json_default).encode(), "application/json"
         if changes and not once and not own_ids:
-            head.setdefault("Idempotency-Key", secrets.token_hex(16))
+            head.setdefault("Idempotency-Key", os.urandom(16).hex())
         target = f"{target}?{urlencode(q)}" if q else target
 
         def send(agent: Agent) -> Answer:

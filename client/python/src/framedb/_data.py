@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import math
-import secrets
+import random
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -170,7 +170,7 @@ class Data:
         """Return a key that no other frame has."""
         with self._lock:
             if not self._prefix:
-                self._prefix = f"?{secrets.randbits(31)}?{time.time_ns() // 1_000_000}__"
+                self._prefix = f"?{random.SystemRandom().getrandbits(31)}?{time.time_ns() // 1_000_000}__"
             self._number += 1
             return f"{source}{self._prefix}{self._number - 1}"
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import secrets
 import threading
 import time
 import weakref
@@ -34,7 +33,7 @@ class Link:
     def __init__(self, client: Client, spec: Request, master_of: Callable[[str], Master | None]) -> None:
         """Connect. Raises Error."""
         self._client, self._master_of = client, master_of
-        self._spec: Request = {"consumer": secrets.token_hex(16), "client": f"pid {os.getpid()}", **spec}
+        self._spec: Request = {"consumer": os.urandom(16).hex(), "client": f"pid {os.getpid()}", **spec}
         self._pid = os.getpid()
         self._closed = False
         self._connecting = threading.Lock()
@@ -217,7 +216,7 @@ class Link:
         """Close the connection: others of the group get the frames, and the sources. The next request joins again."""
         with self._state:
             line, self._line, self.held = self._line, None, set()
-            self._spec["consumer"] = secrets.token_hex(16)  # the agent may end the former one after the next has joined
+            self._spec["consumer"] = os.urandom(16).hex()  # the agent may end the former one after the next has joined
         if line and self._pid == os.getpid():
             if last:
                 line.tell(last)

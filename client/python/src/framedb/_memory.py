@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import mmap
 import os
-import secrets
+import random
 import socket
 import struct
 import threading
@@ -83,7 +83,7 @@ class Memory:
 
     def __init__(self, agent_socket: str, token: str, within: float = _WITHIN) -> None:
         """Connect. Raises OSError when shared memory is unavailable."""
-        self.number = secrets.randbits(63) + 1
+        self.number = random.SystemRandom().getrandbits(63) + 1
         self._lock = threading.Lock()
         self._segments: dict[int, mmap.mmap] = {}
         self._released: deque[int] = deque()

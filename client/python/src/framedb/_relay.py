@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-import secrets
+import os
 from datetime import datetime, timedelta, timezone
 
 from ._client import Client, path
@@ -14,7 +14,7 @@ from ._values import Announcement
 def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview]) -> str:
     """Store a frame without time, format and meta, and return the key that the agent gave it."""
     parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
-    head = json.dumps({"id": secrets.token_hex(16), "sizes": parts}).encode()
+    head = json.dumps({"id": os.urandom(16).hex(), "sizes": parts}).encode()
     total = sum(len(data) for data in sizes.values())
     body = b"".join([len(head).to_bytes(4, "big"), total.to_bytes(4, "big"), head, *sizes.values()])
     headers = {"Content-Type": "application/x-framedb-frames"}
