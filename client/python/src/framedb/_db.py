@@ -112,7 +112,7 @@ class FrameDB:
         for name in [size] if size else self._sizes(source, frame):
             if found := self._data.read(source, f"{frame}__{name}"):
                 data = FrameData(f"{frame}__{name}", memoryview(found[0]), found[1])
-                if not data.format and 0 < len(data) == 3 * data.width * data.height:
+                if not data.format and 0 < len(found[0]) == 3 * data.width * data.height:
                     data.format = "bgr24"  # which is not recorded
                 return data
         raise NotFoundError(f"frame {frame} is gone{f', or has no size {size}' if size else ''}", field="key")

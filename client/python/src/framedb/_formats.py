@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 from ._headers import probe
 
@@ -32,6 +33,7 @@ _SIZE = re.compile(r"([0-9]{1,6})x([0-9]{1,6})")
 _FORMAT_EPOCH = 5_000_000_000_000  # see format.go in the Go package client/frames
 
 
+@lru_cache
 def dimensions(size: str) -> tuple[int, int]:
     """Return width and height of a size's name, 0 and 0 if it has another form."""
     match = _SIZE.fullmatch(size)
@@ -63,7 +65,7 @@ def identify(data: bytes | memoryview, format: str, width: int, height: int) -> 
     if raw and len(data) == raw_length(format, width, height):
         return format, width, height
     header = probe(data)
-    if (not format or raw) and data[:6] == NPY_START:
+    if header is None and (not format or raw) and data[:6] == NPY_START:
         return "npy", width, height
     is_named = header is not None and (width, height) in ((header.width, header.height), header.upright())
     if not is_named and len(data) == 3 * width * height:

@@ -6,6 +6,7 @@ import re
 import time as clock
 from collections.abc import Callable
 from datetime import datetime
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ._errors import UnavailableError, invalid
@@ -18,6 +19,7 @@ _KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(
 _LONGEST_DELAY = 600  # seconds
 
 
+@lru_cache(16)  # `get` splits a key twice
 def split_key(key: str) -> tuple[str, str, str]:
     """Return the frame, source and size of a key: <source>?<updates>?<restarts>__<n>[__<size>]."""
     match = _KEY.fullmatch(key)

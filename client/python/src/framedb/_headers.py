@@ -34,7 +34,7 @@ class Header:
 
 def probe(data: bytes | memoryview) -> Header | None:
     """Return the header of the picture with which data begins, or None if it does not begin like one."""
-    format = _format_of(bytes(data[:26]))
+    format = _format_of(bytes(data[:26])) if data and data[0] in b"\xff\x89GRBP" else ""
     if not format:
         return None
     header = Header(format)
@@ -60,8 +60,6 @@ def is_whole(data: bytes | memoryview, header: Header) -> bool:
 
 
 def _format_of(head: bytes) -> str:
-    if not head or head[0] not in b"\xff\x89GRBP":
-        return ""
     if head.startswith(b"\xff\xd8\xff") and len(head) > 3 and head[3] >= 0xC0 and not 0xD0 <= head[3] <= 0xD9:
         return "jpeg"
     if head.startswith(PNG_START):

@@ -20,6 +20,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from ._fork import register
@@ -229,6 +230,7 @@ def _tidy(memory: weakref.ref[Memory]) -> None:
         time.sleep(TIDY)
 
 
+@lru_cache  # every request repeats the cluster and the host
 def text(value: str) -> bytes:
     """Encode a string for a packet."""
     data = value.encode()

@@ -8,7 +8,6 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from pathlib import Path
 from typing import IO, Any, TypeAlias
 from urllib.parse import quote
 
@@ -83,7 +82,7 @@ class Objects:
         if ttl is not None:
             headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
         if isinstance(content, os.PathLike):
-            with Path(content).open("rb") as file:
+            with open(content, "rb") as file:
                 return self._put(key, file, headers, progress)
         return self._put(key, content, headers, progress)
 
@@ -118,6 +117,8 @@ class Objects:
             for piece in self.stream(key, progress=progress):
                 target.write(piece)
             return
+        from pathlib import Path
+
         final_path = Path(target)
         part = final_path.with_name(f".{final_path.name}.{os.getpid()}.part")
         try:

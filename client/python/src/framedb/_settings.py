@@ -7,7 +7,6 @@ import os
 import socket
 from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path
 from urllib.parse import urlsplit
 
 from ._errors import invalid
@@ -98,7 +97,7 @@ class Settings:
 
 def is_local_socket(path: str) -> bool:
     """Report whether this program can see a unix socket. It cannot in a directory that it may not enter."""
-    return hasattr(socket, "AF_UNIX") and os.path.exists(path)  # noqa: PTH110 (Path.exists raises)
+    return hasattr(socket, "AF_UNIX") and os.path.exists(path)  # Path.exists raises there
 
 
 def dial_unix(path: str, timeout: float) -> socket.socket:
@@ -118,7 +117,8 @@ def dial_unix(path: str, timeout: float) -> socket.socket:
 def _read_secret(variable: str, path: str) -> str:
     """Read a file as the agent does: UTF-8, or UTF-16 with a byte-order mark."""
     try:
-        data = Path(path).read_bytes()
+        with open(path, "rb") as file:
+            data = file.read()
     except OSError as e:
         raise invalid(variable, str(e)) from e
     wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
