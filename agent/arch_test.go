@@ -75,6 +75,9 @@ func TestImportsPointDownwards(t *testing.T) {
 			}
 			checkLayer(t, file, folder, path)
 			checkKeeper(t, file, folder, path)
+			if path == "golang.org/x/sync/errgroup" && below(folder, "actors") && folder != "actors/internal/job" && !strings.HasSuffix(file, "_test.go") {
+				t.Errorf("%s imports errgroup, in whose goroutines a panic ends the agent: use job.Group", file)
+			}
 			checkAPI(t, file, folder, path)
 		}
 	}

@@ -192,8 +192,8 @@ func TestPanicsAreContained(t *testing.T) {
 		{crashlog.Counter, "refcount.(*Service)", disconnect, "the counter actor of cluster c1 crashed on node"},
 		{crashlog.Keeper, "groups.(*announcer)", disconnect, "the keeper actor of cluster c1 crashed on node"},
 		{crashlog.Ingest, "ingest.(*Memory).Store", refuseWrite, "the ingest actor of cluster c1 crashed on node"},
-		{crashlog.Consumer, "groups.(*Consumer)", disconnect, "a consumer's connection crashed on node"},
 		{crashlog.SharedMemory, "framecache.(*Server).serve", view, "a shared-memory connection crashed on node"},
+		{crashlog.Consumer, "groups.(*Consumer)", disconnect, "a consumer's connection crashed on node"},
 	} {
 		file := filepath.Join(p.dir, panicFile)
 		if err := os.WriteFile(file, []byte(c.function), 0o600); err != nil {
@@ -214,9 +214,10 @@ func TestPanicsAreContained(t *testing.T) {
 			out, _ := p.runStatus()
 			return errors.Join(containsAll(out, c.status, "injected into "+c.function), containsAll(p.metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
 		})
-	}
-	if spared.repeated > 0 {
-		t.Errorf("%d frames of the second cluster came twice", spared.repeated)
+		// Every consumer asks all clusters for its group, so either one may be the one that crashes.
+		if c.part != crashlog.Consumer && spared.repeated > 0 {
+			t.Errorf("after the crash of the %s, %d frames of the second cluster came twice", c.part, spared.repeated)
+		}
 	}
 	if restarts := metric(t, p, "framedb_actor_restarts_total"); restarts != "5" {
 		t.Errorf("%s actors were restarted, want 5", restarts)

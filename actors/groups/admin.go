@@ -6,9 +6,8 @@ import (
 	"maps"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
@@ -116,10 +115,10 @@ func affectedBy(cmd state.Command, index uint64) func(*state.View) plan.ByCluste
 func (h *Hub) onEach(ctx context.Context, v *state.View, clusters []wire.ClusterName, f func(context.Context, *frames.Cluster) error) map[wire.ClusterName]error {
 	failed := map[wire.ClusterName]error{}
 	var mu sync.Mutex
-	var calls errgroup.Group
+	var calls job.Group
 	calls.SetLimit(askAtOnce)
 	for _, name := range clusters {
-		calls.Go(func() error {
+		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, h.patience)
 			defer cancel()
 			to, err := h.cfg.Path(v, name)
@@ -131,10 +130,9 @@ func (h *Hub) onEach(ctx context.Context, v *state.View, clusters []wire.Cluster
 			if err != nil {
 				failed[name] = err
 			}
-			return nil
 		})
 	}
-	calls.Wait() // failed has the errors
+	calls.Wait()
 	return failed
 }
 

@@ -8,12 +8,13 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"golang.org/x/sync/errgroup"
 )
 
 // Group is like a sync.WaitGroup, but Wait raises the first panic of its goroutines again.
 // The zero value is ready for use.
 type Group struct {
-	running sync.WaitGroup
+	running errgroup.Group
 	first   atomic.Pointer[Panic]
 	cancel  context.CancelFunc // nil for the zero value
 }
@@ -22,12 +23,16 @@ type Group struct {
 // the others end.
 func WithCancel(cancel context.CancelFunc) *Group { return &Group{cancel: cancel} }
 
+// SetLimit makes Go block while n goroutines run. Call it before Go.
+func (g *Group) SetLimit(n int) { g.running.SetLimit(n) }
+
 // Go calls f in a new goroutine.
 func (g *Group) Go(f func()) {
-	g.running.Go(func() {
+	g.running.Go(func() error {
 		if p := Catch(f); p != nil && g.first.CompareAndSwap(nil, p) && g.cancel != nil {
 			g.cancel()
 		}
+		return nil
 	})
 }
 
