@@ -175,6 +175,8 @@ func (b *bench) startSeaweed(weed string) *s3Bucket {
 	}
 	for i, server := range []string{"s3", "master", "volume", "filer"} {
 		args = append(args, fmt.Sprintf("-%s.port=%d", server, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", server, ports[2*i+1]))
+		socket := fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", server, ports[2*i+1]) // no flag moves it
+		b.cleanup(func() error { return os.RemoveAll(socket) })
 	}
 	cmd := command(weed, args)
 	cmd.Dir = dir
