@@ -77,6 +77,7 @@ func (a *announcer) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.loadLibrary6(ctx, rdb)
 	pubsub := rdb.Subscribe(ctx, written)
 	defer pubsub.Close()
 	if _, err := pubsub.Receive(ctx); err != nil {

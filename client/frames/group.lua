@@ -54,6 +54,9 @@ local linger_ms = 600000 -- how long a group lasts without a consumer
 -- some programs acknowledge a frame only after they got the next one.
 local handover_ms = 5000
 local least_mark = 1e15
+-- invalid_time replaces a time that is not digits. It is out of range, so the frame counts as
+-- lost. Library 6 would fail at the writer's text, and stop halfway through the groups.
+local invalid_time = '100000000000000'
 
 local function micros()
   local t = redis.call('TIME')
@@ -192,6 +195,7 @@ local function announce(by, least, frame, time, sizes, rest)
   end
   local mark = next_mark()
   redis.call('PEXPIREAT', count, mark)
+  if not time:find('^%d+$') then time = invalid_time end
   if time == '0' then time = string.format('%.0f', math.floor(mark / 1000)) end
   local entry = table.concat({mark, '0', '0', time, frame, sizes, rest}, ' ')
   for i = 1, #groups, 2 do push(groups[i], source, entry, groups[i + 1]) end
