@@ -89,10 +89,12 @@ e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (root,
 	@deploy/dev/summarize.sh deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint
-lint: ## Check formatting, go.mod, vet, staticcheck; ruff and mypy for Python; shell, Lua and JavaScript
+lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and macOS; ruff and mypy for Python; shell, Lua and JavaScript
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	go mod tidy -diff
 	go vet ./...
+	GOOS=windows go build ./client/...
+	GOOS=darwin go build ./client/...
 	go vet -tags e2e ./deploy/e2e
 	go run $(STATICCHECK) ./...
 	@deploy/dev/lint-scripts.sh
@@ -110,8 +112,9 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 	    echo "$$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$pkg; done; done
 
 .PHONY: soak
-soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; then consumer groups for SOAK_GROUPS (5m)
+soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the groups' model as long; their other faults for SOAK_GROUPS (5m)
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestTheWholeSystem ./internal/soak
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestGroupsDeliverOrCount ./internal/soak/groups
 	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./agent
 
 .PHONY: clean

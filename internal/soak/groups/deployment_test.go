@@ -1,0 +1,220 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// The near tag has two clusters, between which sources move. The far tag has second copies.
+const (
+	near wire.NodeTag = "near"
+	far  wire.NodeTag = "far"
+
+	replicated wire.ClusterName = "replicated"
+	single     wire.ClusterName = "single"
+	remote     wire.ClusterName = "remote"
+)
+
+var clusterSpecs = map[wire.ClusterName]wire.ClusterSpec{
+	replicated: {NodeTag: near, Replicas: 3, Quorum: 2},
+	single:     {NodeTag: near, Replicas: 1, Quorum: 1},
+	remote:     {NodeTag: far, Replicas: 1, Quorum: 1},
+}
+
+// node is an agent with a client that uses no other agent.
+type node struct {
+	*agenttest.Agent
+	name wire.NodeName
+	api  *client.Client
+}
+
+// deployment is three agents and three clusters. The first agent owns the clusters of the near
+// tag, the second that of the far tag, and the third none.
+type deployment struct {
+	t            *testing.T
+	nodes        []*node
+	passwordFile string
+	clusters     map[wire.ClusterName]*frames.Cluster
+	release      string       // the binary of the latest release
+	cleanup      func(func()) // of the test that started the deployment; t may be a subtest
+}
+
+// newDeployment starts agents of the given binary.
+func newDeployment(t *testing.T, binary string) *deployment {
+	d := &deployment{t: t, cleanup: t.Cleanup, passwordFile: filepath.Join(t.TempDir(), "password"), clusters: map[wire.ClusterName]*frames.Cluster{}}
+	_, d.release = agenttest.Release(t)
+	d.must(os.WriteFile(d.passwordFile, []byte("model-password"), 0o600))
+	for i, tag := range []wire.NodeTag{near, far, "spare"} {
+		n := &node{name: wire.NodeName(fmt.Sprint("node-", i))}
+		n.Agent = agenttest.New(t, "FRAMEDB_NODE_NAME="+string(n.name), "FRAMEDB_NODE_TAG="+string(tag), "FRAMEDB_EXPECT=3",
+			"FRAMEDB_PASSWORD_FILE="+d.passwordFile)
+		n.Binary = binary
+		d.nodes = append(d.nodes, n)
+	}
+	for _, n := range d.nodes {
+		n.Env = append(n.Env, "FRAMEDB_JOIN="+d.nodes[0].Gossip()+","+d.nodes[1].Gossip()+","+d.nodes[2].Gossip())
+		var err error
+		n.api, err = client.New(d.config(n))
+		d.must(err)
+		t.Cleanup(n.api.Close)
+	}
+	d.startAll()
+	for name := range clusterSpecs {
+		d.createCluster(name)
+	}
+	for name := range clusterSpecs {
+		d.connect(name)
+	}
+	return d
+}
+
+func (d *deployment) must(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *deployment) config(nodes ...*node) client.Config {
+	cfg := client.Config{AddrsOnly: true, RetryFor: polltest.Patience}
+	for _, n := range nodes {
+		cfg.Addrs = append(cfg.Addrs, "unix://"+n.Socket())
+	}
+	return cfg
+}
+
+func (d *deployment) running() []*node {
+	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.Running() })
+}
+
+func (d *deployment) api() *client.Client { return d.running()[0].api }
+
+// startAll starts the agents that are down, and waits until all have the same configuration.
+func (d *deployment) startAll() {
+	d.t.Helper()
+	for _, n := range d.nodes {
+		if !n.Running() {
+			d.must(n.Start())
+		}
+	}
+	for _, n := range d.nodes {
+		d.must(n.WaitReady())
+	}
+	d.catchUp()
+}
+
+// catchUp waits until each running agent has all changes that any of them has.
+func (d *deployment) catchUp() {
+	d.t.Helper()
+	index := func(n *node) uint64 {
+		status, err := n.api.Status(d.t.Context())
+		d.must(err)
+		return status.Index
+	}
+	var newest uint64
+	for _, n := range d.running() {
+		newest = max(newest, index(n))
+	}
+	for _, n := range d.running() {
+		polltest.Until(d.t, string(n.name)+" catches up", polltest.Holds(func() bool { return index(n) >= newest }))
+	}
+}
+
+func (d *deployment) createCluster(name wire.ClusterName) {
+	d.t.Helper()
+	_, err := d.api().CreateCluster(d.t.Context(), wire.CreateCluster{Name: name, ClusterSpec: clusterSpecs[name]}, 0)
+	d.must(err)
+}
+
+// connect waits for a cluster and opens a direct connection. It finds the cluster through a
+// source without groups that is always mapped to it.
+func (d *deployment) connect(name wire.ClusterName) {
+	d.t.Helper()
+	d.waitReady(name)
+	_, err := d.api().CreateMapping(d.t.Context(), anchor(name), wire.CreateMapping{NodeTag: clusterSpecs[name].NodeTag, Cluster: name})
+	d.must(err)
+	d.catchUp()
+	db, err := client.Open(d.t.Context(), d.config(d.nodes...))
+	d.must(err)
+	d.cleanup(func() { db.Close() })
+	d.clusters[name], _, err = db.Cluster(d.t.Context(), anchor(name))
+	d.must(err)
+}
+
+func anchor(name wire.ClusterName) wire.SourceID { return wire.SourceID("anchor-" + name) }
+
+func (d *deployment) waitReady(name wire.ClusterName) {
+	d.t.Helper()
+	polltest.Until(d.t, "cluster "+string(name)+" is ready", func() error {
+		c, err := d.api().Cluster(d.t.Context(), name)
+		if err == nil && c.Status.Phase != wire.PhaseReady {
+			err = fmt.Errorf("it is %s: %s", c.Status.Phase, c.Status.Reason)
+		}
+		return err
+	})
+}
+
+// onMaster calls f with the cluster's master until it succeeds.
+func (d *deployment) onMaster(name wire.ClusterName, what string, f func(context.Context, *redis.Client) error) {
+	d.t.Helper()
+	polltest.Until(d.t, what+" on "+string(name), func() error {
+		rdb, err := d.clusters[name].Redis(d.t.Context())
+		if err != nil {
+			return err
+		}
+		return f(d.t.Context(), rdb)
+	})
+}
+
+// replicate waits until both replicas have everything, so that a failover loses nothing.
+func (d *deployment) replicate() {
+	d.t.Helper()
+	polltest.Until(d.t, "the replicas have everything", func() error {
+		return d.clusters[replicated].Put(d.t.Context(), []frames.Pair{{Key: "fence", Value: []byte("x")}}, frames.PutOptions{Replicas: 2})
+	})
+}
+
+// info returns a number from INFO.
+func info(ctx context.Context, rdb *redis.Client, field string) (int, error) {
+	text, err := rdb.Info(ctx).Result()
+	for line := range strings.Lines(text) {
+		if value, ok := strings.CutPrefix(line, field+":"); ok {
+			return strconv.Atoi(strings.TrimSpace(value))
+		}
+	}
+	return 0, errors.Join(err, fmt.Errorf("INFO has no field %s", field))
+}
+
+func (d *deployment) masterPID(name wire.ClusterName) (pid int) {
+	d.t.Helper()
+	d.onMaster(name, "INFO", func(ctx context.Context, rdb *redis.Client) (err error) {
+		pid, err = info(ctx, rdb, "process_id")
+		return err
+	})
+	return pid
+}
+
+// command returns a command that uses the given agent. It is killed if it hangs.
+func (d *deployment) command(n *node, program string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(d.t.Context(), polltest.Patience)
+	d.t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+n.Socket())
+	return cmd
+}

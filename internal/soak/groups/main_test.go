@@ -1,0 +1,38 @@
+package groups
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/soaktest"
+)
+
+func TestMain(m *testing.M) {
+	agenttest.RunCommand()
+	leaktest.Main(m)
+}
+
+// TestGroupsDeliverOrCount runs one random scenario for each fault, and repeats that under make soak.
+func TestGroupsDeliverOrCount(t *testing.T) {
+	t.Parallel()
+	d, seeds, scenarios := newDeployment(t, agenttest.Binary()), soaktest.Random(t), 0
+	soaktest.Repeat(t, func(t *testing.T) {
+		for _, f := range faults {
+			scenarios++
+			seed := seeds.Uint64() // also for the scenarios that -run leaves out
+			ok := t.Run(f.name, func(t *testing.T) {
+				s := newScenario(t, d, seed, fmt.Sprintf("s%d-", scenarios))
+				s.run(40, plainWrites, oddWrites, plainConsuming, consumerChanges, configChanges)
+				f.run(s)
+				s.check()
+				s.run(20, plainWrites, oddWrites, plainConsuming, consumerChanges, configChanges)
+				s.finish()
+			})
+			if !ok {
+				return // the deployment may be in the middle of a fault
+			}
+		}
+	})
+}
