@@ -25,6 +25,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -140,21 +141,7 @@ func (l *tlog) Write(line []byte) (int, error) {
 // eventually polls check until it returns nil, for up to a minute.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	const within = time.Minute
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(within)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("not within %s: %v", within, err)
-		}
-	}
+	polltest.Until(t, "waiting", check)
 }
 
 // spec returns a spec in which only forced failovers are quick: Sentinel waits a minute.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -272,20 +273,7 @@ func (p *proc) post(path, body string) any {
 // eventually polls until f returns nil. It fails the test after two minutes.
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
-	const within = 2 * time.Minute
-	deadline := time.Now().Add(within)
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("still not after %v: %v", within, err)
-		}
-		<-tick.C
-	}
+	polltest.Until(t, "waiting", f)
 }
 
 // lockedBuffer keeps what the agent logs.

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // manySizes are n sizes from "<from>x1" on.
@@ -34,7 +34,7 @@ func queueDrops(t *testing.T, db *client.FrameDB, batch ...wire.Decrement) {
 // wantCount waits until frame n has the given count; "" means deleted.
 func wantCount(t *testing.T, rdb *redis.Client, n int, count string) {
 	t.Helper()
-	redistest.Eventually(t, "the count", func() error {
+	polltest.Until(t, "the count", func() error {
 		if got := rdb.Get(t.Context(), frame(n).Count()).Val(); got != count {
 			return fmt.Errorf("that of frame %d is %q, want %q", n, got, count)
 		}
@@ -85,7 +85,7 @@ func TestUsualSizesOfNoUseHoldUpNothingElse(t *testing.T) {
 		wantCount(t, rdb, 0, "1")
 		// Valid sizes are used even if other metadata is invalid.
 		p.write(cam, "tag-a", "c1", `{"sizes":["8x8"],"ref_count":-1}`)
-		redistest.Eventually(t, "the sizes are used", func() error {
+		polltest.Until(t, "the sizes are used", func() error {
 			queueDrops(t, db, wire.Decrement{Key: frame(2).Count(), By: 2})
 			if rdb.Exists(t.Context(), frame(2).Data("8x8")).Val() == 1 {
 				return errors.New("the data are there")
@@ -135,7 +135,7 @@ func TestABadCountThatWasLeftBehindHoldsUpNothingElse(t *testing.T) {
 	wantCount(t, old, 0, "1")
 	old.Set(t.Context(), frame(1).Count(), "x", 0)
 	p.write(cam, "tag-a", "next", "")
-	redistest.Eventually(t, "the move is followed", func() error {
+	polltest.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "next" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -169,7 +169,7 @@ func TestARepeatedCallCountsOnceWhateverChanges(t *testing.T) {
 	}
 	want(t, "the count", drop(drop1(1)), 8)
 	p.write(cam, "tag-a", "c1", `{"sizes":["8x8","4x4"]}`)
-	redistest.Eventually(t, "the metadata are heard of", func() error {
+	polltest.Until(t, "the metadata are heard of", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if !strings.Contains(string(m.Metadata), "4x4") {
 			return fmt.Errorf("they are %s, %v", m.Metadata, err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/sharedmem"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // A consumer keeps seeing the frame with its mark after the key is overwritten.
@@ -43,7 +43,7 @@ func TestALoanIsTheFrameThatWasMeant(t *testing.T) {
 	}
 
 	awaitLoan := func(mark int64) (loan *framecache.Loan) {
-		redistest.Eventually(t, "a loan", func() error {
+		polltest.Until(t, "a loan", func() error {
 			if loan = lend(reader, mark); loan == nil {
 				return errors.New("there is none")
 			}
@@ -71,7 +71,7 @@ func TestALoanIsTheFrameThatWasMeant(t *testing.T) {
 		t.Error("there is a view of a segment that is not there")
 	}
 	program.Close()
-	redistest.Eventually(t, "the end of the loan", func() error {
+	polltest.Until(t, "the end of the loan", func() error {
 		if lend(reader, second) != nil {
 			return errors.New("the reader is still known")
 		}

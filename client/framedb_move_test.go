@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestAMovedSourceLosesNothing(t *testing.T) {
@@ -35,7 +35,7 @@ func TestAMovedSourceLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	redistest.Eventually(t, "the move is followed", func() error {
+	polltest.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "new" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -63,7 +63,7 @@ func TestAMoveIsHeardOfThroughAnotherAgent(t *testing.T) {
 	p.CloseClientConnections()
 	p.Server.Close()
 	p.write(cam, "tag-a", "new", "")
-	redistest.Eventually(t, "the move is followed", func() error {
+	polltest.Until(t, "the move is followed", func() error {
 		_, m, err := db.Cluster(t.Context(), cam)
 		if m.Cluster != "new" {
 			return fmt.Errorf("it goes to %q, %v", m.Cluster, err)
@@ -111,7 +111,7 @@ func (a *asyncReads) callback(r client.FramesResult) {
 
 func (a *asyncReads) wantOnceEach(t *testing.T, many int) {
 	t.Helper()
-	redistest.Eventually(t, "all are called back", func() error {
+	polltest.Until(t, "all are called back", func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if len(a.calls) != many {
@@ -172,7 +172,7 @@ func TestKnownRoutesServeOnWithoutAnAgent(t *testing.T) {
 	p.setDown(true)
 	p.write(cam, "tag-a", "c1", "{}")
 	asked := p.askedFor()
-	redistest.Eventually(t, "the route is in doubt", func() error {
+	polltest.Until(t, "the route is in doubt", func() error {
 		want(t, "the frame", read(t, db, frame(1).Data("8x8")), []string{"x"})
 		if p.askedFor() == asked {
 			return errors.New("the agent is not asked")

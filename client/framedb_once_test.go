@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -79,7 +80,7 @@ func TestStoreOnceTellsWhichTagFailed(t *testing.T) {
 		t.Errorf("a cluster without replicas: %v", err)
 	}
 	p.write(cam, "tag-a", "pair", "")
-	redistest.Eventually(t, "the frame is on both", func() error {
+	polltest.Until(t, "the frame is on both", func() error {
 		results, err := db.StoreOnce(t.Context(), cam, []ingest.Frame{once(1, 1)}, opts)
 		if err == nil && results[0].Level != (ingest.Level{Promise: ingest.Replicated, Replicas: 1}) {
 			t.Errorf("%+v", results)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestADeleteChannelAppliesAllAndCloseWaits(t *testing.T) {
@@ -167,7 +167,7 @@ func TestAFullChannelWaitsAndCloseCallsBackTheRest(t *testing.T) {
 	<-begun
 	ended := make(chan error, 1)
 	go func() { ended <- db.Close() }()
-	redistest.Eventually(t, "it is closed", func() error {
+	polltest.Until(t, "it is closed", func() error {
 		if err := db.RegisterFramesChannel(cam, callback); !errors.Is(err, wire.ErrUnavailable) {
 			return fmt.Errorf("registering gives %v", err)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // metric returns a counter or gauge of the frame cache.
@@ -55,7 +55,7 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 	// The second frame needs a larger outbox. A writer's copy is served only briefly, so the
 	// test retries on a busy machine.
 	for _, large := range [][]byte{mib('a', 1), mib('b', 2)} {
-		redistest.Eventually(t, "a frame that comes from its writer", func() error {
+		polltest.Until(t, "a frame that comes from its writer", func() error {
 			n++
 			key, filled := wire.NewFrameKey(cam, 0, 0, n), s.metric("filled_total")
 			s.share(db, key, map[string][]byte{"1x1": []byte(key.Count()), "8x8": large})
@@ -83,7 +83,7 @@ func TestRedisStaysTheTruthForSharedFrames(t *testing.T) {
 	s := newSharing(t, 64<<20)
 	db, n := s.open(), uint64(0)
 	shared := func() (key string) {
-		redistest.Eventually(t, "a writer's frame in shared memory", func() error {
+		polltest.Until(t, "a writer's frame in shared memory", func() error {
 			n++
 			f, written := wire.NewFrameKey(cam, 0, 0, n), s.metric("written_total")
 			key = f.Data("8x8")
@@ -102,7 +102,7 @@ func TestRedisStaysTheTruthForSharedFrames(t *testing.T) {
 	}
 	key = shared()
 	s.set(key, []byte("replaced"))
-	redistest.Eventually(t, "a view of the new value", func() error {
+	polltest.Until(t, "a view of the new value", func() error {
 		if got := s.text(db, client.ViewOptions{}, key); got != "replaced" {
 			return fmt.Errorf("it shows %q", got)
 		}
@@ -110,7 +110,7 @@ func TestRedisStaysTheTruthForSharedFrames(t *testing.T) {
 	})
 	shared()
 	s.redis.Del(t.Context(), s.redis.Keys(t.Context(), "*").Val()...)
-	redistest.Eventually(t, "free memory", func() error {
+	polltest.Until(t, "free memory", func() error {
 		if used := s.metric("used_bytes"); used > 0 {
 			return fmt.Errorf("%v bytes are in use", used)
 		}
@@ -133,7 +133,7 @@ func TestOffersThatReadersNeverSee(t *testing.T) {
 	offer := func(to wire.Endpoint) (offered sharedmem.Offered) {
 		writer := sharedmem.New(s.socket, func() string { return "" })
 		t.Cleanup(writer.Close)
-		redistest.Eventually(t, "an offer", func() (err error) {
+		polltest.Until(t, "an offer", func() (err error) {
 			offered, err = writer.Offer(t.Context(), "c1", to, []string{key}, [][]byte{[]byte("offered")})
 			return err
 		})

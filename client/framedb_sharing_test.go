@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -123,7 +124,7 @@ func (s *sharing) open() *client.FrameDB {
 
 // hold connects a program to the frame cache and returns its reader ID.
 func (s *sharing) hold(program *sharedmem.Client) (reader uint64) {
-	redistest.Eventually(s.t, "a reader's connection", func() (err error) {
+	polltest.Until(s.t, "a reader's connection", func() (err error) {
 		reader, err = program.Hold(s.t.Context())
 		return err
 	})
@@ -152,7 +153,7 @@ func (s *sharing) set(key string, value []byte) {
 func (s *sharing) view(db *client.FrameDB, opts client.ViewOptions, keys ...string) *client.View {
 	s.t.Helper()
 	var view *client.View
-	redistest.Eventually(s.t, "frames in shared memory", func() error {
+	polltest.Until(s.t, "frames in shared memory", func() error {
 		var err error
 		view, err = db.ViewFrames(s.t.Context(), cam, keys, opts)
 		if err != nil {

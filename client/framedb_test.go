@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -127,7 +128,7 @@ func TestPutFrameRefusesWhatTheMetadataForbid(t *testing.T) {
 	}
 	for _, metadata := range []string{`{"sizes":"8x8"}`, `{"ref_count":-1}`, `{"ref_count":"x"}`} {
 		p.write(cam, "tag-b", "c1", metadata)
-		redistest.Eventually(t, "the metadata are heard of", func() error {
+		polltest.Until(t, "the metadata are heard of", func() error {
 			_, err := db.PutFrame(t.Context(), frame(1), map[string][]byte{"8x8": nil}, frames.PutOptions{})
 			if !errors.Is(err, wire.ErrConflict) {
 				return fmt.Errorf("metadata %s: got %v", metadata, err)

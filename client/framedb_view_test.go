@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // mib is n MiB of one letter.
@@ -69,7 +69,7 @@ func TestViewsFollowChanges(t *testing.T) {
 	before := s.view(db, client.ViewOptions{}, key)
 	defer before.Release()
 	s.set(key, mib('b', 1))
-	redistest.Eventually(t, "the new frame", func() error {
+	polltest.Until(t, "the new frame", func() error {
 		view := s.view(db, client.ViewOptions{}, key)
 		defer view.Release()
 		if !bytes.Equal(view.Frames[0].Data, mib('b', 1)) {
@@ -78,7 +78,7 @@ func TestViewsFollowChanges(t *testing.T) {
 		return nil
 	})
 	s.redis.Del(t.Context(), key)
-	redistest.Eventually(t, "the frame is gone", func() error {
+	polltest.Until(t, "the frame is gone", func() error {
 		view, err := db.ViewFrames(t.Context(), cam, []string{key}, client.ViewOptions{})
 		if err != nil {
 			t.Fatal(err)

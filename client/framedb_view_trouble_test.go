@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -34,10 +35,10 @@ func TestViewsAfterAFailover(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 	s.servers.Failover()
 	now := s.servers.Master().Client()
-	redistest.Eventually(t, "the program writes to the new master", func() error {
+	polltest.Until(t, "the program writes to the new master", func() error {
 		return now.Set(t.Context(), key, "after", 0).Err()
 	})
-	redistest.Eventually(t, "the new master's frame in shared memory", func() error {
+	polltest.Until(t, "the new master's frame in shared memory", func() error {
 		text, shared := s.look(db, client.ViewOptions{}, key)
 		if text != "after" || !shared {
 			return fmt.Errorf("%q, shared: %v", text, shared)
@@ -65,7 +66,7 @@ func TestASilentMasterIsNotAnsweredFor(t *testing.T) {
 	s.view(db, client.ViewOptions{}, key).Release()
 	lend := s.lender()
 	s.servers.Servers[0].Pause()
-	redistest.Eventually(t, "nothing is served", func() error {
+	polltest.Until(t, "nothing is served", func() error {
 		if loan := lend(key); loan != nil {
 			loan.End()
 			return errors.New("the frame is")
@@ -109,7 +110,7 @@ func TestAnAgentThatFollowsAnotherMaster(t *testing.T) {
 	}
 	s.follows.Store(other)
 	lend := s.lender()
-	redistest.Eventually(t, "the agent follows it", func() error {
+	polltest.Until(t, "the agent follows it", func() error {
 		loan := lend(key)
 		if loan == nil {
 			return errors.New("there is no frame")
@@ -145,7 +146,7 @@ func TestFramesThatExpire(t *testing.T) {
 		}
 		s.look(db, client.ViewOptions{Fresh: true}, key)
 		// Accessing the key would make Redis remove it.
-		redistest.Eventually(t, "a later frame has expired", func() error {
+		polltest.Until(t, "a later frame has expired", func() error {
 			if s.redis.Exists(t.Context(), later).Val() == 1 {
 				return errors.New("it is there")
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -136,7 +137,7 @@ func TestObjectsFollow(t *testing.T) {
 	next := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	s.Kill()
 	a.RunsAt("corpus", next)
-	redistest.Eventually(t, "the store is at the new server", func() error {
+	polltest.Until(t, "the store is at the new server", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // without, it waits for the former server
 		defer cancel()
 		_, err := corpus.Put(ctx, "k", strings.NewReader("two"), objects.PutOptions{})
@@ -214,7 +215,7 @@ func TestKilledClients(t *testing.T) {
 			t.Errorf("%s: list %+v, %v", id, page, err)
 		}
 	}
-	redistest.Eventually(t, "nothing hidden is left", func() error {
+	polltest.Until(t, "nothing hidden is left", func() error {
 		if _, err := objectsOf(t, c, "corpus").Sweep(t.Context(), objects.SweepAges{}); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -82,15 +83,8 @@ func isGone(name wire.NodeName) func([]Member) bool {
 // poll waits for a condition that has no notification.
 func poll(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	timeout := time.After(limit)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-timeout:
-			t.Fatalf("not within %v: %s", limit, what)
-		}
+	if err := polltest.Try(limit, polltest.Holds(ok)); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
 }
 

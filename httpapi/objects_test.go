@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -459,7 +460,7 @@ func TestObjectsOfAClusterGoToItsMaster(t *testing.T) {
 	for _, s := range c.Servers {
 		s.Kill()
 	}
-	redistest.Eventually(t, "the cluster is unavailable", func() error {
+	polltest.Until(t, "the cluster is unavailable", func() error {
 		if r := a.get(paths[0] + "k00"); r.status != 503 {
 			return fmt.Errorf("%d %s", r.status, r.body)
 		}

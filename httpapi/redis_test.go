@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -81,7 +82,7 @@ func TestDiscoveryFollowsSentinel(t *testing.T) {
 // some learn of it later.
 func waitAgreed(t *testing.T, a *api, c *redistest.Cluster, slave wire.Endpoint) {
 	t.Helper()
-	redistest.Eventually(t, "all Sentinels know the replica", func() error {
+	polltest.Until(t, "all Sentinels know the replica", func() error {
 		for _, r := range a.cfg.Sentinels.Ask(t.Context(), c.Sentinels()) {
 			if len(r.Replicas) != 1 || r.Replicas[0].Endpoint != slave || r.Replicas[0].Down {
 				return fmt.Errorf("%+v", r)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -93,14 +94,7 @@ func TestCreatedAndRemovedMeanwhile(t *testing.T) {
 // eventually polls for up to a minute.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-tick.C {
-		if f() {
-			return
-		}
-	}
-	t.Fatalf("not within a minute: %s", what)
+	polltest.Until(t, what, polltest.Holds(f))
 }
 
 func TestV1Sources(t *testing.T) {

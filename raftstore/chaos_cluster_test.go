@@ -127,9 +127,7 @@ func (c *chaos) Changed() <-chan struct{} {
 // until polls until ok returns true.
 func (c *chaos) until(what string, ok func() bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.ctx, 2*time.Minute)
-	defer cancel()
-	waitFor(c.t, ctx, what, ok)
+	waitFor(c.t, what, ok)
 }
 
 // pass lets time go by, for a fault to take effect.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // fullDisk makes the store's writes fail with ENOSPC while the returned flag is set.
@@ -57,7 +58,7 @@ func TestAFullDiskIsSaidAndGotOver(t *testing.T) {
 		t.Error("reads ended")
 	}
 	full.Store(false)
-	waitFor(t, ctx, "a proposal is taken again", func() bool {
+	waitFor(t, "a proposal is taken again", func() bool {
 		_, err := s.Propose(ctx, "req", create("c"))
 		return err == nil
 	})
@@ -75,17 +76,9 @@ func TestAFullDiskIsSaidAndGotOver(t *testing.T) {
 }
 
 // waitFor polls.
-func waitFor(t *testing.T, ctx context.Context, what string, ok func() bool) {
+func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
-		}
-	}
+	polltest.Until(t, what, polltest.Holds(ok))
 }
 
 func TestAStoreOnAFullDiskCloses(t *testing.T) {
@@ -99,7 +92,7 @@ func TestAStoreOnAFullDiskCloses(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Raft waits in SetUint64 once it tries to stand for election.
-	waitFor(t, ctx, "an election is tried", func() bool { return s.raft.State().String() == "Candidate" })
+	waitFor(t, "an election is tried", func() bool { return s.raft.State().String() == "Candidate" })
 	canceled, cancel := context.WithCancel(ctx)
 	cancel() // the refusal must not wait for Raft
 	if _, err := s.Propose(canceled, "", create("b")); !errors.Is(err, wire.ErrDiskFull) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // quick is a Membership for tests.
@@ -201,16 +202,8 @@ func (f *fleet) describe() string {
 // waitFor waits until ok.
 func (f *fleet) waitFor(what string, ok func() bool) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.ctx, 2*time.Minute)
-	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			f.t.Fatalf("never: %s; %s", what, f.describe())
-		}
+	if err := polltest.Try(polltest.Patience, polltest.Holds(ok)); err != nil {
+		f.t.Fatalf("%s: %v; %s", what, err, f.describe())
 	}
 }
 

@@ -53,7 +53,7 @@ func TestAnyNodeTakesAChange(t *testing.T) {
 			t.Errorf("node %d caught up and does not have what was acknowledged", i+1)
 		}
 	}
-	waitFor(t, ctx, "a follower's status", func() bool {
+	waitFor(t, "a follower's status", func() bool {
 		if err := nodes[0].TransferLeadership(ctx, "n1"); err != nil {
 			return false
 		}
@@ -65,7 +65,7 @@ func TestAnyNodeTakesAChange(t *testing.T) {
 // catchUp waits out elections.
 func catchUp(t *testing.T, ctx context.Context, s *Store) {
 	t.Helper()
-	waitFor(t, ctx, "a store catches up", func() bool { return s.CatchUp(ctx) == nil })
+	waitFor(t, "a store catches up", func() bool { return s.CatchUp(ctx) == nil })
 }
 
 // TestNoLeaderIsSaidAtOnce: with two of three gone there is none.
@@ -77,7 +77,7 @@ func TestNoLeaderIsSaidAtOnce(t *testing.T) {
 	catchUp(t, ctx, nodes[2])
 	closeStore(t, nodes[0])
 	closeStore(t, nodes[1])
-	waitFor(t, ctx, "the last node sees that nobody leads", func() bool { return nodes[2].Status().Leader == "" })
+	waitFor(t, "the last node sees that nobody leads", func() bool { return nodes[2].Status().Leader == "" })
 	for _, ask := range []func() error{
 		func() error { _, err := nodes[2].Propose(ctx, "", mapping("x")); return err },
 		func() error { return nodes[2].CatchUp(ctx) },
@@ -104,7 +104,7 @@ func TestAnotherLeaderTakesOver(t *testing.T) {
 	}
 	closeStore(t, nodes[0])
 	for _, s := range nodes[1:] {
-		waitFor(t, ctx, "a new leader", func() bool { l := s.Status().Leader; return l == "n2" || l == "n3" })
+		waitFor(t, "a new leader", func() bool { l := s.Status().Leader; return l == "n2" || l == "n3" })
 	}
 	for i, s := range nodes[1:] {
 		propose(t, ctx, s, "", mappingless(100+i))
@@ -146,13 +146,13 @@ func TestAFollowerHearsAtOnce(t *testing.T) {
 	// An election, on a loaded machine, adds entries of its own.
 	n := 0
 	next := func() state.Command { n++; return mappingless(n) }
-	waitFor(t, ctx, "the leader's own stays the last", func() bool {
+	waitFor(t, "the leader's own stays the last", func() bool {
 		return nodes[0].TransferLeadership(ctx, "n1") == nil &&
 			propose(t, ctx, nodes[0], "", next()).Index == nodes[0].raft.LastIndex()
 	})
-	waitFor(t, ctx, "one entry follows that of a follower, who hears", func() bool {
+	waitFor(t, "one entry follows that of a follower, who hears", func() bool {
 		others := propose(t, ctx, nodes[1], "", next())
-		waitFor(t, ctx, "an entry follows", func() bool { return nodes[0].raft.LastIndex() > others.Index })
+		waitFor(t, "an entry follows", func() bool { return nodes[0].raft.LastIndex() > others.Index })
 		if err := nodes[1].WaitForIndex(ctx, others.Index); err != nil {
 			t.Fatal(err)
 		}

@@ -37,12 +37,12 @@ func TestALogOfManyBytesIsCompacted(t *testing.T) {
 	}
 	s.logs.growth.trail = 5 * 5000
 	s.logs.growth.add(maxGrowth - int(grown)) // as if it had been more
-	waitFor(t, ctx, "a snapshot is taken", func() bool { return s.logs.growth.bytes.Load() < maxGrowth/2 })
-	waitFor(t, ctx, "the log is cut", func() bool {
+	waitFor(t, "a snapshot is taken", func() bool { return s.logs.growth.bytes.Load() < maxGrowth/2 })
+	waitFor(t, "the log is cut", func() bool {
 		first, last := bounds(t, s.logs)
 		return last-first < 10
 	})
-	waitFor(t, ctx, "later snapshots keep as much as ever", func() bool {
+	waitFor(t, "later snapshots keep as much as ever", func() bool {
 		return s.raft.ReloadableConfig().TrailingLogs == trailingLogs
 	})
 	closeStore(t, s)

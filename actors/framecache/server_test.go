@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -107,7 +107,7 @@ func TestMemoryThatIsNotNeededGoesBack(t *testing.T) {
 		s.mu.Lock()
 		s.growLocked()
 		s.mu.Unlock()
-		redistest.Eventually(t, "a segment", func() error {
+		polltest.Until(t, "a segment", func() error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if s.growing {

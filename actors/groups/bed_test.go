@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -205,7 +206,7 @@ func (b *bed) want(c *Consumer, numbers ...int) (first wire.ConsumedFrame) {
 	b.t.Helper()
 	for len(numbers) > 0 {
 		var got *Frames
-		redistest.Eventually(b.t, fmt.Sprint("frame ", numbers[0]), func() (err error) {
+		polltest.Until(b.t, fmt.Sprint("frame ", numbers[0]), func() (err error) {
 			got, err = c.Take(b.t.Context(), Want{Frames: min(len(numbers), 100), Wait: time.Second})
 			if err == nil && len(got.List) == 0 {
 				err = errors.New("none came")
@@ -240,7 +241,7 @@ func (b *bed) check(f Frame) int {
 // await waits until the first source of a group satisfies ok.
 func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) bool) {
 	b.t.Helper()
-	redistest.Eventually(b.t, what, func() error {
+	polltest.Until(b.t, what, func() error {
 		if s, err := b.cluster.GroupState(b.t.Context(), g); err != nil || len(s.Sources) == 0 || !ok(s.Sources[0]) {
 			return fmt.Errorf("%+v, %v", s.Sources, err)
 		}
@@ -251,7 +252,7 @@ func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) b
 // awaitKeys waits until n keys match a pattern.
 func (b *bed) awaitKeys(pattern string, n int) {
 	b.t.Helper()
-	redistest.Eventually(b.t, fmt.Sprint(n, " keys like ", pattern), func() error {
+	polltest.Until(b.t, fmt.Sprint(n, " keys like ", pattern), func() error {
 		if keys, err := b.rdb.Keys(b.t.Context(), pattern).Result(); err != nil || len(keys) != n {
 			return fmt.Errorf("%d keys: %q, %v", len(keys), keys[:min(len(keys), 9)], err)
 		}
@@ -262,7 +263,7 @@ func (b *bed) awaitKeys(pattern string, n int) {
 // event waits for an event of a kind.
 func (b *bed) event(kind wire.GroupEventKind) (event wire.GroupEvent) {
 	b.t.Helper()
-	redistest.Eventually(b.t, string(kind), func() error {
+	polltest.Until(b.t, string(kind), func() error {
 		events, err := b.cluster.GroupEvents(b.t.Context())
 		for _, event = range events {
 			if event.Kind == kind {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
@@ -105,7 +105,7 @@ func TestSoakEveryFrameReachesEveryGroup(t *testing.T) {
 		}
 		b.awaitKeys("*cam-1[?]0*", 3)
 		for g, has := range got {
-			redistest.Eventually(t, "every frame", func() error {
+			polltest.Until(t, "every frame", func() error {
 				for _, n := range numbers {
 					if _, ok := has.Load(n); !ok {
 						return fmt.Errorf("group %s lacks frame %d", g, n)
@@ -155,7 +155,7 @@ func TestSoakFramesOutliveTheMaster(t *testing.T) {
 				stored = append(stored, n)
 			}
 		}
-		redistest.Eventually(t, "every frame that was acknowledged", func() error {
+		polltest.Until(t, "every frame that was acknowledged", func() error {
 			for _, n := range stored {
 				if _, ok := got.Load(n); !ok {
 					return fmt.Errorf("frame %d is missing", n)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
 	b := newBed(t, "cam-1")
 	b.write("cam-1", 1, 1, 2) // while nobody listens
 	b.keep()
-	redistest.Eventually(t, "the last of them is the history", func() error {
+	polltest.Until(t, "the last of them is the history", func() error {
 		if n := b.rdb.Exists(t.Context(), frame("cam-1", 1).Count(), frame("cam-1", 2).Count()).Val(); n != 1 {
 			return fmt.Errorf("%d are there", n)
 		}
@@ -38,7 +38,7 @@ func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	redistest.Eventually(t, "all but the history is gone", func() error {
+	polltest.Until(t, "all but the history is gone", func() error {
 		if left := b.rdb.Keys(t.Context(), "ref__*").Val(); len(left) > 1 {
 			return fmt.Errorf("%q are left", left)
 		}
@@ -57,7 +57,7 @@ func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
 	}
 	defer c.Close(false)
 	b.mapSource("cam-2", `{"groups":true,"ref_count":1}`)
-	redistest.Eventually(t, "the group has the source", func() error {
+	polltest.Until(t, "the group has the source", func() error {
 		if s, err := b.cluster.GroupState(t.Context(), c.me.Group); err != nil || len(s.Sources) != 1 || s.Sources[0].Owner != c.me.ID {
 			return fmt.Errorf("%+v, %v", s, err)
 		}
@@ -187,7 +187,7 @@ func TestOnlyTheNewestFrameWaits(t *testing.T) {
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}})
 	defer c.Close(false)
 	b.write("cam-1", 1, 1, 2, 3, 4, 5)
-	redistest.Eventually(t, "four were dropped", func() error {
+	polltest.Until(t, "four were dropped", func() error {
 		if s, err := b.cluster.GroupState(t.Context(), c.me.Group); err != nil || s.Sources[0].Dropped != 4 {
 			return fmt.Errorf("%+v, %v", s.Sources, err)
 		}
@@ -211,7 +211,7 @@ func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
 	c.mu.Lock()
 	clear(c.held) // the consumer is done with it, and Redis does not know
 	c.mu.Unlock()
-	redistest.Eventually(t, "a subscription", func() error {
+	polltest.Until(t, "a subscription", func() error {
 		if channels, err := b.rdb.PubSubChannels(t.Context(), c.me.ReadyChannel()).Result(); len(channels) == 0 {
 			return fmt.Errorf("none: %v", err)
 		}

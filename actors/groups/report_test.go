@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // one waits for the consumer's next frame, which must have the given number.
@@ -193,7 +193,7 @@ func TestStalledReplicaDropsNoFrames(t *testing.T) {
 	for range 64 {
 		b.must(b.rdb.Set(t.Context(), "traffic", make([]byte, 1<<20), 0).Err())
 	}
-	redistest.Eventually(t, "the buffer exceeds the limit", func() error {
+	polltest.Until(t, "the buffer exceeds the limit", func() error {
 		var used int
 		if fmt.Sscan(b.rdb.InfoMap(t.Context(), "memory").Item("Memory", "used_memory"), &used); used < 32<<20 {
 			return fmt.Errorf("%d bytes are used", used)

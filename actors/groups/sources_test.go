@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -102,7 +102,7 @@ func TestAnUnmappedSourceLeavesItsGroupsWhenDrained(t *testing.T) {
 	take := b.census()
 	take()
 	b.want(c, 1, 2)
-	redistest.Eventually(t, "the consumer leaves the cluster", func() error {
+	polltest.Until(t, "the consumer leaves the cluster", func() error {
 		if take(); len(c.all()) > 0 {
 			return errors.New("it has a seat")
 		}
@@ -137,7 +137,7 @@ func TestEnablingGroupsTakesNothingFromOldReaders(t *testing.T) {
 	b.do(state.UpdateMetadata{Source: "cam-1", NodeTag: "t1", Metadata: []byte(`{"groups":true,"ref_count":2}`)})
 	b.write("cam-1", 1, 3)
 	b.write("cam-1", 2, 4, 5)
-	redistest.Eventually(t, "all are announced", func() error {
+	polltest.Until(t, "all are announced", func() error {
 		if s, err := b.cluster.SourceStates(t.Context()); len(s) != 1 || s[0].ByAgent != 5 {
 			return fmt.Errorf("%+v, %v", s, err)
 		}

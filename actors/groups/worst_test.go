@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // A decoder always crashes on the fourth of eight frames. That frame fails without
@@ -50,7 +50,7 @@ func TestOneFrameThatKillsItsReaders(t *testing.T) {
 	}
 	all := func(n int) {
 		t.Helper()
-		redistest.Eventually(t, "the other frames", func() error {
+		polltest.Until(t, "the other frames", func() error {
 			decode()
 			if len(done) != n {
 				return fmt.Errorf("%d frames are decoded", len(done))
@@ -59,7 +59,7 @@ func TestOneFrameThatKillsItsReaders(t *testing.T) {
 		})
 	}
 	all(7)
-	redistest.Eventually(t, "the end of the bad one", func() error {
+	polltest.Until(t, "the end of the bad one", func() error {
 		decode()
 		s, err := b.cluster.GroupState(t.Context(), "decoder")
 		if err == nil && (s.Sources[0].Failed != 1 || s.Sources[0].Acknowledged != 7) {
@@ -225,7 +225,7 @@ func TestAConsumerKeepsTryingToJoin(t *testing.T) {
 		return p.HSet(t.Context(), "framedb:group:g", "ending", 1).Err()
 	})
 	b.must(err)
-	redistest.Eventually(t, "a refusal", func() error {
+	polltest.Until(t, "a refusal", func() error {
 		c.Take(t.Context(), Want{Frames: 1})
 		if stats := b.rdb.InfoMap(t.Context(), "errorstats"); stats.Item("Errorstats", "errorstat_ENDING") == "" {
 			return fmt.Errorf("%v", stats)
@@ -247,7 +247,7 @@ func TestADeadClusterHoldsUpNoOther(t *testing.T) {
 	far.mapSource("cam-2", withGroups)
 	b.patience = patience
 	var c *Consumer
-	redistest.Eventually(t, "a consumer", func() (err error) {
+	polltest.Until(t, "a consumer", func() (err error) {
 		c, _, err = b.Open(t.Context(), wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-*"}, Group: "g", KeepLast: 100})
 		return err
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -123,7 +124,7 @@ func (b *bed) start() {
 
 func (b *bed) eventually(what string, f func() error) {
 	b.t.Helper()
-	redistest.Eventually(b.t, what, f)
+	polltest.Until(b.t, what, f)
 }
 
 // memoryIsReleased waits until all memory is released. A partition may still hold frames after

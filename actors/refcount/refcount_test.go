@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -101,7 +102,7 @@ func (b bed) put(n int, count string, sizes ...string) {
 func (b bed) wants(what string, want map[int]string) {
 	b.t.Helper()
 	rdb := b.Master().Client()
-	redistest.Eventually(b.t, what, func() error {
+	polltest.Until(b.t, what, func() error {
 		keys, err := rdb.Keys(context.Background(), "*cam-1[?]*").Result()
 		if err != nil {
 			return err
@@ -148,7 +149,7 @@ func TestTheServiceDoesAllThatWaits(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	stop := b.run(reg, sources)
 	b.wants("all is done", map[int]string{1: "1", 4: "1", 6: "7"})
-	redistest.Eventually(t, "the metrics tell", func() error {
+	polltest.Until(t, "the metrics tell", func() error {
 		return differs(metricsOf(t, reg), map[string]float64{
 			"decrements_total queue": 2, "missing_total queue": 0, "frames_ended_total queue": 1, "poison_total del_queue": 1, "poison_total framedb:decr": 1,
 			"leases_lapsed_total": 1, "lease_frames_given_back_total": 1, "leaks_found_total spent": 1,
@@ -206,7 +207,7 @@ func TestRetentionIsThatOfTheSource(t *testing.T) {
 		return map[wire.SourceID]frames.SourceRule{"cam-1": {Keep: frames.Retention{Frames: 3}}}
 	})
 	b.wants("the newest three", map[int]string{17: "5", 18: "5", 19: "5"})
-	redistest.Eventually(t, "the metrics tell", func() error {
+	polltest.Until(t, "the metrics tell", func() error {
 		return differs(metricsOf(t, reg), map[string]float64{
 			"retention_frames_total cam-1": 17, "retention_bytes_total cam-1": 17 * 4, "source_frames cam-1": 3, "source_bytes cam-1": 12,
 		})
@@ -261,7 +262,7 @@ func TestTheServiceFollowsAFailover(t *testing.T) {
 	b.wants("one use is gone", map[int]string{1: "8"})
 	was := b.Master()
 	rdb := was.Client()
-	redistest.Eventually(t, "both replicas have the decrement", func() error {
+	polltest.Until(t, "both replicas have the decrement", func() error {
 		pipe := rdb.Pipeline()
 		pipe.Incr(t.Context(), "marker") // WAIT covers only the writes of its own connection
 		replicas := pipe.Do(t.Context(), "WAIT", 2, 1000)
@@ -271,7 +272,7 @@ func TestTheServiceFollowsAFailover(t *testing.T) {
 		return nil
 	})
 	was.Kill()
-	redistest.Eventually(t, "another master", func() error {
+	polltest.Until(t, "another master", func() error {
 		if b.Master() == was {
 			return errors.New("not yet")
 		}
@@ -286,7 +287,7 @@ func TestMetricsThatAreTakenAreToldAtOnce(t *testing.T) {
 	b := bed{redistest.StartCluster(t, 1), t}
 	reg := prometheus.NewRegistry()
 	stop := b.run(reg, nil)
-	redistest.Eventually(t, "it runs", func() error {
+	polltest.Until(t, "it runs", func() error {
 		if len(metricsOf(t, reg)) == 0 {
 			return errors.New("no metrics")
 		}

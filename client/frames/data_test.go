@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -327,7 +328,7 @@ func TestAHungMasterDoesNotOutliveTheCallersContext(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- c.Put(ctx, []frames.Pair{{Key: "k"}}, frames.PutOptions{}) }()
 	blocked := regexp.MustCompile(`flags=\w*b.* cmd=mset`)
-	redistest.Eventually(t, "Redis has received the write", func() error {
+	polltest.Until(t, "Redis has received the write", func() error {
 		return errIf(!blocked.MatchString(rdb.ClientList(t.Context()).Val()), "no blocked MSET")
 	})
 	cancel()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -110,7 +111,7 @@ func TestAnExpiredCountIsMissing(t *testing.T) {
 		rdb.PExpire(t.Context(), key(n).Count(), time.Millisecond)
 	}
 	expired := rdb.Time(t.Context()).Val().Add(2 * time.Millisecond)
-	redistest.Eventually(t, "the counts have expired", func() error {
+	polltest.Until(t, "the counts have expired", func() error {
 		return errIf(!rdb.Time(t.Context()).Val().After(expired), "not yet")
 	})
 	missing := func(n int) wire.Decremented { return wire.Decremented{Key: key(n).Count(), Missing: true} }
@@ -142,7 +143,7 @@ func TestATokenAnswersAgainForTenMinutesAndChangesNothing(t *testing.T) {
 	}
 	// Once it has expired it is a new batch.
 	rdb.PExpire(t.Context(), token, time.Millisecond)
-	redistest.Eventually(t, "the token has expired", func() error {
+	polltest.Until(t, "the token has expired", func() error {
 		return errIf(rdb.Exists(t.Context(), token).Val() != 0, "it is there")
 	})
 	wantResults(t, mustDecrement(t, c, "t1", batch...),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -37,7 +38,7 @@ func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
 	load.moreThan(t, 100)
 	was := cluster.Master()
 	was.Kill()
-	redistest.Eventually(t, "another master", func() error {
+	polltest.Until(t, "another master", func() error {
 		return errIf(cluster.Master() == was, "not yet")
 	})
 	load.moreThan(t, load.count()+100)
@@ -45,7 +46,7 @@ func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
 	load.work.Wait()
 	// A busy machine may fail over again, and a demoted master still serves reads. Query the
 	// current master.
-	redistest.Eventually(t, "calls go to the master", func() error {
+	polltest.Until(t, "calls go to the master", func() error {
 		ep, _, err := c.Master(t.Context())
 		want := cluster.Master().Endpoint
 		return errIf(err != nil || ep != want, fmt.Sprintf("they go to %v (%v), want %v", ep, err, want))
@@ -73,7 +74,7 @@ func (l *load) count() int {
 
 func (l *load) moreThan(t *testing.T, n int) {
 	t.Helper()
-	redistest.Eventually(t, "writes go on", func() error {
+	polltest.Until(t, "writes go on", func() error {
 		return errIf(l.count() <= n, fmt.Sprintf("%d of %d", l.count(), n))
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func use(n int, by int64) frames.Use { return frames.Use{Key: key(n).Count(), By: by} }
@@ -135,7 +135,7 @@ func TestALeaseGivesBackOnceWhatItHolds(t *testing.T) {
 	if err := c.RenewLease(t.Context(), "late", frames.MinLease); err != nil {
 		t.Fatal(err)
 	}
-	redistest.Eventually(t, "the lease lapses", func() error {
+	polltest.Until(t, "the lease lapses", func() error {
 		got, err := c.LapseLease(t.Context())
 		if err == nil && got != (frames.GivenBack{Lease: "late", Frames: 2, Deleted: 2}) {
 			return fmt.Errorf("it gave back %+v", got)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -273,7 +274,7 @@ func TestAFrameWithALife(t *testing.T) {
 	short, long := laneFrame(1, "x"), laneFrame(2, "x")
 	short.TTL, long.TTL = time.Millisecond, time.Hour
 	storeOnce(t, c, lane("a", short, long, laneFrame(3, "x")))
-	redistest.Eventually(t, "the short one is gone", func() error {
+	polltest.Until(t, "the short one is gone", func() error {
 		if n := keys(t, rdb); n != 6 {
 			return fmt.Errorf("%d keys", n)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -57,7 +58,7 @@ func TestTheMasterIsFoundDespiteSilentSentinels(t *testing.T) {
 		"refused":      {{Host: "127.0.0.1", Port: 1}, {Host: "127.0.0.1", Port: 2}, cluster.Sentinels()[0]},
 	}
 	for name, sentinels := range cases {
-		redistest.Eventually(t, name, func() error {
+		polltest.Until(t, name, func() error {
 			if master, err := c.Master(t.Context(), sentinels); err != nil || master != cluster.Servers[0].Endpoint {
 				return fmt.Errorf("master is %v, %v", master, err)
 			}
@@ -113,7 +114,7 @@ func TestNewestEpochWinsOverAFormerMasterThatIsUp(t *testing.T) {
 	behind := redistest.StartSentinel(t, former.Endpoint, 1, redistest.Password)
 	cluster.Failover()
 	c := newClient(t)
-	redistest.Eventually(t, "all three know the new epoch", func() error {
+	polltest.Until(t, "all three know the new epoch", func() error {
 		for _, r := range c.Ask(t.Context(), cluster.Sentinels()) {
 			if r.Err != nil || r.Epoch == 0 || r.Master != cluster.Master().Endpoint {
 				return fmt.Errorf("%+v", r)
@@ -307,7 +308,7 @@ func TestSetAndReset(t *testing.T) {
 	if err := c.Reset(t.Context(), one); err != nil {
 		t.Fatal(err)
 	}
-	redistest.Eventually(t, "the replica is found again", func() error {
+	polltest.Until(t, "the replica is found again", func() error {
 		if r := c.Ask(t.Context(), []wire.Endpoint{one})[0]; len(r.Replicas) != 1 || r.Others != 1 {
 			return fmt.Errorf("%+v", r)
 		}

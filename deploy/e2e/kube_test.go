@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 const (
@@ -114,7 +116,7 @@ func eventually(t *testing.T, within time.Duration, what string, f func() error)
 	t.Helper()
 	took, err := poll(within, f)
 	if err != nil {
-		t.Fatalf("%s: not within %v: %v\n%s", what, within, err, state())
+		t.Fatalf("%s: %v\n%s", what, err, state())
 	}
 	return took
 }
@@ -122,13 +124,8 @@ func eventually(t *testing.T, within time.Duration, what string, f func() error)
 // poll is like eventually, but returns the error and needs no API server.
 func poll(within time.Duration, f func() error) (time.Duration, error) {
 	began := time.Now()
-	for {
-		err := f()
-		if took := time.Since(began); err == nil || took > within {
-			return took, err
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	err := polltest.TryEvery(200*time.Millisecond, within, f) // most checks start kubectl
+	return time.Since(began), err
 }
 
 func nodeIPs() []string { return strings.Fields(os.Getenv("KUBELAB_NODE_IPS")) }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -150,7 +151,7 @@ func TestLookUpsFollowTheFile(t *testing.T) {
 	defer func() { masters.client.Close() }()
 	b.configure(redistest.Password, b.redis.Endpoint)
 	must(t, masters.reload())
-	redistest.Eventually(t, "the new password is used", func() error {
+	polltest.Until(t, "the new password is used", func() error {
 		if masters.lookUp(t.Context()) == nil {
 			return wire.ErrUnavailable
 		}

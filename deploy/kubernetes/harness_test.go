@@ -26,6 +26,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -250,17 +251,7 @@ func (b *bed) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
 
 func (b *bed) eventually(what string, f func() error) {
 	b.t.Helper()
-	deadline := time.Now().Add(time.Minute) // a passing test does not wait for it
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("%s: %v", what, err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	polltest.Until(b.t, what, f)
 }
 
 // watchedNow waits until the driver's watches show what the API server has.

@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // member is a real Redis and a real Sentinel with the files that their pod would
@@ -112,10 +113,8 @@ func (m *realMember) log() string {
 
 func (m *realMember) eventually(what string, ok func() bool) {
 	m.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			m.t.Fatalf("%s: not in time; %s", what, m.log())
-		}
+	if err := polltest.Try(polltest.Patience, polltest.Holds(ok)); err != nil {
+		m.t.Fatalf("%s: %v; %s", what, err, m.log())
 	}
 }
 

@@ -32,6 +32,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // crdsVariable names a folder with TiDB Operator's real CRDs; without it those
@@ -181,7 +182,7 @@ func (b *tidbBed) installCRDs() {
 
 func (b *tidbBed) eventually(what string, f func() error) {
 	b.t.Helper()
-	(&bed{t: b.t}).eventually(what, f)
+	polltest.Until(b.t, what, f)
 }
 
 func storageSpec(pd, tikv, tidb int) wire.StorageSpec {

@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -207,20 +208,7 @@ func (b *bed) synced(name wire.ClusterName, replicas int) deploy.Member {
 // eventually polls until check returns nil, for at most a minute.
 func (b *bed) eventually(check func() error) {
 	b.t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(time.Minute)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			b.t.Fatalf("not within a minute: %v", err)
-		}
-	}
+	polltest.Until(b.t, "waiting", check)
 }
 
 // client connects by TCP. The caller closes it.

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
+
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // finders locate controls as a user would: by their text or accessible name.
@@ -53,14 +54,7 @@ func (b *browser) tryEval(js string) (any, error) {
 
 // eventually polls until done returns true, and reports whether that happened in time.
 func eventually(done func() bool) bool {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(within); time.Now().Before(end); <-tick.C {
-		if done() {
-			return true
-		}
-	}
-	return false
+	return polltest.Try(within, polltest.Holds(done)) == nil
 }
 
 // until waits until an expression is true.

@@ -208,9 +208,3 @@ func (p *progressed) report(now backup.Progress) {
 }
 
 var errEOF = io.EOF
-
-// eventually polls until f succeeds.
-func eventually(t testing.TB, what string, f func() error) {
-	t.Helper()
-	redistest.Eventually(t, what, f)
-}

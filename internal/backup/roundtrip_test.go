@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // some returns objects with sizes around every limit.
@@ -209,7 +210,7 @@ func TestExpiry(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "the object expires", func() error {
+	polltest.Until(t, "the object expires", func() error {
 		if n := rdb.Exists(t.Context(), "short").Val(); n != 0 {
 			return fmt.Errorf("it is there")
 		}

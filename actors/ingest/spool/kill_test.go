@@ -68,8 +68,10 @@ func TestKilledAtAnyPoint(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	appended, drained, again := 0, 0, 0 // both count from 0: the next number
-	const lives = 100
-	for range lives {
+	// On a busy machine a child does little before it is killed, so there are more of them.
+	const leastLives, mostLives, leastRecords = 100, 2000, 200
+	lives := 0
+	for ; lives < leastLives || appended < leastRecords && lives < mostLives; lives++ {
 		dead := runChild(t, dir)
 		first := true
 		for line := range strings.Lines(dead) {
@@ -95,7 +97,7 @@ func TestKilledAtAnyPoint(t *testing.T) {
 		}
 		appended = max(appended, drained) // it died before it said so
 	}
-	if appended < 2*lives {
+	if appended < leastRecords {
 		t.Errorf("only %d were appended in %d lives", appended, lives)
 	}
 	var left []string

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -107,7 +108,7 @@ func TestSlowReaderOfAReplacedObject(t *testing.T) {
 			if _, err := io.ReadFull(r, got[at:min(n, at+redisstore.BlockSize)]); err != nil {
 				t.Fatalf("after %d bytes: %v", at, err)
 			}
-			redistest.Eventually(t, "some time passes", func() error {
+			polltest.Until(t, "some time passes", func() error {
 				return errIf(rdb.PTTL(t.Context(), last).Val() > grace*5/8)
 			})
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // Step is the start or end of a writer's operation.
@@ -183,7 +184,7 @@ func (l *Ledger) End(p Pair, under ...Under) {
 		acked += a.acked
 	}
 	l.t.Logf("%d steps were acknowledged; kills in the middle of %v", acked, l.killed)
-	Eventually(l.t, "no hidden parts are left", func() error {
+	polltest.Until(l.t, "no hidden parts are left", func() error {
 		left := 0
 		for i, u := range under {
 			if _, err := p.Stores[i].Sweep(l.t.Context(), objects.SweepAges{}); err != nil {

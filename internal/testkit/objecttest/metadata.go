@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func testMetadata(t *testing.T, e *env) {
@@ -93,7 +94,7 @@ func testTTL(t *testing.T, e *env) {
 		}
 		e.expect(t, "long", data)
 		e.put(t, "short", data, objects.PutOptions{TTL: 10 * time.Millisecond})
-		Eventually(t, "the object expires", func() error {
+		polltest.Until(t, "the object expires", func() error {
 			if found, err := e.Exists(e.ctx, "short"); found || err != nil {
 				return fmt.Errorf("found %v, %v", found, err)
 			}
@@ -109,7 +110,7 @@ func testTTL(t *testing.T, e *env) {
 		}
 	}
 	e.clean(t)
-	Eventually(t, "an old client sees no expired object after the sweep", func() error {
+	polltest.Until(t, "an old client sees no expired object after the sweep", func() error {
 		e.Sweep(e.ctx, objects.SweepAges{})
 		if got := e.Read(t, "short"); got != nil {
 			return fmt.Errorf("%d bytes", len(got))

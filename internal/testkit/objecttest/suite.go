@@ -17,10 +17,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // Backend describes the backend under test.
@@ -144,7 +144,7 @@ func (e *env) absent(t testing.TB, key objects.Key) {
 // clean sweeps until no orphaned parts remain.
 func (e *env) clean(t testing.TB) {
 	t.Helper()
-	Eventually(t, "no hidden parts are left", func() error {
+	polltest.Until(t, "no hidden parts are left", func() error {
 		if _, err := e.Sweep(e.ctx, objects.SweepAges{}); err != nil {
 			return err
 		}
@@ -153,26 +153,6 @@ func (e *env) clean(t testing.TB) {
 		}
 		return nil
 	})
-}
-
-// Eventually calls f until it returns nil; after a minute it fails the test with
-// f's last error.
-func Eventually(t testing.TB, what string, f func() error) {
-	t.Helper()
-	const within = time.Minute // only a failing test waits this long
-	deadline := time.Now().Add(within)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v: %v", what, within, err)
-		}
-		<-tick.C
-	}
 }
 
 func wantCode(t testing.TB, what string, err error, want wire.Code) {

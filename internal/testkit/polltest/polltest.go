@@ -15,13 +15,16 @@ const Patience = 2 * time.Minute
 // promptly and a long one leaves the processors to the servers.
 const (
 	firstPause   = time.Millisecond
-	longestPause = 50 * time.Millisecond
+	longestPause = 25 * time.Millisecond
 )
 
 // Try calls check until it returns nil. After the given time, it returns check's last error.
-func Try(within time.Duration, check func() error) error {
+func Try(within time.Duration, check func() error) error { return TryEvery(firstPause, within, check) }
+
+// TryEvery is like Try, for a check that is too expensive to repeat sooner than after interval.
+func TryEvery(interval, within time.Duration, check func() error) error {
 	deadline := time.Now().Add(within)
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for pause := interval; ; pause = max(interval, min(2*pause, longestPause)) {
 		err := check()
 		if err == nil {
 			return nil

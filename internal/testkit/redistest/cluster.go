@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -107,7 +108,7 @@ func (c *Cluster) waitIntroduced(s *Server) {
 	c.t.Helper()
 	rdb := s.Client()
 	others := fmt.Sprint(len(c.Servers) - 1)
-	Eventually(c.t, "the Sentinels know everyone", func() error {
+	polltest.Until(c.t, "the Sentinels know everyone", func() error {
 		cmd := redis.NewMapStringStringCmd(context.Background(), "SENTINEL", "MASTER", "mymaster")
 		if err := rdb.Process(context.Background(), cmd); err != nil {
 			return err
@@ -128,7 +129,7 @@ func (c *Cluster) WaitSynced() {
 			continue
 		}
 		rdb := s.Client()
-		Eventually(c.t, "replicas in sync", func() error {
+		polltest.Until(c.t, "replicas in sync", func() error {
 			role, err := rdb.Do(context.Background(), "ROLE").Slice()
 			if err != nil {
 				return err
@@ -167,7 +168,7 @@ func (c *Cluster) Members(name wire.ClusterName) []wire.Instance {
 func (c *Cluster) Master() *Server {
 	c.t.Helper()
 	var master *Server
-	Eventually(c.t, "one master", func() error {
+	polltest.Until(c.t, "one master", func() error {
 		master = nil
 		n := 0
 		for _, s := range c.Servers {
@@ -193,7 +194,7 @@ func (c *Cluster) Failover() {
 	c.t.Helper()
 	was := c.Master()
 	sentry := c.Sentry[0].Client()
-	Eventually(c.t, "the failover", func() error {
+	polltest.Until(c.t, "the failover", func() error {
 		if c.Master() != was {
 			return nil
 		}

@@ -9,7 +9,7 @@
 //	s.Client()                                 go-redis, closed with the test
 //	redistest.Silent(t)                        an endpoint that never answers
 //	redistest.NewProxy(t, s.Endpoint)          a TCP proxy that can lose replies
-//	redistest.Eventually(t, what, f)           polls until f returns nil, for a minute
+//	polltest.Until(t, what, f)           polls until f returns nil, for a minute
 //
 // All servers listen on 127.0.0.1 on free ports with the password Password.
 package redistest
@@ -30,6 +30,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -91,7 +92,7 @@ func (s *Server) Kill() {
 	s.t.Helper()
 	s.beforeFault()
 	s.Process.Kill()
-	Eventually(s.t, "the killed server's port is closed", func() error {
+	polltest.Until(s.t, "the killed server's port is closed", func() error {
 		conn, err := net.Dial("tcp", s.Addr())
 		if err != nil {
 			return nil
@@ -129,24 +130,5 @@ func options(addr string) *redis.Options {
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		MaxRetries:               -1, DialerRetries: 1, ContextTimeoutEnabled: true,
 		ReadTimeout: 10 * time.Second,
-	}
-}
-
-// Eventually calls f until it returns nil; after a minute it fails the test with
-// f's last error.
-func Eventually(t testing.TB, what string, f func() error) {
-	t.Helper()
-	deadline := time.Now().Add(within)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v: %v", what, within, err)
-		}
-		<-tick.C
 	}
 }
