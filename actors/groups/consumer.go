@@ -89,7 +89,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 		return nil, wire.Consuming{}, err
 	}
 	h.catchUp(ctx, &in)
-	m := &matcher{node: h.cfg.Node, group: groupOf(&in), spec: &in, former: map[wire.SourceID][]wire.ClusterName{}}
+	m := newMatcher(h.cfg.Node, &in)
 	notes, err := m.check(h.cfg.View())
 	if err != nil && !in.Resumed {
 		return nil, wire.Consuming{}, err
@@ -105,6 +105,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 			c.Close(in.Resumed)
 		}
 	}()
+	m.seated = c.isSeated
 	m.advance(view)
 	if err := c.place(view, m); err != nil {
 		return nil, wire.Consuming{}, err
@@ -228,6 +229,12 @@ func (c *Consumer) place(v *state.View, m *matcher) error {
 		s.wanted = wanted[name]
 	}
 	return errors.Join(errs...)
+}
+
+func (c *Consumer) isSeated(name wire.ClusterName) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.seats[name] != nil
 }
 
 func (c *Consumer) all() []*seat {

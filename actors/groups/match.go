@@ -22,6 +22,8 @@ func matches(patterns []string, source wire.SourceID) bool {
 type target struct {
 	*wire.Mapping
 	subscription frames.Subscription
+	// displaced lists the clusters of copies that the group may have read before.
+	displaced []wire.ClusterName
 }
 
 // targets is never modified.
@@ -36,13 +38,20 @@ type matcher struct {
 	spec  *wire.Consume
 
 	targets targets // nil before the first view
-	// former lists the clusters that each source has left since the consumer connected.
+	// former lists the clusters that each source has left, as long as the consumer is seated
+	// there. lost holds the sources for which such a cluster was removed, until they report it.
 	former map[wire.SourceID][]wire.ClusterName
+	lost   map[wire.SourceID]bool
+	seated func(wire.ClusterName) bool
 
 	// As of the last view:
 	index, clusters uint64 // its index, and that of the table of clusters
 	record          *state.Group
 	handovers       []*state.Handover
+}
+
+func newMatcher(node wire.NodeName, in *wire.Consume) *matcher {
+	return &matcher{node: node, group: groupOf(in), spec: in, former: map[wire.SourceID][]wire.ClusterName{}, lost: map[wire.SourceID]bool{}}
 }
 
 // check returns notes about the consumer's patterns.
@@ -114,23 +123,45 @@ func (m *matcher) resolve(v *state.View, source wire.SourceID) *target {
 	if before != nil && (err != nil || before.Cluster != c.Cluster) && !slices.Contains(m.former[source], before.Cluster) {
 		m.former[source] = append(m.former[source], before.Cluster)
 	}
+	m.former[source] = slices.DeleteFunc(m.former[source], func(name wire.ClusterName) bool {
+		seated := m.seated(name)
+		if seated && !isOpen(v, name) {
+			m.lost[source] = true
+		}
+		return !seated || !isOpen(v, name) || err == nil && name == c.Cluster
+	})
+	if len(m.former[source]) == 0 {
+		delete(m.former, source)
+	}
 	if err != nil {
 		return nil
 	}
+	defer delete(m.lost, source)
 	t := &target{Mapping: c.Mapping}
 	if c.Pattern != nil {
-		t.subscription = plan.Subscription(v, m.group, c)
-		if m.targets == nil && t.subscription.Last > 0 { // those were for the pattern's first consumer
-			t.subscription.Last = m.spec.Last
-		}
-		delete(m.former, source) // the handovers know more
+		t.subscription, t.displaced = plan.Subscription(v, m.group, c), m.displaced(v, source)
 	} else {
 		t.subscription = m.subscription(v, before, c.Mapping)
 	}
-	if before != nil && before.Mapping == t.Mapping && plan.Equal(before.subscription, t.subscription) {
+	if before != nil && before.Mapping == t.Mapping && plan.Equal(before.subscription, t.subscription) && slices.Equal(before.displaced, t.displaced) {
 		return before
 	}
 	return t
+}
+
+// displaced returns the group's clusters that have a copy of the source which it does not read.
+func (m *matcher) displaced(v *state.View, source wire.SourceID) (clusters []wire.ClusterName) {
+	if len(m.record.Clusters) == 0 || len(v.MappingsOf(source)) < 2 {
+		return nil
+	}
+	mappings := v.GroupedMappings(source)
+	copies := m.record.Copies(mappings)
+	for _, other := range mappings {
+		if slices.Contains(m.record.Clusters, other.Cluster) && !slices.ContainsFunc(copies, func(c state.Copy) bool { return c.Mapping == other }) {
+			clusters = append(clusters, other.Cluster)
+		}
+	}
+	return clusters
 }
 
 // subscription plans for a source that no record selects.
@@ -144,14 +175,8 @@ func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping)
 	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
 		s.Last, s.Restart = 0, true
 	}
-	former := slices.DeleteFunc(m.former[now.Source], func(name wire.ClusterName) bool {
-		if !isOpen(v, name) {
-			s.Reports = []frames.Report{{Index: v.Index(), Restarted: true}}
-		}
-		return name == now.Cluster || !isOpen(v, name)
-	})
-	if m.former[now.Source], s.Held = former, len(former) > 0; !s.Held {
-		delete(m.former, now.Source)
+	if s.Held = len(m.former[now.Source]) > 0; m.lost[now.Source] {
+		s.Reports = []frames.Report{{Index: v.Index(), Restarted: true}}
 	}
 	return s
 }
@@ -188,13 +213,16 @@ func (m *matcher) choose(v *state.View, record *state.Group, source wire.SourceI
 }
 
 // formerClusters returns the clusters on which the record expects frames for the consumer,
-// although their sources have left.
+// although their sources have left or are read elsewhere.
 func (m *matcher) formerClusters() (clusters []wire.ClusterName) {
 	for _, h := range m.handovers {
 		onTag := m.spec.NodeTag == "" || m.spec.NodeTag == h.NodeTag || m.record.NodeTag != ""
 		if h.Cluster != "" && onTag && !slices.Contains(clusters, h.Cluster) && matches(m.spec.Sources, h.Source) {
 			clusters = append(clusters, h.Cluster)
 		}
+	}
+	for _, t := range m.targets {
+		clusters = append(clusters, t.displaced...)
 	}
 	return clusters
 }

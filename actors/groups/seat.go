@@ -114,7 +114,14 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 func (c *Consumer) subscribe(s *seat) {
 	ready := func(source wire.SourceID) {
 		signal(c.ready)
-		if t := c.reading.Load().targets[source]; t != nil && t.Cluster != s.to.Name() {
+		all := c.reading.Load().targets
+		if source == "" { // notifications may have been lost
+			for source, t := range all {
+				if t.subscription.Held {
+					c.moves.suspect(source)
+				}
+			}
+		} else if t := all[source]; t != nil && t.Cluster != s.to.Name() {
 			c.moves.suspect(source)
 		} else {
 			c.moves.arrived(source)

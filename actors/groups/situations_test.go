@@ -133,9 +133,9 @@ func TestFramesStayInOrderThroughMappings(t *testing.T) {
 				on.put("cam-1", span(10*i+1, 10*i+10)...)
 			}
 		},
-		"a writer follows late": func(a, b *bed, _ func(*bed)) {
+		"a writer follows late": func(a, b *bed, subscribed func(*bed)) {
 			b.arrive("cam-1")
-			b.awaitKeys("framedb:members:*", len(a.rdb.Keys(a.t.Context(), "framedb:members:*").Val()))
+			subscribed(b)
 			a.put("cam-1", span(1, 30)...)
 			b.put("cam-1", span(31, 40)...)
 		},
@@ -164,7 +164,9 @@ func TestFramesStayInOrderThroughMappings(t *testing.T) {
 			a.join(recorder("cam-1")).Close(false)
 			private := a.join(wire.Consume{Sources: []string{"cam-*"}, KeepLast: 100})
 			defer private.Close(false)
-			steps(a, b, func(on *bed) { on.await(private.me.Group, "it follows", func(frames.GroupSource) bool { return true }) })
+			steps(a, b, func(on *bed) {
+				on.await(private.me.Group, "it follows", func(s frames.GroupSource) bool { return s.Owner != "" })
+			})
 			a.clean(a.want(private, span(1, 40)...))
 			late := a.join(recorder("cam-1"))
 			defer late.Close(false)
@@ -193,7 +195,9 @@ func TestRemovedClusterIsReported(t *testing.T) {
 			}
 			return nil
 		})
-		b.await(private.me.Group, "it follows", func(s frames.GroupSource) bool { return s.Owner != "" })
+		polltest.Until(t, "the consumer has noted the restart", func() error {
+			return b.rdb.HGet(t.Context(), "framedb:group:"+string(private.me.Group), "xcam-1").Err()
+		})
 		b.put("cam-1", 3, 4)
 		late := a.join(recorder("cam-1"))
 		defer late.Close(false)
@@ -221,4 +225,42 @@ func TestDropsFollowTheirSource(t *testing.T) {
 	a.arrive("cam-1")
 	a.put("cam-1", 4)
 	a.clean(a.want(c, 4))
+}
+
+func TestReturningGroupCountsAcrossMove(t *testing.T) {
+	t.Parallel()
+	a := newBed(t, "cam-1")
+	b := a.another("c2", "t1", 1)
+	a.keep()
+	a.join(recorder("cam-1")).Close(false)
+	a.awaitRecord("[cam-1] [c1]")
+	a.put("cam-1", 1, 2)
+	a.must(a.rdb.ZIncrBy(t.Context(), "framedb:ends", -600_000, "g").Err())
+	a.event(wire.GroupEnded)
+	a.awaitRecord("none")
+	a.put("cam-1", 3)
+	b.arrive("cam-1")
+	b.put("cam-1", 4, 5)
+	c := b.join(recorder("cam-1"))
+	defer c.Close(false)
+	b.put("cam-1", 6)
+	if f := b.want(c, 6); f.Dropped != 5 || !f.Restarted {
+		t.Errorf("got %+v", f)
+	}
+}
+
+// A frame on the former cluster goes first even after the new one has begun to deliver.
+func TestLateFrameOnFormerClusterGoesFirst(t *testing.T) {
+	t.Parallel()
+	a := newBed(t, "cam-1")
+	b := a.another("c2", "t1", 1)
+	c := a.join(recorder("cam-1"))
+	defer c.Close(false)
+	b.arrive("cam-1")
+	b.put("cam-1", 1)
+	b.want(c, 1)
+	b.put("cam-1", span(21, 40)...)
+	a.put("cam-1", span(2, 20)...)
+	b.await("g", "it is held back again", func(s frames.GroupSource) bool { return !s.Moved.IsZero() })
+	b.want(c, span(2, 40)...)
 }

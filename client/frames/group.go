@@ -61,7 +61,8 @@ func groupFunctions() []function {
 	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupAdopt, fnGroupTake, fnGroupAck, fnGroupNack,
 		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve,
 		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupRetire, fnGroupRecord,
-		fnGroupSubscribe, fnGroupClaim, fnGroupNeglect, fnGroupClose, fnGroupRemove, fnGroupBacklogs, fnGroupHold, fnGroupOpen, fnGroupReported}
+		fnGroupSubscribe, fnGroupClaim, fnGroupNeglect, fnGroupClose, fnGroupRemove, fnGroupBacklogs, fnGroupMissed, fnGroupPosition,
+		fnGroupHold, fnGroupOpen, fnGroupReported}
 }
 
 // Mark uniquely identifies an announced frame within a cluster, even if its key is reused.

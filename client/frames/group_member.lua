@@ -23,7 +23,7 @@ local function position_of(source) return announced(source) + (redis.call('GET',
 local function begin(g, source, keep, last)
   local group, position = 'framedb:group:' .. g, redis.call('HGET', 'framedb:positions:' .. g, source)
   local missed = position and position_of(source) - position or last < 0 and announced(source)
-  if last < 0 then last = math.min(tonumber(keep), missed) end
+  if last < 0 then last = position and 0 or tonumber(keep) end
   redis.call('HSET', 'framedb:groups:' .. source, g, keep)
   local n = 0
   for _, entry in ipairs(last > 0 and redis.call('LRANGE', 'framedb:waiting::' .. source, -last, -1) or {}) do
@@ -150,14 +150,18 @@ local function empty(g, source, max)
   return #entries
 end
 
+-- keep_position remembers for begin that a group has missed that many frames until now.
+local function keep_position(g, source, missed)
+  redis.call('HSET', 'framedb:positions:' .. g, source, digits(position_of(source) - missed))
+  redis.call('PEXPIRE', 'framedb:positions:' .. g, digits(position_ms))
+  redis.call('SET', 'framedb:earlier:' .. source, redis.call('GET', 'framedb:earlier:' .. source) or 0, 'PX', digits(position_ms))
+end
+
 -- end_source stops queuing a source's frames for a group. It keeps the position of a named
 -- group for begin, so it must be called before the queue is emptied.
 local function end_source(g, source)
   if redis.call('HDEL', 'framedb:groups:' .. source, g) == 1 and g:sub(1, 1) ~= '~' then
-    local unseen = redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source) + unreported(g, source)
-    redis.call('HSET', 'framedb:positions:' .. g, source, digits(position_of(source) - unseen))
-    redis.call('PEXPIRE', 'framedb:positions:' .. g, digits(position_ms))
-    redis.call('SET', 'framedb:earlier:' .. source, redis.call('GET', 'framedb:earlier:' .. source) or 0, 'PX', digits(position_ms))
+    keep_position(g, source, redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source) + unreported(g, source))
   end
   forget(g, source)
 end

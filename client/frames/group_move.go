@@ -15,6 +15,8 @@ var groupMoveScript string
 
 const (
 	fnGroupBacklogs function = "group_backlogs"
+	fnGroupMissed   function = "group_missed"
+	fnGroupPosition function = "group_position"
 	fnGroupHold     function = "group_hold"
 	fnGroupOpen     function = "group_open"
 	fnGroupReported function = "group_reported"
@@ -85,7 +87,7 @@ func (c *Cluster) ForgetReport(ctx context.Context, g wire.GroupName, source wir
 
 // CopyGroups prepares a source's move by creating its groups on another cluster. They
 // collect frames there but deliver none until OpenSource or SourceArrived, so that the
-// frames on this cluster come first.
+// frames on this cluster come first. Groups that have ended keep their count of missed frames.
 //
 // Errors: those of JoinGroup.
 func (c *Cluster) CopyGroups(ctx context.Context, source wire.SourceID, to *Cluster) error {
@@ -94,6 +96,13 @@ func (c *Cluster) CopyGroups(ctx context.Context, source wire.SourceID, to *Clus
 	for _, g := range groups {
 		_, failed := to.number(ctx, fnGroupImport, append([]string{string(source)}, texts(g)...))
 		err = errors.Join(err, failed)
+	}
+	if err != nil {
+		return err
+	}
+	reply, err = c.run(ctx, fnGroupMissed, true, nil, []string{string(source)})
+	if missed := texts(reply); len(missed) > 0 {
+		_, err = to.number(ctx, fnGroupPosition, append([]string{string(source)}, missed...))
 	}
 	return err
 }

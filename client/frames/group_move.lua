@@ -1,7 +1,7 @@
 
 -- Sources that move between clusters. This file continues group.lua.
 -- luacheck: read globals begin configure digits forget forget_stays linger_ms mark_at millis report_again reported restart
--- luacheck: read globals schedule stamp subscriptions unreported
+-- luacheck: read globals keep_position position_of schedule stamp subscriptions unreported
 -- luacheck: ignore 211/group_.* 211/begin_stay 212/keys (used by later files, and called by Redis)
 --
 --    framedb:stays:<S>  list: "<index> <mark>" for each period that S was mapped here: a Raft
@@ -133,11 +133,30 @@ local function group_import(keys, args)
   keep = redis.call('HGET', 'framedb:group:' .. g, 'keep')
   redis.call('ZADD', 'framedb:ends', 'GT', millis() + (g:sub(1, 1) == '~' and arrive_ms or linger_ms), g)
   redis.call('ZREM', 'framedb:ended', g)
+  redis.call('HDEL', 'framedb:positions:' .. g, source)
   if redis.call('SADD', 'framedb:sources:' .. g, source) == 1 then begin(g, source, keep, 0) end
   redis.call('HSET', 'framedb:groups:' .. source, g, keep)
   redis.call('HSET', 'framedb:moved:' .. g, source, stamp())
   redis.call('PUBLISH', 'framedb:moved:' .. g, source)
   return redis.call('HINCRBY', 'framedb:group:' .. g, 'generation', 1)
+end
+
+-- group_missed returns the groups that have left source ARGV[1], each followed by the number
+-- of frames that it has missed.
+local function group_missed(keys, args)
+  local source, answer = args[1], {}
+  if redis.call('EXISTS', 'framedb:earlier:' .. source) == 0 then return answer end
+  for _, g in ipairs(redis.call('ZUNION', 2, 'framedb:ends', 'framedb:ended')) do
+    local position = redis.call('HGET', 'framedb:positions:' .. g, source)
+    if position then answer[#answer + 1], answer[#answer + 2] = g, position_of(source) - position end
+  end
+  return answer
+end
+
+-- group_position stores the result of group_missed. ARGV: S and that result.
+local function group_position(keys, args)
+  for i = 2, #args, 2 do keep_position(args[i], args[1], args[i + 1]) end
+  return 1
 end
 
 -- unsubscribe deletes a subscription whose queue is empty.

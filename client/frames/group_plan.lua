@@ -40,7 +40,7 @@ local function prepare(index, g, it)
   local keep, ending = unpack(redis.call('HMGET', group, 'keep', 'ending'))
   if ending then return end
   local permanent, lost = unpack(redis.call('HMGET', own, 'permanent', 'lost'))
-  if not lost then
+  if not lost and g:sub(1, 1) ~= '~' then
     lost = it.existed and digits(index) or '0'
     redis.call('HSET', own, 'lost', lost)
     if it.existed then restart_group(g) end
@@ -53,7 +53,7 @@ local function prepare(index, g, it)
   if newer and it.permanent then redis.call('HSET', own, 'permanent', digits(index)) end
   if newer and permanent and not it.permanent then redis.call('HDEL', own, 'permanent') end
   local reschedule = newer and (it.permanent or permanent) or redis.call('EXISTS', 'framedb:sources:' .. g) == 0
-  return {keep = keep, lost = tonumber(lost), reschedule = reschedule}
+  return {keep = keep, lost = tonumber(lost or 0), reschedule = reschedule}
 end
 
 local function take_reports(g, source, reports)

@@ -14,7 +14,7 @@ const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).fla
 const majority = (replicas) => Math.floor(replicas / 2) + 1;
 
 // act calls ask() and refreshes the open view after the change.
-const act = (question) => ask({ ...question, async done(values) { await question.done(values); pollNow(); } });
+export const act = (question) => ask({ ...question, async done(values) { await question.done(values); pollNow(); } });
 
 // withStatus fetches the current status before the dialog opens.
 const withStatus = (question) => async () => act(question(await retry(() => get('v1/status'))));

@@ -3,6 +3,7 @@ import { $, current, flat, h, icon, say, state } from './dom.js';
 import { backoff, Failure, get, heard, session, setToken } from './api.js';
 import { button } from './ask.js';
 import { clusters } from './clusters.js';
+import { groups } from './groups.js';
 import { objects } from './objects.js';
 import { overview } from './overview.js';
 import { newView } from './poll.js';
@@ -11,7 +12,7 @@ import { sources } from './sources.js';
 import { token } from './token.js';
 
 // A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
-const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), objects, clusters };
+const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, clusters };
 let keys = {};
 let connected = false; // the agent has answered the first request
 

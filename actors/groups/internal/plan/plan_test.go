@@ -1,0 +1,141 @@
+package plan_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// log is a state with the clusters a1 and a2 on the node tag a, and b1 on b.
+type log struct{ *state.State }
+
+func newLog() log {
+	l := log{state.New()}
+	for _, name := range []wire.ClusterName{"a1", "a2", "b1"} {
+		l.do(state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: wire.NodeTag(name[:1]), Replicas: 1, Quorum: 1}})
+	}
+	return l
+}
+
+// do applies a command, which may be refused.
+func (l log) do(cmd state.Command) {
+	text, _ := state.Encode(cmd, "", time.Unix(0, 0)) // cannot fail
+	l.Apply(l.View().Index()+1, text)
+}
+
+func mapping(source wire.SourceID, cluster wire.ClusterName) state.Command {
+	return state.CreateMapping{Source: source, NodeTag: wire.NodeTag(cluster[:1]), Cluster: cluster, Metadata: []byte(`{"groups":true}`)}
+}
+
+func TestSubscriptionStart(t *testing.T) {
+	join := state.JoinGroup{Name: "g", Sources: []string{"cam"}, KeepLast: 9, Last: 3}
+	move := state.ReassignSource{Source: "cam", NodeTag: "a", Cluster: "a1"}
+	for name, c := range map[string]struct {
+		steps []state.Command
+		want  frames.Subscription
+	}{
+		"a new pattern": {[]state.Command{mapping("cam", "a1"), join}, frames.Subscription{Last: 3}},
+		"a new mapping": {[]state.Command{join, mapping("cam", "a1")}, frames.Subscription{Last: frames.FromStart}},
+		"a move":        {[]state.Command{mapping("cam", "a2"), join, move}, frames.Subscription{Last: frames.FromStart, Held: true}},
+		"a removed cluster": {[]state.Command{mapping("cam", "a2"), join, state.RemoveCluster{Name: "a2"}},
+			frames.Subscription{Last: frames.FromStart, Reports: []frames.Report{{Index: 6, Restarted: true}}}},
+		"another copy": {[]state.Command{join, mapping("cam", "b1"), mapping("cam", "a1"), state.RemoveMapping{Source: "cam", NodeTag: "b"}},
+			frames.Subscription{Restart: true}},
+	} {
+		l := newLog()
+		for _, cmd := range c.steps {
+			l.do(cmd)
+		}
+		got := plan.Sources(l.View(), "cam")["a1"].Sources[0].Subscriptions[0]
+		if c.want.Group, c.want.Since = "g", got.Since; !plan.Equal(got, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func drawCommand(t *rapid.T) state.Command {
+	source := rapid.SampledFrom([]wire.SourceID{"cam-1", "cam-2", "door"}).Draw(t, "source")
+	cluster := rapid.SampledFrom([]wire.ClusterName{"a1", "a2", "b1"}).Draw(t, "cluster")
+	group := rapid.SampledFrom([]wire.GroupName{"g", "h"}).Draw(t, "group")
+	patterns := []string{rapid.SampledFrom([]string{"cam-*", "cam-1", "*", "door"}).Draw(t, "pattern")}
+	asked, tag := rapid.SampledFrom([]wire.NodeTag{"", "", "a", "b"}).Draw(t, "asked"), wire.NodeTag(cluster[:1])
+	return rapid.SampledFrom([]state.Command{
+		mapping(source, cluster),
+		state.JoinGroup{Name: group, Sources: patterns, NodeTag: asked, Near: []wire.NodeTag{tag}, KeepLast: 1},
+		state.ReassignSource{Source: source, NodeTag: tag, Cluster: cluster},
+		state.RemoveMapping{Source: source, NodeTag: tag},
+		state.UpdateMetadata{Source: source, NodeTag: tag, Metadata: fmt.Appendf(nil, `{"groups":%t}`, asked == "")},
+		state.CreateGroup{CreateGroup: wire.CreateGroup{Name: group, Sources: patterns, NodeTag: asked, KeepLast: 5}},
+		state.UpdateGroup{Name: group, UpdateGroup: wire.UpdateGroup{Sources: patterns, NodeTag: &asked}},
+		state.RemoveGroup{Name: group},
+		state.RemoveCluster{Name: "a2"},
+	}).Draw(t, "command")
+}
+
+// Whichever views a Tracker sees, its plans add up to what is planned from the last view alone.
+func TestTrackerMatchesWholePlans(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l, tracker, applied := newLog(), plan.NewTracker("a1"), map[string]frames.Subscription{}
+		each := func(p frames.Plan, f func(string, frames.Subscription)) {
+			for _, s := range p.Sources {
+				for _, sub := range s.Subscriptions {
+					f(fmt.Sprint(sub.Group, " ", s.Source, " ", s.Stay), sub)
+				}
+			}
+		}
+		for range 30 {
+			if l.do(drawCommand(t)); rapid.Bool().Draw(t, "skip") {
+				continue
+			}
+			v, want := l.View(), 0
+			each(tracker.Next(v), func(key string, s frames.Subscription) { applied[key] = s })
+			check := func(key string, s frames.Subscription) {
+				if want++; !plan.Equal(applied[key], s) {
+					t.Fatalf("%s is %+v, want %+v", key, applied[key], s)
+				}
+			}
+			each(plan.Sources(v, "cam-1", "cam-2", "door")["a1"], check)
+			for group, sources := range tracker.Planned() {
+				each(plan.WholeGroup(v, group)["a1"], check)
+				want -= 2 * len(sources)
+			}
+			if want != 0 {
+				t.Fatalf("the tracker plans other subscriptions: %v", tracker.Planned())
+			}
+		}
+	})
+}
+
+func TestTrackerWorkIsThatOfTheChange(t *testing.T) {
+	const groups = 50
+	allocations := func(sources int) float64 {
+		l, tracker := newLog(), plan.NewTracker("a1")
+		for i := range groups {
+			l.do(state.JoinGroup{Name: wire.GroupName(fmt.Sprint("g", i)), Sources: []string{"cam-*"}, KeepLast: 1})
+		}
+		add := func() {
+			sources++
+			l.do(mapping(wire.SourceID(fmt.Sprint("cam-", sources)), "a1"))
+		}
+		for range sources {
+			add()
+		}
+		tracker.Next(l.View())
+		return testing.AllocsPerRun(5, func() {
+			add()
+			if p := tracker.Next(l.View()); len(p.Sources) != 1 || len(p.Sources[0].Subscriptions) != groups {
+				t.Fatalf("the plan is %+v", p)
+			}
+		})
+	}
+	if few, many := allocations(20), allocations(640); many > 1.5*few {
+		t.Errorf("one more source costs %.0f allocations among 640, and %.0f among 20", many, few)
+	}
+}

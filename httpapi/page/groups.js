@@ -1,0 +1,76 @@
+// The view of named consumer groups, and its actions.
+import { empty, h, head, state, swap, table } from './dom.js';
+import { change, get, may, path } from './api.js';
+import { every } from './poll.js';
+import { button } from './ask.js';
+import { act, needsAdmin } from './acts.js';
+import { count, number, shell, sum, time } from './words.js';
+
+export function groups() {
+	const body = h('div', h('p.none', 'Reading the groups …'));
+	every(3000, async (signal) => {
+		const rows = summarize(await get('v1/groups', { signal }));
+		swap(body, JSON.stringify(rows), () => (rows.length
+			? h('div.panel', table('Consumer groups', [['Name'], ['Sources'], ['Consumers'], ['Waiting'], ['Keeps'], ['', 'acts']], rows.map(row)))
+			: empty('There is no group', 'A permanent group collects the frames of its sources, also while its program is down.', "framedb group create recorder 'camera-*' --keep-last 3000")));
+	});
+	return [head('Groups', button('Create a group', () => create(), { kind: 'main', needs: 'admin' })), !may('admin') && needsAdmin('Changing a group'), body];
+}
+
+// summarize joins each group's record with its state on all clusters. A group may lack either.
+function summarize({ groups: states, records = [] }) {
+	const named = Map.groupBy(states.filter((g) => !g.group.startsWith('~')), (g) => g.group);
+	const recorded = new Map(records.map((r) => [r.group, r]));
+	return [...new Set([...recorded.keys(), ...named.keys()])].sort().map((name) => {
+		const parts = named.get(name) ?? [];
+		const sources = parts.flatMap((g) => g.sources);
+		const settings = recorded.get(name) ?? { group: name, keep_last: parts[0].keep_last, spread: parts[0].spread, sources: [...new Set(sources.map((s) => s.source))] };
+		return {
+			...settings, consumers: new Set(parts.flatMap((g) => g.consumers.map((c) => c.id))).size,
+			waiting: sum(sources, (s) => s.waiting), ends_in_ms: Math.max(0, ...parts.map((g) => g.ends_in_ms ?? 0)),
+		};
+	});
+}
+
+const row = (g) => [
+	h('span', h('b', g.group), h('small.reason', g.permanent ? 'permanent' : !g.consumers && g.ends_in_ms ? `ends in ${time(g.ends_in_ms / 1000)}` : 'lasts while it is used')),
+	h('span.names', { title: g.sources.slice(0, 50).join(' ') }, g.sources.slice(0, 20).join(' ')),
+	g.consumers ? count(g.consumers, 'consumer') : state('warning', 'no consumer'), count(g.waiting, 'frame'), `up to ${number(g.keep_last)} of each source`,
+	[g.permanent ? button('Change', () => update(g), { needs: 'admin', label: `Change ${g.group}` }) : button('Keep', () => create(g), { needs: 'admin', label: `Make ${g.group} permanent` }),
+		button('Remove', () => remove(g), { kind: 'quiet danger', needs: 'admin', label: `Remove ${g.group}` })],
+];
+
+const fields = (g) => [
+	{ name: 'sources', label: 'Sources', value: g.sources.join(' '), pattern: '.*\\S.*', required: true, hint: 'Names or patterns, such as camera-* door' },
+	{ name: 'keep', label: 'Frames that may wait', type: 'number', min: 1, max: 1000000, value: g.keep_last, required: true, hint: 'For each source; the oldest are dropped' },
+	{ name: 'sharing', label: 'Frames of one source go to', options: g.spread ? ['any consumer', 'one consumer'] : ['one consumer', 'any consumer'] },
+	{ name: 'tag', label: 'Node tag', value: g.node_tag ?? '', hint: 'Which copy of a source to read; empty for any one' },
+];
+const settings = (v) => ({ sources: v.sources.split(/\s+/).filter(Boolean), keep_last: +v.keep, spread: v.sharing === 'any consumer', node_tag: v.tag.trim() });
+
+// words returns the arguments of the command that changes the settings from those of `before` to v.
+function words(v, before = {}) {
+	const { sources, keep_last: keep, spread, node_tag: tag } = settings(v);
+	return [sources.map(shell).join(' ') || 'SOURCE', `--keep-last ${keep}`, spread ? '--spread' : before.spread && '--spread=false',
+		(tag || before.node_tag) && `--node-tag ${shell(tag)}`].filter(Boolean).join(' ');
+}
+
+const create = (g = { group: '', sources: [], keep_last: 1 }) => act({
+	title: 'Create a permanent group', text: 'It collects frames from now on, with or without consumers, until it is removed.',
+	fields: [{ name: 'name', label: 'Name', value: g.group, pattern: '[A-Za-z0-9][A-Za-z0-9\\-_.@]*', maxlength: 100, required: true }, ...fields(g)],
+	line: (v) => `framedb group create ${shell(v.name || 'NAME')} ${words(v)}`, confirm: 'Create the group',
+	done: (v) => change('POST', 'v1/groups', { group: v.name, ...settings(v) }),
+	success: (v) => `${v.name} collects frames.`,
+});
+const update = (g) => act({
+	title: `Change ${g.group}`, text: 'Its consumers follow the change. If fewer frames may wait, the oldest are dropped.', fields: fields(g),
+	line: (v) => `framedb group update ${g.group} ${words(v, g)}`, confirm: 'Change the group',
+	done: (v) => change('PATCH', `v1/groups/${path(g.group)}`, settings(v)),
+	success: () => `${g.group} is changed.`,
+});
+const remove = (g) => act({
+	title: `Remove ${g.group}?`, text: `Its waiting frames are released: ${number(g.waiting)} at the moment. Its consumers must have stopped.`,
+	line: () => `framedb group remove ${g.group}`, confirm: 'Remove the group', danger: true, retype: g.group,
+	done: () => change('DELETE', `v1/groups/${path(g.group)}`),
+	success: () => `${g.group} is removed.`,
+});
