@@ -88,7 +88,7 @@ func TestKeeperSkipsFramesThatStoreOnceAnnounced(t *testing.T) {
 	b.write("cam-2", 1, 1)
 	b.want(c, 1) // the Keeper follows both sources
 	c.Close(false)
-	b.awaitKeys("framedb:group:*", 0) // releasing the group's frames would count as well
+	b.awaitKeys("framedb:group:*", 0)                                       // releasing the group's frames would count as well
 	b.must(b.rdb.HSet(t.Context(), "framedb:groups:cam-1", "", 1000).Err()) // a history that drops nothing
 	b.must(b.rdb.HSet(t.Context(), "framedb:groups:cam-2", "", 1000).Err())
 	const batches = 20
