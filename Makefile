@@ -16,6 +16,9 @@ N           ?= 5
 SOAK        ?= 1h
 SOAK_GROUPS ?= 5m
 
+# Many tests wait for elections and failovers, so one more package runs than there are cores.
+PACKAGES_AT_ONCE ?= $(shell echo $$(($$(nproc) + 1)))
+
 # Packages whose tests start no Redis, database or browser.
 QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/round actors/routing actors/storage \
 	agent/doctor client/certs client/ingest/... client/internal/... client/token \
@@ -72,7 +75,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 .PHONY: test
 test: setup ## Set up and run all tests with the race detector
 	@deploy/dev/require.sh chromium chromium
-	deploy/dev/summarize.sh go test -race -timeout 20m ./...
+	deploy/dev/summarize.sh go test -race -p $(PACKAGES_AT_ONCE) -timeout 30m ./...
 	@$(MAKE) --no-print-directory python
 
 .PHONY: test-short
