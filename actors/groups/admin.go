@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
@@ -71,7 +72,9 @@ func (h *Hub) Committed(ctx context.Context, cmd state.Command, index uint64) {
 		return
 	}
 	plans := affected(v)
-	maps.DeleteFunc(plans, func(_ wire.ClusterName, p frames.Plan) bool { return len(p.Groups) == 0 })
+	maps.DeleteFunc(plans, func(_ wire.ClusterName, p frames.Plan) bool {
+		return len(p.Groups) == 0 && !slices.ContainsFunc(p.Sources, func(s frames.SourcePlan) bool { return len(s.Closed) > 0 })
+	})
 	var clusters []wire.ClusterName
 	for name := range plans {
 		clusters = append(clusters, name)
@@ -96,6 +99,8 @@ func affectedBy(cmd state.Command, index uint64) func(*state.View) plan.ByCluste
 		return source(c.Source, wire.HasGroups(c.Metadata))
 	case state.UpdateMetadata:
 		return source(c.Source, wire.HasGroups(c.Metadata))
+	case state.RemoveMapping: // its groups may change to another copy
+		return source(c.Source, true)
 	case state.ReassignSource:
 		return source(c.Source, true)
 	case state.ReassignInstance, state.RemoveCluster:

@@ -94,6 +94,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	if err != nil && !in.Resumed {
 		return nil, wire.Consuming{}, err
 	}
+	isNew := !covers(recordOf(h.cfg.View(), &in), &in)
 	if err := h.recordFirst(ctx, &in); err != nil {
 		return nil, wire.Consuming{}, err
 	}
@@ -113,6 +114,9 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	unreachable, err := c.joinAll(ctx)
 	if err != nil {
 		return nil, wire.Consuming{}, err
+	}
+	if isNew && !c.me.Group.Anonymous() {
+		c.reportReturn(ctx, view)
 	}
 	notes, sources := append(notes, unreachable...), len(m.targets)
 	if in.Last > c.spec.KeepLast {

@@ -173,7 +173,7 @@ func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping)
 	case before != nil && before.Cluster == now.Cluster:
 		s = before.subscription
 	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
-		s.Last, s.Restart = 0, true
+		s.Last, s.Restart, s.Stay = 0, true, v.Index()
 	}
 	if s.Held = len(m.former[now.Source]) > 0; m.lost[now.Source] {
 		s.Reports = []frames.Report{{Index: v.Index(), Restarted: true}}

@@ -97,16 +97,25 @@ func (c *Consumer) order() (again bool) {
 	}
 	first, failed := c.backlogs(v, seated, c.moves.takeSuspects())
 	held, sources, clusters := map[wire.SourceID]bool{}, []wire.SourceID(nil), []wire.ClusterName(nil)
+	tags := map[wire.NodeTag]bool{}
 	for of, list := range first {
 		if sources = append(sources, of.source); slices.ContainsFunc(list, func(b backlog) bool { return b.Held }) {
 			held[of.source] = true
 		}
-		for _, cluster := range v.ClustersOnTag(of.tag) {
-			if failed[cluster.Name] == nil && cluster.Status.Phase != wire.PhaseRemoving && !slices.Contains(clusters, cluster.Name) {
-				clusters = append(clusters, cluster.Name)
-			}
+		for _, b := range list {
+			tags[b.tag] = true
 		}
 	}
+	if len(sources) > 0 {
+		clusters = seated
+	}
+	for tag := range tags {
+		for _, cluster := range v.ClustersOnTag(tag) {
+			clusters = append(clusters, cluster.Name)
+		}
+	}
+	slices.Sort(clusters)
+	clusters = slices.DeleteFunc(slices.Compact(clusters), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
 	again = c.moves.setHeld(held) // a notification may have come too early to count
 	second, _ := c.backlogs(v, clusters, sources)
 	for of, list := range second {
@@ -115,7 +124,11 @@ func (c *Consumer) order() (again bool) {
 				c.visit(b.on.Name())
 			}
 		}
-		m, _ := v.Mapping(of.source, of.tag)
+		tag := of.tag
+		if t := c.reading.Load().targets[of.source]; tag == "" && t != nil {
+			tag = t.NodeTag
+		}
+		m, _ := v.Mapping(of.source, tag)
 		steps, waits := sequence(m, first[of], list)
 		for _, s := range steps {
 			waits = c.perform(s) != nil || waits
@@ -125,7 +138,8 @@ func (c *Consumer) order() (again bool) {
 	return again
 }
 
-// copyOf names one copy of a source.
+// copyOf names the frames of a source that form one sequence. The tag is empty if the group
+// reads one copy at a time, because the frames of a former copy then precede those of the next.
 type copyOf struct {
 	source wire.SourceID
 	tag    wire.NodeTag
@@ -144,12 +158,23 @@ func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources 
 		for _, b := range list {
 			if exists && matches(c.spec.Sources, b.Source) {
 				of := copyOf{b.Source, cluster.NodeTag}
-				all[of] = append(all[of], backlog{b, to})
+				if c.readsOneCopy(v, b.Source) {
+					of.tag = ""
+				}
+				all[of] = append(all[of], backlog{b, to, cluster.NodeTag})
 			}
 		}
 		return err
 	})
 	return all, failed
+}
+
+// readsOneCopy reports whether all consumers of the group read the same copy of a source.
+func (c *Consumer) readsOneCopy(v *state.View, source wire.SourceID) bool {
+	if record := recordOf(v, &c.spec); record != nil {
+		return (c.spec.NodeTag == "" || record.NodeTag != "") && len(record.Copies(v.GroupedMappings(source))) <= 1
+	}
+	return c.spec.Group == ""
 }
 
 func (c *Consumer) perform(s step) error {

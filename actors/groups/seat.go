@@ -132,7 +132,7 @@ func (c *Consumer) subscribe(s *seat) {
 		ready(source)
 		if source == "" {
 			signal(s.uneven)
-		} else if !c.groupPlan(s).Spread && matches(c.spec.Sources, source) {
+		} else if !c.groupPlan(s.to.Name()).Spread && matches(c.spec.Sources, source) {
 			select {
 			case s.unowned <- source:
 			default:
@@ -143,10 +143,10 @@ func (c *Consumer) subscribe(s *seat) {
 	s.listener.subscribe(c.hub.ctx, c.me.MovedChannel(), s, func(wire.SourceID) { signal(c.moves.due) })
 }
 
-// groupPlan describes the consumer's group to a seat's cluster.
-func (c *Consumer) groupPlan(s *seat) (g frames.GroupPlan) {
+// groupPlan describes the consumer's group to a cluster.
+func (c *Consumer) groupPlan(cluster wire.ClusterName) (g frames.GroupPlan) {
 	if record := c.reading.Load().record; record != nil {
-		g = plan.Group(record, s.to.Name())
+		g = plan.Group(record, cluster)
 	}
 	if !g.Permanent {
 		g.KeepLast, g.Spread = c.spec.KeepLast, c.spec.Spread
@@ -209,7 +209,7 @@ func (c *Consumer) joining(s *seat, d time.Duration) frames.Join {
 		Sources: c.spec.Sources, Node: c.hub.cfg.Node, NodeTag: c.spec.NodeTag, Client: c.spec.Client,
 		PinnedBytes: c.pinnedBytes(), Session: c.me.Session, Idle: c.idle.declared.Load(),
 	})
-	g := c.groupPlan(s)
+	g := c.groupPlan(s.to.Name())
 	return frames.Join{Consumer: c.me, KeepLast: g.KeepLast, Spread: g.Spread, For: d, Info: info, Born: s.born, Resumed: c.spec.Resumed && !c.isOpen()}
 }
 
@@ -267,7 +267,7 @@ func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
 
 // addSources adds the sources that the group may lack, and shares them among its consumers.
 func (c *Consumer) addSources(ctx context.Context, s *seat, wanted targets) error {
-	p := frames.Plan{Index: c.reading.Load().index, Groups: map[wire.GroupName]frames.GroupPlan{c.me.Group: c.groupPlan(s)}, Asked: true}
+	p := frames.Plan{Index: c.reading.Load().index, Groups: map[wire.GroupName]frames.GroupPlan{c.me.Group: c.groupPlan(s.to.Name())}, Asked: true}
 	for source, t := range wanted {
 		if s.joined[source] != t {
 			p.Sources = append(p.Sources, frames.SourcePlan{Source: source, Stay: t.ModifyIndex, Subscriptions: []frames.Subscription{t.subscription}})

@@ -17,7 +17,8 @@ const finishWithin = 5 * time.Second
 // backlog is a group's unfinished frames of one source on one cluster.
 type backlog struct {
 	frames.Backlog
-	on *frames.Cluster
+	on  *frames.Cluster
+	tag wire.NodeTag
 }
 
 // step holds a backlog back, or opens it up to a stay.

@@ -62,6 +62,8 @@ type SourcePlan struct {
 	// recorded groups, and then marks the source as ready for ingestion; see [Lane].
 	History       int            `json:"history,omitempty"`
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	// Closed names the groups that have changed to another copy; see [Cluster.CloseSource].
+	Closed []wire.GroupName `json:"closed,omitempty"`
 }
 
 // Subscription describes a group's subscription in a [SourcePlan].
@@ -72,7 +74,10 @@ type Subscription struct {
 	// Since is the index from which the subscription has been wanted. If the cluster lost the
 	// group after that, the subscription starts with FromStart and its next frame is restarted.
 	Since uint64 `json:"since"`
-	// Restart marks the next frame as restarted if the subscription is new.
+	// Stay is the index at which the group changed to this copy, or 0. It begins a stay, so
+	// that the frames of the former copy go first.
+	Stay uint64 `json:"stay,omitempty"`
+	// Restart marks the next frame as restarted if the subscription is new or was closed.
 	Restart bool `json:"restart,omitempty"`
 	// Held holds the deliveries back, because earlier frames may wait on another cluster; see
 	// [Cluster.OpenSource].

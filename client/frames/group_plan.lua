@@ -68,13 +68,15 @@ end
 
 local function subscribe(source, it, group, asked)
   local g = it.group
+  if it.stay then begin_stay(source, it.stay) end
   if redis.call('SADD', 'framedb:sources:' .. g, source) == 1 then
     local lost = group.lost > 0 and it.since <= group.lost
     begin(g, source, group.keep, lost and -1 or it.last)
     if lost or it.restart then restart(g, source) end
     redis.call('HINCRBY', 'framedb:group:' .. g, 'generation', 1)
   else
-    redis.call('HSET', 'framedb:groups:' .. source, g, group.keep) -- it may have been closed
+    local was_closed = redis.call('HSET', 'framedb:groups:' .. source, g, group.keep) == 1
+    if was_closed and it.restart then restart(g, source) end
     if asked then redis.call('HDEL', subscriptions(g), 'ends ' .. source) end
   end
   if it.held then hold(g, source) end
@@ -94,6 +96,7 @@ local function group_subscribe(keys, args)
   for _, s in ipairs(plan.sources or {}) do
     begin_stay(s.source, s.stay)
     if s.history then set_history(s.source, s.history) end
+    for _, g in ipairs(s.closed or {}) do redis.call('HDEL', 'framedb:groups:' .. s.source, g) end
     for _, it in ipairs(s.subscriptions or {}) do
       if groups[it.group] then subscribe(s.source, it, groups[it.group], plan.asked) end
     end

@@ -66,11 +66,20 @@ func (s *scenario) mapTo(src *source, name wire.ClusterName) {
 	s.t.Helper()
 	s.logf("map %s to %s", src.id, name)
 	tag := clusterSpecs[name].NodeTag
+	s.forget(src, name)
 	_, err := pick(s, s.running()...).api.CreateMapping(s.t.Context(), src.id,
 		wire.CreateMapping{NodeTag: tag, Cluster: name, Metadata: json.RawMessage(`{"groups": true, "ref_count": 1}`)})
 	s.must(err)
 	src.on[tag], src.used[name] = name, true
 	s.subscribe()
+}
+
+// forget lets the seconds pass after which a cluster forgets a source that has left it.
+func (s *scenario) forget(src *source, name wire.ClusterName) {
+	s.t.Helper()
+	if src.used[name] {
+		s.must(s.clusters[name].ForgetSource(s.t.Context(), src.id))
+	}
 }
 
 // move moves a source to the other cluster of the near tag.

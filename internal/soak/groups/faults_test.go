@@ -141,6 +141,11 @@ func (s *scenario) emptyRedis() {
 // removeCluster removes a cluster with the frames that wait in it, and creates it again.
 func (s *scenario) removeCluster() {
 	s.logf("remove the cluster %s", single)
+	for _, src := range s.sources {
+		if src.on[near] == single {
+			s.forget(src, replicated)
+		}
+	}
 	_, err := s.api().RemoveMapping(s.t.Context(), anchor(single), near)
 	s.must(err)
 	_, err = s.api().RemoveCluster(s.t.Context(), single, polltest.Patience)

@@ -23,11 +23,13 @@ func Subscription(v *state.View, g wire.GroupName, c state.Copy) frames.Subscrip
 		s.Last = c.Pattern.Last
 	}
 	for _, h := range v.HandoversOf(g, c.Source) {
-		switch {
-		case h.Cluster == "":
+		if h.Cluster == "" {
 			s.Reports = append(s.Reports, frames.Report{Index: h.Index, Dropped: h.Dropped, Restarted: h.Restarted})
-		case h.NodeTag == c.NodeTag:
+		} else {
 			s.Held = true
+		}
+		if h.NodeTag != c.NodeTag && h.Index > c.ModifyIndex {
+			s.Stay = max(s.Stay, h.Index)
 		}
 		if h.NodeTag != c.NodeTag && h.Index > s.Since {
 			// The group's copy is gone, and this one was there before. Nothing tells which of
@@ -40,7 +42,8 @@ func Subscription(v *state.View, g wire.GroupName, c state.Copy) frames.Subscrip
 
 // Equal reports whether two subscriptions are planned alike.
 func Equal(a, b frames.Subscription) bool {
-	return a.Group == b.Group && a.Last == b.Last && a.Since == b.Since && a.Restart == b.Restart && a.Held == b.Held && slices.Equal(a.Reports, b.Reports)
+	return a.Group == b.Group && a.Last == b.Last && a.Since == b.Since && a.Stay == b.Stay &&
+		a.Restart == b.Restart && a.Held == b.Held && slices.Equal(a.Reports, b.Reports)
 }
 
 // ByCluster holds a plan for each cluster.
@@ -69,12 +72,19 @@ func Sources(v *state.View, sources ...wire.SourceID) ByCluster {
 			for _, g := range groups {
 				if sub, reads := subscriptionTo(v, g, m, mappings); reads {
 					s.Subscriptions = append(s.Subscriptions, sub)
+				} else if drains(v, g, m) {
+					s.Closed = append(s.Closed, g.Name)
 				}
 			}
 			plans.add(v, m.Cluster, s)
 		}
 	}
 	return plans
+}
+
+// drains reports whether the group still has a subscription from an earlier mapping to m's cluster.
+func drains(v *state.View, g *state.Group, m *wire.Mapping) bool {
+	return slices.ContainsFunc(v.HandoversOf(g.Name, m.Source), func(h *state.Handover) bool { return h.Cluster == m.Cluster })
 }
 
 // WholeGroup plans all subscriptions of one group.
