@@ -31,6 +31,7 @@ for module, names in {
 }.items():
     for name in names.split():
         delattr(module, name)
+socket.socket.sendmsg = property()  # reading it raises AttributeError
 import framedb
 """
 

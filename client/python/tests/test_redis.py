@@ -2,10 +2,18 @@
 
 from __future__ import annotations
 
+import io
 import subprocess
 import tempfile
+from collections import Counter
 from pathlib import Path
+from typing import Any
 
+import pytest
+from PIL import Image
+
+import framedb
+from framedb import _headers
 from framedb._redis import Connection
 
 
@@ -27,3 +35,34 @@ def test_reading_many_frames_evicts_none() -> None:
                 connection.close()
             finally:
                 server.kill()
+
+
+def test_put_does_each_step_once(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    calls: Counter[str] = Counter()
+
+    def count(owner: Any, name: str) -> None:
+        call = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *arguments: calls.update([name]) or call(*arguments))
+
+    Image.new("RGB", (8, 8)).save(jpeg := io.BytesIO(), "JPEG")
+    db.put(source, jpeg.getvalue())
+    count(_headers, "_format_of")
+    count(Connection, "is_idle")
+    count(Connection, "pipeline")
+    db.put(source, jpeg.getvalue())
+    assert calls == {"_format_of": 1, "is_idle": 1, "pipeline": 1}
+
+
+def test_put_repeats_a_broken_lookup(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A connection that breaks before the write leaves no doubt about the outcome."""
+    execute, failures = Connection.execute, [ConnectionResetError()]
+
+    def breaking(connection: Connection, *command: Any) -> Any:
+        reply = execute(connection, *command)
+        if command[0] == "FUNCTION" and failures:
+            raise failures.pop()
+        return reply
+
+    monkeypatch.setattr(Connection, "execute", breaking)
+    assert db.get(db.put(source, b"x")).data == b"x"
+    assert not failures

@@ -235,10 +235,12 @@ class Data:
         announce: list[Argument] = [frame, when, ",".join(sizes), f"{told.format} {told.meta}"]
         learn = self._learn(route.cluster.name, source, frame, sizes)
 
-        # Look this up first, so that its failure is not mistaken for a failed write.
-        function = route.cluster.run(partial(self._announcer, route.cluster)) if route.groups else ""
-
         def write(connection: Connection) -> int:
+            try:
+                function = self._announcer(route.cluster, connection) if route.groups else ""
+            except OSError:
+                connection.sent = False  # nothing is written yet, so this can be repeated
+                raise
             if not function and not formatted:
                 _raise_refusal(connection.pipeline([*learn, store])[-1:])
                 return 0

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import cache
 from types import TracebackType
 from typing import Any
 
@@ -96,9 +97,7 @@ class FrameDB:
         Raises NotFoundError (the source is not mapped), InvalidArgumentError, UnavailableError,
         OutcomeUnknownError (it may be stored).
         """
-        from ._encode import encode
-
-        sizes, format = encode(images, format, quality)
+        sizes, format = _encoder()(images, format, quality)
         return self._data.put(source, sizes, Announcement(time, format, meta), share)
 
     def get(self, key: str, size: str = "") -> FrameData:
@@ -320,6 +319,14 @@ class FrameDB:
 
     def __exit__(self, kind: type[BaseException] | None, e: BaseException | None, at: TracebackType | None) -> None:
         self.close()
+
+
+@cache
+def _encoder() -> Callable[[Any, str, Any], tuple[dict[str, bytes | memoryview], str]]:
+    """Import the encoder at its first use. An import statement in `put` would cost time with each frame."""
+    from ._encode import encode
+
+    return encode
 
 
 def _check_keep_last(keep_last: int) -> None:

@@ -99,14 +99,13 @@ def _from_bytes(field: str, size: str, value: Any, format: str) -> tuple[str, by
         raise invalid(field, "it has 0 bytes")
     data = view.cast("B") if view.c_contiguous and not isinstance(value, bytes) else bytes(value)
     format = "" if format == "jpeg" else format  # programs pass it for any bytes, because it is the default for arrays
-    found = identify(data, format, *dimensions(size))[0]
-    header = probe(data) if found and not is_raw(found) else None
-    if header and (found in PICTURES or header.width):
+    found, _, _, header = identify(data, format, *dimensions(size))
+    if header and found and not is_raw(found) and (found in PICTURES or header.width):
         if not is_whole(data, header):
             _log.warning("%s: the %s picture of %d bytes is cut off or broken", field, header.format, len(data))
         if header.width:
             return size or f"{header.width}x{header.height}", data, ""
-    if is_raw(found) and not size:
+    if not size and is_raw(found):
         raise invalid(field, f'raw pixels ({found}) do not tell their size: give {{"<width>x<height>": data}}')
     return size or _NO_SIZE, data, "npy" if found == "npy" else format
 
@@ -132,7 +131,7 @@ def _from_array(
             f"give the format {' or '.join([*fitting, 'npy'])}",
         )
     array = array.reshape(array.shape[:2]) if channels == 1 else array
-    if is_raw(format) and dimensions(size) in ((0, 0), upright(array, orientation).shape[1::-1]):
+    if orientation > 1 and is_raw(format) and dimensions(size) in ((0, 0), upright(array, orientation).shape[1::-1]):
         array = upright(array, orientation)  # raw pixels cannot carry the orientation
     name = f"{array.shape[1]}x{array.shape[0]}"
     if size not in ("", name):

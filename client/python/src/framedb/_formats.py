@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from ._headers import probe
+from ._headers import Header, probe
 
 NPY_START = b"\x93NUMPY"
 
@@ -55,24 +55,24 @@ def raw_length(format: str, width: int, height: int) -> int:
     return 4 * colors if format in ("yuyv422", "uyvy422") else width * height + 2 * colors
 
 
-def identify(data: bytes | memoryview, format: str, width: int, height: int) -> tuple[str, int, int]:
-    """Return the format of data, and width and height as it is shown.
+def identify(data: bytes | memoryview, format: str, width: int, height: int) -> tuple[str, int, int, Header | None]:
+    """Return the format of data, width and height as it is shown, and the header with which it begins.
 
     The arguments are what the writer and the size's name say. A frame has one format for all its sizes, and raw
     pixels may begin like a picture, so a header counts only if the data is not raw pixels of these dimensions.
     """
     raw = is_raw(format)
     if raw and len(data) == raw_length(format, width, height):
-        return format, width, height
+        return format, width, height, None
     header = probe(data)
     if header is None and (not format or raw) and data[:6] == NPY_START:
-        return "npy", width, height
+        return "npy", width, height, None
     is_named = header is not None and (width, height) in ((header.width, header.height), header.upright())
     if not is_named and len(data) == 3 * width * height:
-        return "" if format in PICTURES else format, width, height
+        return "" if format in PICTURES else format, width, height, header
     if header is None or not header.width:
-        return format or (header.format if header else ""), width, height
-    return header.format if raw or not format else format, *header.upright()
+        return format or (header.format if header else ""), width, height, header
+    return header.format if raw or not format else format, *header.upright(), header
 
 
 def needs_record(data: bytes | memoryview, size: str, format: str) -> bool:
@@ -80,6 +80,7 @@ def needs_record(data: bytes | memoryview, size: str, format: str) -> bool:
     return format not in ("", "bgr24", "npy") and identify(data, format, *dimensions(size))[0] == format
 
 
+@lru_cache
 def expiry_of(format: str) -> int:
     """Return the expiry time that records a format at a data key."""
     return _FORMAT_EPOCH + int("1" + (format if re.fullmatch("[a-z0-9]{1,8}", format) else "unknown"), 36)

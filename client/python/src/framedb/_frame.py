@@ -46,7 +46,7 @@ class FrameData:
         self.data = data
         if not width:
             width, height = dimensions(self.size)
-        self.format, self.width, self.height = identify(data, format, width, height)
+        self.format, self.width, self.height, _ = identify(data, format, width, height)
 
     def numpy(self, copy: bool = True, *, native: bool = False) -> NDArray[Any]:
         """Return the picture as a C-contiguous array of uint8: height x width x 3, upright, BGR as in OpenCV.

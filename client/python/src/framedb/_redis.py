@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import select
 import socket
 from collections.abc import Sequence
+from types import BuiltinFunctionType
 from typing import Any, BinaryIO, TypeAlias, cast
 
 from ._settings import dial_unix
@@ -12,6 +14,7 @@ Argument: TypeAlias = "str | int | bytes | bytearray | memoryview"
 
 _LARGE = 16 << 10  # values of this size or more are sent and received without a copy
 _MOST = 512 << 20
+_BYTES = (bytes, bytearray, memoryview)
 
 
 class RedisError(Exception):
@@ -35,6 +38,10 @@ class Connection:
             self._socket.settimeout(timeout)
         self._in = cast(BinaryIO, self._socket.makefile("rb", 64 << 10))
         self.sent = False  # whether the last pipeline left this program
+        # Windows has no poll, and libraries of green threads replace it.
+        self._poll = select.poll() if isinstance(getattr(select, "poll", None), BuiltinFunctionType) else None
+        if self._poll:
+            self._poll.register(self._socket, select.POLLIN)
         if password:
             try:
                 self.execute("AUTH", *_login(password))
@@ -56,19 +63,29 @@ class Connection:
         for command in commands:
             small += b"*%d\r\n" % len(command)
             for argument in command:
-                value = argument if isinstance(argument, (bytes, bytearray, memoryview)) else str(argument).encode()
-                size = value.nbytes if isinstance(value, memoryview) else len(value)
+                if not isinstance(argument, _BYTES):
+                    text = str(argument).encode()
+                    small += b"$%d\r\n%b\r\n" % (len(text), text)
+                    continue
+                size = argument.nbytes if isinstance(argument, memoryview) else len(argument)
                 small += b"$%d\r\n" % size
                 if size >= _LARGE:
-                    self._socket.sendall(small)
-                    self._socket.sendall(value)
+                    self._send_both(small, argument)
                     small = bytearray()
                 else:
-                    small += value
+                    small += argument
                 small += b"\r\n"
         self.sent = True
         self._socket.sendall(small)
         return [self._reply() for _ in commands]
+
+    def _send_both(self, head: bytearray, value: bytes | bytearray | memoryview) -> None:
+        """Send a large value with what precedes it, in one system call where that is possible."""
+        done = self._socket.sendmsg((head, value)) if hasattr(self._socket, "sendmsg") else 0
+        if done < len(head):
+            self._socket.sendall(head[done:])
+        if rest := memoryview(value).cast("B")[max(0, done - len(head)) :]:
+            self._socket.sendall(rest)
 
     def get(self, keys: Sequence[str], bytes_at_once: int = 1 << 20) -> list[Any]:
         """Return the reply to GET for each key, asking for `bytes_at_once` or one value at a time.
@@ -87,15 +104,11 @@ class Connection:
             total += size
         return [reply for portion in portions for reply in self.pipeline([["GET", key] for key in portion])]
 
-    def _line(self) -> bytes:
+    def _reply(self) -> Any:
         line = self._in.readline()
         if not line.endswith(b"\r\n"):
             raise ConnectionResetError("Redis closed the connection")
-        return line[:-2]
-
-    def _reply(self) -> Any:
-        line = self._line()
-        kind, rest = line[:1], line[1:]
+        kind, rest = line[:1], line[1:-2]
         if kind == b"+":
             return rest.decode()
         if kind == b":":
@@ -120,8 +133,10 @@ class Connection:
 
     def is_idle(self) -> bool:
         """Report whether the connection can be used: Redis has not closed it meanwhile."""
+        if self._poll:
+            return not self._poll.poll(0)
         timeout = self._socket.gettimeout()
-        self._socket.settimeout(0)  # works on every system, and with the sockets of green threads
+        self._socket.settimeout(0)
         try:
             self._socket.recv(1, socket.MSG_PEEK)
         except OSError as e:

@@ -5,13 +5,13 @@ The limits are those of the Go packages client/frames and client/objects.
 
 from __future__ import annotations
 
-import contextlib
 import json
 import math
 import operator
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from functools import lru_cache
 from typing import Any
 
 from ._errors import invalid
@@ -20,6 +20,9 @@ _MAX_META = 4096  # bytes of JSON
 _MAX_DEPTH = 100
 _MAX_SIZES = 64
 _SIZE_NAME = r"(?!.*__)[A-Za-z0-9][-A-Za-z0-9._]{0,63}"
+_SCALARS = frozenset((str, int, float, bool, type(None)))
+
+_to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
 
 
 class Announcement:
@@ -31,9 +34,11 @@ class Announcement:
 
 def whole_number(field: str, value: Any, least: int, most: int) -> int:
     """Return an integer of any type as an int."""
-    with contextlib.suppress(TypeError):
+    try:
         if least <= (number := operator.index(value)) <= most:
             return number
+    except TypeError:
+        pass
     raise invalid(field, f"{value!r:.100} is out of range: give a whole number from {least} to {most}")
 
 
@@ -63,9 +68,15 @@ def _seconds(when: Any) -> float:
     return float(when)
 
 
+@lru_cache
+def _matches(pattern: str, text: str) -> bool:
+    """Report whether a text has a form. A writer repeats its few formats and sizes with each frame."""
+    return re.fullmatch(pattern, text) is not None
+
+
 def check_format(format: Any) -> None:
     """Refuse a format that an announcement cannot hold."""
-    if not isinstance(format, str) or not re.fullmatch("[!-~]{0,64}", format):
+    if not isinstance(format, str) or not _matches("[!-~]{0,64}", format):
         raise invalid("format", f"{format!r:.100} is not a format: give one of ffmpeg's names, such as bgr24")
 
 
@@ -74,7 +85,7 @@ def check_sizes(names: Sequence[Any]) -> None:
     if len(names) > _MAX_SIZES:
         raise invalid("images", f"{len(names)} sizes are too many: give at most {_MAX_SIZES}")
     for name in names:
-        if not isinstance(name, str) or not re.fullmatch(_SIZE_NAME, name):
+        if not isinstance(name, str) or not _matches(_SIZE_NAME, name):
             raise invalid(
                 "images",
                 f'{name!r:.100} is not the name of a size: give "<width>x<height>", or up to 64 ASCII letters, digits, '
@@ -87,8 +98,7 @@ def _meta_text(meta: Any) -> str:
     if meta is None:
         return ""
     try:
-        text = json.dumps(_Plain().of(meta, 0), separators=(",", ":"), allow_nan=False, ensure_ascii=False)
-        text = text.replace("\x7f", "\\u007f")
+        text = _to_json(_Plain().of(meta, 0)).replace("\x7f", "\\u007f")
         length = len(text.encode())
     except (TypeError, ValueError) as e:
         raise invalid("meta", f"it cannot be written as JSON: {e}") from e
@@ -105,8 +115,11 @@ class _Plain:
 
     def of(self, value: Any, depth: int) -> Any:
         self._room -= 1
-        if self._room < math.prod(n or 1 for n in getattr(value, "shape", ())) - 1:
+        shape = getattr(value, "shape", None)
+        if self._room < (0 if shape is None else math.prod(n or 1 for n in shape) - 1):
             raise ValueError(f"it has too many values for at most {_MAX_META} bytes")
+        if type(value) in _SCALARS:
+            return value
         if getattr(getattr(value, "dtype", None), "kind", "") in ("M", "m"):  # tolist would drop the unit
             value = value.astype(str)
         if hasattr(value, "tolist"):
