@@ -35,14 +35,49 @@ def only_pictures(items: list[Any]) -> Any:
     return [[picture for _, _, picture in items]]
 
 
+class Late:
+    """A data set that imports the module in its worker."""
+
+    def __init__(self, *sources: str, **options: Any) -> None:
+        self.sources, self.options = sources, options
+
+    def __iter__(self) -> Iterator[Any]:
+        from framedb.torch import Frames
+
+        yield from Frames(*self.sources, **self.options)
+
+
+def change_pytorch(kind: str) -> None:
+    """Do what another library or another version of PyTorch does."""
+    from torch.utils.data._utils.fetch import _IterableDatasetFetcher as Fetcher
+    from torch.utils.data.dataloader import _MultiProcessingDataLoaderIter as Loop
+
+    fetch, get_data = Fetcher.fetch, Loop._get_data
+
+    def get_in_order(loop: Any) -> Any:
+        del loop._in_order
+        try:
+            return get_data(loop)
+        finally:
+            loop._in_order = False
+
+    if kind == "wrapped":
+        Fetcher.fetch = lambda *arguments: fetch(*arguments)
+    elif kind == "old":
+        Loop._get_data = get_in_order
+
+
 def main(sources: list[str], group: str | None, epochs: int, batches: int, kind: str = "", **options: Any) -> None:
     if not importlib.util.find_spec("torch"):
         sys.path.append(str(Path(__file__).with_name("standin")))
-    from torch.utils.data import DataLoader
+    from torch.utils.data import DataLoader, IterableDataset
 
-    from framedb.torch import Frames
-
-    data = Frames(*sources, group=group, keep_last=1000)
+    if kind == "late":
+        frames = type("Frames", (Late, IterableDataset), {})
+    else:
+        frames = importlib.import_module("framedb.torch").Frames
+    data = frames(*sources, group=group, keep_last=1000)
+    change_pytorch(kind)
     if kind == "collate":
         options["collate_fn"] = only_pictures
     loader = None if kind == "other" else DataLoader(data, **options)

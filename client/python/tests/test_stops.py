@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -156,6 +157,63 @@ def test_programs_that_end(db: framedb.FrameDB, sources: Callable[[int], list[st
 
     with ThreadPoolExecutor(3) as pool:
         assert dict(zip(ENDS, pool.map(run, ENDS, sources(len(ENDS))), strict=True)) == ENDS
+
+
+def test_break_needs_no_tracing(db: framedb.FrameDB, source: str, group: str) -> None:
+    program = """
+sys.addaudithook(lambda event, _: event == "sys.settrace" and print("traced"))
+def first():
+    for frame in consume(): return frame
+for frame in consume(): break
+print(first().deliveries)
+"""
+    db.put(source, {"1x1": b"x"})
+    done = subprocess.run([sys.executable, "-c", PROGRAM + program, source, group], capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == ("2\n", "")
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [
+        "sys.settrace(lambda *_: None)",  # as a debugger or a coverage tool does
+        "sys.addaudithook(lambda event, _: event == 'sys.settrace' and 1 / 0)",
+    ],
+)
+def test_loop_ends_where_tracing_is_unavailable(db: framedb.FrameDB, source: str, group: str, setup: str) -> None:
+    program = f"""
+{setup}
+tracer, frames = sys.gettrace(), consume()
+try:
+    for frame in frames: raise ValueError
+except ValueError:
+    with consume() as other: print([frame.deliveries for frame in other.take(timeout=30)], sys.gettrace() is tracer)
+"""
+    db.put(source, {"1x1": b"x"})
+    done = subprocess.run([sys.executable, "-c", PROGRAM + program, source, group], capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == ("[2] True\n", "")
+
+
+def test_tracing_keeps_what_other_threads_assign(db: framedb.FrameDB, source: str) -> None:
+    """Python 3.10 writes a copy of a function's variables back after each call of a trace function."""
+    shared = "old"
+
+    def assign() -> None:
+        nonlocal shared
+        shared = "new"
+
+    def tell(request: object) -> None:
+        (thread := threading.Thread(target=assign)).start()
+        thread.join()
+
+    db.put(source, {"1x1": b"x"})
+    with db.consume(source, last=1) as frames:
+        frames._member.link.tell = tell
+        try:
+            for _ in frames:
+                raise KeyError
+        except KeyError:
+            pass
+        assert shared == "new"
 
 
 def test_release_does_not_count(db: framedb.FrameDB, source: str, group: str) -> None:

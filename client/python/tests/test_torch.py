@@ -75,9 +75,23 @@ def test_epochs_lose_no_frame(
     settings = {"epochs": 4, "batches": 2, **LOADERS[loader]}
     done = subprocess.run(command(halls, group, **settings), capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stderr
+    assert "lose" not in done.stderr
     seen = [int(n) for n in done.stdout.split()]
     assert len(seen) == 4 * settings["batches"] * settings["batch_size"]
     assert sorted(seen + [frame.data[0] for frame in left(db, halls, group)]) == list(range(200))
+
+
+@pytest.mark.parametrize("kind", ["wrapped", "late", "old"])
+def test_loader_that_may_lose_frames_warns(
+    db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, kind: str
+) -> None:
+    halls = sources(2)
+    db.consume(*halls, group=group, keep_last=1000).close()
+    put(db, halls, 40)
+    loader = command(halls, group, batches=3, batch_size=2, num_workers=1 + (kind == "old"), in_order=False, kind=kind)
+    done = subprocess.run(loader, capture_output=True, text=True, timeout=120)
+    assert (done.returncode, len(done.stdout.split())) == (0, 6), done.stderr
+    assert done.stderr.count("an epoch that ends early can lose frames") == 1
 
 
 def test_unreadable_picture_fails_alone(db: framedb.FrameDB, source: str, group: str) -> None:

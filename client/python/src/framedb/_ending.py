@@ -2,12 +2,13 @@
 
 Python does not tell an iterator which exception ended its `for` loop. The iterator is only finalized, while the
 exception is on its way to a handler. So the thread is traced from then until its next line, which is in that
-handler if there is one. Nothing is traced while a loop runs.
+handler if there is one. Nothing is traced while a loop runs, or after `break` and `return`.
 """
 
 from __future__ import annotations
 
 import atexit
+import contextlib
 import opcode
 import sys
 import threading
@@ -36,11 +37,18 @@ def when_known(then: Callable[[bool], None]) -> Ending:
     ending.add(then)
     if sys.is_finalizing():  # the connections end anyway, and a frozen thread may hold their locks
         return ending
-    if tracer is None:
-        ending.trace(sys._getframe(1).f_back)
-    elif tracer is not ending:  # a debugger
+    if tracer is ending:
+        return ending
+    frame = sys._getframe(1).f_back
+    if frame is None or _instruction(frame) in ("POP_TOP", "POP_ITER"):  # `break` or `return` discards the iterator
+        ending.settle(False)
+    elif tracer is not None or not ending.trace(frame):  # a debugger or a coverage tool keeps its trace function
         ending.settle_later(False)
     return ending
+
+
+def _instruction(frame: FrameType) -> str:
+    return opcode.opname[frame.f_code.co_code[frame.f_lasti]]
 
 
 class Ending:
@@ -57,19 +65,27 @@ class Ending:
         """Add a function to call with the result."""
         self._waiting.append(then)
 
-    def trace(self, frame: FrameType | None) -> None:
-        """Trace a stack frame and its callers."""
-        if frame is None:
-            self.settle(False)
-            return
+    def trace(self, frame: FrameType | None) -> bool:
+        """Trace a stack frame and its callers. Return False if an audit hook forbids that."""
         while frame:
             self._frames.append(frame)
             frame.f_trace, frame = self, frame.f_back
-        sys.settrace(self)
+        try:
+            sys.settrace(self)
+        except Exception:
+            return False
+        return True
 
     def __call__(self, frame: FrameType, event: str, arg: Any) -> None:
+        self._look(frame, event, arg)
+        if sys.version_info < (3, 11):
+            # The interpreter now writes its copy of the frame's variables back, which would undo what other threads
+            # have assigned to shared ones meanwhile. Reading f_locals renews the copy, so it must come last.
+            _ = frame.f_locals
+
+    def _look(self, frame: FrameType, event: str, arg: Any) -> None:
         error = arg[1] if event == "exception" else sys.exc_info()[1]
-        instruction = opcode.opname[frame.f_code.co_code[frame.f_lasti]]
+        instruction = _instruction(frame)
         if is_orderly(error):
             self.settle(True)
         elif isinstance(error, GeneratorExit) or instruction == "PUSH_EXC_INFO":
@@ -97,7 +113,8 @@ class Ending:
         atexit.register(self._settle_by_report)
         timer = threading.Timer(_PATIENCE, self._settle_by_report)
         timer.daemon = True
-        timer.start()
+        with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
+            timer.start()
 
     def _settle_by_report(self) -> None:
         self.settle(self._exits if id(uncaught()) == self._reported else is_orderly(uncaught()))

@@ -3,13 +3,14 @@
 A DataLoader reads ahead, and discards those batches at the end of an epoch. It has no interface that reports which
 batches reached the program. So this module wraps two of its methods: the one that builds a batch, and the one that
 receives it. Batches without frames pass through both unchanged. With other loaders, or if PyTorch renames these
-methods, a frame is acknowledged when its source's name is unpickled.
+methods, a frame is acknowledged when its source's name is unpickled. PyTorch's workers log a warning then.
 """
 
 from __future__ import annotations
 
 import contextlib
 import functools
+import logging
 import multiprocessing
 import os
 import secrets
@@ -23,12 +24,14 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import torch
-from torch.utils.data import IterableDataset
+from torch.utils.data import IterableDataset, get_worker_info
 
 from ._db import consume
 from ._ending import is_orderly
 from ._frame import Frame
 from ._ledger import Ledger, Receipt, close_ledgers
+
+_log = logging.getLogger("framedb")
 
 _WORKER, _LOADER = "torch.utils.data._utils.worker", "torch.utils.data.dataloader"
 
@@ -52,6 +55,11 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
 
     def __iter__(self) -> Iterator[tuple[str, float, torch.Tensor]]:
         """Connect a consumer, in the process that asks for the frames."""
+        if _fetch.get() is None and get_worker_info() is not None:
+            _warn(
+                "this loader does not report which batches reach the program",
+                "use PyTorch's own DataLoader and import framedb.torch before it starts, or give num_workers=0",
+            )
         if _fetch.get() is None and os.getpid() == self._pid:  # nothing is between this loop and the program's
             with consume(*self._sources, **self._options) as frames:
                 for frame in frames:
@@ -76,6 +84,11 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
                 fetch.ended.append(ledger)
             else:
                 ledger.close()
+
+
+@functools.cache
+def _warn(reason: str, remedy: str) -> None:
+    _log.warning("%s, so an epoch that ends early can lose frames without counting them: %s", reason, remedy)
 
 
 def _tensor(frame: Frame) -> torch.Tensor:
@@ -146,6 +159,8 @@ def _confirming(receive: Callable[[Any], tuple[Any, Any]]) -> Callable[[Any], tu
         index, data = receive(loop)
         if not isinstance(data, _Batch) or sys._getframe(1).f_code.co_name == "_reset":  # which discards it
             return index, data
+        if not hasattr(loop, "_in_order") and getattr(loop, "_num_workers", 0) > 1:
+            _warn("this PyTorch holds batches back until their turn", "install 2.6 or later, or give num_workers=1")
         # The batch must not wait for another worker's: that worker may be waiting for the sources of these frames.
         loop._in_order = False
         return index, data.hand_out()

@@ -1,5 +1,6 @@
 from collections.abc import Iterable as IterableDataset
 
+from ._utils.worker import get_worker_info
 from .dataloader import DataLoader
 
-__all__ = ["DataLoader", "IterableDataset"]
+__all__ = ["DataLoader", "IterableDataset", "get_worker_info"]

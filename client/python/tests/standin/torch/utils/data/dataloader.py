@@ -30,7 +30,7 @@ class DataLoader:
 
 class _MultiProcessingDataLoaderIter:
     def batches(self, loader: DataLoader) -> Iterator[Any]:
-        workers, self._in_order = {}, loader.in_order
+        workers, self._in_order, self._num_workers = {}, loader.in_order, loader.num_workers
         for _ in range(loader.num_workers):
             here, there = multiprocessing.Pipe()
             workers[here] = multiprocessing.get_context("fork").Process(target=work, args=(loader, there), daemon=True)
