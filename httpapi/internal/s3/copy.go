@@ -26,6 +26,8 @@ func (c *call) copyObject() error {
 	}
 	directive := c.r.Header.Get("X-Amz-Metadata-Directive")
 	switch {
+	case c.r.Header.Get(copySource+"-Range") != "":
+		return invalidArgument.errorf("CopyObject copies a whole object: use UploadPartCopy for x-amz-copy-source-range")
 	case directive == "REPLACE":
 	case directive != "" && directive != "COPY":
 		return invalidArgument.errorf("x-amz-metadata-directive must be COPY or REPLACE")

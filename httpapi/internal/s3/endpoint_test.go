@@ -1,11 +1,13 @@
 package s3_test
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"crypto/md5"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -30,7 +32,7 @@ func TestEndpoint(t *testing.T) {
 	t.Run("narrow token", func(t *testing.T) { testNarrowToken(e.user(t, "mem", "narrow")) })
 	for name, test := range map[string]func(user){
 		"buckets": testBuckets, "metadata": testMetadata, "other writers": testOtherWriters, "reads": testReads, "conditional writes": testConditionalWrites,
-		"refusals": testRefusals, "presigned": testPresigned, "listing": testListing, "copy": testCopy, "delete": testDelete,
+		"refusals": testRefusals, "unclear writes": testUnclearWrites, "presigned": testPresigned, "listing": testListing, "copy": testCopy, "delete": testDelete,
 		"multipart": testMultipart, "multipart checksums": testMultipartChecksums, "multipart refusals": testMultipartRefusals, "multipart listing": testMultipartListing,
 	} {
 		for _, bucket := range []string{"disk", "mem"} {
@@ -192,6 +194,35 @@ func testRefusals(u user) {
 		u.expect(cmp.Or(map[string]string{"bob": "200"}[token], outcome), "GET", "a", "")
 	}
 	u.holds("a", []byte("kept"))
+}
+
+// Each of these requests would destroy the object if a part of it were ignored.
+func testUnclearWrites(u user) {
+	const past = "If-Unmodified-Since: Mon, 01 Jan 2001 00:00:00 GMT"
+	u.expect("200", "PUT", "a", "kept")
+	u.expect("200", "PUT", "b", "other")
+	u.expect("InvalidArgument", "PUT", "a", "", "X-Amz-Copy-Source: ")
+	u.expect("InvalidArgument", "PUT", "a", "", "X-Amz-Copy-Source: "+u.bucket+"/"+u.dir+"b", "X-Amz-Copy-Source-Range: bytes=0-1")
+	u.expect("NotImplemented", "PUT", "a", "lost", past)
+	u.expect("NotImplemented", "DELETE", "a", "", past)
+
+	// net/http would add a Content-Length.
+	link, err := u.minio.PresignedPutObject(u.Context(), u.bucket, u.dir+"a", time.Hour)
+	check(u.T, err)
+	conn, err := net.Dial("tcp", link.Host)
+	check(u.T, err)
+	defer conn.Close()
+	fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: %s\r\n\r\n", link.RequestURI(), link.Host)
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	check(u.T, err)
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusLengthRequired {
+		u.Errorf("a put without a length got %s", res.Status)
+	}
+	u.holds("a", []byte("kept"))
+
+	u.expect("200", "PUT", "a", "")
+	u.holds("a", nil)
 }
 
 func testPresigned(u user) {

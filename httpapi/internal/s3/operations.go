@@ -75,7 +75,7 @@ var unsupportedHeaders = []string{
 
 // findOperation returns the call that a request makes, or nil.
 func findOperation(r *http.Request, at level, query url.Values) *operation {
-	copies := r.Header.Get(copySource) != ""
+	_, copies := r.Header[copySource] // also if it is empty, or the copy would be a put of nothing
 	for i := range operations {
 		op := &operations[i]
 		if op.method == r.Method && op.level == at && op.copies == copies && (op.selector == "" || query.Has(op.selector)) {
@@ -108,6 +108,9 @@ func (op *operation) checkSupported(h http.Header, query url.Values) error {
 		if err := checkVersion(query.Get("versionId")); err != nil {
 			return err
 		}
+	}
+	if op.role() != web.Reader && h.Get("If-Unmodified-Since") != "" {
+		return notImplemented.errorf("FrameDB does not support If-Unmodified-Since with %s: use If-Match", op.name)
 	}
 	for name, values := range h {
 		isPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }

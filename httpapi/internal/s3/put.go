@@ -22,6 +22,9 @@ func (c *call) writeCondition() (objects.Condition, error) {
 
 // storeBody stores the request's body with its digests, and sets them in the response.
 func (c *call) storeBody(store *objects.Store, key objects.Key, opts objects.PutOptions) error {
+	if c.r.ContentLength == 0 && c.r.Header.Get("Content-Length") == "" {
+		return missingContentLength.errorf("the request has no body: send Content-Length, which is 0 for an empty object")
+	}
 	body, err := c.payload()
 	if err != nil {
 		return err
