@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -59,10 +60,30 @@ func storeIdentity(path string, id identity) error {
 	if err == nil {
 		err = atomicfile.Write(path, text, 0o666)
 	}
+	if (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) && overwrite(path, text) == nil {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
 	return nil
+}
+
+// overwrite changes an existing file in place, which needs no free space unless the file
+// system copies on write. The text must fit into one sector, so that a power loss cannot tear it.
+func overwrite(path string, text []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.Write(text); err != nil {
+		return err
+	}
+	if err := f.Truncate(int64(len(text))); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 // spoolOf returns the directory of a partition: <target>/<source>. Both names are safe in a
