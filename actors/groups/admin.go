@@ -41,8 +41,11 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 	to, err2 := h.cfg.Path(v, name)
 	err := errors.Join(err1, err2)
 	if err == nil {
+		// Frames that older agents left there have no stay, and must not become part of the new one.
+		earlier := frames.SourcePlan{Source: source, Stay: 1}
 		// The move's own index is not known yet. This one sorts in the same place.
-		err = to.Subscribe(ctx, frames.Plan{Sources: []frames.SourcePlan{{Source: source, Stay: m.ModifyIndex + 1}}})
+		next := frames.SourcePlan{Source: source, Stay: m.ModifyIndex + 1}
+		err = to.Subscribe(ctx, frames.Plan{Sources: []frames.SourcePlan{earlier, next}})
 	}
 	if err == nil {
 		if err = from.CopyGroups(ctx, source, to); errors.Is(err, wire.ErrConflict) {

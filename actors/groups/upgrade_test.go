@@ -1,0 +1,20 @@
+package groups
+
+import "testing"
+
+// Older agents record no stays, so the frames that they left on a cluster have none.
+func TestMoveBackKeepsOrderAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	a := newBed(t, "cam-1")
+	b := a.another("c2", "t1", 1)
+	a.join(recorder("cam-1")).Close(false)
+	a.put("cam-1", span(1, 10)...)
+	b.arrive("cam-1")
+	b.put("cam-1", span(11, 20)...)
+	a.must(a.rdb.Del(t.Context(), "framedb:stays:cam-1").Err())
+	a.arrive("cam-1")
+	a.put("cam-1", span(21, 30)...)
+	late := a.join(recorder("cam-1"))
+	defer late.Close(false)
+	a.clean(a.want(late, span(1, 30)...))
+}
