@@ -14,6 +14,7 @@ from PIL import Image
 
 import framedb
 from framedb import _headers
+from framedb._cluster import Cluster
 from framedb._redis import Connection
 
 
@@ -66,3 +67,23 @@ def test_put_repeats_a_broken_lookup(db: framedb.FrameDB, source: str, monkeypat
     monkeypatch.setattr(Connection, "execute", breaking)
     assert db.get(db.put(source, b"x")).data == b"x"
     assert not failures
+
+
+def test_master_that_cannot_save_is_unavailable(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Redis refuses writes in the same way while the disk of a cluster with backup is full."""
+    with tempfile.TemporaryDirectory() as directory:
+        socket = str(Path(directory, "redis.sock"))
+        Path(directory, "data").mkdir()
+        command = ["redis-server", "--port", "0", "--unixsocket", socket, "--dir", "data"]
+        with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as server:
+            try:
+                assert any("ready to accept" in line.lower() for line in server.stdout or ())
+                Path(directory, "data").rmdir()
+                cluster = Cluster("alpha", "", retry_for=0)
+                monkeypatch.setattr(cluster, "_find", lambda: Connection(socket, timeout=60))
+                cluster.run(lambda connection: connection.execute("BGSAVE"))
+                assert any("Background saving error" in line for line in server.stdout or ())
+                with pytest.raises(framedb.UnavailableError, match="MISCONF"):
+                    cluster.run(lambda connection: connection.execute("SET", "key", "value"), repeatable=False)
+            finally:
+                server.kill()

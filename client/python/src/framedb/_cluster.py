@@ -13,7 +13,7 @@ from ._settings import is_local_socket
 
 T = TypeVar("T")
 
-_TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS")  # transient refusals
+_TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS", "MISCONF")  # transient refusals
 _FORBIDDEN = ("WRONGPASS", "NOAUTH", "NOPERM")
 _IDLE = 8
 
