@@ -63,6 +63,8 @@ def change_pytorch(kind: str) -> None:
 
     if kind == "wrapped":
         Fetcher.fetch = lambda *arguments: fetch(*arguments)
+    elif kind == "profiled":
+        Loop._get_data = lambda loop: get_data(loop)
     elif kind == "old":
         Loop._get_data = get_in_order
 

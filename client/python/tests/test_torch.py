@@ -61,6 +61,7 @@ LOADERS = {
     "no worker": {"batch_size": 4},
     "without sources": {"batch_size": 4, "num_workers": 1, "kind": "collate"},
     "more than 64 frames ahead": {"batch_size": 40, "num_workers": 1, "batches": 1},
+    "persistent, under a profiler": {"batch_size": 4, "num_workers": 1, "persistent_workers": True, "kind": "profiled"},
     "another loader": {"batch_size": 4, "num_workers": 1, "kind": "other"},
 }
 

@@ -7,6 +7,7 @@ from typing import Any
 _REMEDIES = {
     "unauthorized": "name a file with an API token in FRAMEDB_TOKEN_FILE",
     "forbidden": "use a token with a higher role, or run as the agent's user on its node",
+    "method_not_allowed": "the agent may be older than this package: upgrade it",
     "no_leader": "look at `framedb status`: a majority of the voters must be up",
 }
 

@@ -21,6 +21,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from types import FrameType
 from typing import Any
 
 import torch
@@ -157,7 +158,7 @@ def _confirming(receive: Callable[[Any], tuple[Any, Any]]) -> Callable[[Any], tu
     @functools.wraps(receive)
     def get_data(loop: Any) -> tuple[Any, Any]:
         index, data = receive(loop)
-        if not isinstance(data, _Batch) or sys._getframe(1).f_code.co_name == "_reset":  # which discards it
+        if not isinstance(data, _Batch) or _is_discarding():
             return index, data
         if not hasattr(loop, "_in_order") and getattr(loop, "_num_workers", 0) > 1:
             _warn("this PyTorch holds batches back until their turn", "install 2.6 or later, or give num_workers=1")
@@ -166,6 +167,14 @@ def _confirming(receive: Callable[[Any], tuple[Any, Any]]) -> Callable[[Any], tu
         return index, data.hand_out()
 
     return get_data
+
+
+def _is_discarding() -> bool:
+    """Report whether the loader is clearing its queue for the next epoch. Others' wrappers may be in between."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame and frame.f_globals.get("__name__") != _LOADER:
+        frame = frame.f_back
+    return frame is not None and frame.f_code.co_name == "_reset"
 
 
 def _wrap_data_loader() -> None:

@@ -19,6 +19,7 @@ class DataLoader:
     batch_size: int
     num_workers: int = 0
     in_order: bool = True
+    persistent_workers: bool = False
     collate_fn: Callable[[list[Any]], Any] = _columns
 
     def __iter__(self) -> Iterator[Any]:
@@ -49,11 +50,17 @@ class _MultiProcessingDataLoaderIter:
                     raise data
                 yield data
         finally:
+            if loader.persistent_workers:
+                self._reset()
             for pipe, worker in workers.items():
                 pipe.send(False)
                 worker.join(0.1)
                 worker.terminate()
                 worker.join()
+
+    def _reset(self) -> None:
+        """Receive and discard a batch that was read ahead, as PyTorch does between the epochs of persistent workers."""
+        self._get_data()
 
     def _get_data(self) -> tuple[Any, Any]:
         pipe = wait(self.pipes)[0]
