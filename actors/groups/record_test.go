@@ -25,7 +25,8 @@ func (b *bed) census() (take func()) {
 		b.t.Helper()
 		c.strays = map[wire.SourceID]time.Time{"cam-1": time.Now().Add(-strayFor), "cam-2": time.Now().Add(-strayFor)}
 		v := b.state.View()
-		b.must(c.take(b.t.Context(), v, new(SourceTracker).Read(v, name)))
+		tracker := SourceTracker{index: v.Index()} // it has seen all moves long ago
+		b.must(c.take(b.t.Context(), v, tracker.Read(v, name)))
 		reports := reporter.next(0)
 		b.do(state.ReportGroups{Cluster: name, Reports: reports})
 		reporter.next(len(reports))

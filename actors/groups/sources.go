@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -65,18 +66,15 @@ func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources
 			plain[m.Source] = m.CreateIndex
 			continue
 		}
-		fields := metadata.Parse(m.Metadata)
-		s := Source{history: fields.History, enabled: t.sources[m.Source].enabled}
-		if fields.HasRefCount { // otherwise only the groups hold a reference
-			s.refCount = int(fields.RefCount)
-		}
+		s := sourceOf(m)
+		s.enabled = t.sources[m.Source].enabled
 		if t.plain[m.Source] == m.CreateIndex {
 			s.enabled = now
 		}
 		sources[m.Source] = s
 	}
 	t.expires = time.Time{}
-	for id, s := range t.sources {
+	for id, s := range t.former(view, cluster) {
 		if sources.has(id) || !hasGroupsBeside(view, id, cluster) {
 			continue
 		}
@@ -89,6 +87,28 @@ func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources
 	}
 	t.sources, t.plain, t.index = sources, plain, index
 	return sources
+}
+
+// former returns the sources of the last Read, and those that have come and gone unseen, as
+// before a restart of the agent. Nothing tells when those left, so they count as just moved.
+func (t *SourceTracker) former(view *state.View, cluster wire.ClusterName) Sources {
+	sources := Sources{}
+	for _, h := range view.HandoversOn(cluster) {
+		if m, mapped := view.Mapping(h.Source, h.NodeTag); mapped && h.Index > t.index {
+			sources[h.Source] = sourceOf(m)
+		}
+	}
+	maps.Copy(sources, t.sources)
+	return sources
+}
+
+func sourceOf(m *wire.Mapping) Source {
+	fields := metadata.Parse(m.Metadata)
+	s := Source{history: fields.History}
+	if fields.HasRefCount { // otherwise only the groups hold a reference
+		s.refCount = int(fields.RefCount)
+	}
+	return s
 }
 
 // hasGroupsBeside reports whether a source is mapped with groups on the node tag of a cluster.
