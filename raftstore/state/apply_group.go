@@ -164,19 +164,21 @@ func (t *tx) handOver(old, m *wire.Mapping) {
 	if had == has && (!had || old.Cluster == m.Cluster) {
 		return
 	}
-	var mappings []*wire.Mapping
-	if had {
-		mappings = t.GroupedMappings(old.Source)
+	changed := cmp.Or(old, m)
+	before := t.GroupedMappings(changed.Source)
+	after := slices.DeleteFunc(slices.Clone(before), func(other *wire.Mapping) bool { return other.NodeTag == changed.NodeTag })
+	if has {
+		after = append(after, m)
+		slices.SortFunc(after, func(a, b *wire.Mapping) int { return cmp.Compare(a.NodeTag, b.NodeTag) })
 	}
 	for _, g := range t.Groups() {
-		if slices.ContainsFunc(g.Copies(mappings), func(c Copy) bool { return c.NodeTag == old.NodeTag }) {
+		if had && slices.ContainsFunc(g.Copies(before), func(c Copy) bool { return c.NodeTag == old.NodeTag }) {
 			t.insert(tableHandovers, &Handover{Group: g.Name, Source: old.Source, Cluster: old.Cluster, NodeTag: old.NodeTag, Index: t.index})
 		}
-		if !has {
-			continue
-		}
-		if back, ok := one[Handover](t.View, tableHandovers, byCluster, string(m.Cluster), string(g.Name), string(m.Source)); ok {
-			t.remove(tableHandovers, back)
+		for _, c := range g.Copies(after) { // a handover stays if the source is back, but the group reads another copy
+			if back, ok := one[Handover](t.View, tableHandovers, byCluster, string(c.Cluster), string(g.Name), string(c.Source)); ok {
+				t.remove(tableHandovers, back)
+			}
 		}
 	}
 }

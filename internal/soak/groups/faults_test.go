@@ -100,6 +100,9 @@ func (s *scenario) killMaster() {
 
 // destroyed records that a cluster has lost its data.
 func (s *scenario) destroyed(name wire.ClusterName) {
+	for _, g := range s.groups {
+		g.destroyed = true
+	}
 	for _, sub := range s.subscriptions() {
 		if sub.used[name] {
 			sub.destroy()
@@ -231,6 +234,7 @@ func (s *scenario) expireGroup() {
 	for _, sub := range g.subs {
 		sub.destroy()
 	}
+	g.destroyed = true
 	patterns := g.patterns
 	g.patterns = nil
 	s.startConsumer(g, patterns)

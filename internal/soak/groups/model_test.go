@@ -51,6 +51,9 @@ type group struct {
 	subs      map[wire.SourceID]*subscription
 	// unseen counts the answers that a consumer did not read. Each may have used up one delivery.
 	unseen int
+	// destroyed is set once a fault may have destroyed the group on some cluster. Sources that it
+	// gets there soon afterwards also report a restart.
+	destroyed bool
 }
 
 func (g *group) wants(s *source) bool {
@@ -188,7 +191,7 @@ func (d *delivery) check(got received, inBatch, ofSource int) error {
 		return fmt.Errorf("its last delivery is one of %d frames", inBatch)
 	case s.group.keepLast == 1 && ofSource > 1:
 		return fmt.Errorf("it is the second frame of its source in a batch, with keep_last 1")
-	case got.Restarted && !s.destroyed && !s.switched:
+	case got.Restarted && !s.group.destroyed && !s.switched:
 		return fmt.Errorf("it has restarted, but nothing was destroyed")
 	case got.Dropped < 0:
 		return fmt.Errorf("it reports %d dropped frames", got.Dropped)
