@@ -38,6 +38,7 @@ func TestGroupCommands(t *testing.T) {
 	p.framedb("group list", 0, "waits for door-*")
 	p.framedb("group update recorder", 2, "give sources")
 	p.framedb("group update other --spread", 3, "framedb group create other")
+	p.framedb("group update recorder cam-* door", 0, "cam-*", "door")
 	p.framedb("group update recorder cam-*", 0, "recorder true 100 false - cam-*")
 	p.write(3)
 	p.framedb("group update recorder --keep-last 2 --node-tag node-1", 0)

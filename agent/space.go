@@ -93,7 +93,7 @@ func (s *space) measureAll(ctx context.Context) {
 		}
 	}
 	if err := queries.Wait(); err != nil {
-		s.log.Debug("the space of a persistent FrameDB could not be measured", "err", err)
+		s.log.Debug("the space of a persistent instance could not be measured", "err", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,13 +112,13 @@ func (s *space) measure(ctx context.Context, p *wire.PersistentInstance) (found 
 	}
 	if room < 1<<20 {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
-			What:   fmt.Sprintf("persistent FrameDB %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
+			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
 			Remedy: "Delete objects, or free some space on that file system.", Command: "df -h " + s.dir})
 	}
 	used, err := s.objects.Usage(ctx, p.ID)
 	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 {
 		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
-			What:   fmt.Sprintf("persistent FrameDB %s uses %.0f %% of its size of %s", p.ID, 100*float64(used)/size, p.StorageSize),
+			What:   fmt.Sprintf("persistent instance %s uses %.0f %% of its size of %s", p.ID, 100*float64(used)/size, p.StorageSize),
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
 	}
 	return found, err

@@ -14,13 +14,13 @@ import (
 )
 
 // deriveArgs sets the number of arguments of each command below parent from its usage
-// line, such as "get KEY [FILE]" or "rm KEY...", unless the command sets Args itself.
+// line, such as "get KEY [FILE]" or "rm [KEY...]", unless the command sets Args itself.
 func deriveArgs(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		use, _, _ := strings.Cut(cmd.Use, " --")
 		most := strings.Count(use, " ")
 		least := most - strings.Count(use, " [")
-		if strings.HasSuffix(use, "...") {
+		if strings.Contains(use, "...") {
 			most = math.MaxInt
 		}
 		if cmd.Args == nil {

@@ -47,7 +47,7 @@ func TestSubscriptionStart(t *testing.T) {
 		"a removed cluster": {[]state.Command{mapping("cam", "a2"), join, state.RemoveCluster{Name: "a2"}},
 			frames.Subscription{Last: frames.FromStart, Reports: []frames.Report{{Index: 6, Restarted: true}}}},
 		"another copy": {[]state.Command{join, mapping("cam", "b1"), mapping("cam", "a1"), state.RemoveMapping{Source: "cam", NodeTag: "b"}},
-			frames.Subscription{Restart: true}},
+			frames.Subscription{Restart: true, Held: true, Stay: 7}},
 	} {
 		l := newLog()
 		for _, cmd := range c.steps {
@@ -57,6 +57,20 @@ func TestSubscriptionStart(t *testing.T) {
 		if c.want.Group, c.want.Since = "g", got.Since; !plan.Equal(got, c.want) {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestSubscriptionClosesWhenItsCopyReturns(t *testing.T) {
+	l := newLog()
+	for _, cmd := range []state.Command{
+		state.JoinGroup{Name: "g", Sources: []string{"cam"}, KeepLast: 9}, mapping("cam", "b1"), mapping("cam", "a1"),
+		state.RemoveMapping{Source: "cam", NodeTag: "b"}, mapping("cam", "b1"),
+	} {
+		l.do(cmd)
+	}
+	got := plan.Sources(l.View(), "cam")["b1"].Sources[0]
+	if len(got.Subscriptions) > 0 || len(got.Closed) != 1 || got.Closed[0] != "g" {
+		t.Errorf("got %+v, want the group closed: it has changed to the copy on a1", got)
 	}
 }
 
