@@ -50,7 +50,7 @@ func TestStorageSpaceAndFindings(t *testing.T) {
 	if free < minFree/2 {
 		t.Errorf("%.0f bytes are free after %d objects", free, stored)
 	}
-	awaitStatus(6, "persistent FrameDB disk uses", "of its size of 40Mi", "--size")
+	awaitStatus(6, "persistent instance disk uses", "of its size of 40Mi", "--size")
 
 	withObjects(t, server, func(store *objects.Store) {
 		for i := range stored {
