@@ -6,6 +6,22 @@
 //
 //	db, err := client.Open(ctx, client.Config{})
 //
+// # Writing frames
+//
+// Use [FrameDB.PutFrame], unless one of the others fits better:
+//
+//	call          path           repeats are skipped   use it for
+//	PutFrame      to Redis       no                    one frame in all its sizes, with time, format and metadata
+//	StoreOnce     to Redis       yes                   batches, and writers that retry after any error
+//	Ingest        via an agent   yes                   batches that must survive an outage of Redis: the agent spools them
+//	IngestStream  via an agent   yes                   the same for a camera: it queues frames and forms the batches
+//	WriteFrame    via an agent   no                    one size on one node tag, with a count of your own
+//	PushSync      to Redis       no                    values under any keys, without counts, as in the first FrameDB
+//
+// [FrameDB.PutFrame], [FrameDB.StoreOnce] and [FrameDB.PushSync] need access to Redis and
+// its password. [Client.Ingest], [Client.IngestStream] and [Client.WriteFrame] need only an
+// agent. A repeat has the same key or ID and the same bytes, and comes within ten minutes.
+//
 // # Consuming frames
 //
 // [FrameDB.Consume] delivers each new frame of the given sources. Programs in one consumer
@@ -17,6 +33,14 @@
 //	for frame, err := range consumer.All() {
 //		…
 //	}
+//
+// A program that knows a frame's key can read it with [FrameDB.GetFramesFrom], or without a
+// copy with [FrameDB.ViewFrames]. It then releases the frame with [FrameDB.DecrBatchKeys].
+//
+// # Objects
+//
+// [Client.Objects] stores data that has no reference count, such as models and recordings,
+// in a persistent instance or a cluster.
 //
 // # Agents
 //

@@ -1,6 +1,22 @@
 // Package frames reads, writes and releases the frames of one cluster. It finds the Redis
 // master through Sentinel, follows failovers, and uses the master's unix socket if it is
 // on this machine.
+//
+// # For programs
+//
+// Programs use package client, which finds the cluster of a source. From this package they
+// need only the types in its signatures, such as [PutOptions], [Batch] and [Take].
+//
+// To work on one cluster, get it from client.FrameDB.Cluster. The methods for programs are
+// [Cluster.Get], [Cluster.GetWithFormat], [Cluster.List], [Cluster.Put], [Cluster.Decrement],
+// [Cluster.Retain], [Cluster.TakeLease], [Cluster.RenewLease], [Cluster.PutBack],
+// [Cluster.ReleaseLease], [Cluster.Master] and [Cluster.Redis].
+//
+// # For the agent
+//
+// The rest serves the agent and package client: consumer groups, announcements, the queues
+// of decrements, the expiry of leases, and the [Sweeper]. Programs should not call it. In
+// particular, changing a group here bypasses the agents, and can lose frames uncounted.
 package frames
 
 import (

@@ -2,6 +2,10 @@
 // memory. It defines the packets ([Request], [Answer]) and a [Client] that sends them and
 // maps the memory.
 //
+// Go programs do not need this package: ViewFrames, Consume and PutFrame of package client
+// use it for them. Its exported names serve that package and the agent. The protocol below
+// is meant for authors of clients in other languages.
+//
 // # Socket
 //
 // The agent listens on a unix socket of type SOCK_SEQPACKET next to its API socket (see

@@ -1,6 +1,9 @@
 // Package tracking implements Redis client-side caching (CLIENT TRACKING): it reads values
 // from one master and reports when they change.
 //
+// The whole package is meant for the agent, whose shared memory it keeps current. Programs
+// get that cache through client.FrameDB.ViewFrames.
+//
 // A [Tracker] has one connection that listens for changes and a few that read.
 // Redis remembers each key that was read, and tells the listener once when it
 // changes. That lets a cache keep values without asking for them again.
