@@ -2711,7 +2711,7 @@ components:
           additionalProperties: false
           description: >-
             a Redis queue that agents read frames from: a list (LPUSH) or a stream (XADD, field `frame`). Each element is
-            one image (JPEG, PNG, PNM, BMP) or one frame in `application/x-framedb-frames` format. Other elements go to the
+            one image (JPEG, PNG, WebP, GIF, PNM, BMP) or one frame in `application/x-framedb-frames` format. Other elements go to the
             dead-letter list `<key>:bad`
           properties: {kind: {enum: [list, stream]}, cluster: {$ref: '#/components/schemas/ClusterName'}, key: {type: string, minLength: 1, maxLength: 512}, group: {type: string, maxLength: 512}}
         directory:
