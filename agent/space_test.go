@@ -70,7 +70,7 @@ func TestStorageSpaceAndFindings(t *testing.T) {
 	awaitStatus(0)
 
 	p.change(http.MethodPatch, "/v1/storage/disk", `{"backup": {"schedule": "@daily", "target": "s3"}}`)
-	awaitStatus(6, "the scheduled backups of persistent FrameDB disk", "nowhere")
+	awaitStatus(6, "the scheduled backups of persistent instance disk", "nowhere")
 	if err := containsAll(p.metrics(), "\nframedb_storage_backups_failing 1\n"); err != nil {
 		t.Error(err)
 	}

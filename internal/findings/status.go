@@ -70,7 +70,7 @@ func backups(s *wire.Status) (list []wire.Finding) {
 	for _, p := range s.Storage {
 		if p.Status.BackupReason != "" {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Backups, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
-				What:   fmt.Sprintf("the scheduled backups of persistent FrameDB %s need attention: %s", p.ID, p.Status.BackupReason),
+				What:   fmt.Sprintf("the scheduled backups of persistent instance %s need attention: %s", p.ID, p.Status.BackupReason),
 				Remedy: "Remove the cause. A failed backup is retried every ten minutes."})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestAStuckConsumerIsReportedOnce(t *testing.T) {
+func TestStuckConsumerIsReportedOnce(t *testing.T) {
 	got := stuckConsumers(wire.Group{
 		Name:      "detector",
 		Consumers: []wire.GroupConsumer{{ID: "a", Node: "n2", Client: "pid 7"}, {ID: "b"}},
@@ -26,7 +26,7 @@ func TestAStuckConsumerIsReportedOnce(t *testing.T) {
 	}
 }
 
-func TestAnAbandonedGroupIsReported(t *testing.T) {
+func TestAbandonedGroupIsReported(t *testing.T) {
 	now := time.Now()
 	a := Sample{ends: []frames.GroupEnd{{Group: "g"}}, groups: map[wire.GroupName]frames.GroupState{
 		"g": {Sources: []frames.GroupSource{{Source: "cam", Waiting: 1, Oldest: now.Add(-behindAfter)}}},
