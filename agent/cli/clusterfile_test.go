@@ -22,14 +22,14 @@ func TestClusterSettingsFromAFile(t *testing.T) {
 		return stage{api: f}.run(t, "cluster", "create", "cameras", "-f", path, "--parallel-syncs", "2", "--set", "hz=20")
 	}
 	for text, want := range map[string]string{
-		"":                             "no settings",
-		"kubernetes: {label: {}}":      `unknown field "label"`,
-		"kubernetes: {labels: {a: 1}}": "kubernetes.labels: want a string in quotes",
-		"max_memory: 4GiB":             "max_memory: want a whole number without a unit",
-		"quorum: 1\n---\nreplicas: 2":  "put all settings into one",
-		`{"quorum":1} {"replicas":2}`:  "put all settings into one",
-		"backup: true\nbackup: false":  "line 2",
-		`{"quorum":1,"quorum":2}`:      "already set",
+		"":                              "no settings",
+		"\nkubernetes: {label: {}}":     `line 2: kubernetes: unknown field "label"`,
+		"kubernetes: {labels: {a: []}}": "kubernetes.labels: give a single value",
+		"max_memory: 4GiBs":             `max_memory: "4GiBs" is not a size`,
+		"quorum: 1\n---\nreplicas: 2":   "put all settings into one",
+		`{"quorum":1} {"replicas":2}`:   "put all settings into one",
+		"backup: true\nbackup: false":   "line 2",
+		`{"quorum":1,"quorum":2}`:       "already set",
 	} {
 		if o := create(text); o.code == 0 || !strings.Contains(o.stderr, want) {
 			t.Errorf("%q: exit %d: %s", text, o.code, o.stderr)
@@ -39,6 +39,16 @@ func TestClusterSettingsFromAFile(t *testing.T) {
 	const want = `"parallel_syncs":2,"settings":{"hz":"20","timeout":"5"},"kubernetes":{"tolerations":[{"key":"gpu"}]}}`
 	if got := f.asked("POST"); len(got) != 1 || !strings.HasSuffix(got[0], want) || !strings.Contains(got[0], `"replicas":3,"quorum":2`) {
 		t.Errorf("exit %d %s: sent %v", o.code, o.stderr, got)
+	}
+}
+
+func TestSettingsFileIsReadAsTyped(t *testing.T) {
+	t.Parallel()
+	u, err := parseSettings([]byte("backup: yes\nmax_memory: 1GiB\nsettings: {hz: 20, appendfsync: no, timeout: null}\nkubernetes: {labels: {rack: 010}}"))
+	got, _ := json.Marshal(u)
+	const want = `{"backup":true,"max_memory":1073741824,"settings":{"appendfsync":"no","hz":"20","timeout":null},"kubernetes":{"labels":{"rack":"010"}}}`
+	if err != nil || string(got) != want {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
 

@@ -52,7 +52,7 @@ func newRoot(a *app, version string) *cobra.Command {
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
 	root.AddCommand(a.statusCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.consumeCommand(), a.groupCommand(),
-		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.demoCommand())
+		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand())
 	for _, e := range a.entries() {
 		a.addEntry(root, e)
 	}

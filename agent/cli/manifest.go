@@ -1,0 +1,180 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/manifest"
+	"github.com/framedb/framedb/internal/yamlfile"
+)
+
+func (a *app) exportCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "export",
+		Short: "Print the deployment's settings as a file for apply",
+		Long: `Print the clusters, persistent instances, mappings, ingestions and permanent groups as
+YAML. Frames, objects and passwords are not exported; the file names other files that
+hold the passwords.`,
+		Example: "  framedb export > framedb.yaml",
+		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
+			d, err := manifest.Observe(ctx, s.client)
+			if err != nil {
+				return err
+			}
+			m, notes := d.Export()
+			for _, note := range notes {
+				s.note("%s", note)
+			}
+			if s.json() {
+				return s.print(m, nil)
+			}
+			text, err := m.YAML()
+			if err == nil {
+				_, err = s.out.Write(text)
+			}
+			return err
+		}),
+	}
+}
+
+// applyOptions are the flags of apply.
+type applyOptions struct {
+	file                      string
+	dryRun, prune, deleteData bool
+	wait                      time.Duration
+}
+
+// applied is the output of apply.
+type applied struct {
+	DryRun    bool              `json:"dry_run"`
+	Changes   []manifest.Change `json:"changes"`
+	Unchanged int               `json:"unchanged"`
+}
+
+func (a *app) applyCommand() *cobra.Command {
+	var o applyOptions
+	cmd := &cobra.Command{
+		Use:   "apply --file FILE",
+		Short: "Make the deployment match a file",
+		Long: `Create and update the clusters, persistent instances, mappings, ingestions and permanent
+groups of a file like the one that export prints. Omitted settings return to their
+defaults, except max_memory and passwords. A file with a bad entry changes nothing.
+
+If --wait expires, the work continues and the exit code is 5.`,
+		Example: "  framedb apply -f framedb.yaml --prune --dry-run\n  framedb apply -f framedb.yaml",
+		RunE:    a.run(func(ctx context.Context, s *session, _ []string) error { return s.apply(ctx, o) }),
+	}
+	f := cmd.Flags()
+	f.StringVarP(&o.file, "file", "f", "", "the YAML or JSON file, - for stdin")
+	f.BoolVar(&o.dryRun, "dry-run", false, "print the changes without making them")
+	f.BoolVar(&o.prune, "prune", false, "remove what the file does not list")
+	f.BoolVar(&o.deleteData, "delete-data", false, "let --prune remove clusters, persistent instances and groups, with their data")
+	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until changed clusters and instances are ready; 0 does not wait")
+	return cmd
+}
+
+func (s *session) apply(ctx context.Context, o applyOptions) error {
+	plan, err := s.plan(ctx, o)
+	if err != nil {
+		return err
+	}
+	for _, note := range plan.Notes {
+		s.note("%s", note)
+	}
+	var losses []string
+	for _, c := range plan.Changes {
+		if c.DeletesData && !o.deleteData {
+			losses = append(losses, fmt.Sprintf("%s %s", c.Kind, c.Name))
+		}
+	}
+	switch {
+	case o.dryRun:
+		if len(losses) > 0 {
+			s.note("the changes that delete data need --delete-data")
+		}
+		return s.printApplied(applied{true, plan.Changes, plan.Unchanged})
+	case len(losses) > 0:
+		return wire.Errorf(wire.CodeConflict, "nothing was changed: --prune would delete the data of %s; list them in the file, or give --delete-data", strings.Join(losses, ", "))
+	}
+	bar := s.progress("applying")
+	made, err := plan.Apply(ctx, s.client, func(done int) { bar.set(done, len(plan.Changes), "changes") })
+	bar.finish()
+	printed := s.printApplied(applied{false, made, plan.Unchanged})
+	if err != nil {
+		return fmt.Errorf("%w\n%d of %d changes were made; apply the file again to make the rest", err, len(made), len(plan.Changes))
+	}
+	return errors.Join(printed, s.awaitChanges(ctx, made, o.wait))
+}
+
+func (s *session) plan(ctx context.Context, o applyOptions) (*manifest.Plan, error) {
+	switch {
+	case o.file == "":
+		return nil, usagef(s.cmd, "give --file FILE, or --file - for stdin")
+	case o.deleteData && !o.prune:
+		return nil, usagef(s.cmd, "--delete-data needs --prune")
+	}
+	text, err := readInput(s.cmd.InOrStdin(), o.file, yamlfile.MaxSize+1)
+	if err != nil {
+		return nil, usage(s.cmd, err)
+	}
+	m, err := manifest.Read(text, filepath.Dir(o.file))
+	if err != nil {
+		return nil, usagef(s.cmd, "--file %s: %v", o.file, err)
+	}
+	d, err := manifest.Observe(ctx, s.client)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := manifest.NewPlan(m, d, o.prune)
+	if err != nil {
+		return nil, fmt.Errorf("--file %s: %w", o.file, err)
+	}
+	return plan, nil
+}
+
+func (s *session) printApplied(a applied) error {
+	if a.Changes == nil {
+		a.Changes = []manifest.Change{}
+	}
+	return s.print(a, func() {
+		for _, c := range a.Changes {
+			fmt.Fprintln(s.out, c)
+		}
+		state := "made"
+		if a.DryRun {
+			state = "planned"
+		}
+		fmt.Fprintf(s.out, "%s %s, %d unchanged\n", plural(len(a.Changes), "change"), state, a.Unchanged)
+	})
+}
+
+// awaitChanges waits until the created and updated clusters and instances match their specs.
+func (s *session) awaitChanges(ctx context.Context, changes []manifest.Change, wait time.Duration) (err error) {
+	end := time.Now().Add(wait)
+	for _, c := range changes {
+		switch {
+		case wait <= 0 || c.Action == manifest.Remove:
+		case c.Kind == manifest.KindCluster:
+			var row wire.Cluster
+			if row, err = s.client.Cluster(ctx, wire.ClusterName(c.Name)); err == nil {
+				_, err = await(ctx, s.client, wire.TableClusters, row, clusterState, time.Until(end), func(*wire.Cluster) {})
+			}
+		case c.Kind == manifest.KindStorage:
+			var row wire.PersistentInstance
+			if row, err = s.client.PersistentInstance(ctx, wire.FrameDBID(c.Name)); err == nil {
+				_, err = await(ctx, s.client, wire.TablePersistent, row, storageState, time.Until(end), func(*wire.PersistentInstance) {})
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package manifest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client"
+)
+
+// parallel is the number of requests in flight, so that Raft writes several with one sync.
+const parallel = 16
+
+// Apply makes the changes and returns those that it made, in the plan's order. After a
+// failure it starts no more. It calls progress with their number, from one goroutine at a time.
+func (p *Plan) Apply(ctx context.Context, c *client.Client, progress func(done int)) (made []Change, err error) {
+	var mu sync.Mutex
+	count := 0
+	for rest := p.Changes; len(rest) > 0 && err == nil; {
+		stage := firstStage(rest)
+		rest = rest[len(stage):]
+		done := make([]bool, len(stage))
+		g, failed := errgroup.WithContext(ctx)
+		g.SetLimit(parallel)
+		for i, change := range stage {
+			g.Go(func() error {
+				if failed.Err() != nil {
+					return failed.Err()
+				}
+				if err := change.run(ctx, c); err != nil { // with ctx, so that another's failure leaves no outcome unknown
+					return fmt.Errorf("%s %s %s: %w", change.Action, change.Kind, change.Name, err)
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				done[i], count = true, count+1
+				progress(count)
+				return nil
+			})
+		}
+		err = g.Wait()
+		for i, change := range stage {
+			if done[i] {
+				made = append(made, change)
+			}
+		}
+	}
+	return made, err
+}
+
+// firstStage returns the leading changes that do not depend on each other.
+func firstStage(changes []Change) []Change {
+	for i, c := range changes {
+		if c.Kind != changes[0].Kind || (c.Action == Remove) != (changes[0].Action == Remove) {
+			return changes[:i]
+		}
+	}
+	return changes
+}

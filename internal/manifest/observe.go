@@ -1,0 +1,113 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Deployment is the state that a manifest is compared with. Its lists are sorted by name.
+type Deployment struct {
+	driver     string
+	members    []wire.Member
+	targets    []wire.BackupTarget
+	clusters   []wire.Cluster
+	storage    []wire.PersistentInstance
+	mappings   []mapping
+	ingestions []ingestion
+	groups     []wire.CreateGroup
+	// password is the deployment's. passwords has that of each persistent instance, and is
+	// nil if the caller may not read passwords.
+	password  string
+	passwords map[wire.FrameDBID]string
+}
+
+// Observe reads a deployment. It takes several requests, so it is not a snapshot.
+func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := &Deployment{driver: status.Driver, members: status.Members, clusters: status.Clusters, storage: status.Storage}
+	if d.targets, err = c.BackupTargets(ctx); err != nil {
+		return nil, err
+	}
+	for source, err := range c.Sources(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range source.Mappings {
+			d.mappings = append(d.mappings, mapping{m.Source, m.NodeTag, m.Cluster, nilIfEmpty(m.Metadata)})
+		}
+	}
+	ingestions, err := c.Ingestions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range ingestions {
+		d.ingestions = append(d.ingestions, ingestion{in.Source, in.IngestionSpec})
+	}
+	groups, err := c.Groups(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups.Records {
+		if g.Permanent {
+			d.groups = append(d.groups, wire.CreateGroup{Name: g.Name, Sources: g.Sources, KeepLast: g.KeepLast, Spread: g.Spread, NodeTag: g.NodeTag})
+		}
+	}
+	return d, d.readPasswords(ctx, c)
+}
+
+func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err error) {
+	if len(d.storage) == 0 {
+		return nil
+	}
+	if d.password, err = c.Credentials(ctx); errors.Is(err, wire.ErrForbidden) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	d.passwords = map[wire.FrameDBID]string{}
+	for _, s := range d.storage {
+		if s.Status.Phase == wire.PhaseRemoving {
+			continue
+		}
+		credentials, err := c.CredentialsOf(ctx, s.ID)
+		if err != nil {
+			return err
+		}
+		d.passwords[s.ID] = credentials.Password
+	}
+	return nil
+}
+
+// Export returns the manifest of the deployment, and notes for the user. An instance names
+// a password file unless it is known to have the deployment's password.
+func (d *Deployment) Export() (m *Manifest, notes []string) {
+	m = &Manifest{Mappings: slices.Clone(d.mappings), Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups)}
+	for _, c := range d.clusters {
+		if c.Status.Phase != wire.PhaseRemoving {
+			m.Clusters = append(m.Clusters, clusterOf(c.Name, c.ClusterSpec, c.Metadata))
+		}
+	}
+	for _, s := range d.storage {
+		if s.Status.Phase == wire.PhaseRemoving {
+			continue
+		}
+		entry := storage{ID: s.ID, StorageSpec: normalizeStorage(s.StorageSpec)}
+		if password, known := d.passwords[s.ID]; !known || password != d.password {
+			entry.PasswordFile = "secrets/" + string(s.ID) + ".password"
+			note := "storage " + string(s.ID) + ": its password is not exported: write it into " + entry.PasswordFile
+			if !known {
+				note += ", or delete password_file if it has the deployment's password"
+			}
+			notes = append(notes, note)
+		}
+		m.Storage = append(m.Storage, entry)
+	}
+	return m, notes
+}

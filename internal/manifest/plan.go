@@ -1,0 +1,244 @@
+package manifest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Kind is a kind of entry, named as its command.
+type Kind string
+
+const (
+	KindCluster   Kind = "cluster"
+	KindStorage   Kind = "storage"
+	KindMapping   Kind = "mapping"
+	KindIngestion Kind = "ingestion"
+	KindGroup     Kind = "group"
+)
+
+// Action is what a change does.
+type Action string
+
+const (
+	Create Action = "create"
+	Update Action = "update"
+	Remove Action = "remove"
+)
+
+// Change creates, updates or removes one entry.
+type Change struct {
+	Action Action `json:"action"`
+	Kind   Kind   `json:"kind"`
+	// Name is "<source>/<node tag>" for a mapping.
+	Name string `json:"name"`
+	// Fields are those that an update changes.
+	Fields []string `json:"fields,omitempty"`
+	// DeletesData is set if frames or objects are lost with the entry.
+	DeletesData bool `json:"deletes_data,omitempty"`
+
+	run request
+}
+
+type request func(context.Context, *client.Client) error
+
+func (c Change) String() string {
+	s := fmt.Sprintf("%s %s %s", c.Action, c.Kind, c.Name)
+	if len(c.Fields) > 0 {
+		s += ": " + strings.Join(c.Fields, ", ")
+	}
+	if c.DeletesData {
+		s += " (deletes data)"
+	}
+	return s
+}
+
+// Plan lists the changes that make a deployment match a manifest.
+type Plan struct {
+	// Changes are ordered so that each finds what it refers to. Removals come last.
+	Changes []Change
+	// Unchanged counts the entries that match already.
+	Unchanged int
+	// Notes tell the user what is accepted but may not be intended.
+	Notes []string
+}
+
+// maxProblems bounds the problems that one error lists.
+const maxProblems = 50
+
+// planner holds the state of NewPlan.
+type planner struct {
+	Plan
+	file     *Manifest
+	live     *Deployment
+	problems []string
+	declared map[entryID]bool
+	// clusters and storage are those that exist after the plan.
+	clusters map[wire.ClusterName]*wire.Cluster
+	storage  map[wire.FrameDBID]bool
+	// before holds the clusters and persistent instances that exist now, with their phases.
+	before map[entryID]wire.Phase
+}
+
+type entryID struct {
+	kind Kind
+	name string
+}
+
+// entry is an entry with its position in the file.
+type entry struct {
+	entryID
+	list  string
+	index int
+}
+
+// NewPlan compares a manifest with a deployment. With prune, it also removes what the
+// manifest omits.
+//
+// It returns an ErrInvalidArgument that lists the bad entries with their lines.
+func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
+	p := &planner{file: m, live: d, declared: map[entryID]bool{}, before: map[entryID]wire.Phase{},
+		clusters: map[wire.ClusterName]*wire.Cluster{}, storage: map[wire.FrameDBID]bool{}}
+	for i, c := range d.clusters {
+		p.before[entryID{KindCluster, string(c.Name)}] = c.Status.Phase
+		if !prune && c.Status.Phase != wire.PhaseRemoving {
+			p.clusters[c.Name] = &d.clusters[i]
+		}
+	}
+	for _, s := range d.storage {
+		p.before[entryID{KindStorage, string(s.ID)}] = s.Status.Phase
+		p.storage[s.ID] = !prune && s.Status.Phase != wire.PhaseRemoving
+	}
+	p.planClusters()
+	p.planStorage()
+	p.planGroups() // before the mappings, so that a group gets a new source's first frame
+	p.planMappings()
+	p.planIngestions()
+	if n := len(p.problems); n > 0 {
+		if n > maxProblems {
+			p.problems = append(p.problems[:maxProblems], fmt.Sprintf("and %d more", n-maxProblems))
+		}
+		return nil, wire.Errorf(wire.CodeInvalidArgument, "nothing was changed:\n  %s", strings.Join(p.problems, "\n  "))
+	}
+	if prune {
+		p.prune()
+	}
+	return &p.Plan, nil
+}
+
+// locate prefixes an error with the entry and the line of the error's field.
+func (p *planner) locate(e entry, err error) string {
+	line := p.file.document.Line(fmt.Sprintf("%s.%d.%s", e.list, e.index, wire.AsError(err).Field))
+	return fmt.Sprintf("line %d: %s %.80q: %v", line, e.kind, e.name, err)
+}
+
+// check records the first error as a problem of the entry, and reports whether there is none.
+func (p *planner) check(e entry, errs ...error) bool {
+	for _, err := range errs {
+		if err != nil {
+			p.problems = append(p.problems, p.locate(e, err))
+			return false
+		}
+	}
+	return true
+}
+
+func (p *planner) note(e entry, err error) { p.Notes = append(p.Notes, p.locate(e, err)) }
+
+// declare returns an error if the file has named the entry before.
+func (p *planner) declare(e entry) error {
+	if p.declared[e.entryID] {
+		return wire.Errorf(wire.CodeInvalidArgument, "the file lists it twice: keep one entry")
+	}
+	p.declared[e.entryID] = true
+	return nil
+}
+
+func (p *planner) create(e entry, run request) {
+	p.Changes = append(p.Changes, Change{Action: Create, Kind: e.kind, Name: e.name, run: run})
+}
+
+// update adds a change if any fields differ.
+func (p *planner) update(e entry, fields []string, run request) {
+	if len(fields) == 0 {
+		p.Unchanged++
+		return
+	}
+	p.Changes = append(p.Changes, Change{Action: Update, Kind: e.kind, Name: e.name, Fields: fields, run: run})
+}
+
+// prune removes entries before those that they refer to.
+func (p *planner) prune() {
+	remove := func(kind Kind, name string, run request) {
+		if id := (entryID{kind, name}); !p.declared[id] && p.before[id] != wire.PhaseRemoving {
+			p.Changes = append(p.Changes, Change{Action: Remove, Kind: kind, Name: name, DeletesData: kind != KindMapping && kind != KindIngestion, run: run})
+		}
+	}
+	for _, g := range p.live.groups { // first, because the agent refuses while a group has consumers
+		remove(KindGroup, string(g.Name), func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveGroup(ctx, g.Name)) })
+	}
+	for _, in := range p.live.ingestions {
+		remove(KindIngestion, string(in.Source), func(ctx context.Context, c *client.Client) error { return errorOf(c.DeleteIngestion(ctx, in.Source)) })
+	}
+	for _, m := range p.live.mappings {
+		remove(KindMapping, m.key(), func(ctx context.Context, c *client.Client) error {
+			return errorOf(c.RemoveMapping(ctx, m.Source, m.NodeTag))
+		})
+	}
+	for _, s := range p.live.storage {
+		remove(KindStorage, string(s.ID), func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveStorage(ctx, s.ID, 0)) })
+	}
+	for _, old := range p.live.clusters {
+		remove(KindCluster, string(old.Name), func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveCluster(ctx, old.Name, 0)) })
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func invalid(field, format string, args ...any) error {
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, format, args...))
+}
+
+// inField is wire.InField for an error that may be nil.
+func inField(field string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return wire.InField(field, err)
+}
+
+func indexBy[K comparable, T any](list []T, key func(T) K) map[K]T {
+	index := make(map[K]T, len(list))
+	for _, item := range list {
+		index[key(item)] = item
+	}
+	return index
+}
+
+// changedFields returns the sorted JSON names of the fields that differ. The order of keys
+// within a field does not matter.
+func changedFields[T any](old, wanted T) []string {
+	if reflect.DeepEqual(old, wanted) {
+		return nil
+	}
+	a, b := fieldsOf(old), fieldsOf(wanted)
+	all := maps.Clone(a)
+	maps.Copy(all, b)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return reflect.DeepEqual(a[name], b[name]) })
+}
+
+func fieldsOf(v any) (fields map[string]any) {
+	text, _ := json.Marshal(v) // cannot fail: v was decoded from JSON or YAML
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	d.Decode(&fields)
+	return fields
+}

@@ -1,0 +1,131 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
+)
+
+func (m mapping) key() string { return string(m.Source) + "/" + string(m.NodeTag) }
+
+func (p *planner) planMappings() {
+	live := indexBy(p.live.mappings, mapping.key)
+	for i, m := range p.file.Mappings {
+		e := entry{entryID{KindMapping, string(m.Source)}, "mappings", i}
+		if !p.check(e, inField("source_id", m.Source.Validate()), inField("cluster", m.Cluster.Validate()), p.checkCluster("cluster", m.Cluster)) {
+			continue
+		}
+		to := p.clusters[m.Cluster]
+		m.NodeTag, m.Metadata = cmp.Or(m.NodeTag, to.NodeTag), nilIfEmpty(m.Metadata)
+		if m.NodeTag != to.NodeTag {
+			p.check(e, invalid("node_tag", "cluster %q is on %q, not on %.80q: omit this field", m.Cluster, to.NodeTag, m.NodeTag))
+			continue
+		}
+		if e.name = m.key(); !p.check(e, p.declare(e), checkObject(m.Metadata, wire.MaxMetadata)) {
+			continue
+		}
+		old, exists := live[e.name]
+		if !exists {
+			p.checkMetadata(e, m, to)
+			p.create(e, func(ctx context.Context, c *client.Client) error {
+				return errorOf(c.CreateMapping(ctx, m.Source, wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}))
+			})
+			continue
+		}
+		fields := changedFields(old, m)
+		if len(fields) > 0 {
+			p.checkMetadata(e, m, to)
+		}
+		p.update(e, fields, func(ctx context.Context, c *client.Client) (err error) {
+			if slices.Contains(fields, "cluster") {
+				_, err = c.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Cluster: m.Cluster})
+			}
+			if err == nil && slices.Contains(fields, "metadata") {
+				_, err = c.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Metadata: orEmpty(m.Metadata)})
+			}
+			return err
+		})
+	}
+}
+
+// checkMetadata refuses what the agent refuses. Other unusable values become notes, because
+// applications own the format.
+func (p *planner) checkMetadata(e entry, m mapping, to *wire.Cluster) {
+	switch f := metadata.Parse(m.Metadata); {
+	case !p.check(e, f.HistoryErr):
+	case len(f.Sizes) == wire.MaxIngestSizes && !p.check(e, f.SizesErr):
+	case f.Groups && !p.check(e, inField("metadata", to.CheckGroups())):
+	case f.Err() != nil:
+		p.note(e, f.Err())
+	}
+}
+
+func (p *planner) checkCluster(field string, name wire.ClusterName) error {
+	if p.clusters[name] == nil {
+		return invalid(field, "%.80q would not exist: add it to clusters", name)
+	}
+	return nil
+}
+
+func (p *planner) planIngestions() {
+	live := indexBy(p.live.ingestions, func(in ingestion) wire.SourceID { return in.Source })
+	for i, in := range p.file.Ingestions {
+		e := entry{entryID{KindIngestion, string(in.Source)}, "ingestions", i}
+		if in.Queue != nil && in.Queue.Kind == "" {
+			queue := *in.Queue
+			queue.Kind, in.Queue = wire.QueueList, &queue
+		}
+		if !p.check(e, inField("source_id", in.Source.Validate()), p.declare(e), in.Validate()) {
+			continue
+		}
+		old, exists := live[in.Source]
+		fields := changedFields(old, in)
+		p.check(e, p.checkReferences(in, len(fields) > 0))
+		put := func(ctx context.Context, c *client.Client) error {
+			return errorOf(c.PutIngestion(ctx, in.Source, in.IngestionSpec))
+		}
+		if exists {
+			p.update(e, fields, put)
+		} else {
+			p.create(e, put)
+		}
+	}
+}
+
+// checkReferences lets an unchanged ingestion keep a node or a cluster that is gone already.
+func (p *planner) checkReferences(in ingestion, changed bool) error {
+	if in.Target != "" && !p.storage[in.Target] {
+		return invalid("target", "%q would not exist: add it to storage", in.Target)
+	}
+	if d := in.Directory; d != nil && changed && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Name == d.Node }) {
+		return invalid("directory.node", "node %q is unknown: see framedb node list", d.Node)
+	}
+	if q := in.Queue; q != nil {
+		if _, exists := p.before[entryID{KindCluster, string(q.Cluster)}]; changed || exists {
+			return p.checkCluster("queue.cluster", q.Cluster)
+		}
+	}
+	return nil
+}
+
+func (p *planner) planGroups() {
+	live := indexBy(p.live.groups, func(g wire.CreateGroup) wire.GroupName { return g.Name })
+	for i, g := range p.file.Groups {
+		e := entry{entryID{KindGroup, string(g.Name)}, "groups", i}
+		if g = normalizeGroup(g); !p.check(e, g.Validate(), p.declare(e)) {
+			continue
+		}
+		old, exists := live[g.Name]
+		if !exists {
+			p.create(e, func(ctx context.Context, c *client.Client) error { return errorOf(c.CreateGroup(ctx, g)) })
+			continue
+		}
+		p.update(e, changedFields(old, g), func(ctx context.Context, c *client.Client) error {
+			return errorOf(c.UpdateGroup(ctx, g.Name, wire.UpdateGroup{Sources: g.Sources, KeepLast: &g.KeepLast, Spread: &g.Spread, NodeTag: &g.NodeTag}))
+		})
+	}
+}
