@@ -21,6 +21,8 @@ func badNames(field string) []string {
 		return []string{"", long, "../x", "ünï", "-a", "a/b", "a b"}
 	case "nodeTag", "node_tag", "framedbName", "label", "node_selector":
 		return []string{"", long, "../x", "ünï", "-a", "a/b", "a b"}
+	case "group":
+		return []string{"", strings.Repeat("a", wire.MaxGroupName+1), "../x", "ünï", "-a", "~a", "a/b", "a b"}
 	case "sourceId":
 		return []string{"", long, "../x", "ünï", "-a", "a?b", "a__b", "a/b"}
 	}
@@ -31,6 +33,7 @@ func badNames(field string) []string {
 // when no node tag is given.
 var tagIsOptional = map[string]bool{
 	"/v1/frames/:source/decr": true, "/v1/frames/:source/retain": true, "/v1/leases/:lease": true,
+	"/v1/groups": true, "/v1/groups/:name": true,
 }
 
 // Every name field rejects invalid names, and the error uses the client's spelling of the
@@ -77,6 +80,9 @@ func TestBadNamesInPaths(t *testing.T) {
 			}
 			if e.route == "/v1/nodes/:name/label" {
 				kind = "nodeName"
+			}
+			if e.route == "/v1/groups/:name" {
+				kind = "group"
 			}
 			for _, name := range badNames(kind) {
 				if name == "" {

@@ -152,6 +152,7 @@ func TestReadersChangeNothing(t *testing.T) {
 	a, c := withRedis(t, 1)
 	a.store.must(t, state.CreateStorage{ID: "disk-1", Spec: wire.StorageSpec{NodeTag: "node-1"}})
 	a.store.must(t, state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{Ack: wire.AckMaster}})
+	a.store.must(t, state.JoinGroup{Name: "recorder", Sources: []string{"cam"}, KeepLast: 1})
 	rdb := c.Servers[0].Client()
 	if err := rdb.MSet(t.Context(), "cam?0?0__7__8x8", aPicture(t, 8, 8), "ref__cam?0?0__7", 1, "a/b", "x").Err(); err != nil {
 		t.Fatal(err)

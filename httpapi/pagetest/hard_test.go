@@ -90,7 +90,7 @@ func TestAThousandSources(t *testing.T) {
 	}
 	b.press("/")
 	b.write("0500")
-	b.shows(".tile .why", "The frame cannot be shown as a picture: its data is not JPEG, PNG or GIF")
+	b.shows(".tile .why", "The frame cannot be shown as a picture: its data is not JPEG, PNG, WebP, GIF, PNM, BMP or raw pixels")
 	b.shoot("many")
 }
 

@@ -194,6 +194,9 @@ func refuseEarly(r *http.Request, at objectAt, cond objects.Condition) error {
 		return nil
 	}
 	info, err := at.store.Stat(r.Context(), at.key)
+	if errors.Is(err, wire.ErrCorrupt) {
+		return nil // the commit decides: a damaged object exists, and can be replaced
+	}
 	found := err == nil
 	if !found && (!errors.Is(err, wire.ErrNotFound) || wire.AsError(err).Field != "") {
 		return err
