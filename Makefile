@@ -75,6 +75,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 .PHONY: test
 test: setup ## Set up and run all tests with the race detector
 	@deploy/dev/require.sh chromium chromium
+	@deploy/dev/require.sh ip iproute2
 	deploy/dev/summarize.sh go test -race -p $(PACKAGES_AT_ONCE) -timeout 30m ./...
 	@$(MAKE) --no-print-directory python
 
