@@ -49,7 +49,7 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 	if err != nil {
 		return hello, err
 	}
-	welcome := sharedmem.Welcome{Version: min(hello.Version, sharedmem.Version)}
+	welcome := sharedmem.Welcome{Version: min(hello.Version, sharedmem.NewestVersion)}
 	c.token, c.mayWrite = hello.Token, true
 	if c.server.admit != nil {
 		c.mayWrite, err = c.server.admit(c.nc, hello.Token)

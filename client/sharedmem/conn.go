@@ -45,7 +45,7 @@ func dial(ctx context.Context, c *Client) (*conn, error) {
 		client: c, nc: nc.(*net.UnixConn), interrupt: func() { nc.SetDeadline(time.Unix(1, 0)) },
 		packet: make([]byte, MaxPacket), control: make([]byte, controlSpace(maxDescriptors)),
 	}
-	hello, welcome := Hello{Version: Version, Reader: c.reader, Token: c.token()}, Welcome{}
+	hello, welcome := Hello{Version: NewestVersion, Reader: c.reader, Token: c.token()}, Welcome{}
 	n, _, err := cn.exchange(ctx, hello.Append(cn.packet[:0]))
 	if err == nil {
 		err = welcome.Parse(cn.packet[:n])

@@ -37,9 +37,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Version is the newest protocol version that this package supports. A connection uses the
-// lower of both sides' versions.
-const Version = 2
+// Version is the first protocol version, which every agent supports.
+const Version = 1
+
+// NewestVersion is the newest protocol version that this package supports. A connection uses
+// the lower of both sides' versions.
+const NewestVersion = 2
 
 // versionFormats is the first version with Request.Formats and Commit.Formatted.
 const versionFormats = 2

@@ -29,7 +29,7 @@ func (b *Backend) indexPage(ctx context.Context, rdb *redis.Client, prefix, afte
 		from = "(" + after
 	}
 	// No UTF-8 text contains the byte 0xff.
-	names, err := rdb.ZRangeByLex(ctx, b.space.index, &redis.ZRangeBy{Min: from, Max: "(" + prefix + "\xff", Count: int64(limit)}).Result()
+	names, err := rdb.ZRangeArgs(ctx, redis.ZRangeArgs{Key: b.space.index, ByLex: true, Start: from, Stop: "(" + prefix + "\xff", Count: int64(limit)}).Result()
 	if err != nil {
 		return page, err
 	}
