@@ -18,9 +18,7 @@ func TestMappingIsUsableAtOnceAtEveryAgent(t *testing.T) {
 	for i := range s.procs {
 		s.start(i, password)
 	}
-	for _, p := range s.procs {
-		p.awaitReady()
-	}
+	s.awaitAll()
 	var clients []*client.Client
 	for _, p := range s.procs {
 		c, err := client.New(client.Config{Addrs: []string{p.socket()}, AddrsOnly: true, RetryFor: time.Minute})

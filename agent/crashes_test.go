@@ -242,9 +242,7 @@ func TestIngestedFramesArriveWhileOwnerIsDown(t *testing.T) {
 	for i := range s.procs {
 		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
 	}
-	for _, p := range s.procs {
-		p.awaitReady()
-	}
+	s.awaitAll()
 	db, err := client.Open(t.Context(), client.Config{Addrs: []string{s.procs[1].socketAddr()}, AddrsOnly: true, RetryFor: polltest.Patience})
 	if err != nil {
 		t.Fatal(err)

@@ -17,9 +17,7 @@ func TestNodeRemoveRecreatesClusterAndReportsLoss(t *testing.T) {
 	for i := range s.procs {
 		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
 	}
-	for _, p := range s.procs {
-		p.awaitReady()
-	}
+	s.awaitAll()
 	lost, heir := s.procs[0], s.procs[1]
 	heir.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "tag-1", "replicas": 1, "quorum": 1, "backup": true}`)
 	lost.kill()

@@ -64,9 +64,7 @@ func TestS3AcrossAgents(t *testing.T) {
 	for i, p := range s.procs {
 		s.start(i, append(append(tlsEnv(authority.Agent(t.TempDir())), shared...), "FRAMEDB_S3_LISTEN="+p.s3Address(), fmt.Sprint("FRAMEDB_NODE_TAG=tag-", i))...)
 	}
-	for _, p := range s.procs {
-		p.awaitReady()
-	}
+	s.awaitAll()
 	own, err := client.New(client.Config{Addrs: []string{"unix://" + s.procs[0].dir + "/agent.sock"}, CAFile: ca})
 	if err != nil {
 		t.Fatal(err)

@@ -6,9 +6,11 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
@@ -49,6 +51,30 @@ func (s *three) up(which ...int) {
 	}
 	for _, i := range which {
 		s.procs[i].awaitReady()
+	}
+}
+
+// awaitAll waits until the agents are ready and each knows that all three are registered and alive.
+// An agent checks a node tag against its own view, which may lag right after the start.
+func (s *three) awaitAll() {
+	s.t.Helper()
+	for _, p := range s.procs {
+		p.awaitReady()
+	}
+	for _, p := range s.procs {
+		c, err := client.New(client.Config{Addrs: []string{p.socketAddr()}, AddrsOnly: true})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		defer c.Close()
+		eventually(s.t, func() error {
+			status, err := c.Status(s.t.Context())
+			known := slices.DeleteFunc(status.Members, func(m wire.Member) bool { return !m.Alive || len(m.Tags) == 0 })
+			if err == nil && len(known) < len(s.procs) {
+				err = fmt.Errorf("%s knows only %+v", status.Node, known)
+			}
+			return err
+		})
 	}
 }
 

@@ -75,6 +75,13 @@ func newDeployment(t *testing.T, binary string) *deployment {
 		t.Cleanup(n.api.Close)
 	}
 	d.startAll()
+	polltest.Until(t, "the first agent sees all others", func() error {
+		members, err := d.api().Agents(t.Context())
+		if err == nil && slices.ContainsFunc(members, func(m wire.Member) bool { return !m.Alive }) {
+			err = fmt.Errorf("it sees %+v", members)
+		}
+		return err
+	})
 	for name := range clusterSpecs {
 		d.createCluster(name)
 	}
