@@ -1,6 +1,6 @@
 -- Consumer groups: each group of a source gets every frame of it, and hands it to
 -- one of its consumers. This file queues frames, group_deliver.lua delivers them, and
--- group_member.lua maintains groups. Writers and agents with library 6 use the same keys.
+-- group_member.lua maintains groups. Libraries 6 and 7 work on the same keys.
 -- S is a source, G a group, C a consumer.
 --
 --    framedb:mark             the last mark that was given

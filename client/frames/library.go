@@ -19,11 +19,18 @@ type library struct {
 	name, version string
 	script        func() string
 	functions     func() []function
+	// former stands in for the previous version, and is loaded only where that is missing.
+	former *library
 }
 
 var (
 	countLibrary = &library{name: "framedb", version: "7", script: script, functions: functions}
-	groupLibrary = &library{name: "framedb_groups", version: "7", script: groupScripts, functions: groupFunctions}
+	groupLibrary = &library{name: "framedb_groups", version: "8", script: groupScripts, functions: groupFunctions, former: writersOf7}
+	// writersOf7 has the functions that writers of version 7 call in their transaction, where
+	// they cannot load them. The cluster's owner would announce such a frame first, without its
+	// time, format and meta. A client of version 7 that needs more replaces it with its own.
+	writersOf7 = &library{name: "framedb_groups", version: "7", script: groupScripts,
+		functions: func() []function { return []function{fnGroupAnnounce, fnGroupAdopt} }}
 )
 
 func (l *library) registered() string { return l.name + "_" + l.version }
@@ -81,10 +88,12 @@ func (f function) library() *library {
 }
 
 // registered returns the name of f for FCALL.
-func (f function) registered() string { return "framedb_" + string(f) + "_" + f.library().version }
+func (f function) registered() string { return f.in(f.library()) }
 
-// registration returns the Lua statement that registers f.
-func (f function) registration() string {
+func (f function) in(l *library) string { return "framedb_" + string(f) + "_" + l.version }
+
+// registration returns the Lua statement that registers f in l.
+func (f function) registration(l *library) string {
 	flags := ""
 	switch {
 	case f == fnLeases || f == fnWaiting || f == fnGroupList || f == fnGroupSources || f == fnGroupExport || f == fnGroupBacklogs:
@@ -92,7 +101,7 @@ func (f function) registration() string {
 	case f.whenFull():
 		flags = "'allow-oom'"
 	}
-	return "redis.register_function{function_name='" + f.registered() + "', callback=" + string(f) + ", flags={" + flags + "}}\n"
+	return "redis.register_function{function_name='" + f.in(l) + "', callback=" + string(f) + ", flags={" + flags + "}}\n"
 }
 
 func script() string { return keysScript + countScript + holdScript + queueScript + sweepScript }
@@ -102,7 +111,7 @@ func (l *library) code() string {
 	var b strings.Builder
 	b.WriteString("#!lua name=" + l.registered() + "\n" + l.script())
 	for _, f := range l.functions() {
-		b.WriteString(f.registration())
+		b.WriteString(f.registration(l))
 	}
 	return b.String()
 }
@@ -136,6 +145,12 @@ func load(cn *conn, l *library) error {
 	code, err := l.loaded(cn)
 	if err != nil || code == l.code() {
 		return err
+	}
+	if l.former != nil {
+		// Redis answers ERR if it has that library.
+		if _, err := cn.Do("FUNCTION", "LOAD", l.former.code()); err != nil && resp.CodeOf(err) != "ERR" {
+			return err
+		}
 	}
 	_, err = cn.Do("FUNCTION", "LOAD", "REPLACE", l.code())
 	return err
