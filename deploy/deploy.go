@@ -108,6 +108,9 @@ type Process struct {
 	// NeedsRestart reports that the running process has lost something that it creates only at
 	// start, such as its socket. See Driver.Restart.
 	NeedsRestart bool
+	// Ending reports that the running process is about to be stopped, because its pod is being
+	// deleted. A master waits a limited time for a hand-over.
+	Ending bool
 	// Reason explains in one sentence why the process is stopped, held back, kept although it
 	// is surplus, or in need of a restart. Otherwise it is empty.
 	Reason string

@@ -8,16 +8,16 @@ import (
 )
 
 // failover plans a failover if one is due and reports whether it did. A failover is due if
-// the master must leave or hand over. It is also due if the master has stopped, because
-// waiting for Sentinel's down-after period gains nothing then. An unreachable master is
-// left to Sentinel.
+// the master must leave or hand over, or is about to be stopped. It is also due if the master
+// has stopped, because waiting for Sentinel's down-after period gains nothing then. An
+// unreachable master is left to Sentinel.
 func (p *planner) failover() bool {
 	m := p.Seen.at(p.master)
 	switch {
 	case m == nil:
 	case !m.Redis.Running:
 		return p.start(Failover{Sentinels: p.forDeadMaster()})
-	case (p.leaves(m) || p.Handover != nil) && p.masterMember() == m:
+	case (p.leaves(m) || m.Redis.Ending || p.Handover != nil) && p.masterMember() == m:
 		return p.handOver()
 	}
 	return false
@@ -97,11 +97,17 @@ func (p *planner) sentinelsThatChoose(from func(*sentinel.Report) []sentinel.Rep
 			m := p.Seen.at(replica.Endpoint)
 			return m == nil || p.barred(m) || !good(m)
 		})
-		if len(replicas) > 0 && !bad {
+		if len(replicas) > 0 && !bad && !p.sentinelEnds(r.Sentinel) {
 			fit = append(fit, r.Sentinel)
 		}
 	}
 	return fit
+}
+
+// sentinelEnds reports whether a Sentinel is about to be stopped. If it led a failover, it
+// could stop before it has reconfigured the other replicas.
+func (p *planner) sentinelEnds(e wire.Endpoint) bool {
+	return slices.ContainsFunc(p.Seen.Members, func(m Member) bool { return m.Sentinel.Ending && m.sentinel() == e })
 }
 
 // candidates returns the replicas that a Sentinel may promote.

@@ -98,7 +98,7 @@ func (p *planner) memberIDs() []string {
 // hand-over excludes it.
 func (p *planner) barred(m *Member) bool {
 	switch {
-	case p.leaves(m):
+	case p.leaves(m) || m.Redis.Ending:
 		return true
 	case p.Handover == nil || m.redis() == p.master:
 		return false

@@ -53,6 +53,28 @@ func TestPlanHandsOver(t *testing.T) {
 	})
 }
 
+// ending marks a member whose pod is being deleted.
+func ending(in *Input, ordinal int) {
+	m := &in.Seen.Members[ordinal]
+	m.Redis.Ending, m.Sentinel.Ending = true, true
+}
+
+func TestPlanHandsOverBeforeMasterEnds(t *testing.T) {
+	t.Parallel()
+	const deleted = "the pod of member"
+	run(t, []planCase{
+		{"through the Sentinels that stay", 3, func(in *Input) { ending(in, 0) }, "config(0,replica-priority=0) failover(2 of h:6000)", deleted},
+		{"not to a replica that ends too", 3, func(in *Input) {
+			ending(in, 0)
+			ending(in, 1)
+		}, "config(0,replica-priority=0) config(1,replica-priority=0)", deleted},
+		{"no other member restarts meanwhile", 3, func(in *Input) {
+			ending(in, 1)
+			lostSocket(in, 2)
+		}, "config(1,replica-priority=0)", deleted},
+	})
+}
+
 // supersede has Sentinel 1 name member 1 in a newer epoch, while member 0 still
 // takes writes.
 func supersede(in *Input) {

@@ -86,7 +86,7 @@ func (p *planner) healthyExcept(one *Member) bool {
 	}
 	for i := range p.Seen.Members {
 		m := &p.Seen.Members[i]
-		if m.Says.Err != nil || m != one && m.redis() != p.master && !m.inSync(p.master) {
+		if m.Says.Err != nil || m.Redis.Ending || m != one && m.redis() != p.master && !m.inSync(p.master) {
 			return false
 		}
 	}

@@ -34,6 +34,7 @@ const (
 	sentinelConfKey  = "sentinel.conf"
 	startSentinelKey = "start-sentinel.sh"
 	readyKey         = "ready.sh"
+	preStopKey       = "pre-stop.sh"
 )
 
 // A cluster's internal users. They share its peer password, so another cluster's server
@@ -244,5 +245,22 @@ agent ` + strings.TrimSpace(fmt.Sprintln(admitReplicas...)) + ` >/dev/null
 # Once: agents change the priority later.
 [ "$(agent config get replica-serve-stale-data | tail -n 1)" != no ] ||
   agent config set replica-serve-stale-data yes replica-priority 100 >/dev/null
+`
+}
+
+// preStop returns the script that delays the end of a pod while its member is the master and
+// has a replica. The owner hands over meanwhile, so no write is lost. The script uses the
+// port on loopback, because it runs in both containers.
+func preStop() string {
+	return `#!/bin/sh
+# Waits until this member has handed over, if there is a replica to take its place.
+export REDISCLI_AUTH="$(cat ` + confDir + "/" + peerKey + `)"
+has() { printf '%s\n' "$info" | grep -q "^$1\$"; }
+end=$(($(date +%s) + ` + strconv.Itoa(handoverWait) + `))
+while [ "$(date +%s)" -lt "$end" ]; do
+  info=$(timeout 2 redis-cli --user ` + probeUser + ` --no-auth-warning info replication | tr -d '\r')
+  has role:master && ! has connected_slaves:0 || exit 0
+  sleep 1
+done
 `
 }

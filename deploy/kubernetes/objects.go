@@ -105,6 +105,7 @@ func (d *Design) configMap() *corev1.ConfigMap {
 			sentinelConfKey:  sentinelConf(),
 			startSentinelKey: startSentinel(id, d.Layout.podDomain(d.Name)),
 			readyKey:         ready(),
+			preStopKey:       preStop(),
 		},
 	}
 }

@@ -25,7 +25,7 @@ type pod struct {
 	ip              string
 	revision        string
 	labels          map[string]string
-	exists          bool
+	exists, ending  bool
 	redis, sentinel container
 }
 
@@ -162,7 +162,7 @@ func replicasOf(set *appsv1.StatefulSet) int {
 }
 
 func (p *pod) read(it *corev1.Pod) {
-	p.exists = true
+	p.exists, p.ending = true, it.DeletionTimestamp != nil
 	p.node, p.ip, p.labels = wire.NodeName(it.Spec.NodeName), it.Status.PodIP, it.Labels
 	p.revision = it.Labels[appsv1.ControllerRevisionHashLabelKey]
 	why := cmp.Or(it.Status.Message, whyUnscheduled(it), "its pod is "+string(cmp.Or(it.Status.Phase, corev1.PodPending)))
@@ -211,6 +211,7 @@ func (d *Driver) member(name wire.ClusterName, s *clusterView, k *clusterCache, 
 	}
 	m.Redis.Running, m.Redis.Reason = runState(says.redis, p.redis.why, todo.redisWhy[p.ordinal])
 	m.Sentinel.Running, m.Sentinel.Reason = runState(says.sentinel, p.sentinel.why, todo.sentinels[p.ordinal])
+	m.Redis.Ending, m.Sentinel.Ending = p.ending, p.ending
 	if m.Redis.Running {
 		m.Redis.Socket = sockets.Path(d.cfg.SocketDir, p.name)
 		m.Redis.Reason = k.stays[p.ordinal]

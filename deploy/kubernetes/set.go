@@ -27,8 +27,12 @@ const (
 // else.
 const redisUser = 999
 
-// endGrace is the termination grace period in seconds. It exceeds Redis' shutdown-timeout.
-const endGrace = 15
+const (
+	// handoverWait is how long a master's pod waits for a hand-over before it stops, in seconds.
+	handoverWait = 30
+	// endGrace is the termination grace period in seconds. It adds more than Redis' shutdown-timeout.
+	endGrace = handoverWait + 15
+)
 
 // set returns the StatefulSet. Its template holds only settings that require a new pod.
 // Settings that can change at run time are in the ConfigMap, where a change restarts
@@ -152,6 +156,7 @@ func (d *Design) redisContainer() corev1.Container {
 	c.StartupProbe = probe(2, 43200, "sh", confDir+"/"+readyKey)
 	c.ReadinessProbe = probe(10, 2, "sh", confDir+"/"+readyKey)
 	c.LivenessProbe = probe(30, 3, "redis-cli", "ping") // any answer will do
+	c.Lifecycle = awaitHandover()
 	return c
 }
 
@@ -165,7 +170,12 @@ func (d *Design) sentinelContainer() corev1.Container {
 		TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(sentinelPort)},
 	}}
 	c.LivenessProbe = probe(30, 3, "redis-cli", "-p", "26379", "ping")
+	c.Lifecycle = awaitHandover() // the quorum may need this Sentinel
 	return c
+}
+
+func awaitHandover() *corev1.Lifecycle {
+	return &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: []string{"sh", confDir + "/" + preStopKey}}}}
 }
 
 func (d *Design) metricsContainer() corev1.Container {
