@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net"
 	"regexp"
@@ -44,7 +45,22 @@ type StorageSpec struct {
 	Exclusive bool `json:"exclusive,omitempty"`
 	// Backup schedules backups. Nil disables them.
 	Backup *BackupPlan `json:"backup,omitempty"`
+	// Kubernetes customizes the pods. Only the kubernetes driver accepts it.
+	Kubernetes StoragePods `json:"kubernetes,omitzero"`
 }
+
+// StoragePods customizes the pods of a persistent instance. A change restarts the servers
+// that it concerns, one at a time.
+type StoragePods struct {
+	// Tolerations has the syntax of a pod's spec.tolerations, and applies to all servers.
+	Tolerations json.RawMessage `json:"tolerations,omitempty"`
+	// Resources has the form {"tikv": {"cpu": 4, "memory": "16Gi"}, "pd": …, "tidb": …}.
+	// Each value is both request and limit.
+	Resources json.RawMessage `json:"resources,omitempty"`
+}
+
+// IsZero reports whether no field is set.
+func (p StoragePods) IsZero() bool { return len(p.Tolerations)+len(p.Resources) == 0 }
 
 // StorageReplicas counts the servers of TiDB.
 type StorageReplicas struct {
@@ -156,6 +172,37 @@ type UpdateStorage struct {
 	// Backup replaces the backup plan. An empty plan disables backups.
 	Backup   *BackupPlan `json:"backup,omitempty"`
 	Password *string     `json:"password,omitempty"`
+	// Kubernetes replaces all of StorageSpec.Kubernetes; {} restores the defaults.
+	Kubernetes *StoragePods `json:"kubernetes,omitempty"`
+}
+
+// ApplyTo changes the fields of spec that the update sets, without validating them.
+// Raft's state machine calls it, so its result must be the same in every version.
+func (u *UpdateStorage) ApplyTo(spec *StorageSpec) {
+	set(&spec.StorageSize, u.StorageSize)
+	set(&spec.Exclusive, u.Exclusive)
+	set(&spec.Kubernetes, u.Kubernetes)
+	if r := u.Replicas; r != nil {
+		to := &spec.Replicas
+		to.PD, to.TiKV, to.TiDB = cmp.Or(r.PD, to.PD), cmp.Or(r.TiKV, to.TiKV), cmp.Or(r.TiDB, to.TiDB)
+	}
+	if p := u.Parameters; p != nil {
+		to := &spec.Parameters
+		to.PD, to.TiKV, to.TiDB = changeParameters(to.PD, p.PD), changeParameters(to.TiKV, p.TiKV), changeParameters(to.TiDB, p.TiDB)
+	}
+	spec.External = cmp.Or(u.External, spec.External)
+	spec.Backup = cmp.Or(u.Backup, spec.Backup)
+}
+
+// changeParameters returns the new parameters for one kind of server. {} clears them.
+func changeParameters(old, by json.RawMessage) json.RawMessage {
+	switch string(by) {
+	case "":
+		return old
+	case "{}":
+		return nil
+	}
+	return by
 }
 
 // ApplyDefaults fills fields that are zero; NodeTag has no default.

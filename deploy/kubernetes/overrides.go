@@ -34,14 +34,14 @@ func parseOverrides(k *wire.KubernetesSpec) (o overrides, err error) {
 		}
 	}
 	err = cmp.Or(
-		decodeField("tolerations", k.Tolerations, &o.tolerations, "pod.spec.tolerations"),
-		decodeField("node_affinity", k.NodeAffinity, &o.affinity, "pod.spec.affinity.nodeAffinity"),
-		decodeField("resources", k.Resources, &o.resources, "pod.spec.containers.resources"),
+		decodeField("tolerations", k.Tolerations, &o.tolerations, "see kubectl explain pod.spec.tolerations"),
+		decodeField("node_affinity", k.NodeAffinity, &o.affinity, "see kubectl explain pod.spec.affinity.nodeAffinity"),
+		decodeField("resources", k.Resources, &o.resources, "see kubectl explain pod.spec.containers.resources"),
 	)
 	return o, err
 }
 
-func decodeField(name string, raw json.RawMessage, into any, syntax string) error {
+func decodeField(name string, raw json.RawMessage, into any, remedy string) error {
 	if len(raw) == 0 {
 		return nil
 	}
@@ -50,7 +50,7 @@ func decodeField(name string, raw json.RawMessage, into any, syntax string) erro
 		err = fmt.Errorf("%s has the wrong type (%s)", cmp.Or(wrong.Field, "the value"), wrong.Value)
 	}
 	if err = cmp.Or(err, cmp.Or(unknown...)); err != nil {
-		return invalid("kubernetes."+name, "%v: see kubectl explain %s", err, syntax)
+		return invalid("kubernetes."+name, "%v: %s", err, remedy)
 	}
 	return nil
 }

@@ -62,11 +62,16 @@ func (d *TiDBDesign) Objects() ([]*unstructured.Unstructured, error) {
 	if err != nil {
 		return nil, err
 	}
+	pods, err := parseStoragePods(&d.Spec.Kubernetes)
+	if err != nil {
+		return nil, err
+	}
+	fitReserve(tikv, d.Spec.StorageSize)
 	return []*unstructured.Unstructured{
 		d.secret(), d.configMap(), d.cluster(),
-		d.group(kindPD, d.Spec.Replicas.PD, pd, pdStorage),
-		d.group(kindTiKV, d.Spec.Replicas.TiKV, tikv, d.Spec.StorageSize),
-		d.group(kindTiDB, d.Spec.Replicas.TiDB, tidb, ""),
+		d.group(kindPD, d.Spec.Replicas.PD, pd, pdStorage, &pods),
+		d.group(kindTiKV, d.Spec.Replicas.TiKV, tikv, d.Spec.StorageSize, &pods),
+		d.group(kindTiDB, d.Spec.Replicas.TiDB, tidb, "", &pods),
 		d.service(),
 	}, nil
 }
@@ -111,10 +116,12 @@ func (d *TiDBDesign) cluster() *unstructured.Unstructured {
 
 // group returns the group of one kind of server. storage is the size of each server's
 // volume, or empty for none.
-func (d *TiDBDesign) group(k kind, replicas int, conf tidbconf.Settings, storage string) *unstructured.Unstructured {
+func (d *TiDBDesign) group(k kind, replicas int, conf tidbconf.Settings, storage string, pods *storagePods) *unstructured.Unstructured {
 	marked := content{"labels": content{storageLabel: string(d.ID)}}
-	overlay := content{"pod": content{"metadata": marked, "spec": d.placement(k)}}
+	pod := d.placement(k)
+	overlay := content{"pod": content{"metadata": marked, "spec": pod}}
 	template := content{"version": d.version(k), "overlay": overlay}
+	pods.addTo(k, template, pod)
 	if toml := conf.TOML(); toml != "" {
 		template["config"] = toml
 	}

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"cmp"
-	"encoding/json"
 	"reflect"
 
 	"github.com/framedb/framedb/client/wire"
@@ -69,7 +67,7 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	spec := old.StorageSpec
-	c.change(&spec)
+	c.ApplyTo(&spec)
 	spec.ApplyDefaults()
 	if err := spec.Validate(); err != nil {
 		return nil, err
@@ -89,36 +87,6 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 	row.Generation++
 	t.putStorage(&row)
 	return &row, nil
-}
-
-func (c UpdateStorage) change(spec *wire.StorageSpec) {
-	set(&spec.StorageSize, c.StorageSize)
-	set(&spec.Exclusive, c.Exclusive)
-	if r := c.Replicas; r != nil {
-		to := &spec.Replicas
-		to.PD, to.TiKV, to.TiDB = cmp.Or(r.PD, to.PD), cmp.Or(r.TiKV, to.TiKV), cmp.Or(r.TiDB, to.TiDB)
-	}
-	if p := c.Parameters; p != nil {
-		to := &spec.Parameters
-		to.PD, to.TiKV, to.TiDB = changeParameters(to.PD, p.PD), changeParameters(to.TiKV, p.TiKV), changeParameters(to.TiDB, p.TiDB)
-	}
-	if c.External != nil {
-		spec.External = c.External
-	}
-	if c.Backup != nil {
-		spec.Backup = c.Backup
-	}
-}
-
-// changeParameters returns the new parameters for one kind of server. {} clears them.
-func changeParameters(old, by json.RawMessage) json.RawMessage {
-	switch string(by) {
-	case "":
-		return old
-	case "{}":
-		return nil
-	}
-	return by
 }
 
 func (t *tx) changePassword(id wire.FrameDBID, password *string) (changed bool, err error) {
@@ -201,10 +169,4 @@ func (c ReportStorage) apply(t *tx) (any, error) {
 		t.putStorage(&row)
 	}
 	return nil, nil
-}
-
-func set[T any](to *T, from *T) {
-	if from != nil {
-		*to = *from
-	}
 }
