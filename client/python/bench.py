@@ -1,121 +1,163 @@
-"""How long readers wait for a new frame with this package, with redis-py and with vineyard, in the same run.
+"""A writer or a consumer for `make bench`, with this package, Redis Streams or iceoryx2.
 
-A writer stores one frame at a time, and each of several processes reads it. The ways take turns frame by frame. The
-time is from the acknowledged write to the reader's data, whose ends are checked. redis-py uses Redis' unix socket.
-vineyard takes part up to Python 3.11, the newest that it is built for. `make bench` runs this with its own agent.
+internal/bench/pipeline.go starts these processes, and describes their argument and their messages.
 """
 
+import ctypes
+import json
 import os
-import statistics
-import subprocess
+import struct
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-import redis
+sys.path.insert(0, str(Path(__file__).parent / "src"))
 
-HERE = Path(__file__).parent
-sys.path[:0] = [str(HERE / "src"), str(HERE / "tests")]
-
-from agents import Agent, eventually  # noqa: E402 (it is in tests)
-
-import framedb  # noqa: E402 (it is in src)
-
-WITH_VINEYARD = sys.version_info < (3, 12)
-if WITH_VINEYARD:
-    import vineyard.bdist
-
-ROUNDS, FRAMES_A_ROUND = 7, 15
-SOURCE = "bench"
-SIZES = {"300 KiB": (320, 320), "raw 1080p": (1920, 1080)}
-PAIRS = [("put", "redis-py"), ("shared", "redis-py"), *[("shared", "vineyard")] * WITH_VINEYARD]
-WAYS = sorted({way for pair in PAIRS for way in pair})
+NAME = "bench"
+REPORTS = 3  # the descriptor of the pipe from the consumers to the writer
+REPORT = struct.Struct("qq")
+MARKER = b"F"
 
 
-def read(place: Path) -> None:
-    """Read the frames named on stdin, and print each latency in seconds."""
-    db = framedb.connect(f"unix://{place}/d/agent.sock")
-    password = (place / "d/password").read_text().strip()
-    plain = redis.Redis(unix_socket_path=f"{place}/d/sockets/bench-redis-node-0.sock", password=password)
-    ways = dict.fromkeys(("put", "shared"), lambda key: db.get(key).data) | {"redis-py": plain.get}
-    if WITH_VINEYARD:
-        store = vineyard.connect(f"{place}/vineyard.sock")
-        ways["vineyard"] = lambda key: store.get(vineyard.ObjectID(int(key)))
-    print("ready", flush=True)
-    for line in sys.stdin:
-        way, key, since = line.split()
-        data = ways[way](key)
-        assert data[0] == data[-1] == 7
-        print(time.monotonic() - float(since), flush=True)
-        del data
+class FrameDB:
+    """This package with its default options."""
+
+    def __init__(self, role: dict[str, Any]) -> None:
+        import framedb
+
+        self.role, self.db = role, framedb.connect("unix://" + role["address"])
+
+    def writer(self) -> Callable[[bytes], object]:
+        """Return a function that stores a frame."""
+        if self.role["way"] == "ingestion":
+            self.db._data._password = ""  # as in a program to which the agent does not give it
+        return lambda data: self.db.put(NAME, {"608x608": data})
+
+    def frames(self, group: str, ready: Callable[[], object]) -> Iterator[Any]:
+        """Yield the data of each frame."""
+        with self.db.consume(NAME, group=group, keep_last=self.role["window"]) as consumer:
+            ready()
+            for frame in consumer:
+                assert not frame.dropped
+                yield frame.data
 
 
-@contextmanager
-def written(db: framedb.FrameDB, store: Any, way: str, size: str, data: bytes) -> Iterator[str]:
-    """Store a frame, yield its key, and remove it."""
-    if way == "vineyard":
-        stored = store.put(np.frombuffer(data, np.uint8))
-        yield str(int(stored))
-        store.delete(stored)
-    else:
-        key = db.put(SOURCE, {size: data}, format="bgr24", share=way == "shared")
-        yield f"{key}__{size}"
-        db.ack(key)
+class Streams:
+    """redis-py with hiredis. A consumer sends XACK together with the next XREADGROUP."""
+
+    def __init__(self, role: dict[str, Any]) -> None:
+        import redis
+
+        self.role, self.redis = role, redis.Redis(unix_socket_path=role["address"], socket_timeout=None)
+
+    def writer(self) -> Callable[[bytes], object]:
+        """Return a function that stores a frame."""
+        return lambda data: self.redis.xadd(NAME, {"data": data}, maxlen=self.role["window"], approximate=False)
+
+    def frames(self, group: str, ready: Callable[[], object]) -> Iterator[Any]:
+        """Yield the data of each frame."""
+        self.redis.xgroup_create(NAME, group, mkstream=True)
+        ready()
+        pipe = self.redis.pipeline(transaction=False)
+        while True:
+            [[_, [(entry, fields)]]] = pipe.xreadgroup(group, "c", {NAME: ">"}, count=1, block=0).execute()[-1]
+            yield fields[b"data"]
+            pipe.xack(NAME, group, entry)
 
 
-def measure(db: framedb.FrameDB, store: Any, name: str, readers: list[subprocess.Popen[str]]) -> None:
-    """Print the comparison for frames of one size."""
-    width, height = SIZES[name]
-    data = b"\7" * (width * height * 3)
-    rounds: list[dict[str, float]] = []
-    for _ in range(ROUNDS):
-        waits: dict[str, list[float]] = {way: [] for way in WAYS}
-        for way in WAYS * FRAMES_A_ROUND:
-            with written(db, store, way, f"{width}x{height}", data) as key:
-                order = f"{way} {key} {time.monotonic()}\n".encode()
-                for reader in readers:
-                    os.write(reader.stdin.fileno(), order)
-                waits[way] += [float(reader.stdout.readline()) for reader in readers]
-        rounds.append({way: statistics.median(waits[way]) for way in WAYS})
-    for ours, peer in PAIRS:
-        ratios = sorted(r[peer] / r[ours] for r in rounds)
-        times = ", ".join(f"{statistics.median(r[way] for r in rounds) * 1e6:.0f} µs" for way in (ours, peer))
-        what = f"{name}, {ours}, {len(readers)} readers, against {peer}"
-        spread = f"{statistics.median(ratios):.1f} ({ratios[0]:.1f} to {ratios[-1]:.1f})"
-        print(f"{what:<52}{spread:<24}{times}", flush=True)
+class Iceoryx2:
+    """One copy into shared memory, and an event that wakes the consumers. Nothing is stored."""
+
+    def __init__(self, role: dict[str, Any]) -> None:
+        import iceoryx2 as iox
+
+        iox.set_log_level(iox.LogLevel.Error)
+        config = iox.config.default()
+        config.global_cfg.root_path = iox.Path.new(role["address"])
+        self.role, self.node = role, iox.NodeBuilder.new().config(config).create(iox.ServiceType.Ipc)
+        name = iox.ServiceName.new(f"{NAME}-{os.getppid()}")
+        samples = self.node.service_builder(name).publish_subscribe(iox.Slice[ctypes.c_uint8]).max_publishers(1)
+        samples = samples.max_subscribers(role["groups"]).subscriber_max_buffer_size(role["window"])
+        self.samples, self.events = samples.open_or_create(), self.node.service_builder(name).event().open_or_create()
+
+    def writer(self) -> Callable[[bytes], object]:
+        """Return a function that sends a frame."""
+        publisher = self.samples.publisher_builder().initial_max_slice_len(self.role["size"]).create()
+        notifier = self.events.notifier_builder().create()
+
+        def write(data: bytes) -> None:
+            sample = publisher.loan_slice_uninit(len(data))
+            ctypes.memmove(sample.payload_ptr, data, len(data))
+            sample.assume_init().send()
+            notifier.notify()
+
+        return write
+
+    def frames(self, group: str, ready: Callable[[], object]) -> Iterator[Any]:
+        """Yield the data of each frame."""
+        subscriber, listener = self.samples.subscriber_builder().create(), self.events.listener_builder().create()
+        ready()
+        while True:
+            listener.blocking_wait()
+            while (sample := subscriber.receive()) is not None:
+                yield sample.payload().as_memory_view().cast("B")
+                sample.delete()
 
 
-def start_vineyard(stack: ExitStack, socket: Path) -> Any:
-    """Start a server that listens on a unix socket only, and return a client."""
-    program = Path(vineyard.bdist.__path__[0]) / "vineyardd"
-    command = [program, f"--socket={socket}", "--meta=local", "--norpc", "--size=1G"]
-    stack.callback(stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL)).terminate)
-    eventually(socket.exists, "vineyardd does not start")
-    return vineyard.connect(str(socket))
+def consume(system: Any, role: dict[str, Any]) -> None:
+    """Check the length and both ends of each frame, and report it."""
+
+    def report() -> None:
+        os.write(REPORTS, REPORT.pack(role["group"], time.monotonic_ns()))
+
+    frames = system.frames(f"group-{role['group']}", report)
+    for data in frames:
+        if len(data) == 1:
+            frames.close()
+            return
+        assert (len(data), data[0], data[-1]) == (role["size"], MARKER[0], MARKER[0])
+        report()
+
+
+def serve_orders(system: Any, role: dict[str, Any]) -> None:
+    """Write frames as the lines of stdin say."""
+    in_flight = [1] * role["groups"]  # the first report says that a consumer is ready
+
+    def await_reports(most: int) -> list[int]:
+        times = []
+        while max(in_flight) > most:
+            reports = os.read(REPORTS, 4096) or sys.exit("the consumers have ended")
+            for group, at in REPORT.iter_unpack(reports):
+                in_flight[group] -= 1
+                times.append(at)
+        return times
+
+    await_reports(0)
+    write, data = system.writer(), MARKER + os.urandom(role["size"] - 2) + MARKER
+    for order in map(json.loads, sys.stdin):
+        frames, delays, begin = 0, [], time.monotonic_ns()
+        while not frames or time.monotonic_ns() - begin < order["for"]:
+            start = time.monotonic_ns()
+            write(data)
+            frames += 1
+            in_flight[:] = [n + 1 for n in in_flight]
+            if order["interval"]:  # before the reports, which would wake the writer
+                time.sleep(max(0, start + order["interval"] - time.monotonic_ns()) / 1e9)
+                delays += [at - start for at in await_reports(0)]
+            await_reports(order["window"] - 1)
+        await_reports(0)
+        print(json.dumps({"frames": frames, "took": time.monotonic_ns() - begin, "delays": delays}), flush=True)
+    write(b"\0")
 
 
 def main() -> None:
-    """Start the servers and the readers, and measure."""
-    print("Python", sys.version.split()[0])
-    with ExitStack() as stack:
-        agent = Agent()
-        stack.callback(agent.remove)
-        db = stack.enter_context(framedb.connect(agent.start().addr))
-        db.create_cluster("bench")
-        db.map(SOURCE, groups=False, ref_count=1)
-        store = start_vineyard(stack, agent.dir / "vineyard.sock") if WITH_VINEYARD else None
-        command, pipe = [sys.executable, __file__, agent.dir], subprocess.PIPE
-        readers = [stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True)) for _ in range(8)]
-        for reader in readers:
-            assert reader.stdout.readline() == "ready\n"
-        for n in (2, 8):
-            for name in SIZES:
-                measure(db, store, name, readers[:n])
+    """Act as the argument says."""
+    role = json.loads(sys.argv[1])
+    system = {"FrameDB": FrameDB, "Redis Streams": Streams, "iceoryx2": Iceoryx2}[role["system"]](role)
+    (serve_orders if role["group"] < 0 else consume)(system, role)
 
 
 if __name__ == "__main__":
-    read(Path(sys.argv[1])) if sys.argv[1:] else main()
+    main()

@@ -42,15 +42,15 @@ def pythons():
     return [found[v] for v in sorted({usable[0], usable[-1]})]
 
 
-def environment(version, program):
+def environment(version, program, requirements=REQUIREMENTS):
     """Return the Python of a virtual environment with all that is needed."""
-    wanted = hashlib.sha256(REQUIREMENTS.read_bytes()).hexdigest()
+    wanted = hashlib.sha256(requirements.read_bytes()).hexdigest()
     place = CACHE / version
     python, done = place / "bin" / "python", place / "requirements"
     if not done.exists() or done.read_text() != wanted:
-        print(f"client/python: making an environment with Python {version}", flush=True)
+        print(f"client/python: making an environment with Python {version}", file=sys.stderr)
         subprocess.run([program, "-m", "venv", "--clear", str(place)], check=True)
-        pip = [str(python), "-m", "pip", "install", "-q", "--disable-pip-version-check", "-r", str(REQUIREMENTS)]
+        pip = [str(python), "-m", "pip", "install", "-q", "--disable-pip-version-check", "-r", str(requirements)]
         subprocess.run(pip, check=True)
         done.write_text(wanted)
     return str(python)
@@ -102,12 +102,9 @@ def test():
 
 
 def bench():
-    """Compare with redis-py and vineyard, with each Python."""
-    for version, program in pythons():
-        python = environment(version, program)
-        peer = "vineyard==0.24.2; python_version < '3.12'"
-        subprocess.run([python, "-m", "pip", "install", "-q", "--disable-pip-version-check", peer], check=True)
-        subprocess.run([python, str(HERE / "bench.py")], check=True)
+    """Print the path of a Python that has the peers of bench.py."""
+    version, program = pythons()[-1]
+    print(environment(f"{version}-bench", program, HERE / "bench-requirements.txt"))
     return 0
 
 

@@ -78,9 +78,17 @@ func TestAFailureAbortsAndCleansUp(t *testing.T) {
 }
 
 func TestBadFlagsAreRejected(t *testing.T) {
-	for _, bad := range []string{"-run=x", "-rounds=0", "-slot=1h", "-kills=101", "data"} {
+	for _, bad := range []string{"-run=x", "-rounds=0", "-slot=1h", "-kills=101", "-cells=go/2KiB/*/*", "data"} {
 		if new(bench).parseFlags([]string{bad}) == nil {
 			t.Errorf("%s was accepted", bad)
+		}
+	}
+}
+
+func TestSelectCells(t *testing.T) {
+	for patterns, want := range map[string]int{"goals": len(deliveryGoals), "go/1KiB/*/direct": 3, "go/1KiB/*/direct,*/1KiB/2/direct": 4} {
+		if got, err := selectCells(strings.Split(patterns, ",")); err != nil || len(got) != want {
+			t.Errorf("%s: got %v, %v; want %d cells", patterns, got, err, want)
 		}
 	}
 }

@@ -103,10 +103,14 @@ func (b *bench) compare(c comparison) {
 		}
 		ratios = append(ratios, median(turns))
 	}
+	b.reportRatios(c.name, ratios, c.least, fmt.Sprintf("%s; %s: %s", c.describe(median(ours)), c.peer, c.describe(median(theirs))))
+}
+
+// reportRatios adds the median of the rounds' ratios, with its confidence interval.
+func (b *bench) reportRatios(name string, ratios []float64, least float64, detail string) {
 	ratio, cut := median(ratios), cutOff(len(ratios))
 	low, high := ratios[cut], ratios[len(ratios)-1-cut]
-	b.rows = append(b.rows, row{c.name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{least: c.least}.judge(ratio, high),
-		fmt.Sprintf("%s; %s: %s", c.describe(median(ours)), c.peer, c.describe(median(theirs)))})
+	b.rows = append(b.rows, row{name, ratio, fmt.Sprintf("× (%.2f-%.2f)", low, high), goal{least: least}.judge(ratio, high), detail})
 }
 
 func (c comparison) describe(rate float64) string {

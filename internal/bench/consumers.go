@@ -15,7 +15,7 @@ import (
 )
 
 // measureConsumers runs cameras whose frames two groups consume. It lowers the number
-// of cameras until the consumers keep up, then measures take and ack with tiny frames.
+// of cameras until the consumers keep up.
 func measureConsumers(b *bench) {
 	n := b.startNode()
 	sources := b.mapCameras(n, json.RawMessage(`{"groups":true}`))
@@ -34,7 +34,6 @@ func measureConsumers(b *bench) {
 			keepsUp = run(count, fmt.Sprint("Share ", share), sizes, share)
 		}
 	}
-	run(cameras, "1 KiB", map[string][]byte{sizeLabel: newData(1 << 10)}, false)
 }
 
 // filmAndConsume returns the P99 in milliseconds from a frame's due time until a consumer

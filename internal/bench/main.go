@@ -31,7 +31,7 @@ type group struct {
 }
 
 var groups = []group{
-	{"agent", measureAgent}, {"data", measureData}, {"views", measureViews}, {"decr", measureDecrement},
+	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers},
 	{"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover},
 }
@@ -43,6 +43,8 @@ type bench struct {
 	groups                []group
 	binary, match         string
 	bufferPool            string
+	python, pythonDir     string
+	cells                 []cell
 	rounds, starts, kills int
 	slot, idle            time.Duration
 	json                  bool
@@ -57,8 +59,8 @@ func main() {
 	b := &bench{ctx: ctx}
 	var err error
 	switch os.Getenv(envRole) {
-	case "reader":
-		err = b.try(runReader)
+	case "worker":
+		err = b.try(runWorker)
 	case "transfer":
 		err = b.try(runTransfer)
 	default:
@@ -81,13 +83,16 @@ func (b *bench) parseFlags(args []string) error {
 	f := flag.NewFlagSet("bench", flag.ExitOnError)
 	run := f.String("run", strings.Join(names, ","), "groups to run")
 	f.StringVar(&b.match, "match", "", `skip comparisons whose name lacks this text, such as "6 MiB, TCP"`)
+	cells := f.String("cells", "*/*/*/direct,*/*/2/*", `cases of delivery: "goals", or patterns for LANGUAGE/SIZE/GROUPS/WAY such as go/300KiB/*/ingestion`)
+	f.StringVar(&b.python, "python", "", "a Python with the packages that check.py names; by default check.py installs one")
+	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
 	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")
 	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")
 	f.DurationVar(&b.slot, "slot", 120*time.Millisecond, "how long each side runs in a round, 10ms to 10s")
 	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
-	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory is read")
+	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
@@ -105,7 +110,9 @@ func (b *bench) parseFlags(args []string) error {
 	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
 		return errors.New("-slot must be 10ms to 10s")
 	}
-	return nil
+	var err error
+	b.cells, err = selectCells(strings.Split(*cells, ","))
+	return err
 }
 
 // run measures the selected groups. If one fails, the others still run.
@@ -145,11 +152,13 @@ func errOf[T any](_ T, err error) error { return err }
 
 // try runs measure and then its cleanups, in reverse order.
 func (b *bench) try(measure func(*bench)) (err error) {
+	outer := b.cleanups
+	b.cleanups = nil
 	defer func() {
 		for _, cleanup := range slices.Backward(b.cleanups) {
 			err = errors.Join(err, cleanup())
 		}
-		b.cleanups = nil
+		b.cleanups = outer
 		switch p := recover().(type) {
 		case nil:
 		case failure:
