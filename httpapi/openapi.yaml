@@ -2334,10 +2334,11 @@ components:
           <<: &settings
             enable_metrics: {type: boolean}
             backup: {type: boolean, description: append-only file}
+            across_nodes: {type: boolean, description: 'each member runs on a different node of the tag; needs 3 replicas and 3 nodes, and is chosen at creation'}
             max_memory: {type: integer, minimum: 0, description: "memory limit of each member in bytes, at least 1048576; 0 sets no explicit limit"}
             max_memory_default: {type: boolean, description: 'max_memory was chosen by FrameDB, as none was given'}
             max_memory_policy: {enum: ['', noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random, volatile-ttl]}
-            down_after_ms: {type: integer, description: '100 to 3600000, 0 is the default, 60000'}
+            down_after_ms: {type: integer, description: '100 to 3600000, 0 is the default, 60000, or 5000 with across_nodes'}
             failover_timeout_ms: {type: integer, description: '1000 to 3600000, 0 is the default, 18000'}
             parallel_syncs: {type: integer, description: '1 to 100, 0 is the default, 1'}
             kubernetes: {$ref: '#/components/schemas/KubernetesSpec'}
@@ -2358,6 +2359,7 @@ components:
       properties:
         name: {$ref: '#/components/schemas/ClusterName'}
         <<: *spec
+        placement: {type: array, items: {$ref: '#/components/schemas/NodeName'}, description: 'the node of each member, by ordinal; only with across_nodes and the process driver'}
         generation: {type: integer}
         status:
           type: object
@@ -2371,6 +2373,15 @@ components:
             master: {$ref: '#/components/schemas/FrameDBID'}
             owner: {$ref: '#/components/schemas/NodeName'}
             owner_epoch: {type: integer}
+            data_loss:
+              type: object
+              description: the latest loss of all frames
+              required: [at, keys]
+              properties:
+                at: {type: string, format: date-time}
+                keys: {type: integer, description: 'the last observed number of keys, or -1'}
+                recreated: {type: boolean, description: neither processes nor files were left}
+                from: {$ref: '#/components/schemas/NodeName'}
         create_index: {type: integer}
         modify_index: {type: integer}
     RemovedCluster:

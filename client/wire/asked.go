@@ -28,6 +28,9 @@ func (s *ClusterSpec) CheckNew() error {
 // CheckFor applies the rules of CheckNew to an update of a cluster with spec s. Unchanged
 // values are always accepted.
 func (u *UpdateCluster) CheckFor(s *ClusterSpec) error {
+	if err := u.CheckFixed(s); err != nil {
+		return err
+	}
 	if u.MaxMemoryPolicy != nil && *u.MaxMemoryPolicy != s.MaxMemoryPolicy {
 		if err := checkPolicy(*u.MaxMemoryPolicy); err != nil {
 			return err
@@ -35,6 +38,14 @@ func (u *UpdateCluster) CheckFor(s *ClusterSpec) error {
 	}
 	if value := u.Settings[queryBuffer]; value != nil && !SameSetting(queryBuffer, *value, s.Settings[queryBuffer]) {
 		return checkQueryBuffer(*value)
+	}
+	return nil
+}
+
+// CheckFixed rejects an update that changes a setting which is chosen at creation.
+func (u *UpdateCluster) CheckFixed(s *ClusterSpec) error {
+	if u.AcrossNodes != nil && *u.AcrossNodes != s.AcrossNodes {
+		return InField("across_nodes", Errorf(CodeInvalidArgument, "it is chosen at creation: create another cluster, and reassign the sources to it"))
 	}
 	return nil
 }

@@ -53,6 +53,9 @@ type Cluster struct {
 	// Metadata is a JSON object that users keep beside the cluster; FrameDB does
 	// not read it. At most MaxClusterMetadata bytes.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// Placement names the node of each member, by ordinal, in a cluster across nodes that runs
+	// as processes. Members that have no node yet are missing at its end.
+	Placement []NodeName `json:"placement,omitempty"`
 	// Generation counts the changes of the spec, from 1.
 	Generation  uint64        `json:"generation"`
 	Status      ClusterStatus `json:"status"`
@@ -78,6 +81,20 @@ type ClusterStatus struct {
 	Owner NodeName `json:"owner,omitempty"`
 	// OwnerEpoch increases with each change of owner. It fences off the previous owner.
 	OwnerEpoch uint64 `json:"owner_epoch"`
+	// DataLoss is the latest loss of all frames. It is not stored while an agent of an older
+	// version is registered.
+	DataLoss DataLoss `json:"data_loss,omitzero"`
+}
+
+// DataLoss records that a cluster became empty: it restarted without backup, or was recreated.
+type DataLoss struct {
+	At time.Time `json:"at"`
+	// Keys is the master's last observed key count, or -1 if unknown.
+	Keys int64 `json:"keys"`
+	// Recreated is true if the cluster had neither processes nor files left. From is the node
+	// that had them before a takeover, or else empty.
+	Recreated bool     `json:"recreated,omitempty"`
+	From      NodeName `json:"from,omitempty"`
 }
 
 // Instance is a Redis member or a persistent database, with its last known address.

@@ -12,6 +12,9 @@ const (
 	// MaxReplicas bounds the members of a cluster. More than a few bring no benefit, and the
 	// master sends every write to each replica.
 	MaxReplicas = 100
+	// MinAcrossNodes is the least number of members, and so of nodes, of a cluster across
+	// nodes. With two, the loss of one would leave no majority of Sentinels.
+	MinAcrossNodes = 3
 	// MaxClustersPerCall bounds createClusters and removeClusters.
 	MaxClustersPerCall = 1000
 	// MaxMembersPerCall bounds the total number of members in one createClusters call.
@@ -40,6 +43,11 @@ type ClusterSpec struct {
 	EnableMetrics bool `json:"enable_metrics"`
 	// Backup turns the append-only file on; off by default.
 	Backup bool `json:"backup"`
+	// AcrossNodes puts each member on a different node of the tag, so that the cluster
+	// survives the loss of a node. It is chosen at creation.
+	AcrossNodes bool `json:"across_nodes,omitempty"`
+	// TLS makes Redis and Sentinel accept only TLS on their TCP ports.
+	TLS bool `json:"tls,omitempty"`
 	// MaxMemory limits each member, in bytes; 0 means no limit. A cluster that is created with
 	// 0 gets a share of its nodes' memory, if that is known.
 	MaxMemory int64 `json:"max_memory,omitempty"`
@@ -50,7 +58,7 @@ type ClusterSpec struct {
 	// instance refuses writes rather than dropping frames.
 	MaxMemoryPolicy string `json:"max_memory_policy"`
 	// DownAfter is how long a member must be unreachable before a Sentinel considers it down,
-	// in milliseconds; default 60000.
+	// in milliseconds; default 60000, or 5000 with AcrossNodes.
 	DownAfter int64 `json:"down_after_ms"`
 	// FailoverTimeout is Sentinel's failover-timeout in milliseconds; default 18000.
 	FailoverTimeout int64 `json:"failover_timeout_ms"`
@@ -91,12 +99,17 @@ func (k KubernetesSpec) IsZero() bool { return reflect.ValueOf(k).IsZero() }
 // SpecVersion is the newest version of ClusterSpec. Agents announce it by gossip.
 // An agent drops fields that it does not know, so every new field needs a new
 // version, here and in ClusterSpec.RequiredVersion.
-const SpecVersion = 1
+const SpecVersion = 2
 
 // RequiredVersion returns the SpecVersion that all agents need in order to store s,
 // and the JSON name of the field that requires it.
 func (s *ClusterSpec) RequiredVersion() (version int, field string) {
-	if !s.Kubernetes.IsZero() {
+	switch {
+	case s.AcrossNodes:
+		return 2, "across_nodes"
+	case s.TLS:
+		return 2, "tls"
+	case !s.Kubernetes.IsZero():
 		return 1, "kubernetes"
 	}
 	return 0, ""
@@ -113,6 +126,9 @@ type UpdateCluster struct {
 	DownAfter       *int64  `json:"down_after_ms,omitempty"`
 	FailoverTimeout *int64  `json:"failover_timeout_ms,omitempty"`
 	ParallelSyncs   *int    `json:"parallel_syncs,omitempty"`
+	TLS             *bool   `json:"tls,omitempty"`
+	// AcrossNodes must be the cluster's present value, since it cannot change.
+	AcrossNodes *bool `json:"across_nodes,omitempty"`
 	// Settings sets the named parameters. A null value makes FrameDB stop managing the
 	// parameter; members keep its current value until they restart.
 	Settings map[string]*string `json:"settings,omitempty"`
@@ -129,6 +145,8 @@ func (u *UpdateCluster) ApplyTo(spec *ClusterSpec) {
 	set(&spec.Quorum, u.Quorum)
 	set(&spec.EnableMetrics, u.EnableMetrics)
 	set(&spec.Backup, u.Backup)
+	set(&spec.AcrossNodes, u.AcrossNodes)
+	set(&spec.TLS, u.TLS)
 	if u.MaxMemory != nil && *u.MaxMemory != spec.MaxMemory {
 		spec.MaxMemory, spec.MaxMemoryDefault = *u.MaxMemory, false
 	}
@@ -173,6 +191,9 @@ func (s *ClusterSpec) ApplyDefaults() {
 	}
 	if s.DownAfter == 0 {
 		s.DownAfter = 60_000
+		if s.AcrossNodes {
+			s.DownAfter = 5000 // only this timer can tell that a node is dead
+		}
 	}
 	if s.FailoverTimeout == 0 {
 		s.FailoverTimeout = 18_000
@@ -192,6 +213,10 @@ func (s *ClusterSpec) Validate() error {
 		return InField("replicas", Errorf(CodeInvalidArgument, "%d is out of range: give 1 to %d (members in all, the master among them)", s.Replicas, MaxReplicas))
 	case s.Quorum < 1 || s.Quorum > s.Replicas:
 		return InField("quorum", Errorf(CodeInvalidArgument, "%d is out of range: give 1 to %d (the number of replicas)", s.Quorum, s.Replicas))
+	case s.AcrossNodes && s.Replicas < MinAcrossNodes:
+		return InField("replicas", Errorf(CodeInvalidArgument, "%d members across nodes have no majority after the loss of one: give at least %d", s.Replicas, MinAcrossNodes))
+	case s.AcrossNodes && s.Quorum == s.Replicas:
+		return InField("quorum", Errorf(CodeInvalidArgument, "all %d Sentinels cannot agree after the loss of a node: give at most %d", s.Quorum, s.Replicas-1))
 	case s.MaxMemory < 0 || s.MaxMemory > 0 && s.MaxMemory < 1<<20:
 		return InField("max_memory", Errorf(CodeInvalidArgument, "%d bytes is out of range: give 0 for no bound, or at least 1048576", s.MaxMemory))
 	case !slices.Contains(MemoryPolicies, s.MaxMemoryPolicy):

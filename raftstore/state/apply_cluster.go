@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -61,6 +62,9 @@ func (c UpdateCluster) apply(t *tx) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.CheckFixed(&old.ClusterSpec); err != nil {
+		return nil, err
+	}
 	row := *old
 	c.ApplyTo(&row.ClusterSpec)
 	if err := row.ClusterSpec.Validate(); err != nil {
@@ -79,6 +83,26 @@ func (c UpdateCluster) apply(t *tx) (any, error) {
 	}
 	t.putCluster(&row)
 	return &row, nil
+}
+
+func (c PlaceMembers) apply(t *tx) (any, error) {
+	old, err := t.openCluster(c.Name)
+	switch {
+	case err != nil:
+		return nil, err
+	case !old.AcrossNodes:
+		return nil, wire.Errorf(wire.CodeConflict, "cluster %q is not across nodes", c.Name)
+	case c.Epoch != old.Status.OwnerEpoch:
+		return nil, otherEpoch(Item{Cluster: c.Name}, old.Status.Owner, old.Status.OwnerEpoch, c.Epoch)
+	case len(slices.Compact(slices.Sorted(slices.Values(c.Nodes)))) < len(c.Nodes):
+		return nil, wire.InField("nodes", wire.Errorf(wire.CodeInvalidArgument, "%v names a node twice", c.Nodes))
+	case slices.Equal(c.Nodes, old.Placement):
+		return nil, nil
+	}
+	row := *old
+	row.Placement = c.Nodes
+	t.putCluster(&row)
+	return nil, nil
 }
 
 func (t *tx) cluster(name wire.ClusterName) (*wire.Cluster, error) {

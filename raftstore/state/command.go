@@ -80,8 +80,8 @@ func (i Item) String() string {
 }
 
 // AssignOwner makes a node the owner of an item and increments OwnerEpoch, which fences
-// the former owner. It records a Leftover for that owner. A ready item is degraded until
-// its new owner reports.
+// the former owner. It records a Leftover for that owner, except in a cluster across nodes,
+// whose members stay where they are. A ready item is degraded until its new owner reports.
 //
 // Epoch is the OwnerEpoch that the proposer saw, so only one of two concurrent assignments
 // succeeds. If the node already owns the item in Epoch or Epoch+1, nothing changes, which
@@ -122,6 +122,16 @@ type ReportCluster struct {
 	Name      wire.ClusterName   `json:"name"`
 	Status    wire.ClusterStatus `json:"status"`
 	Instances []wire.Instance    `json:"instances"`
+}
+
+// PlaceMembers replaces the placement of a cluster across nodes. Epoch is the owner's epoch.
+//
+// Result: none. Errors: ErrNotFound, ErrConflict (another epoch, the cluster is being removed
+// or is not across nodes), ErrInvalidArgument (a node is named twice).
+type PlaceMembers struct {
+	Name  wire.ClusterName `json:"name"`
+	Epoch uint64           `json:"epoch"`
+	Nodes []wire.NodeName  `json:"nodes"`
 }
 
 // ImportCluster stores an unknown cluster that was found running. It starts in
@@ -284,6 +294,7 @@ func (UpdateCluster) Type() CommandType    { return "cluster.update" }
 func (RemoveCluster) Type() CommandType    { return "cluster.remove" }
 func (PurgeCluster) Type() CommandType     { return "cluster.purge" }
 func (ReportCluster) Type() CommandType    { return "cluster.report" }
+func (PlaceMembers) Type() CommandType     { return "cluster.place" }
 func (ImportCluster) Type() CommandType    { return "cluster.import" }
 func (AssignOwner) Type() CommandType      { return "owner.assign" }
 func (ReportUnattended) Type() CommandType { return "owner.unattended" }

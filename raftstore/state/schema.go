@@ -30,6 +30,7 @@ const (
 	byTag     = "tag"     // clusters, loads, nodes
 	byCluster = "cluster" // instances, handovers
 	byOwner   = "owner"   // clusters, persistent
+	byPlace   = "place"   // clusters across nodes
 	byIndex   = "index"   // requests, oldest first
 )
 
@@ -80,7 +81,8 @@ func schema() *memdb.DBSchema {
 		string(wire.TableClusters): table(wire.TableClusters,
 			index(byID, by[wire.Cluster](func(c *wire.Cluster) []byte { return key(string(c.Name)) })),
 			index(byTag, by[wire.Cluster](func(c *wire.Cluster) []byte { return key(string(c.NodeTag), string(c.Name)) })),
-			index(byOwner, by[wire.Cluster](func(c *wire.Cluster) []byte { return ownerKey(c.Status.Owner, string(c.Name)) }))),
+			index(byOwner, by[wire.Cluster](func(c *wire.Cluster) []byte { return ownerKey(c.Status.Owner, string(c.Name)) })),
+			index(byPlace, byEach[wire.Cluster](placementKeys))),
 		string(wire.TableInstances): table(wire.TableInstances,
 			index(byID, by[wire.Instance](func(i *wire.Instance) []byte { return key(string(i.ID)) })),
 			index(byCluster, by[wire.Instance](instanceClusterKey))),
@@ -131,6 +133,13 @@ func ownerKey(owner wire.NodeName, name string) []byte {
 		return nil
 	}
 	return key(string(owner), name)
+}
+
+func placementKeys(c *wire.Cluster) (keys [][]byte) {
+	for _, node := range c.Placement {
+		keys = append(keys, key(string(node), string(c.Name)))
+	}
+	return keys
 }
 
 func leftoverKey(l *Leftover) []byte {

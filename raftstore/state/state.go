@@ -170,6 +170,7 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	RemoveCluster{}.Type():    read[RemoveCluster],
 	PurgeCluster{}.Type():     read[PurgeCluster],
 	ReportCluster{}.Type():    read[ReportCluster],
+	PlaceMembers{}.Type():     read[PlaceMembers],
 	ImportCluster{}.Type():    read[ImportCluster],
 	AssignOwner{}.Type():      read[AssignOwner],
 	ReportUnattended{}.Type(): read[ReportUnattended],

@@ -119,6 +119,11 @@ func (v *View) ClustersOwnedBy(n wire.NodeName) []*wire.Cluster {
 	return many[wire.Cluster](v, string(wire.TableClusters), byOwner, string(n))
 }
 
+// ClustersPlacedOn returns the clusters across nodes that have a member on a node, by name.
+func (v *View) ClustersPlacedOn(n wire.NodeName) []*wire.Cluster {
+	return many[wire.Cluster](v, string(wire.TableClusters), byPlace, string(n))
+}
+
 // LeftoversOn returns the leftovers of items that a node used to own.
 func (v *View) LeftoversOn(n wire.NodeName) []*Leftover {
 	return many[Leftover](v, tableLeftovers, byID, string(n))
