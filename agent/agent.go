@@ -382,6 +382,7 @@ func (a *agent) serve(context.Context) error {
 		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, S3URL: a.s3URL(),
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a},
+		Older: func() []wire.NodeName { return a.older(fieldsVideo) },
 	})
 	if err != nil {
 		return err

@@ -16,9 +16,7 @@ func (a *agent) openConsumers(context.Context) error {
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 		Store: a.store, CatchUp: a.store.CatchUp,
-		Older: func() []wire.NodeName {
-			return lacking(fieldsGroups, a.node, a.gossip.Members(), a.store.View().Nodes())
-		},
+		Older: func() []wire.NodeName { return a.older(fieldsGroups) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	expiring := a.background("group records", func() error {

@@ -30,7 +30,8 @@ const (
 	fieldsAddress      = 3 // wire.ClusterStatus.StableAddress
 	fieldsFailoverUser = 4 // no field: the agent starts failovers as a Sentinel user of its own
 	fieldsGroups       = 5 // the commands and tables of recorded groups
-	fieldsKept         = fieldsGroups
+	fieldsVideo        = 6 // cameras, recordings and the other fields of data format 3
+	fieldsKept         = fieldsVideo
 )
 
 // register records this node in the store once there is a leader. Until then the API
@@ -137,6 +138,11 @@ func (a *agent) allKeepAddress() bool {
 
 func (a *agent) allHaveFailoverUser() bool {
 	return allKeep(fieldsFailoverUser, a.node, a.gossip.Members(), a.store.View().Nodes())
+}
+
+// older returns the registered agents that lack a feature level.
+func (a *agent) older(fields int) []wire.NodeName {
+	return lacking(fields, a.node, a.gossip.Members(), a.store.View().Nodes())
 }
 
 // allKeep reports whether all registered agents support a feature level. An agent that

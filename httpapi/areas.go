@@ -51,7 +51,7 @@ func newShared(cfg *Config) (s shared, err error) {
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.others, Stopping: s.stopping,
+		Clusters: s.clusters, Others: s.others, Stopping: s.stopping, Older: cfg.Older,
 	})
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,

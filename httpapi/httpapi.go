@@ -38,6 +38,9 @@ type Config struct {
 	SocketDir string
 	StartedAt time.Time
 
+	// Older returns the agents that would drop the fields of data format 3. nil means none.
+	Older func() []wire.NodeName
+
 	Store     Store
 	Raft      Raft
 	Sync      Synchronizer

@@ -2206,7 +2206,7 @@ components:
               trouble: {type: string, description: why the frames cannot be written}
         inputs:
           type: array
-          description: the queues and directories that this agent fetches frames from by itself
+          description: the queues, directories and cameras that this agent fetches frames from by itself
           items:
             type: object
             required: [source_id, refused]
@@ -2214,6 +2214,19 @@ components:
               source_id: {$ref: '#/components/schemas/SourceID'}
               queue: {type: object, additionalProperties: true, description: as in IngestionSpec}
               directory: {type: object, additionalProperties: true, description: as in IngestionSpec}
+              camera:
+                type: object
+                required: [url, node, state, fps, frames, dropped, restarts]
+                properties:
+                  url: {type: string, description: masked}
+                  node: {type: string, description: the node that runs the camera}
+                  state: {enum: [connecting, streaming, down]}
+                  cause: {type: string, description: 'why it is down, such as unreachable, login refused or no pictures'}
+                  size: {type: string, description: the camera's own resolution}
+                  fps: {type: number, description: the rate of decoded frames in the last seconds}
+                  frames: {type: integer, description: frames decoded since this agent took the camera}
+                  dropped: {type: integer, description: those that were not stored}
+                  restarts: {type: integer}
               refused: {type: integer, description: elements or files dead-lettered since the input started}
               refusal: {type: string, description: the reason for the latest dead letter}
               trouble: {type: string, description: why nothing can be fetched now}
@@ -2739,6 +2752,32 @@ components:
             pattern: {type: string, description: case-insensitive shell pattern for file names; default *}
             done: {type: string, description: 'where files are moved to when their frames are stored; absent DELETES them'}
             subfolders: {type: boolean, description: also watch subdirectories; rejected until all registered agents support it}
+        camera:
+          type: object
+          required: [url]
+          additionalProperties: false
+          description: >-
+            a network camera that an agent decodes with ffmpeg. Without tokens, only the unix socket and loopback may set one.
+            Rejected until all registered agents support it
+          properties:
+            url:
+              type: string
+              maxLength: 1000
+              description: >-
+                rtsp or rtsps, or http or https for MJPEG. Responses show only `scheme://host:port/...`. A request with that
+                form keeps the stored URL, and the stored login unless it has another one
+            login: {type: string, writeOnly: true, description: 'user:password, unescaped'}
+            node: {$ref: '#/components/schemas/NodeName'}
+        fps: {type: number, minimum: 0, maximum: 1000, description: "the highest rate at which the camera's frames are kept; 0 keeps all"}
+        pixels: {enum: [jpeg, bgr24], description: "the format of the camera's frames; default jpeg"}
+        record:
+          type: object
+          required: [instance]
+          additionalProperties: false
+          description: also stores the source's video in a persistent instance. Rejected until all registered agents support it
+          properties:
+            instance: {$ref: '#/components/schemas/FrameDBID'}
+            keep_ms: {type: integer, minimum: 0, description: the lifetime of the recording; 0 means 24 hours}
     Ingestion:
       type: object
       required: [source_id, create_index, modify_index]

@@ -15,15 +15,16 @@ type IngestStatus struct {
 	LagMS int64 `json:"lag_ms"`
 	// Lanes lists the recently active partitions, sorted by source.
 	Lanes []IngestLane `json:"lanes"`
-	// Inputs lists the queues and directories that the agent reads, sorted by source.
+	// Inputs lists the queues, directories and cameras that the agent reads, sorted by source.
 	Inputs []IngestInput `json:"inputs"`
 }
 
-// IngestInput is a queue or directory from which an agent reads a source's frames.
+// IngestInput is a queue, directory or camera from which an agent reads a source's frames.
 type IngestInput struct {
 	Source    SourceID         `json:"source_id"`
 	Queue     *IngestQueue     `json:"queue,omitempty"`
 	Directory *IngestDirectory `json:"directory,omitempty"`
+	Camera    *CameraStatus    `json:"camera,omitempty"`
 	// Refused counts the entries or files rejected since the agent started reading the input.
 	// Refusal is the reason for the latest one.
 	Refused int64  `json:"refused"`

@@ -66,6 +66,15 @@ type IngestionSpec struct {
 	Queue *IngestQueue `json:"queue,omitempty"`
 	// Directory makes an agent read frames from a directory on its node.
 	Directory *IngestDirectory `json:"directory,omitempty"`
+	// Camera makes an agent decode a network camera. All registered agents must support it, and
+	// the following fields.
+	Camera *IngestCamera `json:"camera,omitempty"`
+	// FPS is the highest rate at which the camera's frames are kept. 0 keeps all.
+	FPS float64 `json:"fps,omitempty"`
+	// Pixels is the format of the camera's frames.
+	Pixels Pixels `json:"pixels,omitempty"`
+	// Record also stores the source's video in a persistent instance.
+	Record *IngestRecord `json:"record,omitempty"`
 }
 
 // Retention limits the frames of a source in memory. A zero field means no limit. The
@@ -166,7 +175,13 @@ func (s *IngestionSpec) Validate() error {
 	if err := s.Queue.validate(); err != nil {
 		return err
 	}
-	return s.Directory.validate()
+	if err := s.Directory.validate(); err != nil {
+		return err
+	}
+	if err := s.validateCamera(); err != nil {
+		return err
+	}
+	return s.Record.validate()
 }
 
 func (q *IngestQueue) validate() error {

@@ -1,10 +1,17 @@
 package state
 
 import (
+	"cmp"
 	"reflect"
 
 	"github.com/framedb/framedb/client/wire"
 )
+
+// camera holds the secrets of a source's camera. Its table produces no events.
+type camera struct {
+	Source  wire.SourceID      `json:"source_id"`
+	Address wire.CameraAddress `json:"address"`
+}
 
 func (c PutIngestion) apply(t *tx) (any, error) {
 	if err := c.Source.Validate(); err != nil {
@@ -23,15 +30,54 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 			return nil, wire.InField("queue.cluster", err)
 		}
 	}
+	if r := c.Spec.Record; r != nil {
+		if _, err := t.openStorage(r.Instance); err != nil {
+			return nil, wire.InField("record.instance", err)
+		}
+	}
 	row := &wire.Ingestion{Source: c.Source, IngestionSpec: c.Spec, CreateIndex: t.index, ModifyIndex: t.index}
+	stored, _ := t.Camera(c.Source)
+	var address wire.CameraAddress
+	if asked := c.Spec.Camera; asked != nil {
+		var err error
+		if address, err = cameraAddress(asked, stored); err != nil {
+			return nil, err
+		}
+		row.Camera = &wire.IngestCamera{URL: address.String(), Node: asked.Node}
+	}
 	if old, ok := t.Ingestion(c.Source); ok {
-		if reflect.DeepEqual(old.IngestionSpec, c.Spec) {
+		if reflect.DeepEqual(old.IngestionSpec, row.IngestionSpec) && address == stored {
 			return old, nil
 		}
 		row.CreateIndex = old.CreateIndex
 	}
 	t.put(wire.TableIngestions, row)
+	t.setCamera(c.Source, address)
 	return row, nil
+}
+
+// cameraAddress returns the address to store. Only the masked form of the stored address
+// inherits its secrets, so they never reach another host.
+func cameraAddress(asked *wire.IngestCamera, stored wire.CameraAddress) (wire.CameraAddress, error) {
+	address, err := asked.Address()
+	if err != nil || !address.IsMasked() {
+		return address, err
+	}
+	if address.String() != stored.String() {
+		return address, wire.InField("camera.url", wire.Errorf(wire.CodeInvalidArgument,
+			"%s stands for a stored URL, but the source has none for that host: give the whole URL", address))
+	}
+	stored.Login = cmp.Or(address.Login, stored.Login)
+	return stored, nil
+}
+
+// setCamera stores the address of a source's camera. The zero address deletes it.
+func (t *tx) setCamera(source wire.SourceID, address wire.CameraAddress) {
+	if address != (wire.CameraAddress{}) {
+		t.insert(tableCameras, &camera{source, address})
+	} else if _, found := t.Camera(source); found {
+		t.remove(tableCameras, &camera{Source: source})
+	}
 }
 
 func (c DeleteIngestion) apply(t *tx) (any, error) {
@@ -40,5 +86,6 @@ func (c DeleteIngestion) apply(t *tx) (any, error) {
 		return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion of its own", c.Source)
 	}
 	t.delete(wire.TableIngestions, old)
+	t.setCamera(c.Source, wire.CameraAddress{})
 	return old, nil
 }

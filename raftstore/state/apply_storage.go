@@ -123,6 +123,9 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 		if in.Target == c.ID {
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is ingested into persistent FrameDB %q: give its ingestion another target first", in.Source, c.ID)
 		}
+		if in.Record != nil && in.Record.Instance == c.ID {
+			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: set its ingestion without that recording first", in.Source, c.ID)
+		}
 	}
 	row := *old
 	row.Status.Phase, row.Status.Reason = wire.PhaseRemoving, ""

@@ -276,8 +276,10 @@ type ReportStorage struct {
 
 // PutIngestion creates or replaces the ingestion settings of a source.
 //
-// Result: wire.Ingestion. Errors: ErrInvalidArgument, ErrNotFound (target or queue.cluster
-// is unknown; Field says which), ErrConflict (one of the two is being removed).
+// A camera's address is stored apart; the row and the result have its masked form.
+//
+// Result: wire.Ingestion. Errors: ErrInvalidArgument, ErrNotFound (target, queue.cluster or
+// record.instance is unknown; Field says which), ErrConflict (one of them is being removed).
 type PutIngestion struct {
 	Source wire.SourceID      `json:"source_id"`
 	Spec   wire.IngestionSpec `json:"spec"`

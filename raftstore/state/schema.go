@@ -13,6 +13,7 @@ import (
 
 // Internal tables. Unlike wire.Tables, they produce no events.
 const (
+	tableCameras   = "cameras"
 	tableCounters  = "counters"
 	tableGroups    = "groups"
 	tableHandovers = "handovers"
@@ -107,6 +108,8 @@ func schema() *memdb.DBSchema {
 			index(byTag, by[load](loadTagKey))),
 		tableSecrets: table(tableSecrets,
 			index(byID, by[Secret](func(s *Secret) []byte { return key(string(s.ID)) }))),
+		tableCameras: table(tableCameras,
+			index(byID, by[camera](func(c *camera) []byte { return key(string(c.Source)) }))),
 		tableRequests: table(tableRequests,
 			index(byID, by[request](func(r *request) []byte { return key(string(r.ID)) })),
 			index(byIndex, by[request](func(r *request) []byte {

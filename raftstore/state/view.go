@@ -209,6 +209,15 @@ func (v *View) Ingestion(s wire.SourceID) (*wire.Ingestion, bool) {
 	return one[wire.Ingestion](v, string(wire.TableIngestions), byID, string(s))
 }
 
+// Camera returns the address of a source's camera, including its secrets.
+func (v *View) Camera(s wire.SourceID) (wire.CameraAddress, bool) {
+	row, found := one[camera](v, tableCameras, byID, string(s))
+	if !found {
+		return wire.CameraAddress{}, false
+	}
+	return row.Address, true
+}
+
 // Ingestions returns all ingestion settings, sorted by source.
 func (v *View) Ingestions() []*wire.Ingestion {
 	return many[wire.Ingestion](v, string(wire.TableIngestions), byID)

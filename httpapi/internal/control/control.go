@@ -54,6 +54,7 @@ type Config struct {
 	Groups    Subscriber
 	Tokens    *web.Tokens
 	Members   func() []wire.Member
+	Older     func() []wire.NodeName
 
 	Clusters *clusterpool.Pool
 	// Others sends requests to other agents.

@@ -22,3 +22,18 @@ func (s *Service) checkSupported(requested, result *wire.ClusterSpec) error {
 	}
 	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
 }
+
+// RequireUpgraded refuses a field of data format 3 while a registered agent would drop it.
+//
+// Errors: ErrConflict, which names the field and the agents.
+func (s *Service) RequireUpgraded(field string) error {
+	if s.cfg.Older == nil {
+		return nil
+	}
+	older := s.cfg.Older()
+	if len(older) == 0 {
+		return nil
+	}
+	return wire.InField(field, wire.Errorf(wire.CodeConflict,
+		"the agents on %v do not support it, or are not running: upgrade them, and remove nodes that are gone", older))
+}

@@ -41,8 +41,35 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 		return web.Reply{}, wire.InField("directory.subfolders", wire.Errorf(wire.CodeConflict,
 			"some agents may not support subfolders: upgrade them, and remove nodes that are gone"))
 	}
+	if err := s.checkVideo(c, in); err != nil {
+		return web.Reply{}, err
+	}
 	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in})
 	return web.Reply{Body: row}, err
+}
+
+// checkVideo checks the camera and the recording. Older agents would accept invalid values of
+// their fields, so Apply must never see them.
+func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
+	if in.Camera != nil && !s.cfg.Web.IsVouchedFor(c.Request) {
+		return wire.InField("camera", wire.Errorf(wire.CodeForbidden,
+			"a camera makes agents open connections: set it on an agent's own machine, or configure tokens and use an admin's"))
+	}
+	if err := in.Validate(); err != nil {
+		return err
+	}
+	if in.Camera == nil {
+		if in.Record == nil {
+			return nil
+		}
+		return s.cfg.Control.RequireUpgraded("record")
+	}
+	if node := in.Camera.Node; node != "" {
+		if _, known := s.cfg.Store.View().Node(node); !known {
+			return wire.InField("camera.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", node))
+		}
+	}
+	return s.cfg.Control.RequireUpgraded("camera")
 }
 
 func (s *Service) DeleteIngestion(c *gin.Context) (web.Reply, error) {

@@ -1,0 +1,232 @@
+package wire
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// IngestCamera is a network camera that an agent decodes.
+type IngestCamera struct {
+	// URL has the scheme rtsp or rtsps, or http or https for MJPEG. It is a secret: responses
+	// show only "scheme://host:port/...". A request with that form keeps the stored URL, and the
+	// stored login unless it has another one.
+	URL string `json:"url"`
+	// Login is "user:password", unescaped. Responses omit it.
+	Login string `json:"login,omitempty"`
+	// Node pins the camera to one node. The default is the owner of the source's first cluster.
+	Node NodeName `json:"node,omitempty"`
+}
+
+// Pixels is the format of decoded pictures.
+type Pixels string
+
+const (
+	PixelsJPEG  Pixels = "jpeg"  // the default
+	PixelsBGR24 Pixels = "bgr24" // three bytes for each pixel, row by row, as OpenCV has them
+)
+
+// Validate returns an ErrInvalidArgument for an unknown format. The empty one means PixelsJPEG.
+func (p Pixels) Validate() error {
+	if p != "" && p != PixelsJPEG && p != PixelsBGR24 {
+		return Errorf(CodeInvalidArgument, "%q is unknown: give %q or %q", string(p), PixelsJPEG, PixelsBGR24)
+	}
+	return nil
+}
+
+// IngestRecord records a source in addition to its live delivery.
+type IngestRecord struct {
+	// Instance is the persistent instance that stores the recording.
+	Instance FrameDBID `json:"instance"`
+	// Keep is the lifetime of the recording, in milliseconds. 0 means DefaultRecordKeep.
+	Keep int64 `json:"keep_ms,omitempty"`
+}
+
+// DefaultRecordKeep is 24 hours, in milliseconds.
+const DefaultRecordKeep = 24 * 60 * 60 * 1000
+
+// Limits of decoding.
+const (
+	MinFPS          = 0.001
+	MaxFPS          = 1000
+	MaxVideoSizes   = 8
+	MaxVideoSide    = 16384
+	MaxVideoPixels  = 64 << 20 / 3 // of one size; its raw pixels must fit a frame
+	maxCameraURL    = 1000         // ffmpeg cuts longer ones
+	maxEscapedLogin = 127          // likewise
+)
+
+// CameraState says whether a camera delivers pictures.
+type CameraState string
+
+const (
+	CameraConnecting CameraState = "connecting" // the first connection has no picture yet
+	CameraStreaming  CameraState = "streaming"
+	CameraDown       CameraState = "down" // the agent keeps reconnecting; see CameraStatus.Cause
+)
+
+// CameraStatus reports on a camera. Its counts begin when the agent takes the camera.
+type CameraStatus struct {
+	URL   string      `json:"url"` // masked
+	Node  NodeName    `json:"node"`
+	State CameraState `json:"state"`
+	// Cause says in a few words why the camera is down, such as "unreachable", "login refused"
+	// or "no pictures". IngestInput.Trouble adds details.
+	Cause string `json:"cause,omitempty"`
+	// Size is the camera's own resolution, once it is known.
+	Size string `json:"size,omitempty"`
+	// FPS is the rate of decoded frames in the last seconds.
+	FPS float64 `json:"fps"`
+	// Frames counts the decoded frames, and Dropped those of them that were not stored.
+	Frames   int64 `json:"frames"`
+	Dropped  int64 `json:"dropped"`
+	Restarts int64 `json:"restarts"`
+}
+
+// CameraAddress is a camera's URL and login, taken apart.
+type CameraAddress struct {
+	Scheme string `json:"scheme"`
+	Host   string `json:"host"`            // with the port, if the URL has one
+	Path   string `json:"path,omitempty"`  // with the query; a secret
+	Login  string `json:"login,omitempty"` // "user:password", unescaped; a secret
+}
+
+const maskedPath = "/..."
+
+var cameraHost = regexp.MustCompile(`^([A-Za-z0-9_][A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)
+
+// Address parses the URL and the login. Its errors name the field, and quote neither.
+func (c *IngestCamera) Address() (CameraAddress, error) {
+	a, err := parseCameraURL(c.URL)
+	if err != nil {
+		return CameraAddress{}, InField("camera.url", err)
+	}
+	if c.Login != "" && a.Login != "" {
+		return CameraAddress{}, InField("camera.login", Errorf(CodeInvalidArgument, "the URL has a login too: give only one"))
+	}
+	field := "camera.url"
+	if c.Login != "" {
+		field, a.Login = "camera.login", c.Login
+		if !strings.Contains(c.Login, ":") || !utf8.ValidString(c.Login) || strings.ContainsFunc(c.Login, unicode.IsControl) {
+			return CameraAddress{}, InField(field, Errorf(CodeInvalidArgument, "give user:password on one line"))
+		}
+	}
+	if n := len(a.EscapedLogin()); n > maxEscapedLogin {
+		return CameraAddress{}, InField(field, Errorf(CodeInvalidArgument, "the login has %d bytes when it is percent-encoded, and ffmpeg reads %d: choose a shorter password", n, maxEscapedLogin))
+	}
+	return a, nil
+}
+
+func parseCameraURL(text string) (a CameraAddress, err error) {
+	if len(text) > maxCameraURL {
+		return a, Errorf(CodeInvalidArgument, "it has %d bytes: give at most %d", len(text), maxCameraURL)
+	}
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }) {
+		return a, Errorf(CodeInvalidArgument, "it has white space or control characters: percent-encode them")
+	}
+	scheme, rest, found := strings.Cut(text, "://")
+	if a.Scheme = strings.ToLower(scheme); !found || !slices.Contains([]string{"rtsp", "rtsps", "http", "https"}, a.Scheme) {
+		return a, Errorf(CodeInvalidArgument, "give a URL that begins with rtsp://, rtsps://, http:// or https://")
+	}
+	a.Host = rest
+	if i := strings.IndexAny(rest, "/?#"); i >= 0 {
+		a.Host, a.Path = rest[:i], rest[i:]
+	}
+	const remedy = "percent-encode special characters in the password, or give the login separately"
+	if i := strings.LastIndexByte(a.Host, '@'); i >= 0 {
+		a.Login, err = url.PathUnescape(a.Host[:i])
+		if a.Host = a.Host[i+1:]; err != nil || !utf8.ValidString(a.Login) || strings.ContainsFunc(a.Login, unicode.IsControl) {
+			return a, Errorf(CodeInvalidArgument, "its login is malformed: "+remedy)
+		}
+	}
+	host := cameraHost.FindStringSubmatch(a.Host)
+	// An unescaped slash in a password makes its beginning look like the host, which is public.
+	if strings.Contains(a.Path, "@") && (host == nil || !strings.ContainsAny(host[1], ".[") && host[1] != "localhost") {
+		return a, Errorf(CodeInvalidArgument, "its host is unclear: "+remedy)
+	}
+	if host == nil {
+		return a, Errorf(CodeInvalidArgument, "it has no valid host: give a URL such as rtsp://192.0.2.7/main")
+	}
+	if port, _ := strconv.Atoi(host[2]); host[2] != "" && (port < 1 || port > 65535) {
+		return a, Errorf(CodeInvalidArgument, "its port is out of range: give 1 to 65535")
+	}
+	return a, nil
+}
+
+// String returns the masked URL, which has no secret.
+func (a CameraAddress) String() string { return a.Scheme + "://" + a.Host + maskedPath }
+
+// IsMasked reports whether the URL had the form that responses show.
+func (a CameraAddress) IsMasked() bool { return a.Path == maskedPath }
+
+// EscapedLogin returns the login as it stands in a URL.
+func (a CameraAddress) EscapedLogin() string {
+	return strings.NewReplacer("+", "%20", "%3A", ":").Replace(url.QueryEscape(a.Login))
+}
+
+// CheckDecoding validates the settings of a video decoder. The error's Field is "fps",
+// "pixels" or "sizes".
+func CheckDecoding(fps float64, pixels Pixels, sizes []string) error {
+	if fps != 0 && !(fps >= MinFPS && fps <= MaxFPS) {
+		return InField("fps", Errorf(CodeInvalidArgument, "%v is out of range: give %v to %v, or 0 for all frames", fps, MinFPS, MaxFPS))
+	}
+	if err := pixels.Validate(); err != nil {
+		return InField("pixels", err)
+	}
+	if len(sizes) > MaxVideoSizes {
+		return InField("sizes", Errorf(CodeInvalidArgument, "%d sizes: a video is decoded into at most %d", len(sizes), MaxVideoSizes))
+	}
+	for i, size := range sizes {
+		w, h, _ := strings.Cut(size, "x")
+		width, _ := strconv.Atoi(w)
+		height, _ := strconv.Atoi(h)
+		switch {
+		case !IsSize(size):
+			return InField("sizes", Errorf(CodeInvalidArgument, "%q is no size: give <width>x<height>", size))
+		case max(width, height) > MaxVideoSide || width*height > MaxVideoPixels:
+			return InField("sizes", Errorf(CodeInvalidArgument, "%s is too large: give at most %d pixels, and %d on a side", size, MaxVideoPixels, MaxVideoSide))
+		case slices.Contains(sizes[:i], size):
+			return InField("sizes", Errorf(CodeInvalidArgument, "%s is given twice", size))
+		}
+	}
+	return nil
+}
+
+func (s *IngestionSpec) validateCamera() error {
+	switch {
+	case s.Camera == nil && s.FPS != 0:
+		return InField("fps", Errorf(CodeInvalidArgument, "it applies only to a camera: give one"))
+	case s.Camera == nil && s.Pixels != "":
+		return InField("pixels", Errorf(CodeInvalidArgument, "it applies only to a camera: give one"))
+	case s.Camera == nil:
+		return nil
+	case s.Pixels == PixelsBGR24 && s.Ack == AckDurable && s.Target == "":
+		return InField("ack", Errorf(CodeInvalidArgument, "raw pixels are never spooled: give another level, or JPEG"))
+	}
+	if _, err := s.Camera.Address(); err != nil {
+		return err
+	}
+	if node := s.Camera.Node; node != "" {
+		if err := node.Validate(); err != nil {
+			return InField("camera.node", err)
+		}
+	}
+	return CheckDecoding(s.FPS, s.Pixels, s.Sizes)
+}
+
+func (r *IngestRecord) validate() error {
+	if r == nil {
+		return nil
+	}
+	if err := r.Instance.Validate(); err != nil {
+		return InField("record.instance", err)
+	}
+	if r.Keep < 0 || r.Keep > 1<<42 {
+		return InField("record.keep_ms", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Keep, int64(1<<42)))
+	}
+	return nil
+}
