@@ -1,0 +1,64 @@
+package wire
+
+import "time"
+
+// HeaderUnreachable lists, separated by commas, the persistent instances that did not answer
+// when a recording was put together. Their part of the range is missing.
+const HeaderUnreachable = "X-Framedb-Unreachable"
+
+// Period is the time from From up to, but not including, To. In a query, a zero time means
+// no limit.
+type Period struct {
+	From time.Time `json:"from,omitzero"`
+	To   time.Time `json:"to,omitzero"`
+}
+
+// RecordingKind says how a segment holds its pictures.
+type RecordingKind string
+
+const (
+	// RecordedVideo is a camera's own encoding, in MPEG-TS.
+	RecordedVideo RecordingKind = "video"
+	// RecordedFrames is single frames in the stream format of ingestion.
+	RecordedFrames RecordingKind = "frames"
+)
+
+// Recording describes what is recorded of a source in a period. It is the response to
+// GET /v1/recordings/{source}/ranges.
+type Recording struct {
+	Source SourceID `json:"source_id"`
+	// Ranges are sorted by time, and cut to the period.
+	Ranges []RecordedRange `json:"ranges"`
+	// Gaps are the parts of the period that no range covers. An open end has no gap, and
+	// neither has the future.
+	Gaps  []Period `json:"gaps"`
+	Bytes int64    `json:"bytes"`
+	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
+	Unreachable []FrameDBID `json:"unreachable,omitempty"`
+	// Segments is set only on request.
+	Segments []RecordedSegment `json:"segments,omitempty"`
+}
+
+// RecordedRange is a sequence of segments without a gap, of one kind and in one instance.
+type RecordedRange struct {
+	Period
+	Kind     RecordingKind `json:"kind"`
+	Instance FrameDBID     `json:"framedb_id"`
+	Segments int           `json:"segments"`
+	// Bytes counts whole segments, also those that the period cuts.
+	Bytes int64 `json:"bytes"`
+}
+
+// RecordedSegment is one object of a recording.
+type RecordedSegment struct {
+	Period
+	Kind     RecordingKind `json:"kind"`
+	Instance FrameDBID     `json:"framedb_id"`
+	Key      string        `json:"key"`
+	Bytes    int64         `json:"bytes"`
+	Frames   int           `json:"frames"`
+	// Codec is ffmpeg's name for the encoding of a video, such as "h264".
+	Codec string `json:"codec,omitempty"`
+	// PTS is the timestamp that a video has at From, in 1/90,000 s and modulo 2^33.
+	PTS int64 `json:"pts,omitempty"`
+}
