@@ -992,8 +992,8 @@ paths:
           `<width>x<height>` or `auto`. A part with no name or another name, such as `file`, is a separate frame with the picture's
           size. A body above 16 MiB is ingested while it arrives, so send the parts of a frame consecutively.
         - `application/x-framedb-frames`: a stream of frames. Each has the header length and the data length (4 bytes each, big
-          endian), a JSON header (`{"frame", "id", "count", "ttl_ms", "sizes": [{"size", "bytes"}, ...]}`; only `sizes` is
-          required), and the data of its sizes in order.
+          endian), a JSON header (`{"frame", "id", "count", "ttl_ms", "time", "format", "meta", "sizes": [{"size", "bytes"}, ...]}`;
+          only `sizes` is required, `time` is RFC 3339, and `meta` is any JSON value), and the data of its sizes in order.
         - `multipart/x-mixed-replace` or `video/*` (MJPEG): a stream of pictures, as cameras and video tools send it. Data between
           pictures is skipped. A corrupt or truncated picture gets an error result.
 
@@ -1017,6 +1017,9 @@ paths:
       - {name: size, in: query, description: "size of a single frame, <width>x<height>", schema: {type: string}}
       - {name: count, in: query, description: "reference count of each frame; default: the source's setting; not allowed with streams", schema: {type: integer, minimum: 0}}
       - {name: ttl_ms, in: query, description: time after which an unacknowledged frame expires; not allowed with streams, schema: {type: integer, minimum: 0, maximum: 31622400000}}
+      - {name: time, in: query, description: "when each frame was taken; default: its arrival at the agent; not allowed with streams", schema: {type: string, format: date-time}}
+      - {name: format, in: query, description: "an ffmpeg format name such as bgr24, if the first bytes do not identify the format; not allowed with streams", schema: {type: string}}
+      - {name: X-Framedb-Frame-Meta, in: header, description: "the writer's own data for consumer groups: JSON of at most 4 KiB, in UTF-8; a part of a batch may have its own; not allowed with streams", schema: {type: string}}
       - {$ref: '#/components/parameters/key'}
       requestBody:
         required: true

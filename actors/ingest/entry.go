@@ -26,6 +26,10 @@ type entry struct {
 	ttl     time.Duration
 	pairs   []frames.Pair
 	bytes   int64
+	// captured, format and meta are what the producer gave. arrived is the default of captured.
+	captured, arrived time.Time
+	format, meta      string
+	noSpool           bool // see Options.NoSpool
 
 	held     int  // guarded by partition.mu: references to the call's data
 	tried    bool // guarded by partition.mu: a write may have succeeded
@@ -43,10 +47,27 @@ func (e *entry) complete(storage bool) {
 	}
 }
 
+// check reports whether the target can store the completed entry.
+func (e *entry) check(t *Target) error {
+	if t.Storage {
+		return checkObjects(e.pairs)
+	}
+	if e.ttl > 0 && frames.NeedsFormat(e.pairs, e.format) {
+		return refuse("format", "a frame with a TTL cannot keep the format %s: send bgr24 or a picture with a header, or use retention instead of the TTL", e.format)
+	}
+	return nil
+}
+
 // laneFrame returns the frame as the target stores it now, which may be long after the entry
 // was made.
 func (e *entry) laneFrame(t *Target) frames.LaneFrame {
-	f := frames.LaneFrame{Seq: e.seq, Frame: e.key.String(), Token: e.token, Pairs: e.pairs, TTL: e.ttl, Announce: t.Groups}
+	f := frames.LaneFrame{
+		Seq: e.seq, Frame: e.key.String(), Token: e.token, Pairs: e.pairs, TTL: e.ttl, Announce: t.Groups,
+		Time: e.captured, Format: e.format, Meta: e.meta,
+	}
+	if f.Time.IsZero() && t.Groups {
+		f.Time = e.arrived
+	}
 	if !e.grouped && t.RefCount != nil {
 		f.LeastCount = *t.RefCount
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -75,7 +76,7 @@ func (l *partition) add(t *Target, entries []*entry) bool {
 	defer l.mu.Unlock()
 	l.target = *t
 	paused := l.service.pressure.paused(l.key.source, t.NodeTag)
-	if err := l.refusalLocked(paused); err != nil {
+	if err := l.refusalLocked(paused, entries[0].noSpool); err != nil {
 		for _, e := range entries {
 			e.finished = true
 			e.call.report(e.frame, err, false, frames.Stored{})
@@ -107,12 +108,14 @@ func (l *partition) add(t *Target, entries []*entry) bool {
 }
 
 // refusalLocked returns why the partition refuses frames now, or nil.
-func (l *partition) refusalLocked(paused bool) error {
+func (l *partition) refusalLocked(paused, noSpool bool) error {
 	switch {
 	case l.retired || l.service.writing.Err() != nil:
 		return l.service.live() // nil if a new partition will replace this one
 	case paused && !l.service.hasSpool():
 		return overloaded(time.Second, "back-pressure has paused the source, and this agent has no spool")
+	case noSpool && (paused || l.spooling):
+		return notSpooled()
 	case l.spooling && l.full != nil && time.Now().Before(l.fullTill):
 		return l.full
 	}
@@ -130,11 +133,25 @@ func (l *partition) startSpoolingLocked() {
 		e.tried = true
 	}
 	for _, e := range append(l.inFlight[:len(l.inFlight):len(l.inFlight)], l.queue...) {
-		if !e.finished {
+		if !e.finished && !e.noSpool {
 			l.spill = append(l.spill, e)
 		}
 	}
+	l.abandonLocked(l.queue, notSpooled())
 	l.queue = nil
+}
+
+// abandonLocked fails the entries that must not be spooled.
+func (l *partition) abandonLocked(entries []*entry, err error) {
+	for _, e := range entries {
+		if e.noSpool {
+			l.endLocked(e, finalError(err, e.tried), false, frames.Stored{})
+		}
+	}
+}
+
+func notSpooled() error {
+	return wire.Errorf(wire.CodeUnavailable, "the target is down or slow, and this frame is not spooled")
 }
 
 // resume makes the partition drain the frames that an earlier run left in the spool before

@@ -104,7 +104,7 @@ func (d *drainer) read(buf []byte) drained {
 	var r drained
 	r.batch, r.err = d.log.Read(buf, d.limit)
 	for _, rec := range r.batch.Records {
-		e, err := parseRecord(rec.Payload, d.partition.key.source, d.storage)
+		e, err := parseRecord(rec, d.partition.key.source, d.storage)
 		switch {
 		case err != nil:
 			d.partition.reject(rec.Index, "", err)

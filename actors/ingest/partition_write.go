@@ -195,6 +195,9 @@ func (l *partition) failedLocked(batch []*entry, err error) {
 	for _, e := range batch {
 		e.tried = true
 	}
+	if l.service.hasSpool() {
+		l.abandonLocked(batch, err)
+	}
 	if l.spooling {
 		return // they are on their way to disk already
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/ingest/images"
@@ -93,6 +94,7 @@ type piece struct {
 	frame ingest.Frame
 	bad   error
 	grant *Grant
+	at    time.Time // when it was read
 }
 
 // maxAhead bounds the frames that are read while others are written.
@@ -114,6 +116,7 @@ func (s *Service) pump(ctx context.Context, next func() (piece, error), take fun
 				}
 				return
 			}
+			p.at = time.Now()
 			select {
 			case pieces <- p:
 			case <-ctx.Done():
@@ -165,7 +168,13 @@ func framesIn(batch []piece) (fs []ingest.Frame, grant *Grant) {
 func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level ingest.Level, each func(ingest.Result) error) func([]piece) error {
 	return func(batch []piece) error {
 		fs, grant := framesIn(batch)
-		results, err := s.Ingest(ctx, source, fs, Options{Level: level, Grant: grant})
+		opts := Options{Level: level, Grant: grant}
+		for _, p := range batch {
+			if p.bad == nil {
+				opts.arrivals = append(opts.arrivals, p.at)
+			}
+		}
+		results, err := s.Ingest(ctx, source, fs, opts)
 		if err != nil && results == nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"encoding/binary"
+	"strconv"
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/spool"
@@ -18,8 +19,11 @@ import (
 //	4   8  epoch of the sequence number
 //	12  8  sequence number in the partition
 //	20 16  token
-//	36     the frame with its key, reference count and TTL, as in a stream of frames
-//	       (client/ingest), in the sizes that the target gets
+//	36     the frame with its key, reference count, TTL, time, format and meta, as in a
+//	       stream of frames (client/ingest), in the sizes that the target gets
+//
+// The token replaces the frame's ID, so that field holds the arrival in Unix milliseconds.
+// An agent that refuses the field "time" can thus drain the spool after a downgrade.
 const (
 	recordVersion = 1
 	recordHead    = 36
@@ -37,7 +41,10 @@ func (e *entry) payload() spool.Payload {
 	b = binary.BigEndian.AppendUint64(b, e.seq.Epoch)
 	b = binary.BigEndian.AppendUint64(b, e.seq.N)
 	b = append(b, e.token[:]...)
-	f := ingest.Frame{Key: e.key, Count: &e.count, TTL: e.ttl, Sizes: e.sizes}
+	f := ingest.Frame{
+		Key: e.key, ID: wire.RequestID(strconv.FormatInt(e.arrived.UnixMilli(), 10)), Count: &e.count, TTL: e.ttl, Sizes: e.sizes,
+		Time: e.captured, Format: e.format, Meta: e.meta,
+	}
 	p := spool.Payload{f.Append(b)}
 	for _, s := range e.sizes {
 		p = append(p, s.Data)
@@ -45,10 +52,12 @@ func (e *entry) payload() spool.Payload {
 	return p
 }
 
-// parseRecord decodes a record into an entry without a call. The entry's data alias b.
+// parseRecord decodes a record into an entry without a call. The entry's data alias the
+// payload.
 //
 // Errors: ErrMalformed, ErrInvalidArgument.
-func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
+func parseRecord(r spool.Record, source wire.SourceID, storage bool) (*entry, error) {
+	b := r.Payload
 	if len(b) < recordHead || b[0] != recordVersion {
 		return nil, wire.Errorf(wire.CodeMalformed, "a record of %d bytes has an unknown version", len(b))
 	}
@@ -67,6 +76,10 @@ func parseRecord(b []byte, source wire.SourceID, storage bool) (*entry, error) {
 		seq:   frames.LaneSeq{Epoch: binary.BigEndian.Uint64(b[4:]), N: binary.BigEndian.Uint64(b[12:])},
 		token: frames.FrameToken(b[20:recordHead]),
 		key:   f.Key, sizes: f.Sizes, count: *f.Count, grouped: b[1]&flagGrouped != 0, ttl: f.TTL,
+		captured: f.Time, arrived: r.At, format: f.Format, meta: f.Meta,
+	}
+	if ms, err := strconv.ParseInt(string(f.ID), 10, 64); err == nil { // older records have none
+		e.arrived = time.UnixMilli(ms)
 	}
 	e.complete(storage)
 	return e, nil

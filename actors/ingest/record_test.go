@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 )
@@ -17,10 +18,33 @@ func entryOf(n int) *entry {
 	return e
 }
 
+func recordOf(e *entry) spool.Record { return spool.Record{Payload: bytes.Join(e.payload(), nil)} }
+
+// The head is the one that agents without time, format and meta write and accept.
+func TestRecordsOfOlderAgents(t *testing.T) {
+	t.Parallel()
+	record := func(id string) []byte {
+		head := `{"frame":"cam-1?1?1__1",` + id + `"count":3,"sizes":[{"size":"1x1","bytes":3}]}`
+		b := append([]byte{recordVersion}, make([]byte, recordHead-1)...)
+		return append(append(b, 0, 0, 0, byte(len(head)), 0, 0, 0, 3), head+"bgr"...)
+	}
+	spooled := time.UnixMilli(1_700_000_000_123)
+	e, err := parseRecord(spool.Record{Payload: record(""), At: spooled}, source, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := e.laneFrame(&Target{Groups: true}).Time; !got.Equal(spooled) {
+		t.Errorf("an old record has the time %v, want %v", got, spooled)
+	}
+	if got, want := recordOf(e).Payload, record(`"id":"1700000000123",`); !bytes.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestRecordsKeepEntries(t *testing.T) {
 	t.Parallel()
 	e := entryOf(1)
-	got, err := parseRecord(bytes.Join(e.payload(), nil), source, false)
+	got, err := parseRecord(recordOf(e), source, false)
 	if err != nil || got.key != e.key || got.count != 3 || got.ttl != e.ttl || got.level.Replicas != 2 || got.seq != e.seq || got.token != e.token || len(got.pairs) != 3 {
 		t.Fatalf("%+v, %v", got, err)
 	}
@@ -29,7 +53,7 @@ func TestRecordsKeepEntries(t *testing.T) {
 			t.Errorf("pair %d: %s", i, got.pairs[i].Key)
 		}
 	}
-	if _, err := parseRecord(bytes.Join(e.payload(), nil), "cam-2", false); err == nil {
+	if _, err := parseRecord(recordOf(e), "cam-2", false); err == nil {
 		t.Error("a record of another source is taken")
 	}
 }
@@ -39,7 +63,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add(bytes.Join(entryOf(1).payload(), nil))
 	f.Add([]byte{recordVersion})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		e, err := parseRecord(b, source, false)
+		e, err := parseRecord(spool.Record{Payload: b}, source, false)
 		if err != nil {
 			return
 		}

@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
@@ -26,7 +27,7 @@ func (s *Storage) Store(ctx context.Context, partition frames.Lane, _ frames.Put
 	for i, f := range partition.Frames {
 		stored[i] = frames.Stored{Frame: f.Frame, Duplicate: true}
 		for _, p := range f.Pairs {
-			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, objects.PutOptions{TTL: f.TTL})
+			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, objects.PutOptions{TTL: f.TTL, User: userMetadata(&f)})
 			if err != nil {
 				return stored, err
 			}
@@ -36,6 +37,21 @@ func (s *Storage) Store(ctx context.Context, partition frames.Lane, _ frames.Put
 		}
 	}
 	return stored, nil
+}
+
+// userMetadata returns the time and the format that the producer gave, or nil.
+func userMetadata(f *frames.LaneFrame) map[string]string {
+	if f.Time.IsZero() && f.Format == "" {
+		return nil
+	}
+	user := map[string]string{}
+	if !f.Time.IsZero() {
+		user["time"] = f.Time.UTC().Format(time.RFC3339Nano)
+	}
+	if f.Format != "" {
+		user["format"] = f.Format
+	}
+	return user
 }
 
 // put stores an object unless it is there with the same bytes.

@@ -57,6 +57,12 @@ func TestFramesGoToStorage(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	timed := described(7)
+	timed.Meta = ""
+	b.take(durable, timed)
+	if info, err := store.Stat(t.Context(), objects.Key(timed.Key.Data("1x1"))); err != nil || info.User["time"] != "2023-11-14T22:13:20.123Z" || info.User["format"] != "gray" {
+		t.Errorf("%+v, %v", info, err)
+	}
 	other := frame(source, 1)
 	other.Sizes[0].Data = []byte("other")
 	if r := b.take(durable, other)[0]; r.Duplicate {

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,12 @@ type Options struct {
 	// Grant is the memory of the frames' data. Ingest always releases it. If it is nil, Ingest
 	// calls Admit.
 	Grant *Grant
+	// NoSpool keeps the frames off the disk: while a target is down or slow, they fail with
+	// ErrUnavailable or ErrOutcomeUnknown. It turns the levels received and durable into master.
+	NoSpool bool
+
+	// arrivals holds when each frame was read. If it is nil, they arrive with the call.
+	arrivals []time.Time
 }
 
 // Ingest ingests frames of a source in order, and returns one result per frame once each
@@ -32,7 +39,7 @@ type Options struct {
 // a level with more replicas than a target has), ErrOverloaded with RetryAfter,
 // ErrUnavailable (the service is not running), ctx.Err(). A frame's result may hold
 // ErrInvalidArgument or ErrTooLarge with the field named; ErrOverloaded with RetryAfter
-// (memory or the spool is full); ErrDiskFull with RetryAfter (the frame must be spooled,
+// (memory or the spool is full); ErrConflict (meta without groups); ErrDiskFull with RetryAfter (the frame must be spooled,
 // and the disk is full); or ErrUnavailable or ErrOutcomeUnknown (a write failed and there
 // is no spool or, with Field "replicas", replicas are missing).
 func (s *Service) Ingest(ctx context.Context, source wire.SourceID, fs []ingest.Frame, opts Options) ([]ingest.Result, error) {
@@ -103,6 +110,9 @@ func (c *call) begin() error {
 		return wire.Errorf(wire.CodeNotFound, "source %q has no mapping", c.source)
 	}
 	c.level = c.route.Settings.level(c.opts.Level)
+	if c.opts.NoSpool && c.level.Promise != ingest.Replicated {
+		c.level = ingest.Level{Promise: ingest.Master}
+	}
 	for _, t := range c.route.Targets {
 		if n := c.level.Replicas; !t.Storage && n > t.Replicas {
 			return refuse("ack", "replicated:%d: %s has %d replicas; request fewer, or scale its cluster to %d members", n, t.Name, t.Replicas, n+1)
@@ -173,6 +183,13 @@ func (c *call) entries(i int) ([]*entry, error) {
 	if err := f.Check(c.source); err != nil {
 		return nil, err
 	}
+	if f.Meta != "" && !slices.ContainsFunc(c.route.Targets, func(t Target) bool { return t.Groups }) {
+		return nil, c.noGroups()
+	}
+	arrived := c.start
+	if c.opts.arrivals != nil {
+		arrived = c.opts.arrivals[i]
+	}
 	settings := &c.route.Settings
 	out := make([]*entry, len(c.route.Targets))
 	kept := make([][]ingest.Size, len(out))
@@ -195,19 +212,29 @@ func (c *call) entries(i int) ([]*entry, error) {
 		if count == 0 && !target.Storage {
 			continue
 		}
-		e := &entry{call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, grouped: target.Groups, ttl: f.TTL}
+		e := &entry{
+			call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, grouped: target.Groups, ttl: f.TTL,
+			captured: f.Time, arrived: arrived, format: f.Format, meta: f.Meta, noSpool: c.opts.NoSpool,
+		}
 		if e.ttl == 0 {
 			e.ttl = settings.ttl()
 		}
 		e.complete(target.Storage)
-		if target.Storage {
-			if err := checkObjects(e.pairs); err != nil {
-				return nil, err
-			}
+		if err := e.check(target); err != nil {
+			return nil, err
 		}
 		out[t] = e
 	}
 	return out, nil
+}
+
+// noGroups is the error for metadata that nobody could receive.
+func (c *call) noGroups() error {
+	remedy := "enable them with: framedb source metadata " + string(c.source) + " --groups"
+	if id := c.route.Settings.Target; id != "" {
+		remedy = "its ingestion sends frames to the persistent instance " + string(id)
+	}
+	return wire.InField("meta", wire.Errorf(wire.CodeConflict, "source %s has no consumer groups to deliver metadata to; %s", c.source, remedy))
 }
 
 // deliver gives entries to the partition of a target.

@@ -56,6 +56,10 @@ func recordFormat(cn *conn, pairs []Pair, format string) (queued int) {
 	return queued
 }
 
+// NeedsFormat reports whether readers by key depend on the recorded format to interpret one
+// of the values. The record takes the place of a TTL.
+func NeedsFormat(pairs []Pair, format string) bool { return len(needFormat(pairs, format)) > 0 }
+
 // needFormat returns the data keys whose values do not describe themselves.
 func needFormat(pairs []Pair, format string) (keys []string) {
 	if !RecordsFormat(format) {

@@ -71,6 +71,12 @@ type LaneFrame struct {
 	// below LeastCount is taken to lack the groups' reference; see [Cluster.Adopt].
 	Announce   bool
 	LeastCount int64
+	// Time, Format and Meta are like the fields of [PutOptions], and must pass
+	// [Announcement.Check]. A frame with a TTL cannot record its format for readers by key;
+	// see [NeedsFormat].
+	Time   time.Time
+	Format string
+	Meta   string
 }
 
 // Stored is the result for one [LaneFrame].

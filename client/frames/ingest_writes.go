@@ -62,6 +62,11 @@ func (w *writes) send(cn *conn) (queued int, a announcement) {
 		cn.Command(append([]string{"FCALL", fnGroupAdopt.registered(), "0"}, a.args...)...)
 	}
 	for _, f := range w.frames {
+		if f.TTL == 0 {
+			queued += recordFormat(cn, f.Pairs, f.Format)
+		}
+	}
+	for _, f := range w.frames {
 		cn.Command("SET", f.Token.key(), f.Frame, "PX", milliseconds(rememberToken))
 	}
 	for _, k := range w.known {
@@ -79,7 +84,7 @@ func (f *LaneFrame) adoption() []string {
 	if !f.Announce {
 		return nil
 	}
-	var a Announcement
+	a := Announcement{Time: f.Time, Format: f.Format, Meta: []byte(f.Meta)}
 	for _, pair := range f.Pairs {
 		if frame, size, isData := wire.ParseDataKey(pair.Key); isData {
 			a.Frame, a.Sizes = frame, append(a.Sizes, size)

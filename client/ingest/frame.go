@@ -37,6 +37,32 @@ type Frame struct {
 	TTL time.Duration
 	// Sizes holds the data of each size. The sizes are stored in this order.
 	Sizes []Size
+
+	// Time, Format and Meta are delivered to consumers, like the fields of [frames.PutOptions].
+	// An agent that does not know them refuses a frame that sets one, with ErrMalformed.
+	// Deduplication ignores them.
+
+	// Time is the capture time. It defaults to the frame's arrival at the agent.
+	Time time.Time
+	// Format is ffmpeg's name for the data's format, such as bgr24. Set it if the format
+	// cannot be detected from the first bytes.
+	Format string
+	// Meta is at most 4 KiB of JSON. The source must have consumer groups.
+	Meta string
+}
+
+// ParseTime parses a capture time in RFC 3339. The empty text is the zero time.
+//
+// Errors: ErrInvalidArgument with Field "time".
+func ParseTime(text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return time.Time{}, refuse("time", "%.100q is not an RFC 3339 time: give one such as 2026-01-31T23:59:59.123Z", text)
+	}
+	return t, nil
 }
 
 // Size is a frame in one size.
@@ -75,6 +101,9 @@ func (f *Frame) Check(source wire.SourceID) error {
 		return refuse("ttl_ms", "%d is out of range: give 0 to %d", f.TTL.Milliseconds(), MaxTTL.Milliseconds())
 	case len(f.Sizes) == 0:
 		return refuse("sizes", "the frame has no data: give at least one size")
+	}
+	if err := (&frames.Announcement{Time: f.Time, Format: f.Format, Meta: []byte(f.Meta)}).Check(); err != nil {
+		return err
 	}
 	return f.checkSizes()
 }

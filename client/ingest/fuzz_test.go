@@ -2,7 +2,9 @@ package ingest_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/ingest"
 )
@@ -48,6 +50,31 @@ func FuzzCompareNames(f *testing.F) {
 		}
 		if ingest.CompareNames(a, b) < 0 && ingest.CompareNames(b, c) < 0 && ingest.CompareNames(a, c) >= 0 {
 			t.Fatalf("%q, %q, %q", a, b, c)
+		}
+	})
+}
+
+// FuzzHead checks that a valid frame keeps its time, format and meta in a stream, and that an
+// invalid one changes no other field.
+func FuzzHead(f *testing.F) {
+	f.Add(int64(1_700_000_000_123), "bgr24", `{"a": "<Straße>",  "b": [1]}`)
+	f.Add(int64(0), "", `"`+strings.Repeat("<", 4094)+`"`)
+	f.Add(int64(-1), "a b", `1,"count":7`)
+	f.Add(int64(1<<60), "", "null")
+	f.Fuzz(func(t *testing.T, ms int64, format, meta string) {
+		sent := ingest.Frame{Time: time.UnixMilli(ms), Format: format, Meta: meta, Sizes: []ingest.Size{{Name: "1x1", Data: []byte("bgr")}}}
+		got, err := ingest.Unmarshal(append(sent.Append(nil), "bgr"...))
+		if got.Count != nil {
+			t.Fatalf("meta %q has set the count", meta)
+		}
+		if sent.Check("cam") != nil {
+			return
+		}
+		if meta = strings.TrimSpace(meta); meta == "null" {
+			meta = ""
+		}
+		if err != nil || !got.Time.Equal(sent.Time) || got.Format != format || got.Meta != meta {
+			t.Fatalf("sent %+v, got %+v, %v", sent, got, err)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 //	0    4  h, the length of the head
 //	4    4  d, the length of the data
 //	8    h  the head, JSON: {"frame": "P__n", "id": "…", "count": 2, "ttl_ms": 0,
+//	        "time": "2026-01-31T23:59:59.123Z", "format": "bgr24", "meta": {…},
 //	        "sizes": [{"size": "1920x1080", "bytes": 102400}, …]}
 //	8+h  d  the data of the sizes, in their order, nothing between them
 //
@@ -43,6 +44,11 @@ type head struct {
 	Count *int64     `json:"count,omitempty"`
 	TTL   int64      `json:"ttl_ms,omitempty"`
 	Sizes []headSize `json:"sizes"`
+
+	// Older agents refuse these fields, so they are left out unless they are set.
+	Time   string          `json:"time,omitempty"`
+	Format string          `json:"format,omitempty"`
+	Meta   json.RawMessage `json:"meta,omitempty"`
 }
 
 type headSize struct {
@@ -53,9 +59,12 @@ type headSize struct {
 // Append appends the frame's lengths and head to b. The caller must write the data of
 // Sizes next, in order.
 func (f *Frame) Append(b []byte) []byte {
-	h := head{ID: string(f.ID), Count: f.Count, TTL: f.TTL.Milliseconds(), Sizes: make([]headSize, len(f.Sizes))}
+	h := head{ID: string(f.ID), Count: f.Count, TTL: f.TTL.Milliseconds(), Format: f.Format, Sizes: make([]headSize, len(f.Sizes))}
 	if f.Key != (wire.FrameKey{}) {
 		h.Frame = f.Key.String()
+	}
+	if !f.Time.IsZero() {
+		h.Time = f.Time.UTC().Format(time.RFC3339Nano)
 	}
 	for i, s := range f.Sizes {
 		h.Sizes[i] = headSize{s.Name, int64(len(s.Data))}
@@ -63,6 +72,13 @@ func (f *Frame) Append(b []byte) []byte {
 	text, err := json.Marshal(h)
 	if err != nil {
 		panic(err) // unreachable: the head holds only strings and numbers
+	}
+	if f.Meta != "" { // json.Marshal would escape it, possibly beyond its limit
+		text = append(text[:len(text)-1], `,"meta":`...)
+		if json.Valid([]byte(f.Meta)) { // otherwise the head is invalid, and fails this frame alone
+			text = append(text, f.Meta...)
+		}
+		text = append(text, '}')
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(text)))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.Bytes()))
@@ -210,7 +226,7 @@ func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 	if dec.More() {
 		return f, nil, wire.Errorf(wire.CodeMalformed, "the head has extra data after its JSON")
 	}
-	f = Frame{ID: wire.RequestID(h.ID), Count: h.Count}
+	f = Frame{ID: wire.RequestID(h.ID), Count: h.Count, Format: h.Format}
 	if h.Frame != "" {
 		var ok bool
 		if f.Key, ok = wire.ParseFrame(h.Frame); !ok {
@@ -221,6 +237,12 @@ func parseHead(text []byte, data int) (f Frame, lengths []int, err error) {
 		return f, nil, refuse("ttl_ms", "%d is out of range: give 0 to %d", h.TTL, MaxTTL.Milliseconds())
 	}
 	f.TTL = time.Duration(h.TTL) * time.Millisecond
+	if f.Time, err = ParseTime(h.Time); err != nil {
+		return f, nil, err
+	}
+	if string(h.Meta) != "null" {
+		f.Meta = string(h.Meta)
+	}
 	total := int64(0)
 	for _, s := range h.Sizes {
 		if s.Bytes < 0 || s.Bytes > MaxBytes {

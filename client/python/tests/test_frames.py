@@ -1,6 +1,5 @@
 from __future__ import annotations
 
-import datetime
 import io
 from pathlib import Path
 from typing import Any
@@ -140,13 +139,35 @@ def test_without_the_password_frames_go_through_the_agent(
         assert bytes(db.get(key, "32x24").data) == b"small"
         with pytest.raises(framedb.NotFoundError):
             db.get(key, "1x1")
-        with pytest.raises(framedb.PermissionDeniedError, match="FRAMEDB_PASSWORD_FILE"):
-            db.put(source, {"64x48": PICTURE, "32x24": b"small"}, time=datetime.datetime.now())
         with db.consume(source, last=1) as frames:
             assert [f.key for f in frames.take(timeout=60)] == [key]  # an ingested frame is announced a moment later
-            key = db.put(source, PICTURE, format="bgr24", time=1e9 + 0.5, meta={"street": "Straße"})
+            sizes = {"64x48": PICTURE, "32x24": PICTURE[::2, ::2]}
+            key = db.put(source, sizes, format="bgr24", time=1e9 + 0.5, meta={"street": "Straße"})
             (frame,) = frames.take(timeout=60)
             assert (frame.key, frame.time, frame.format, frame.meta) == (key, 1e9 + 0.5, "bgr24", {"street": "Straße"})
+
+
+def test_time_and_meta_pass_an_agent_whose_ingestion_refuses_them(
+    agent: Agent, source: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Client, "_learn", lambda *_: None)
+    ask, heads = Client.ask, []
+
+    def with_unknown_fields(client: Client, method: str, path: str, **options: Any) -> Any:
+        if path.startswith("/v1/ingest/"):
+            heads.append(options["body"])
+            options["body"] = options["body"].replace(b'"time"', b'"emit"', 1)
+        return ask(client, method, path, **options)
+
+    monkeypatch.setattr(Client, "ask", with_unknown_fields)
+    with framedb.connect(agent.tcp) as db, db.consume(source, keep_last=5) as frames:
+        db.put(source, {"1x1": b"bgr"})
+        assert not any(field in heads[0] for field in (b"time", b"format", b"meta"))
+        assert len(frames.take(timeout=60)) == 1
+        key = db.put(source, {"1x1": b"bgr"}, time=1e9, meta=[1])
+        assert [(f.key, f.time, f.meta) for f in frames.take(timeout=60)] == [(key, 1e9, [1])]
+        with pytest.raises(framedb.PermissionDeniedError, match="FRAMEDB_PASSWORD_FILE"):
+            db.put(source, {"1x1": b"bgr", "2x1": b"bgrbgr"}, time=1e9)
 
 
 def test_a_wrong_password_is_told_at_once(agent: Agent, source: str) -> None:

@@ -4,11 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"time"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
@@ -126,10 +126,8 @@ func (s *Service) PutFrame(c *gin.Context) (web.Reply, error) {
 		count = uint64(max(metadata.Parse(to.mapping.Metadata).RefCount, 1)) // a frame that was sent here is wanted
 	}
 	opts := frames.PutOptions{Format: q.Get("format"), Meta: c.GetHeader(wire.HeaderFrameMeta)}
-	if at := q.Get("time"); at != "" {
-		if opts.Time, err = time.Parse(time.RFC3339, at); err != nil {
-			return web.Reply{}, wire.InField("time", wire.Errorf(wire.CodeInvalidArgument, "%q is not an RFC 3339 time: give one such as 2026-01-31T23:59:59.123Z", web.Clip(at)))
-		}
+	if opts.Time, err = ingest.ParseTime(q.Get("time")); err != nil {
+		return web.Reply{}, err
 	}
 	return s.storeFrame(c, to, key, size, count, opts)
 }

@@ -129,6 +129,9 @@ func (b *batch) part(ctx context.Context, part *multipart.Part) error {
 		return err
 	}
 	f := &b.frames[i]
+	if meta := part.Header.Get(wire.HeaderFrameMeta); meta != "" {
+		f.Meta = strings.Clone(meta[:min(len(meta), wire.MaxMeta+1)]) // enough to be refused
+	}
 	if b.memory == nil {
 		n := int64(partPiece)
 		if b.taken > 0 {
@@ -192,7 +195,7 @@ func (b *batch) frameOf(ctx context.Context, name string) (i int, size string, e
 
 // begin appends a new frame.
 func (b *batch) begin(label string) error {
-	f := ingest.Frame{Count: b.in.count, TTL: b.in.ttl}
+	f := b.in.newFrame()
 	if key, isFrame := wire.ParseFrame(label); isFrame {
 		f.Key = key
 	} else if b.in.id != "" {

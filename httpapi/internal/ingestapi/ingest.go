@@ -124,7 +124,9 @@ func (in *ingestRequest) frame(held Hold, size int64) (ingest.Frame, error) {
 	if err != nil {
 		return ingest.Frame{}, wire.InField("size", err)
 	}
-	return ingest.Frame{Key: in.key, ID: in.id, Count: in.count, TTL: in.ttl, Sizes: []ingest.Size{one}}, nil
+	f := in.newFrame()
+	f.Key, f.ID, f.Sizes = in.key, in.id, []ingest.Size{one}
+	return f, nil
 }
 
 // fill reads size bytes into held memory. If size is negative, it reads to the end into a

@@ -27,6 +27,14 @@ type ingestRequest struct {
 	ttl     time.Duration
 	key     wire.FrameKey
 	size    string
+	time    time.Time
+	format  string
+	meta    string
+}
+
+// newFrame returns a frame with the fields that the request sets for all its frames.
+func (in *ingestRequest) newFrame() ingest.Frame {
+	return ingest.Frame{Count: in.count, TTL: in.ttl, Time: in.time, Format: in.format, Meta: in.meta}
 }
 
 // parseIngestRequest parses the path, query and headers.
@@ -69,6 +77,10 @@ func parseIngestRequest(c *gin.Context) (in ingestRequest, err error) {
 	if in.size = q.Get("size"); in.size != "" && !wire.IsSize(in.size) {
 		return in, badSize("size", in.size)
 	}
+	if in.time, err = ingest.ParseTime(q.Get("time")); err != nil {
+		return in, err
+	}
+	in.format, in.meta = q.Get("format"), c.GetHeader(wire.HeaderFrameMeta)
 	return in, in.readMedia(c.GetHeader("Content-Type"))
 }
 
@@ -144,6 +156,9 @@ func (in *ingestRequest) checkParameters() error {
 		{"size", in.size != "", single, "name sizes in the body"},
 		{"count", in.count != nil, !stream, "set it in each frame's head, or in the source's ingestion"},
 		{"ttl_ms", in.ttl != 0, !stream, "set it in each frame's head, or in the source's ingestion"},
+		{"time", !in.time.IsZero(), !stream, "set it in each frame's head"},
+		{"format", in.format != "", !stream, "set it in each frame's head"},
+		{wire.HeaderFrameMeta, in.meta != "", !stream, "set meta in each frame's head"},
 		{wire.HeaderRequestID, in.id != "", !stream, "give each frame of a stream an id of its own"},
 	} {
 		if only.given && !only.allowed {
@@ -163,7 +178,8 @@ func (in *ingestRequest) detect(length int64) error {
 	}
 	start = start[:n]
 	in.start, in.body = start, io.MultiReader(bytes.NewReader(start), in.body)
-	single := in.size != "" || in.key != (wire.FrameKey{}) || in.count != nil || in.ttl != 0 || in.id != ""
+	single := in.size != "" || in.key != (wire.FrameKey{}) || in.count != nil || in.ttl != 0 || in.id != "" ||
+		!in.time.IsZero() || in.format != "" || in.meta != ""
 	boundary, parts := isParts(start)
 	switch {
 	case parts && bytes.Contains(bytes.ToLower(start), []byte("content-disposition")):

@@ -15,7 +15,15 @@ from typing import Any, TypeVar
 from . import _metadata, _relay
 from ._client import Client, path
 from ._cluster import Cluster
-from ._errors import ConflictError, Error, NotFoundError, PermissionDeniedError, UnavailableError, invalid
+from ._errors import (
+    ConflictError,
+    Error,
+    InvalidArgumentError,
+    NotFoundError,
+    PermissionDeniedError,
+    UnavailableError,
+    invalid,
+)
 from ._fork import register
 from ._formats import dimensions, expiry_of, needs_record, recorded_format
 from ._frame import count_key
@@ -297,12 +305,16 @@ class Data:
         return ""
 
     def _put_by_agent(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement) -> str:
-        if told.time is None and not told.format and not told.meta:
-            return _relay.ingest(self._client, source, sizes)
+        try:
+            return _relay.ingest(self._client, source, sizes, told)
+        except InvalidArgumentError as e:
+            if e.code != "malformed" or (told.time is None and not told.format and not told.meta):
+                raise
+        # The agent is older: its ingestion takes no time, format or meta.
         if len(sizes) > 1:
             raise PermissionDeniedError(
                 "a frame with several sizes and time, format or meta needs the Redis password",
-                remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, or give one size",
+                remedy="set FRAMEDB_PASSWORD_FILE to a file that holds it, give one size, or upgrade the agent",
             )
         frame, (size, data) = self.next_frame(source), next(iter(sizes.items()))
         for route in self.routes(source):

@@ -11,10 +11,12 @@ from ._errors import NotFoundError, error_of
 from ._values import Announcement
 
 
-def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview]) -> str:
-    """Store a frame without time, format and meta, and return the key that the agent gave it."""
+def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview], told: Announcement) -> str:
+    """Store a frame, and return the key that the agent gave it."""
     parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
-    head = json.dumps({"id": os.urandom(16).hex(), "sizes": parts}).encode()
+    fields = {"id": os.urandom(16).hex(), "sizes": parts, "time": _time(told), "format": told.format}
+    text = json.dumps({name: value for name, value in fields.items() if value})  # older agents refuse unknown fields
+    head = (f'{text[:-1]}, "meta": {told.meta}}}' if told.meta else text).encode()
     total = sum(len(data) for data in sizes.values())
     body = b"".join([len(head).to_bytes(4, "big"), total.to_bytes(4, "big"), head, *sizes.values()])
     headers = {"Content-Type": "application/x-framedb-frames"}
@@ -33,13 +35,17 @@ def put(
     client: Client, source: str, tag: str, frame: str, size: str, data: bytes | memoryview, told: Announcement
 ) -> None:
     """Store a frame with one size on one node tag, including its time, format and meta."""
-    epoch = datetime(1970, 1, 1, tzinfo=timezone.utc)
-    at = "" if told.time is None else (epoch + timedelta(milliseconds=told.time)).isoformat()
     headers = {"Content-Type": "application/octet-stream"}
     if told.meta:
         headers["X-Framedb-Frame-Meta"] = told.meta.encode().decode("latin-1")  # a character for each byte
-    query = {"node_tag": tag, "time": at, "format": told.format}
+    query = {"node_tag": tag, "time": _time(told), "format": told.format}
     client.ask("PUT", path("frames", source, frame, size), query=query, body=data, headers=headers, once=True)
+
+
+def _time(told: Announcement) -> str:
+    """Return the time in RFC 3339, or "" if there is none."""
+    epoch = datetime(1970, 1, 1, tzinfo=timezone.utc)
+    return "" if told.time is None else (epoch + timedelta(milliseconds=told.time)).isoformat()
 
 
 def get(client: Client, source: str, key: str) -> tuple[bytes, str] | None:

@@ -1,0 +1,165 @@
+package ingest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// withGroups gives the source groups and a history of 100 frames. It returns the gate in
+// front of the cluster.
+func (b *bed) withGroups() *gate {
+	b.t.Helper()
+	if err := b.cluster.SetHistory(b.t.Context(), source, 100); err != nil {
+		b.t.Fatal(err)
+	}
+	g := &gate{Destination: b.memory}
+	b.routes.set(source, Settings{}, Target{Name: OfTag("rack-1"), NodeTag: "rack-1", Groups: true, Destination: g})
+	return g
+}
+
+// announced returns the source's history.
+func (b *bed) announced() (all []frames.Delivery) {
+	b.t.Helper()
+	for _, text := range b.rdb().LRange(b.t.Context(), "framedb:waiting::"+string(source), 0, -1).Val() {
+		d, err := frames.ParseEntry(text)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func described(n int) ingest.Frame {
+	f := frame(source, n)
+	f.Time, f.Format, f.Meta = time.UnixMilli(1_700_000_000_123), "gray", `{"street": "<Straße>"}`
+	return f
+}
+
+func TestTimeFormatAndMetaSurviveSpoolAndRestart(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	g := b.withGroups()
+	b.take(master, described(0))
+	g.set(func() { g.refuse = wire.Errorf(wire.CodeUnavailable, "down") })
+	b.take(master, described(1))
+	arrival := time.UnixMilli(1_600_000_000_456)
+	if r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, 2)}, Options{arrivals: []time.Time{arrival}}); err != nil || r[0].Level != durable {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	before := time.Now().Truncate(time.Millisecond)
+	b.take(master, frame(source, 3))
+	after := time.Now()
+	b.stop()
+	g.set(func() { g.refuse = nil })
+	b.start()
+	b.eventually("the spool is drained", func() error { return b.rdb().Get(t.Context(), frame(source, 3).Key.Count()).Err() })
+
+	got := b.announced()
+	if len(got) != 4 {
+		t.Fatalf("announced: %+v", got)
+	}
+	for n, d := range got[:2] {
+		want := described(n)
+		if !d.Time.Equal(want.Time) || d.Format != want.Format || string(d.Meta) != want.Meta {
+			t.Errorf("frame %d: %+v", n, d)
+		}
+		batch, format, err := b.cluster.GetWithFormat(t.Context(), want.Key.Data("1x1"))
+		if err != nil || format != "gray" {
+			t.Fatalf("a reader of frame %d gets the format %q, %v", n, format, err)
+		}
+		batch.Release()
+	}
+	if !got[2].Time.Equal(arrival) || got[3].Time.Before(before) || got[3].Time.After(after) {
+		t.Errorf("the default times are %v and %v, want %v and %v to %v", got[2].Time, got[3].Time, arrival, before, after)
+	}
+}
+
+func TestFieldsThatWouldBeLostAreRefused(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	for _, c := range []struct {
+		field  string
+		code   wire.Code
+		change func(*ingest.Frame)
+	}{
+		{"meta", wire.CodeConflict, func(f *ingest.Frame) { f.Meta = "1" }}, // the source has no groups
+		{"meta", wire.CodeInvalidArgument, func(f *ingest.Frame) { f.Meta = "{" }},
+		{"time", wire.CodeInvalidArgument, func(f *ingest.Frame) { f.Time = time.Unix(-1, 0) }},
+		{"format", wire.CodeInvalidArgument, func(f *ingest.Frame) { f.Format = "a b" }},
+		{"format", wire.CodeInvalidArgument, func(f *ingest.Frame) { f.Format, f.TTL = "gray", time.Hour }},
+	} {
+		f := frame(source, 1)
+		c.change(&f)
+		r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{f}, Options{})
+		if err != nil || r[0].Error == nil || r[0].Error.Code != c.code || r[0].Error.Field != c.field {
+			t.Errorf("want %s in %s, got %+v, %v", c.code, c.field, r, err)
+		}
+	}
+	if keys := b.rdb().Keys(t.Context(), "*cam-1*").Val(); len(keys) > 0 {
+		t.Errorf("stored: %q", keys)
+	}
+}
+
+func TestNoSpoolFailsFramesWhileTheTargetIsDownOrSlow(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	g := b.withGroups()
+	send := func(n int) <-chan ingest.Result {
+		result := make(chan ingest.Result, 1)
+		go func() {
+			r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, n)}, Options{Level: durable, NoSpool: true})
+			if err != nil {
+				r = []ingest.Result{{Error: wire.AsError(err)}}
+			}
+			result <- r[0]
+		}()
+		return result
+	}
+	fails := func(r ingest.Result, code wire.Code) {
+		t.Helper()
+		if r.Error == nil || r.Error.Code != code {
+			t.Errorf("want %s, got %+v", code, r)
+		}
+	}
+	g.set(func() { g.refuse = wire.Errorf(wire.CodeUnavailable, "down") })
+	fails(<-send(0), wire.CodeOutcomeUnknown)
+
+	open := make(chan struct{})
+	g.set(func() { g.refuse, g.closed = nil, open })
+	l := b.service.partition(partitionKey{source, OfTag("rack-1")})
+	await := func(inFlight, queued int) {
+		b.eventually("the frames wait", func() error {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if l.spooling || len(l.inFlight) != inFlight || len(l.queue) != queued {
+				return wire.Errorf(wire.CodeUnavailable, "%d in flight, %d queued", len(l.inFlight), len(l.queue))
+			}
+			return nil
+		})
+	}
+	await(0, 0)
+	first := send(1)
+	await(1, 0)
+	second := send(2)
+	await(1, 1)
+	l.tooSlow()
+	fails(<-second, wire.CodeUnavailable)
+	fails(<-send(3), wire.CodeUnavailable)
+	close(open)
+	if r := <-first; r.Error != nil || r.Level != master {
+		t.Errorf("the frame in flight: %+v", r)
+	}
+	await(0, 0)
+	if r := <-send(4); r.Error != nil {
+		t.Errorf("after the outage: %v", r.Error)
+	}
+	if n, got := b.metric("spooled_frames_total"), b.announced(); n != 0 || len(got) != 2 {
+		t.Errorf("%v frames were spooled; announced: %+v", n, got)
+	}
+	b.memoryIsReleased()
+}
