@@ -8,6 +8,13 @@ COPY . .
 ARG VERSION=dev
 RUN deploy/build.sh "${VERSION}" /out/usr/bin/framedb
 
+# --target video adds ffmpeg, for agents that decode cameras.
+FROM debian:12-slim AS video
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates ffmpeg && rm -rf /var/lib/apt/lists/*
+COPY --from=build /out/ /
+USER 65532:65532
+ENTRYPOINT ["/usr/bin/framedb"]
+
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/ /

@@ -119,6 +119,11 @@ func (c cameras) goOn(t *testing.T, node, master string) func() error {
 // process is the one process of a pod whose command begins with these words.
 func process(t *testing.T, pod string, command ...string) int {
 	t.Helper()
+	return processIn(t, namespace, pod, command...)
+}
+
+func processIn(t *testing.T, namespace, pod string, command ...string) int {
+	t.Helper()
 	uid := must(t, "-n", namespace, "get", "pod", pod, "-o", "jsonpath={.metadata.uid}")
 	var found []int
 	eventually(t, time.Minute, fmt.Sprintf("%s has one process %v", pod, command), func() error {

@@ -85,10 +85,10 @@ func TestInstallAndRemove(t *testing.T) {
 	install(t)
 	doctor(t)
 	followLabel(t)
-	runExample(t)
 	rollingUpdate(t)
 	production(t)
 	remove(t)
+	installChart(t)
 }
 
 func wipeNodes(t *testing.T) {
@@ -110,6 +110,13 @@ func install(t *testing.T) {
 	sameAsRendered(t)
 	began := time.Now()
 	must(t, "apply", "-k", overlay)
+	awaitAgents(t)
+	t.Logf("applied → every agent answers: %v", time.Since(began).Round(100*time.Millisecond))
+}
+
+// awaitAgents waits until each agent knows all others and a leader.
+func awaitAgents(t *testing.T) {
+	t.Helper()
 	if _, err := kubectl("-n", namespace, "rollout", "status", "daemonset/framedb-agent", "--timeout=120s"); err != nil {
 		t.Fatalf("%v\n%s", err, state())
 	}
@@ -122,14 +129,13 @@ func install(t *testing.T) {
 			return err
 		})
 	}
-	t.Logf("applied → every agent answers: %v", time.Since(began).Round(100*time.Millisecond))
 }
 
 // sameAsRendered: kubectl renders what the binary does, for each set.
 func sameAsRendered(t *testing.T) {
 	t.Helper()
 	binary := os.Getenv("E2E_BINARY")
-	for _, overlay := range []string{"base", "single", "production", "example-app", "removal"} {
+	for _, overlay := range []string{"base", "single", "production", "video", "example-app", "removal"} {
 		path := filepath.Join(manifests, "overlays", overlay)
 		if overlay == "base" {
 			path = filepath.Join(manifests, overlay)
@@ -189,7 +195,7 @@ func doctor(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 		for _, f := range findings {
-			if f.Verdict != "ok" && f.Verdict != "notice" { // the base has no tokens, and the example's source falls silent
+			if f.Verdict != "ok" && f.Verdict != "notice" { // the base has no tokens
 				t.Errorf("%s: %+v", pod, f)
 			}
 		}
@@ -238,18 +244,6 @@ func followLabel(t *testing.T) {
 	if err := json.NewDecoder(resp.Body).Decode(&envelope); err != nil || len(nodes) != 3 || nodes[0].Labels["kubernetes.io/hostname"] == "" {
 		t.Errorf("%v: %+v", err, nodes)
 	}
-}
-
-func runExample(t *testing.T) {
-	t.Helper()
-	must(t, "apply", "-k", ownOverlay(t, "overlays/example-app"))
-	_, err := kubectl("-n", namespace, "wait", "--for=condition=Complete", "job/framedb-example", "--timeout=120s")
-	log := must(t, "-n", namespace, "logs", "job/framedb-example")
-	if err != nil || strings.Count(log, " 0 lost, 0 changed") != 2 || !strings.Contains(log, "keys left over       0") {
-		t.Fatalf("the example: %v\n%s\n%s", err, log, state())
-	}
-	t.Logf("the example says:\n%s", log)
-	must(t, "delete", "-k", ownOverlay(t, "overlays/example-app"))
 }
 
 // rollingUpdate: one agent is away at a time, and the others answer.

@@ -34,12 +34,9 @@ func newFleet(prefix string, n int) fleet {
 	return f
 }
 
-// each makes a call for every cluster, all at once. The load can cost the leader its place;
-// the client retries during the election.
-func (f fleet) each(t *testing.T, what string, do func(context.Context, *client.Client, wire.ClusterName) error) {
+// connectToAgents returns a client that tries all agents for a minute.
+func connectToAgents(t *testing.T) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // t.Context has ended in a cleanup
-	defer cancel()
 	var agents []string
 	for _, ip := range nodeIPs() {
 		agents = append(agents, ip+":5000")
@@ -48,6 +45,16 @@ func (f fleet) each(t *testing.T, what string, do func(context.Context, *client.
 	if err != nil {
 		t.Fatal(err)
 	}
+	return db
+}
+
+// each makes a call for every cluster, all at once. The load can cost the leader its place;
+// the client retries during the election.
+func (f fleet) each(t *testing.T, what string, do func(context.Context, *client.Client, wire.ClusterName) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // t.Context has ended in a cleanup
+	defer cancel()
+	db := connectToAgents(t)
 	defer db.Close()
 	problems := make([]error, len(f))
 	var work sync.WaitGroup

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -133,6 +133,9 @@ func namespaceOf(overlay string) string {
 	if overlay == "removal" {
 		return "framedb-removal"
 	}
+	if overlay == "example-app" {
+		return "framedb-example"
+	}
 	return DefaultNamespace
 }
 
@@ -153,6 +156,8 @@ func checkNamespace(t *testing.T, object runtime.Object, namespace string) {
 		in = []string{o.Name}
 	case *rbacv1.ClusterRole, *schedulingv1.PriorityClass:
 		return
+	case *corev1.PersistentVolume:
+		in = []string{o.Spec.ClaimRef.Namespace, strings.TrimPrefix(o.Name, "framedb-sockets.")}
 	case *rbacv1.RoleBinding:
 		in = append(in, o.Subjects[0].Namespace)
 	case *rbacv1.ClusterRoleBinding:
@@ -169,7 +174,7 @@ func podOf(object runtime.Object) *corev1.PodSpec {
 	switch o := object.(type) {
 	case *appsv1.DaemonSet:
 		return &o.Spec.Template.Spec
-	case *batchv1.Job:
+	case *appsv1.Deployment:
 		return &o.Spec.Template.Spec
 	}
 	return nil

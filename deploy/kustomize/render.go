@@ -36,7 +36,7 @@ type Options struct {
 	Components []string
 	// Image replaces the placeholder image. Its form is name[:tag][@digest].
 	Image string
-	// Namespace replaces the agents' namespace in the manifests.
+	// Namespace replaces the agents' namespace in the manifests, or that of the example.
 	Namespace string
 }
 
@@ -136,7 +136,7 @@ func parseImage(s string) (types.Image, error) {
 
 // ownNamespace matches the agents' namespace in the manifests. Kustomize's namespace field
 // would also move the storage namespace.
-var ownNamespace = regexp.MustCompile(`(?m)^( *namespace: )framedb(-removal)?$`)
+var ownNamespace = regexp.MustCompile(`(?m)^( *namespace: )framedb(-removal|-example)?$`)
 
 // load puts the manifests and k into memory.
 func load(k types.Kustomization, namespace string) (filesys.FileSystem, error) {

@@ -1,4 +1,4 @@
-# The namespace in which TiDB Operator runs persistent FrameDBs.
+# The namespace in which TiDB Operator runs persistent instances.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb-storage

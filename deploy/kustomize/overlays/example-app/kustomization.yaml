@@ -1,7 +1,16 @@
-# An application beside a FrameDB that runs: a Job that writes frames, reads them through the node's sockets, counts them
-# down, and fails if one was lost. kubectl -n framedb logs job/framedb-example
+# A consumer in a namespace of its own, which may enforce the Pod Security level "restricted": docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-namespace: framedb
+namespace: framedb-example
 resources:
-- job.yaml
+- sockets.yaml
+- consumer.yaml
+# Each namespace needs a volume of its own.
+replacements:
+- source: {kind: PersistentVolumeClaim, fieldPath: metadata.namespace}
+  targets:
+  - select: {kind: PersistentVolume}
+    fieldPaths: [spec.claimRef.namespace]
+  - select: {kind: PersistentVolume}
+    fieldPaths: [metadata.name]
+    options: {delimiter: ".", index: 1}

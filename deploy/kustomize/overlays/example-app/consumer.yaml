@@ -1,17 +1,19 @@
-apiVersion: batch/v1
-kind: Job
+# Logs a line for each frame of the sources example-*. A consumer needs no Redis password.
+apiVersion: apps/v1
+kind: Deployment
 metadata:
   name: framedb-example
   labels:
     app: framedb-example
 spec:
-  backoffLimit: 2
+  selector:
+    matchLabels:
+      app: framedb-example
   template:
     metadata:
       labels:
         app: framedb-example
     spec:
-      restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
       affinity:
@@ -25,19 +27,16 @@ spec:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
-        fsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
-      - name: application
+      - name: consumer
         image: framedb:dev
         imagePullPolicy: IfNotPresent
-        args: [demo, --cluster=example, --source=example-cam, --keep=false]
+        args: [consume, "example-*", --group=example, --keep-last=10000, --output=json]
         env:
         - name: FRAMEDB_SOCKET
           value: /var/lib/framedb/sockets/agent.sock
-        - name: FRAMEDB_PASSWORD_FILE
-          value: /etc/framedb/password
         resources:
           requests:
             cpu: 100m
@@ -54,15 +53,8 @@ spec:
         - name: sockets
           mountPath: /var/lib/framedb/sockets
           readOnly: true
-        - name: password
-          mountPath: /etc/framedb
-          readOnly: true
       volumes:
       - name: sockets
-        hostPath:
-          path: /var/lib/framedb/sockets
-          type: Directory
-      - name: password
-        secret:
-          secretName: framedb-password
-          defaultMode: 0440
+        persistentVolumeClaim:
+          claimName: framedb-sockets
+          readOnly: true

@@ -1,0 +1,108 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/yaml"
+)
+
+const chart = "../helm/framedb"
+
+// output runs a program and returns what it prints.
+func output(t *testing.T, program string, args ...string) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", program, strings.Join(args, " "), err, &stderr)
+	}
+	return out
+}
+
+func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
+	const production = "--values " + chart + "/values-production.yaml"
+	for _, c := range []struct{ namespace, kustomize, helm string }{
+		{namespace, "", ""},
+		{"elsewhere", "--image example/framedb:v9", "--set image=example/framedb:v9"},
+		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m,resources.requests.memory=64Mi"},
+		{namespace, "--component podmonitor", "--set podMonitor=true"},
+		{namespace, "--overlay production", production},
+		{"elsewhere", "--overlay production --component tokens --component podmonitor-tls", production + " --set tokensSecret=framedb-tokens,podMonitor=true"},
+	} {
+		want := objectsOf(t, output(t, os.Getenv("E2E_BINARY"), strings.Fields("deploy render --namespace "+c.namespace+" "+c.kustomize)...))
+		got := objectsOf(t, output(t, "helm", strings.Fields("template framedb "+chart+" --namespace "+c.namespace+" "+c.helm)...))
+		delete(want, "Namespace /"+c.namespace) // Helm needs it before it installs a chart
+		unstructured.RemoveNestedField(got["Namespace /framedb-storage"], "metadata", "annotations")
+		if names := slices.Sorted(maps.Keys(got)); len(names) == 0 || !slices.Equal(names, slices.Sorted(maps.Keys(want))) {
+			t.Fatalf("Helm %s renders %v, kustomize %v", c.helm, names, slices.Sorted(maps.Keys(want)))
+		}
+		for name := range want {
+			if !reflect.DeepEqual(got[name], want[name]) {
+				t.Errorf("%s: Helm %s renders\n%v\nand kustomize\n%v", name, c.helm, got[name], want[name])
+			}
+		}
+	}
+}
+
+// objectsOf decodes YAML documents. It sorts the lists whose order a kustomize patch decides.
+func objectsOf(t *testing.T, text []byte) map[string]map[string]any {
+	t.Helper()
+	all := map[string]map[string]any{}
+	for documents := yaml.NewYAMLToJSONDecoder(bytes.NewReader(text)); ; {
+		var o unstructured.Unstructured
+		if err := documents.Decode(&o.Object); errors.Is(err, io.EOF) {
+			return all
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if o.Object != nil {
+			sortByName(o.Object)
+			all[fmt.Sprintf("%s %s/%s", o.GetKind(), o.GetNamespace(), o.GetName())] = o.Object
+		}
+	}
+}
+
+func sortByName(value any) {
+	switch v := value.(type) {
+	case []any:
+		for _, item := range v {
+			sortByName(item)
+		}
+	case map[string]any:
+		for key, item := range v {
+			if key == "env" || key == "volumes" || key == "volumeMounts" {
+				slices.SortFunc(item.([]any), func(a, b any) int {
+					return cmp.Compare(a.(map[string]any)["name"].(string), b.(map[string]any)["name"].(string))
+				})
+			}
+			sortByName(item)
+		}
+	}
+}
+
+// installChart follows the manual's steps for Helm, and uninstalls the chart again.
+func installChart(t *testing.T) {
+	t.Helper()
+	must(t, "create", "namespace", namespace)
+	must(t, "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=privileged")
+	output(t, "helm", "install", "framedb", chart, "--namespace", namespace, "--set", "image=localhost/framedb:e2e,listenOnNodeAddress=true")
+	awaitAgents(t)
+	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait")
+	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
+}

@@ -1,0 +1,6 @@
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: framedb-agent
+value: 1000000
+description: The agent that works on a node's FrameDBs.

@@ -1,0 +1,7 @@
+# The base, for agents that decode cameras: docs/kubernetes.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+- ../../base
+components:
+- ../../components/video
