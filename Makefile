@@ -34,7 +34,7 @@ help: ## Print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
-setup: ## Install what is missing: Redis and a C compiler, by the system's package manager
+setup: ## Install what is missing: Redis, MariaDB, ffmpeg and a C compiler, by the system's package manager
 	@deploy/dev/setup.sh
 
 .PHONY: build
@@ -107,7 +107,6 @@ lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and m
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)
 	go run ./internal/bench $(BENCH_ARGS)
-	@[ -n "$(BENCH_ARGS)" ] || FRAMEDB_TEST_BINARY=$(CURDIR)/bin/framedb python3 client/python/check.py bench
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (10s)

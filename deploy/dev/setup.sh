@@ -9,6 +9,7 @@ command -v redis-server >/dev/null || need+=(redis-server)
 command -v redis-sentinel >/dev/null || need+=(redis-sentinel)
 command -v redis-benchmark >/dev/null || need+=(redis-tools)
 [ -x /usr/sbin/mariadbd ] || command -v mariadbd >/dev/null || need+=(mariadb-server-core) # tests of storage
+command -v ffmpeg >/dev/null || need+=(ffmpeg) # cameras, video files and recordings
 command -v curl >/dev/null || need+=(curl)
 command -v cc >/dev/null || need+=(gcc libc6-dev) # the race detector links with cgo
 python3 -c 'import ensurepip, venv' 2>/dev/null || need+=(python3 python3-venv) # tests of the Python package
