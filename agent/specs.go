@@ -23,3 +23,7 @@ func (s specs) Check(spec *wire.ClusterSpec) error {
 	}
 	return kubernetes.CheckSpec(spec)
 }
+
+func (s specs) checkStorage(old, spec *wire.StorageSpec) error {
+	return kubernetes.CheckStorageSpec(s.agent.driver.Name(), old, spec)
+}

@@ -49,7 +49,7 @@ func newShared(cfg *Config) (s shared, err error) {
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.control = control.New(control.Config{
-		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
+		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
 		Clusters: s.clusters, Others: s.others, Stopping: s.stopping, Older: cfg.Older,
 	})

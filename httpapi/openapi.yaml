@@ -2606,6 +2606,13 @@ components:
         pd: {type: object, additionalProperties: true}
         tikv: {type: object, additionalProperties: true}
         tidb: {type: object, additionalProperties: true}
+    StoragePods:
+      type: object
+      additionalProperties: false
+      description: settings of the pods, only on Kubernetes; an update replaces all of them
+      properties:
+        tolerations: {type: array, items: {type: object, additionalProperties: true}, description: as in a pod}
+        resources: {type: object, additionalProperties: true, description: 'cpu and memory for each of pd, tikv and tidb; each value is request and limit'}
     ExternalStorage:
       type: object
       required: [address]
@@ -2639,6 +2646,7 @@ components:
           external: {$ref: '#/components/schemas/ExternalStorage'}
           exclusive: {type: boolean, description: "no other program writes to data_table, so a row that differs from the stored object counts as corrupt"}
           backup: {$ref: '#/components/schemas/BackupPlan'}
+          kubernetes: {$ref: '#/components/schemas/StoragePods'}
         password: {$ref: '#/components/schemas/StoragePassword'}
     UpdateStorage:
       type: object

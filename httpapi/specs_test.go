@@ -54,3 +54,33 @@ func TestKubernetesSettingsNeedEveryAgentAndTheDriver(t *testing.T) {
 		t.Errorf("the settings remain: %+v", c)
 	}
 }
+
+func TestStoragePodsNeedEveryAgentAndTheDriver(t *testing.T) {
+	older := []wire.NodeName{"n2"}
+	a := newAPI(t, func(c *httpapiConfig) {
+		c.Older = func() []wire.NodeName { return older }
+		c.CheckStorage = func(old, spec *wire.StorageSpec) error {
+			if old != nil && spec.Replicas.TiKV < old.Replicas.TiKV {
+				return wire.InField("replicas.tikv", wire.Errorf(wire.CodeInvalidArgument, "too few"))
+			}
+			return nil
+		}
+	})
+	const pods = `"kubernetes":{"resources":{"tikv":{"cpu":4}}}}`
+	patch := func(body string) answer { return a.do("PATCH", "/v1/storage/disk?wait=0s", body) }
+	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3}}`)
+	before := a.store.tables(t)
+	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"other","node_tag":"node-1",`+pods).refused(t, wire.CodeConflict, "kubernetes")
+	patch("{"+pods).refused(t, wire.CodeConflict, "kubernetes")
+	patch(`{"replicas":{"tikv":2}}`).refused(t, wire.CodeInvalidArgument, "replicas.tikv")
+	if a.store.tables(t) != before || strings.Contains(before, "kubernetes") {
+		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
+	}
+	older = nil
+	if p := decoded[wire.PersistentInstance](t, patch("{"+pods)); string(p.Kubernetes.Resources) != `{"tikv":{"cpu":4}}` {
+		t.Errorf("the settings were not stored: %+v", p)
+	}
+	if p := decoded[wire.PersistentInstance](t, patch(`{"kubernetes":{}}`)); !p.Kubernetes.IsZero() || p.Generation != 3 {
+		t.Errorf("the settings remain: %+v", p)
+	}
+}

@@ -1,22 +1,25 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/yamlfile"
 )
 
 // storageFlags are the flags that storage create and update share.
 type storageFlags struct {
 	size, parameters string
+	pods             string
 	external         wire.ExternalStorage
 	exclusive        bool
 	backup           wire.BackupPlan
@@ -28,6 +31,7 @@ func (o *storageFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.size, "size", "", "size of each TiKV's volume, such as 10Gi; the process driver only warns above 90 % of it (default "+wire.DefaultStorageSize+")")
 	f.StringVar(&o.parameters, "parameters", "", `database parameters: {"pd": {...}, "tikv": {...}, "tidb": {...}}, or @FILE with that`)
+	f.StringVar(&o.pods, "kubernetes", "", "tolerations and resources of the pods as YAML or JSON, or @FILE with that; {} removes them")
 	f.StringVar(&o.external.Address, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops")
 	f.StringVar(&o.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
 	f.StringVar(&o.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
@@ -62,24 +66,46 @@ func (o *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err err
 	case given("backup") || given("backup-target") || given("backup-keep"):
 		u.Backup = &o.backup
 	}
+	if given("kubernetes") {
+		if u.Kubernetes, err = readStoragePods(cmd, o.pods); err != nil {
+			return u, err
+		}
+	}
 	if given("parameters") {
 		u.Parameters, err = readParameters(cmd, o.parameters)
 	}
 	return u, err
 }
 
-func readParameters(cmd *cobra.Command, text string) (*wire.StorageParameters, error) {
-	if name, file := strings.CutPrefix(text, "@"); file {
-		data, err := os.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		text = string(data)
+// inlineOrFile returns a flag's value, or the text of the file that it names as @FILE.
+func inlineOrFile(value string) ([]byte, error) {
+	if name, file := strings.CutPrefix(value, "@"); file {
+		return textfile.Read(name)
+	}
+	return []byte(value), nil
+}
+
+func readStoragePods(cmd *cobra.Command, value string) (*wire.StoragePods, error) {
+	text, err := inlineOrFile(value)
+	if err != nil {
+		return nil, err
+	}
+	pods := new(wire.StoragePods)
+	if _, err := yamlfile.Decode(text, pods); err != nil {
+		return nil, usagef(cmd, "--kubernetes: %v", err)
+	}
+	return pods, nil
+}
+
+func readParameters(cmd *cobra.Command, value string) (*wire.StorageParameters, error) {
+	text, err := inlineOrFile(value)
+	if err != nil {
+		return nil, err
 	}
 	p := new(wire.StorageParameters)
-	d := json.NewDecoder(strings.NewReader(text))
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	err := d.Decode(p)
+	err = d.Decode(p)
 	if err == nil && d.More() {
 		err = errors.New("unexpected data after the value")
 	}
@@ -138,6 +164,9 @@ func (s *session) createStorage(ctx context.Context, create wire.CreateStorage, 
 	create.StorageSize, create.Exclusive, create.External, create.Backup = o.size, o.exclusive, u.External, u.Backup
 	if u.Parameters != nil {
 		create.Parameters = *u.Parameters
+	}
+	if u.Kubernetes != nil {
+		create.Kubernetes = *u.Kubernetes
 	}
 	if create.NodeTag == "" {
 		if create.NodeTag, err = s.ownTag(ctx); err != nil {

@@ -15,13 +15,14 @@ import (
 )
 
 // CheckStorageSpec validates a change of a persistent instance from old to spec without
-// contacting the API server. old is nil for a new instance.
+// contacting the API server. old is nil for a new instance. driver names the deployment's
+// driver: any other than this one accepts no settings for pods.
 //
 // Errors: ErrInvalidArgument with the field.
-func CheckStorageSpec(old, spec *wire.StorageSpec) error {
-	if spec.External != nil {
+func CheckStorageSpec(driver string, old, spec *wire.StorageSpec) error {
+	if spec.External != nil || driver != "kubernetes" {
 		if !spec.Kubernetes.IsZero() {
-			return invalid("kubernetes", "an external server has no pods: omit this field")
+			return invalid("kubernetes", "this instance has no pods, because it is external or the deployment is not on Kubernetes: omit this field")
 		}
 		return nil
 	}

@@ -82,7 +82,7 @@ func TestCheckStorageSpec(t *testing.T) {
 		}
 		spec := old
 		update.ApplyTo(&spec)
-		err := CheckStorageSpec(&old, &spec)
+		err := CheckStorageSpec("kubernetes", &old, &spec)
 		if (err == nil) != (c.wantField == "") || err != nil && wire.AsError(err).Field != c.wantField {
 			t.Errorf("%s: %v; want an error in field %q", c.name, err, c.wantField)
 		}

@@ -87,7 +87,7 @@ func (p *planner) planStorage() {
 			continue
 		}
 		hasPassword := p.check(e, inField("password_file", s.passwordErr)) // reported beside any other problem
-		if p.check(e, p.checkNew(e, KindCluster, s.NodeTag), p.checkBackup(s.Backup)) && hasPassword {
+		if p.check(e, p.checkNew(e, KindCluster, s.NodeTag), p.checkBackup(s.Backup), kubernetes.CheckStorageSpec(p.live.driver, nil, &s.StorageSpec)) && hasPassword {
 			p.create(e, func(ctx context.Context, c *client.Client) error {
 				return errorOf(c.CreateStorage(ctx, wire.CreateStorage{ID: s.ID, StorageSpec: s.StorageSpec, Password: s.password}, 0))
 			})
@@ -100,9 +100,13 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	if (old.External == nil) != (s.External == nil) {
 		p.check(e, invalid("external", "an instance cannot move to or from an external server: create another one, and copy the objects"))
 	}
+	p.check(e, kubernetes.CheckStorageSpec(p.live.driver, &old, &s.StorageSpec))
 	fields := changedFields(old, s.StorageSpec)
 	u := wire.UpdateStorage{StorageSize: &s.StorageSize, Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
 		Parameters: &wire.StorageParameters{PD: orEmpty(s.Parameters.PD), TiKV: orEmpty(s.Parameters.TiKV), TiDB: orEmpty(s.Parameters.TiDB)}}
+	if slices.Contains(fields, "kubernetes") { // older agents refuse the field
+		u.Kubernetes = &s.Kubernetes
+	}
 	if slices.Contains(fields, "backup") && p.check(e, p.checkBackup(s.Backup)) {
 		u.Backup = cmp.Or(s.Backup, &wire.BackupPlan{})
 	}

@@ -43,18 +43,19 @@ type Synchronizer interface {
 
 // Config configures a Service. httpapi.Config describes the fields that it shares.
 type Config struct {
-	Node      wire.NodeName
-	Store     Store
-	Sync      Synchronizer
-	Specs     Specs
-	Sentinels *sentinel.Client
-	Backups   Backups
-	Nodes     Nodes
-	Consumers Mover
-	Groups    Subscriber
-	Tokens    *web.Tokens
-	Members   func() []wire.Member
-	Older     func() []wire.NodeName
+	Node         wire.NodeName
+	Store        Store
+	Sync         Synchronizer
+	Specs        Specs
+	CheckStorage func(old, spec *wire.StorageSpec) error
+	Sentinels    *sentinel.Client
+	Backups      Backups
+	Nodes        Nodes
+	Consumers    Mover
+	Groups       Subscriber
+	Tokens       *web.Tokens
+	Members      func() []wire.Member
+	Older        func() []wire.NodeName
 
 	Clusters *clusterpool.Pool
 	// Others sends requests to other agents.

@@ -18,7 +18,7 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 	}
 	defer cancel()
 	in.ApplyDefaults()
-	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password)); err != nil {
+	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
 		return wire.PersistentInstance{}, err
 	}
 	if v := s.cfg.Store.View(); !taken(v, in.ID) {
@@ -37,6 +37,16 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 	}
 	defer cancel()
 	if err := s.checkPlan(in.Backup); err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	if old, found := s.cfg.Store.View().Persistent(id); found {
+		spec := old.StorageSpec
+		in.ApplyTo(&spec)
+		err = s.checkDeployable(&old.StorageSpec, &spec)
+	} else if in.Kubernetes != nil {
+		err = s.checkDeployable(nil, &wire.StorageSpec{Kubernetes: *in.Kubernetes})
+	}
+	if err != nil {
 		return wire.PersistentInstance{}, err
 	}
 	return s.changeStorage(c, p, state.UpdateStorage{ID: id, UpdateStorage: in})
@@ -88,6 +98,20 @@ func PersistentIn(v *state.View, id wire.FrameDBID) (*wire.PersistentInstance, e
 		return nil, wire.Errorf(wire.CodeNotFound, "persistent FrameDB %q is unknown", id)
 	}
 	return row, nil
+}
+
+// checkDeployable refuses a spec that the driver cannot deploy, or that an older agent would
+// store incompletely. old is nil for a new instance.
+func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
+	if s.cfg.CheckStorage != nil {
+		if err := s.cfg.CheckStorage(old, spec); err != nil {
+			return err
+		}
+	}
+	if spec.Kubernetes.IsZero() || old != nil && !old.Kubernetes.IsZero() {
+		return nil
+	}
+	return s.RequireUpgraded("kubernetes")
 }
 
 // checkPlan validates the schedule and the target, which the store cannot do.
