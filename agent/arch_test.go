@@ -31,7 +31,7 @@ var layers = []struct {
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/metadata", "raftstore/state"}, "they get the store as an interface"},
+	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/metadata", "internal/video", "raftstore/state"}, "they get the store as an interface"},
 	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/textfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent", "internal/testkit"}, "it runs the framedb command in tests"},
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
@@ -46,11 +46,12 @@ var layers = []struct {
 	{"internal/metadata", []string{"client/frames", "client/ingest", "client/wire"}, "programs and agents read metadata by the same rules"},
 	{"internal/retry", nil, "every package may import it"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
+	{"internal/video", []string{"client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/findings", "internal/manifest", "internal/metadata", "internal/textfile", "internal/yamlfile"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/findings", "internal/manifest", "internal/metadata", "internal/textfile", "internal/video", "internal/yamlfile"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/textfile", "raftstore"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/video", "internal/textfile", "internal/video", "raftstore"}, "the composition root"},
 }
 
 // keepers restricts libraries to the directories that may import them. Test support

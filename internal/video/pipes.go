@@ -1,0 +1,117 @@
+package video
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// errMalformed is returned when a pipe does not have the format that ffmpeg was asked for.
+var errMalformed = errors.New("ffmpeg's output is malformed")
+
+// maxPicture is the limit of a frame's size.
+const maxPicture = 3 * wire.MaxVideoPixels
+
+// readLine returns the next line without its end. A line that is cut off counts as io.EOF.
+func readLine(r *bufio.Reader) (string, error) {
+	line, err := r.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		err = errMalformed
+	}
+	return strings.TrimRight(string(line), "\r\n"), err
+}
+
+// readDimensions reads the header of the format framecrc up to the size of the pictures.
+func readDimensions(r *bufio.Reader) (string, error) {
+	for {
+		line, err := readLine(r)
+		if err != nil {
+			return "", err
+		}
+		if size, found := strings.CutPrefix(line, "#dimensions 0: "); found && wire.IsSize(size) {
+			return size, nil
+		}
+		if !strings.HasPrefix(line, "#") {
+			return "", fmt.Errorf("%w: it names no size", errMalformed)
+		}
+	}
+}
+
+// packet is a line of the format framecrc. Its times are in the stream's time base.
+type packet struct{ stream, pts, duration int64 }
+
+func parsePacket(line string) (p packet, err error) {
+	fields := strings.SplitN(line, ",", 5) // stream, DTS, PTS, duration, the rest
+	if len(fields) < 5 {
+		return p, errMalformed
+	}
+	for at, to := range []*int64{&p.stream, new(int64), &p.pts, &p.duration} {
+		if *to, err = strconv.ParseInt(strings.TrimSpace(fields[at]), 10, 64); err != nil {
+			return packet{}, errMalformed
+		}
+	}
+	return p, nil
+}
+
+// readTicks returns the PTS of the next frame in the format framecrc.
+func readTicks(r *bufio.Reader) (int64, error) {
+	for {
+		line, err := readLine(r)
+		if err != nil {
+			return 0, err
+		}
+		if !strings.HasPrefix(line, "#") {
+			p, err := parsePacket(line)
+			return p.pts, err
+		}
+	}
+}
+
+// readPartLength reads the head of the next part in the format mpjpeg.
+func readPartLength(r *bufio.Reader) (n int, err error) {
+	for {
+		line, err := readLine(r)
+		if err != nil || line == "" && n > 0 {
+			return n, err
+		}
+		if text, found := strings.CutPrefix(line, "Content-length: "); found {
+			if n, err = strconv.Atoi(text); err != nil || n < 1 || n > maxPicture {
+				return 0, fmt.Errorf("%w: a picture has %q bytes", errMalformed, text)
+			}
+		}
+	}
+}
+
+// readPicture reads the next picture of a size. Its Buffer is nil if Alloc refused.
+func (o *Options) readPicture(r *bufio.Reader, size string) (p Picture, err error) {
+	var n int
+	if o.Pixels == wire.PixelsBGR24 {
+		w, h, _ := strings.Cut(size, "x")
+		width, _ := strconv.Atoi(w)
+		height, _ := strconv.Atoi(h)
+		n = 3 * width * height
+		_, err = r.Peek(1) // hold no memory while nothing comes
+	} else {
+		n, err = readPartLength(r)
+	}
+	if err != nil {
+		return p, err
+	}
+	if o.Alloc == nil {
+		p.Buffer = make(heapBuffer, n)
+	} else if p.Buffer = o.Alloc(n); p.Buffer == nil {
+		_, err = r.Discard(n)
+		return p, err
+	}
+	p.Size, p.Data = size, p.Buffer.Bytes()[:n]
+	if _, err = io.ReadFull(r, p.Data); err != nil {
+		p.Buffer.Release()
+		return Picture{}, err
+	}
+	return p, nil
+}
