@@ -50,6 +50,9 @@ func (c *Client) Ingest(ctx context.Context, source wire.SourceID, frames []inge
 	pauses := newPauses(c.cfg.RetryFor, maxPause)
 	for len(call.todo) > 0 {
 		r := newRequest(http.MethodPost, ingestPath).at(source).with("ack", opts.Level.String())
+		if opts.Level.NoSpool {
+			r = r.with("spool", "false")
+		}
 		r.open, r.media, r.ownIDs = call.body, wire.ContentFrames, true
 		body, err := c.send(ctx, r)
 		if err != nil {

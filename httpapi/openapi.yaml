@@ -1013,6 +1013,7 @@ paths:
         A stream may stall for 2 minutes, any other body for 1 minute.
       parameters:
       - {name: ack, in: query, description: "acknowledgement level: received, master, replicated:<n> or durable; default: the source's setting, or else master", schema: {type: string, examples: [master, 'replicated:1', durable]}}
+      - {name: spool, in: query, description: "false keeps frames off the agent's disk: while a target is down, slow or full, they fail with a temporary error, as do the later frames of the request; received and durable then mean master", schema: {type: boolean, default: true}}
       - {name: frame, in: query, description: "key of a single frame, <source>?<updates>?<restarts>__<n>, percent-encoded; default: assigned by the agent", schema: {type: string}}
       - {name: size, in: query, description: "size of a single frame, <width>x<height>", schema: {type: string}}
       - {name: count, in: query, description: "reference count of each frame; default: the source's setting; not allowed with streams", schema: {type: integer, minimum: 0}}

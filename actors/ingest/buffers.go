@@ -32,6 +32,8 @@ type buffer struct {
 	data   []byte
 	mapped bool      // outside the Go heap
 	idle   time.Time // when it was returned to the pool
+	// release is set if the memory belongs to a destination instead of the pool; see Sharer.
+	release func()
 }
 
 // bufferPool allocates buffers outside the Go heap, because the garbage collector lets
@@ -95,6 +97,9 @@ func (p *bufferPool) remap(b *buffer, n int) bool {
 
 // put returns a buffer to the pool. Any later access to its data may crash the process.
 func (p *bufferPool) put(b buffer) {
+	if b.release != nil {
+		b.release()
+	}
 	if !b.mapped {
 		return
 	}

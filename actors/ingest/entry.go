@@ -29,7 +29,7 @@ type entry struct {
 	// captured, format and meta are what the producer gave. arrived is the default of captured.
 	captured, arrived time.Time
 	format, meta      string
-	noSpool           bool // see Options.NoSpool
+	noSpool           bool // see ingest.Level.NoSpool
 
 	held     int  // guarded by partition.mu: references to the call's data
 	tried    bool // guarded by partition.mu: a write may have succeeded

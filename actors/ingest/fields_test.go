@@ -1,6 +1,8 @@
 package ingest
 
 import (
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -112,7 +114,7 @@ func TestNoSpoolFailsFramesWhileTheTargetIsDownOrSlow(t *testing.T) {
 	send := func(n int) <-chan ingest.Result {
 		result := make(chan ingest.Result, 1)
 		go func() {
-			r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, n)}, Options{Level: durable, NoSpool: true})
+			r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, n)}, Options{Level: ingest.Level{Promise: ingest.Durable, NoSpool: true}})
 			if err != nil {
 				r = []ingest.Result{{Error: wire.AsError(err)}}
 			}
@@ -162,4 +164,52 @@ func TestNoSpoolFailsFramesWhileTheTargetIsDownOrSlow(t *testing.T) {
 		t.Errorf("%v frames were spooled; announced: %+v", n, got)
 	}
 	b.memoryIsReleased()
+}
+
+// The stream's second frame arrives when the target has recovered.
+func TestNoSpoolLetsNoFrameOvertakeAFailedOne(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	g := b.withGroups()
+	g.set(func() { g.refuse = wire.Errorf(wire.CodeOverloaded, "full") })
+	var results []ingest.Result
+	take := b.service.ingestTo(t.Context(), source, ingest.Level{NoSpool: true}, func(r ingest.Result) error {
+		results = append(results, r)
+		return nil
+	})
+	for n := range 2 {
+		if err := take([]piece{{frame: frame(source, n)}}); err != nil || results[n].Error == nil || permanent(results[n].Error) {
+			t.Fatalf("%+v, %v", results, err)
+		}
+		g.set(func() { g.refuse = nil })
+		b.spoolingEnds()
+	}
+	if got := b.announced(); len(got) > 0 {
+		t.Errorf("announced: %+v", got)
+	}
+}
+
+func TestMarksBelongToTheStoredData(t *testing.T) {
+	t.Parallel()
+	b := newBed(t, nil)
+	b.withGroups()
+	lane := frames.Lane{}
+	for i, n := range []int{1, 2, 2, 1} { // a frame, one that is overwritten, and a duplicate
+		e := entryOf(n)
+		e.ttl, e.token = 0, frames.FrameToken{byte(i % 3)}
+		f := e.laneFrame(&Target{Groups: true})
+		f.WantMark = true
+		lane.Frames = append(lane.Frames, f)
+	}
+	stored, err := b.memory.Store(t.Context(), lane, frames.PutOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, history := make([]string, len(stored)), b.announced()
+	for i, s := range stored {
+		got[i] = strconv.FormatInt(s.Mark, 10)
+	}
+	if want := []string{string(history[0].Mark), "0", string(history[1].Mark), "0"}; !slices.Equal(got, want) {
+		t.Errorf("the marks are %q, want %q", got, want)
+	}
 }

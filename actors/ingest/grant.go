@@ -81,6 +81,10 @@ func (s *Service) memoryFull(err error) error {
 	if err != context.DeadlineExceeded {
 		return err
 	}
+	return s.refuseForMemory()
+}
+
+func (s *Service) refuseForMemory() error {
 	s.metrics.refused.WithLabelValues("memory").Inc()
 	return overloaded(admitFor, "ingestion memory (ingest_memory_bytes) is full; retry later")
 }

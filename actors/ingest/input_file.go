@@ -201,7 +201,7 @@ func (d *dirFetcher) ingestLarge(ctx context.Context, f watch.File) error {
 //
 // Errors: those of ingestAll.
 func (d *dirFetcher) ingestFrom(ctx context.Context, r *bufio.Reader, name func(int, *ingest.Frame)) (bad, err error) {
-	next, end := d.Service.framesOf(ctx, r), func() {}
+	next, end := d.Service.framesOf(ctx, d.Source, r), func() {}
 	if start, _ := r.Peek(16); !ingest.IsStream(start) {
 		next, end = d.Service.picturesOf(ctx, r)
 	}

@@ -173,6 +173,8 @@ func permanent(err error) bool {
 	switch wire.CodeOf(err) {
 	case wire.CodeInvalidArgument, wire.CodeTooLarge, wire.CodeMalformed, wire.CodeMissingField, wire.CodePrecondition:
 		return true
+	case wire.CodeConflict:
+		return wire.AsError(err).Field == "meta" // the source has no groups
 	}
 	return false
 }

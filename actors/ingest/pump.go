@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"sync"
@@ -28,7 +29,7 @@ func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Rea
 		buffered.Reset(nil)
 		readers.Put(buffered)
 	}()
-	return s.pump(ctx, s.framesOf(ctx, buffered), interruptOnError(r, s.ingestTo(ctx, source, level, each)))
+	return s.pump(ctx, s.framesOf(ctx, source, buffered), interruptOnError(r, s.ingestTo(ctx, source, level, each)))
 }
 
 // frameOverhead is about the memory that a frame needs besides its data. Smaller frames
@@ -36,7 +37,7 @@ func (s *Service) FromStream(ctx context.Context, source wire.SourceID, r io.Rea
 const frameOverhead = 1 << 10
 
 // framesOf returns a function that reads the next frame of a stream.
-func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, error) {
+func (s *Service) framesOf(ctx context.Context, source wire.SourceID, r *bufio.Reader) func() (piece, error) {
 	d := ingest.NewDecoder(r)
 	return func() (piece, error) {
 		n, err := d.Next()
@@ -51,7 +52,7 @@ func (s *Service) framesOf(ctx context.Context, r *bufio.Reader) func() (piece, 
 			return piece{}, err
 		}
 		p := piece{grant: grant}
-		p.frame, p.bad = d.Frame(grant.Buffer(n))
+		p.frame, p.bad = d.Frame(s.bufferFor(grant, source, d.OnlySize(), n))
 		if ingest.Broken(p.bad) {
 			grant.Release()
 			return piece{}, p.bad
@@ -166,7 +167,13 @@ func framesIn(batch []piece) (fs []ingest.Frame, grant *Grant) {
 
 // ingestTo returns a function that ingests a batch and reports each frame's result.
 func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level ingest.Level, each func(ingest.Result) error) func([]piece) error {
+	var blocked *wire.Error // without a spool, no frame may overtake one that is to be sent again
 	return func(batch []piece) error {
+		if blocked != nil {
+			for i := range batch {
+				batch[i].bad = cmp.Or(batch[i].bad, error(blocked))
+			}
+		}
 		fs, grant := framesIn(batch)
 		opts := Options{Level: level, Grant: grant}
 		for _, p := range batch {
@@ -182,6 +189,9 @@ func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level inge
 			r := ingest.Result{Error: wire.AsError(p.bad)}
 			if p.bad == nil {
 				r, results = results[0], results[1:]
+				if level.NoSpool && blocked == nil && r.Error != nil && !permanent(r.Error) {
+					blocked = wire.Errorf(wire.CodeUnavailable, "an earlier frame of the stream has failed: %s", r.Error.Message)
+				}
 			} else if p.frame.Key != (wire.FrameKey{}) {
 				r.Frame = p.frame.Key.String()
 			}

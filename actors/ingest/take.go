@@ -20,9 +20,6 @@ type Options struct {
 	// Grant is the memory of the frames' data. Ingest always releases it. If it is nil, Ingest
 	// calls Admit.
 	Grant *Grant
-	// NoSpool keeps the frames off the disk: while a target is down or slow, they fail with
-	// ErrUnavailable or ErrOutcomeUnknown. It turns the levels received and durable into master.
-	NoSpool bool
 
 	// arrivals holds when each frame was read. If it is nil, they arrive with the call.
 	arrivals []time.Time
@@ -110,7 +107,8 @@ func (c *call) begin() error {
 		return wire.Errorf(wire.CodeNotFound, "source %q has no mapping", c.source)
 	}
 	c.level = c.route.Settings.level(c.opts.Level)
-	if c.opts.NoSpool && c.level.Promise != ingest.Replicated {
+	c.level.NoSpool = false // results report the promise alone
+	if c.opts.Level.NoSpool && c.level.Promise != ingest.Replicated {
 		c.level = ingest.Level{Promise: ingest.Master}
 	}
 	for _, t := range c.route.Targets {
@@ -214,7 +212,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 		}
 		e := &entry{
 			call: c, frame: i, level: c.level, key: named.Key, token: token, sizes: kept[t], count: count, grouped: target.Groups, ttl: f.TTL,
-			captured: f.Time, arrived: arrived, format: f.Format, meta: f.Meta, noSpool: c.opts.NoSpool,
+			captured: f.Time, arrived: arrived, format: f.Format, meta: f.Meta, noSpool: c.opts.Level.NoSpool,
 		}
 		if e.ttl == 0 {
 			e.ttl = settings.ttl()

@@ -220,7 +220,7 @@ func (s *storing) plan(known []any) writes {
 				stored, ok = f.Frame, true
 			case !ok:
 				first[f.Token] = f.Frame
-				w.frames = append(w.frames, f)
+				w.add(f, &s.results[i][j])
 			}
 			s.results[i][j] = Stored{Frame: f.Frame, Duplicate: ok}
 			if ok {
@@ -266,6 +266,9 @@ func (s *storing) store(cn *conn, w writes) (done bool, err error) {
 		refused = rejected(replies)
 	}
 	done = replies != nil && refused == nil
+	if done && len(replies) == queued {
+		w.readMarks(replies)
+	}
 	if refused != nil && resp.CodeOf(refused) == "" {
 		return false, refused
 	}

@@ -77,6 +77,8 @@ type LaneFrame struct {
 	Time   time.Time
 	Format string
 	Meta   string
+	// WantMark asks for Stored.Mark, which costs one more command.
+	WantMark bool
 }
 
 // Stored is the result for one [LaneFrame].
@@ -84,4 +86,7 @@ type Stored struct {
 	// Frame is the name of the stored frame. For a duplicate, it names the original.
 	Frame     string
 	Duplicate bool
+	// Mark is the frame's [Mark] as a number. It is 0 unless the frame has WantMark, and this
+	// call has stored and announced exactly its data.
+	Mark int64
 }

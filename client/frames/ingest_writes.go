@@ -1,6 +1,7 @@
 package frames
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
@@ -11,6 +12,30 @@ type writes struct {
 	frames []LaneFrame // new frames
 	lanes  []laneWrite // new lane positions
 	known  []knownFrame
+	marks  []wantedMark
+}
+
+// wantedMark is a new frame whose mark is read at the end of the transaction.
+type wantedMark struct {
+	count  string // the key of its reference count
+	result *Stored
+}
+
+// add adds a new frame. If a key is written twice, its mark belongs to the later frame.
+func (w *writes) add(f LaneFrame, result *Stored) {
+	w.frames = append(w.frames, f)
+	w.marks = slices.DeleteFunc(w.marks, func(m wantedMark) bool { return m.result.Frame == f.Frame })
+	if frame, ok := wire.ParseFrame(f.Frame); ok && f.WantMark && f.Announce {
+		w.marks = append(w.marks, wantedMark{frame.Count(), result})
+	}
+}
+
+// readMarks takes the marks from the replies to the transaction.
+func (w *writes) readMarks(replies []any) {
+	for i, reply := range replies[len(replies)-len(w.marks):] {
+		mark, _ := reply.(int64)
+		w.marks[i].result.Mark = max(0, mark)
+	}
 }
 
 type laneWrite struct {
@@ -75,8 +100,11 @@ func (w *writes) send(cn *conn) (queued int, a announcement) {
 	for _, l := range w.lanes {
 		cn.Command("SET", l.key, l.seq.String(), "PX", milliseconds(rememberLane))
 	}
+	for _, m := range w.marks {
+		cn.Command("PEXPIRETIME", m.count)
+	}
 	cn.Command("EXEC")
-	return queued + len(w.frames) + len(w.known) + len(w.lanes), a
+	return queued + len(w.frames) + len(w.known) + len(w.lanes) + len(w.marks), a
 }
 
 // adoption returns the frame's arguments for group_adopt, or nil if it is not announced.

@@ -147,6 +147,10 @@ type Level struct {
 	Promise Promise
 	// Replicas is how many replicas must have the frame if Promise is Replicated.
 	Replicas int
+	// NoSpool keeps the frames off the agent's disk. While a target is down, slow or full, they
+	// fail with a temporary error, and so do the later frames of the same call. It turns
+	// Received and Durable into Master, and is not part of the level's text.
+	NoSpool bool
 }
 
 // Promise is the kind of guarantee that a [Level] gives.

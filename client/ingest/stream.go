@@ -161,6 +161,14 @@ func (d *Decoder) Check() (wire.FrameKey, error) {
 	return d.frame.Key, d.bad
 }
 
+// OnlySize returns the size of the current frame, or "" if it has several.
+func (d *Decoder) OnlySize() string {
+	if len(d.frame.Sizes) != 1 {
+		return ""
+	}
+	return d.frame.Sizes[0].Name
+}
+
 // Frame reads the frame's data into buf, which must be large enough. The result aliases
 // buf.
 //

@@ -17,6 +17,20 @@ type IngestStatus struct {
 	Lanes []IngestLane `json:"lanes"`
 	// Inputs lists the queues, directories and cameras that the agent reads, sorted by source.
 	Inputs []IngestInput `json:"inputs"`
+	// Refused lists the senders whose recent frames were all refused, sorted by source.
+	Refused []RefusedSender `json:"refused_senders,omitempty"`
+}
+
+// RefusedSender is a program, queue or directory whose frames an agent keeps refusing.
+type RefusedSender struct {
+	Source SourceID `json:"source_id"`
+	Node   NodeName `json:"node"`
+	// Sender is an address with the program's name, such as "192.0.2.7 (Lavf/59.27.100)", or
+	// the kind of input.
+	Sender string `json:"sender"`
+	// Frames counts the refusals since the sender's last accepted frame.
+	Frames int64  `json:"frames"`
+	Reason string `json:"reason"` // of the latest refusal
 }
 
 // IngestInput is a queue, directory or camera from which an agent reads a source's frames.

@@ -10,6 +10,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -243,6 +244,9 @@ func (b *batch) take(ctx context.Context, n int) error {
 		var err error
 		if results, err = b.server.cfg.Ingest.Take(ctx, b.in.source, good, b.in.level, held); err != nil {
 			return err
+		}
+		if i := slices.IndexFunc(results, func(r ingest.Result) bool { return r.Error != nil && mayRepeat(r.Error) }); i >= 0 && b.in.level.NoSpool {
+			b.full = results[i].Error // later frames must not overtake the retry
 		}
 	}
 	for ; b.taken < n; b.taken++ {

@@ -49,6 +49,11 @@ func parseIngestRequest(c *gin.Context) (in ingestRequest, err error) {
 	if in.level, err = ingest.ParseLevel(q.Get("ack")); err != nil {
 		return in, wire.InField("ack", err)
 	}
+	spool, err := web.ParseFlag(q, "spool")
+	if err != nil {
+		return in, err
+	}
+	in.level.NoSpool = q.Has("spool") && !spool
 	if in.id, err = web.RequestID(c); err != nil {
 		return in, err
 	}
