@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/recorder"
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/objects/pool"
@@ -83,6 +84,7 @@ type agent struct {
 	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
 	consumers *groups.Hub
+	recorder  *recorder.Recorder
 	actors    *actors.Actors
 	mappings  mappingCheck
 	// registered is true once the log is replayed and this node is in the store with its tags.
@@ -137,7 +139,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openRecorder, a.openIngest, a.openConsumers, a.runRecorder, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {

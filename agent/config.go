@@ -203,8 +203,10 @@ type Config struct {
 	forwarder string // process.Config.Forwarder
 	// timing is zero, which selects the defaults, except in tests.
 	timing instance.Timing
-	former former
-	notes  []string // for the log: values that are not used as they were typed
+	// segmentLength is that of recordings, and likewise zero.
+	segmentLength time.Duration
+	former        former
+	notes         []string // for the log: values that are not used as they were typed
 }
 
 const envPrefix = "FRAMEDB_"

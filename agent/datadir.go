@@ -31,6 +31,7 @@ import (
 //	raft/        the log and the snapshots
 //	process/     the files of the process driver
 //	spool/       frames waiting for an instance that is down or slow
+//	recorder/    segments waiting for their persistent instance
 //	storage/     the data and other files of persistent instances
 type dataDir struct {
 	path string
@@ -47,6 +48,7 @@ const (
 	processDir   = "process"
 	storageDir   = "storage"
 	spoolDir     = "spool"
+	recordingDir = "recorder"
 	socketsDir   = "sockets"
 )
 
@@ -104,7 +106,7 @@ func (d *dataDir) join(name string) string { return filepath.Join(d.path, name) 
 func (d *dataDir) keeps(dir string) bool {
 	within, err := filepath.Rel(realPath(d.path), realPath(dir))
 	part, _, _ := strings.Cut(within, string(filepath.Separator))
-	return err == nil && slices.Contains([]string{".", raftDir, processDir, storageDir, spoolDir, socketsDir}, part)
+	return err == nil && slices.Contains([]string{".", raftDir, processDir, storageDir, spoolDir, recordingDir, socketsDir}, part)
 }
 
 // realPath makes path absolute and, if it exists, resolves symbolic links.

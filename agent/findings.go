@@ -34,6 +34,7 @@ const (
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
 	list = append(list, a.space.findings()...)
+	list = append(list, a.recorder.Findings()...)
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/groupapi"
 	"github.com/framedb/framedb/httpapi/internal/ingestapi"
 	"github.com/framedb/framedb/httpapi/internal/objectapi"
+	"github.com/framedb/framedb/httpapi/internal/recordingapi"
 	"github.com/framedb/framedb/httpapi/internal/resources"
 	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
@@ -78,6 +79,7 @@ type areas struct {
 	groups    *groupapi.Service
 	ingest    *ingestapi.Service
 	objects   *objectapi.Service
+	recorded  *recordingapi.Service
 }
 
 func newAreas(cfg *Config, s *shared) areas {
@@ -105,6 +107,9 @@ func newAreas(cfg *Config, s *shared) areas {
 		ingest: ingestapi.New(ingestapi.Config{
 			Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 			Connections: cfg.connections(), Stopping: s.stopping,
+		}),
+		recorded: recordingapi.New(recordingapi.Config{
+			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Stopping: s.stopping,

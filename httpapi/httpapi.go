@@ -59,6 +59,8 @@ type Config struct {
 	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // the Redis password, for /v1/credentials and the frames routes
 	Tokens    *Tokens  // nil disables authentication
+	// FFmpeg names the program that serves recordings; empty for the one in PATH.
+	FFmpeg string
 	// S3URL is where the listener of ServeS3 is reached; empty for none.
 	S3URL string
 	// PageHosts are further host names under which browsers may use the agent. Optional.

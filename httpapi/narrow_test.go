@@ -62,7 +62,7 @@ func TestNarrowTokenOnEveryRoute(t *testing.T) {
 	const (
 		always   = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`
 		noFrames = `GET /(healthz|readyz|metrics|openapi.json|v1/session)$`
-		frames   = `/v1/(frames/|ingest$|ingest/|newest)|GET /v1/sources`
+		frames   = `/v1/(frames/|recordings/|ingest$|ingest/|newest)|GET /v1/sources`
 		stored   = `/objects`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
@@ -87,6 +87,7 @@ func TestNarrowTokenOnEveryRoute(t *testing.T) {
 
 	tokens.grant("writer", "sources=cam-*,lobby groups=mine")
 	for path, want := range map[string]int{
+		"/v1/recordings/vault?from=-1m": 403, "/v1/recordings/vault/ranges": 403,
 		"/v1/status?brief": 200, "/v1/status?brief=false": 403,
 		"/v1/sources?prefix=cam-": 200, "/v1/sources?prefix=cam": 403, "/v1/sources?prefix=lobby": 403,
 		"/v1/ingest?source=cam-1": 200, "/v1/ingest?source=&source=cam-1": 403, "/v1/newest?source=cam-1&source=vault": 403,
@@ -111,7 +112,12 @@ func TestNarrowTokenAndFramesAsObjects(t *testing.T) {
 	a.narrowly("GET", at+"/"+url.PathEscape(own), "").want(t, 200)
 	a.narrowly("PUT", "/v1/framedbs/real-redis-node-0/objects/note", "text").want(t, 201)
 	a.narrowly("PUT", at+"/copy", "", wire.HeaderCopySource, "real/"+url.PathEscape(own)).want(t, 201)
-	for _, key := range []string{url.PathEscape(foreign), url.PathEscape(count)} {
+	const segment = "recordings/vault/2026-01-31/10/00-07.120.ts"
+	a.do("PUT", at+"/"+segment, "secret", "Authorization", "Bearer "+adminToken).want(t, 201)
+	for key, want := range map[string]int{strings.Replace(segment, "vault", "cam", 1): 404, "recordings/vault/talk.ts": 404, segment: 403} {
+		a.narrowly("GET", at+"/"+key, "").want(t, want)
+	}
+	for _, key := range []string{url.PathEscape(foreign), url.PathEscape(count), url.PathEscape(segment)} {
 		for _, method := range []string{"GET", "HEAD", "PUT", "DELETE"} {
 			a.narrowly(method, at+"/"+key, "").want(t, 403)
 		}

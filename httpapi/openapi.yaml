@@ -37,6 +37,7 @@ tags:
 - {name: ingest, description: frame ingestion}
 - {name: sources, description: mappings from sources to clusters}
 - {name: frames, description: frames through the agent; fast readers and writers go to Redis directly}
+- {name: recordings, description: video that sources have recorded in persistent instances}
 - {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
 - {name: backups, description: 'copies of the objects of a FrameDB in S3-compatible storage'}
 - {name: nodes}
@@ -1240,6 +1241,41 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [results], properties: {results: {type: array, items: {$ref: '#/components/schemas/Used'}}}}
+        default: *failure
+  /v1/recordings/{source}:
+    parameters: *sourcePath
+    get:
+      operationId: getRecording
+      tags: [recordings]
+      summary: Get a period of a source's recording as MP4
+      description: >-
+        Gaps are skipped. A camera's video is copied, from the keyframe before `from`; recorded frames are encoded as H.264.
+        An empty period gets 404, which names the nearest recording. A period in which the encoding changes gets 409 `conflict`,
+        as does an agent without ffmpeg. After a later error the agent closes the connection without the last chunk.
+        An agent sends four videos at a time.
+      parameters:
+      - {name: from, in: query, required: true, description: 'RFC 3339, an age such as -5m, or a time of day in UTC', schema: {type: string}}
+      - &recordingTo {name: to, in: query, description: 'the end, in the same forms; default none', schema: {type: string}}
+      responses:
+        '200':
+          description: a fragmented MP4
+          headers:
+            X-Framedb-Unreachable: {description: 'the persistent instances that did not answer, separated by commas', schema: {type: string}}
+          content: {video/mp4: {schema: {type: string, contentMediaType: video/mp4}}}
+        default: *failure
+  /v1/recordings/{source}/ranges:
+    parameters: *sourcePath
+    get:
+      operationId: listRecording
+      tags: [recordings]
+      summary: List the ranges and gaps of a source's recording, in all persistent instances
+      description: An empty period gets 404, which names the nearest recording, or 503 if an instance has not answered.
+      parameters:
+      - {name: from, in: query, description: 'RFC 3339, an age such as -5m, or a time of day in UTC; default none', schema: {type: string}}
+      - *recordingTo
+      - {name: segments, in: query, description: also list the objects, schema: {type: boolean}}
+      responses:
+        '200': {description: the recording, content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}}
         default: *failure
   /v1/leases:
     get:
@@ -2798,6 +2834,44 @@ components:
         <<: *ingestionSpec
         create_index: {type: integer}
         modify_index: {type: integer}
+    Recording:
+      type: object
+      required: [source_id, ranges, gaps, bytes]
+      properties:
+        source_id: {$ref: '#/components/schemas/SourceID'}
+        gaps:
+          type: array
+          description: the parts of the period that no range covers
+          items:
+            type: object
+            properties: &period
+              from: {type: string, format: date-time}
+              to: {type: string, format: date-time}
+        ranges:
+          type: array
+          items:
+            type: object
+            properties:
+              <<: *period
+              kind: &recordingKind {enum: [video, frames], description: "a camera's own encoding, or single frames"}
+              framedb_id: {$ref: '#/components/schemas/FrameDBID'}
+              segments: {type: integer}
+              bytes: {type: integer, description: of whole segments}
+        bytes: {type: integer}
+        unreachable: {type: array, description: persistent instances that did not answer, items: {$ref: '#/components/schemas/FrameDBID'}}
+        segments:
+          type: array
+          items:
+            type: object
+            properties:
+              <<: *period
+              kind: *recordingKind
+              framedb_id: {$ref: '#/components/schemas/FrameDBID'}
+              key: {type: string}
+              bytes: {type: integer}
+              frames: {type: integer}
+              codec: {type: string}
+              pts: {type: integer, description: 'the timestamp of a video at from, in 1/90000 s'}
     Status:
       type: object
       description: clusters, storage and degraded are omitted only with ?brief

@@ -127,6 +127,9 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/frames/:source/decr", web.Quick(wire.ReadDecrementFrames, s.frames.Decrement, "decrements")).Narrow(web.SourceInPath),
 		web.Writer.Post("/v1/frames/:source/retain", web.Strict(s.frames.Retain, "uses")).Narrow(web.SourceInPath),
 
+		web.Reader.Get("/v1/recordings/:source", s.recorded.Video).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/recordings/:source/ranges", s.recorded.Ranges).Narrow(web.SourceInPath),
+
 		web.Writer.Get("/v1/consume", s.groups.Consume).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/groups", s.groups.ListGroups),
 		web.Admin.Post("/v1/groups", web.Strict(s.groups.CreateGroup, "group", "sources")),

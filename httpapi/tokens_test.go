@@ -165,7 +165,8 @@ func TestReadersChangeNothing(t *testing.T) {
 		}
 		t.Run(e.String(), func(t *testing.T) {
 			r := a.do(e.method, real.Replace(e.path), real.Replace(e.body))
-			if r.status != 200 && e.route != "/v1/credentials" && !strings.HasSuffix(e.route, "/backups") {
+			searched := strings.Contains(r.body, "no recording of cam was found") // disk-1 has no database
+			if r.status != 200 && !searched && e.route != "/v1/credentials" && !strings.HasSuffix(e.route, "/backups") {
 				t.Errorf("it did not come to its end: %d %s", r.status, r.body)
 			}
 			if len(a.actors.synced) > 0 || len(a.raft.forgot) > 0 || a.raft.leader != "n1" {

@@ -51,7 +51,7 @@ func newRoot(a *app, version string) *cobra.Command {
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
-	root.AddCommand(a.statusCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.consumeCommand(), a.groupCommand(),
+	root.AddCommand(a.statusCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
 		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand())
 	for _, e := range a.entries() {
 		a.addEntry(root, e)

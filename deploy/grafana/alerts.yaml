@@ -114,6 +114,12 @@ groups:
     annotations:
       summary: 'Files or queue elements were dead-lettered at {{ $labels.instance }}.'
       runbook: docs/runbook.md#framedbdeadletters
+  - alert: FrameDBRecordingLost
+    expr: increase(framedb_recording_lost_segments_total[15m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: 'The agent at {{ $labels.instance }} has lost segments of a recording ({{ $labels.reason }}).'
+      runbook: docs/runbook.md#framedbrecordinglost
   - alert: FrameDBPanic
     expr: increase(framedb_panics_total[15m]) > 0
     labels: {severity: warning}

@@ -28,6 +28,7 @@ const (
 	Counter      Part = "counter"
 	Keeper       Part = "keeper"
 	Ingest       Part = "ingest"
+	Recorder     Part = "recorder"
 	Consumer     Part = "consumer"
 	SharedMemory Part = "shared_memory"
 )
@@ -64,7 +65,7 @@ func New(reg prometheus.Registerer) (*Log, error) {
 	l := &Log{latest: map[key]Crash{}, total: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "framedb_panics_total", Help: "Panics that restarted an actor or closed a connection.",
 	}, []string{"part"})}
-	for _, part := range []Part{Node, Instance, Storage, Watch, Publisher, Sweeper, Counter, Keeper, Ingest, Consumer, SharedMemory} {
+	for _, part := range []Part{Node, Instance, Storage, Watch, Publisher, Sweeper, Counter, Keeper, Ingest, Recorder, Consumer, SharedMemory} {
 		l.total.WithLabelValues(string(part)) // without a zero, increase() misses the first panic
 	}
 	return l, reg.Register(l.total)

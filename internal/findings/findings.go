@@ -14,22 +14,23 @@ import (
 
 // The values of wire.Finding.Check.
 const (
-	Members  = "members"  // an agent is dead, unreachable or not ready
-	Gossip   = "gossip"   // gossip misses an agent that is alive
-	Raft     = "raft"     // there is no leader, or agents conflict
-	Versions = "versions" // agents run different versions
-	Labels   = "labels"   // no live node carries a tag that is needed
-	Memory   = "memory"   // a cluster is nearly full, or has no limit
-	Disk     = "disk"     // a data directory runs out of space
-	TLS      = "tls"      // a certificate expires
-	Security = "security" // tokens, secret files and passwords
-	FrameDBs = "framedbs" // a cluster or persistent instance is unhealthy
-	Backups  = "backups"  // a scheduled backup fails
-	Frames   = "frames"   // a cluster has lost its frames
-	Ingest   = "ingest"   // frames cannot be fetched or stored
-	Sources  = "sources"  // a source is silent, or its metadata are unusable
-	Groups   = "groups"   // a consumer group is behind, abandoned, stuck or missing frames
-	Crashes  = "crashes"  // a part of an agent has panicked
+	Members   = "members"   // an agent is dead, unreachable or not ready
+	Gossip    = "gossip"    // gossip misses an agent that is alive
+	Raft      = "raft"      // there is no leader, or agents conflict
+	Versions  = "versions"  // agents run different versions
+	Labels    = "labels"    // no live node carries a tag that is needed
+	Memory    = "memory"    // a cluster is nearly full, or has no limit
+	Disk      = "disk"      // a data directory runs out of space
+	TLS       = "tls"       // a certificate expires
+	Security  = "security"  // tokens, secret files and passwords
+	FrameDBs  = "framedbs"  // a cluster or persistent instance is unhealthy
+	Backups   = "backups"   // a scheduled backup fails
+	Frames    = "frames"    // a cluster has lost its frames
+	Ingest    = "ingest"    // frames cannot be fetched or stored
+	Recording = "recording" // segments wait, are lost, or are deleted early
+	Sources   = "sources"   // a source is silent, or its metadata are unusable
+	Groups    = "groups"    // a consumer group is behind, abandoned, stuck or missing frames
+	Crashes   = "crashes"   // a part of an agent has panicked
 )
 
 // Agent is the part of client.Client that Fetch uses.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
 )
 
 // Scope holds the patterns of a narrow token. A nil *Scope allows everything. Its methods
@@ -101,10 +102,14 @@ func (s *Scope) Instance(id wire.FrameDBID) error {
 // give a size any name.
 var frameKey = regexp.MustCompile(`(?s)^([^?]*)\?[^?]*\?.*__`)
 
-// Key checks the source of an object that is a frame or a frame's reference count.
+// Key checks the source of an object that is a frame, a frame's reference count, or a segment
+// of a recording.
 func (s *Scope) Key(key objects.Key) error {
 	if s == nil {
 		return nil
+	}
+	if source, isSegment := recording.SourceOf(key); isSegment {
+		return s.Source(string(source))
 	}
 	if frame, isCount := wire.ParseCountKey(string(key)); isCount {
 		return s.Source(string(frame.Source()))
@@ -115,7 +120,7 @@ func (s *Scope) Key(key objects.Key) error {
 	return nil
 }
 
-// Visible removes the frames of other sources from a list, in place.
+// Visible removes the frames and segments of other sources from a list, in place.
 func (s *Scope) Visible(list []objects.Info) []objects.Info {
 	return slices.DeleteFunc(list, func(o objects.Info) bool { return s.Key(o.Key) != nil })
 }

@@ -21,8 +21,8 @@ func (s *Server) Serve(r Route) gin.HandlerFunc {
 		start := time.Now()
 		s.metrics.inFlight.Inc()
 		defer func() {
-			s.recovered(c, recover())
 			s.metrics.inFlight.Dec()
+			s.recovered(c, recover())
 			took := time.Since(start)
 			m.observe(c.Writer.Status(), took)
 			s.logAccess(c, r.Path, took)

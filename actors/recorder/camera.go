@@ -1,0 +1,48 @@
+package recorder
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// leastFree is the free disk space below which a camera connects without recording. Its
+// ffmpeg would end at the first failed write, and with it the live frames.
+const leastFree = 16 << 20
+
+// Begin prepares the recording of one connection to a camera. It reports its error as a finding.
+func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (*Connection, error) {
+	trouble := subject{"camera", string(source)}
+	f, err := r.begin(about{source, to})
+	if err == nil && r.free() < leastFree {
+		r.end(f)
+		err = fmt.Errorf("the disk of %s is full", r.cfg.Dir)
+	}
+	if err != nil {
+		r.report(trouble, lossKept, wire.Finding{Grade: wire.GradeWrong, Source: source,
+			What:   fmt.Sprintf("camera %s is not recorded on node %s: %v", source, r.cfg.Node, err),
+			Remedy: "Free some space in the data directory.", Command: "df -h " + filepath.Dir(r.cfg.Dir)})
+		return nil, err
+	}
+	r.withdraw(trouble)
+	return &Connection{r, f}, nil
+}
+
+// Connection records one connection to a camera.
+type Connection struct {
+	recorder *Recorder
+	folder   *folder
+}
+
+// Dir returns the directory for ffmpeg's segments.
+func (c *Connection) Dir() string { return c.folder.path }
+
+// Clock notes the capture time of a frame. It never blocks.
+func (c *Connection) Clock(pts int64, at time.Time) {
+	c.folder.clock.Store(at.UnixNano() - pts*100_000/9) // a tick is 1/90,000 s
+}
+
+// End takes the last segments, after ffmpeg has exited.
+func (c *Connection) End() { c.recorder.end(c.folder) }

@@ -1,0 +1,224 @@
+package recorder
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/recording"
+)
+
+// folder is a directory with the segments of one connection to a camera, or of one consumer:
+//
+//	about.json        the source, and its settings when the folder was made
+//	zero@T            the latest time of PTS 0, in Unix nanoseconds; empty
+//	000007.ts         the segment that is being written; or 000007.frames
+//	000006.ts@T       a closed segment, with its own time of PTS 0; or 000006.frames@0
+//
+// All changes after the first are renames, which neither block nor need free space.
+type folder struct {
+	path string
+	about
+	// clock is the latest time of PTS 0 in Unix nanoseconds, or 0. Only a camera sets it.
+	clock atomic.Int64
+
+	mu   sync.Mutex // serializes the closing of a camera's files; taken before Recorder.mu
+	zero time.Time  // guarded by mu; as on disk, and zero if unknown
+}
+
+type about struct {
+	Source wire.SourceID     `json:"source_id"`
+	Record wire.IngestRecord `json:"record"`
+}
+
+const (
+	aboutFile = "about.json"
+	zeroFile  = "zero"
+)
+
+// segment is a closed file that waits for its upload.
+type segment struct {
+	folder  *folder
+	path    string
+	kind    wire.RecordingKind
+	bytes   int64
+	zero    time.Time
+	written time.Time
+	taken   bool // by an uploader; guarded by Recorder.mu
+}
+
+func stamped(path string, t time.Time) string {
+	if t.IsZero() {
+		return path + "@0"
+	}
+	return path + "@" + strconv.FormatInt(t.UnixNano(), 10)
+}
+
+// cutStamp undoes stamped.
+func cutStamp(name string) (plain string, t time.Time, found bool) {
+	plain, stamp, found := strings.Cut(name, "@")
+	if n, _ := strconv.ParseInt(stamp, 10, 64); n != 0 {
+		t = time.Unix(0, n)
+	}
+	return plain, t, found
+}
+
+// begin makes a folder. The caller must end it.
+func (r *Recorder) begin(a about) (*folder, error) {
+	f := &folder{path: filepath.Join(r.cfg.Dir, rand.Text()), about: a}
+	text, err := json.Marshal(a)
+	if err == nil {
+		err = os.MkdirAll(f.path, 0o750)
+	}
+	if err == nil {
+		err = atomicfile.Write(filepath.Join(f.path, aboutFile), text, 0o600)
+	}
+	if err != nil {
+		os.RemoveAll(f.path)
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open[f] = true
+	return f, nil
+}
+
+// noteClockLocked keeps the clock for the segment that is open when the agent is killed.
+func (f *folder) noteClockLocked() {
+	path, former, now := filepath.Join(f.path, zeroFile), f.zero, f.clock.Load()
+	if now == 0 || now == former.UnixNano() {
+		return
+	}
+	if f.zero = time.Unix(0, now); os.Rename(stamped(path, former), stamped(path, f.zero)) != nil {
+		os.WriteFile(stamped(path, f.zero), nil, 0o600) // on a full disk, the segment is lost anyway
+	}
+}
+
+// collect closes the files that ffmpeg has finished, which are all but the newest. It returns
+// the bytes of the files that were open.
+func (r *Recorder) collect(f *folder) (bytes int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteClockLocked()
+	files := f.unclosed()
+	for i, file := range files {
+		if info, err := file.Info(); err == nil {
+			bytes += info.Size()
+		}
+		if i < len(files)-1 && !f.zero.IsZero() {
+			r.close(f, file.Name())
+		}
+	}
+	return bytes
+}
+
+// close makes a file of the folder wait for its upload. For a camera, f.mu must be held.
+func (r *Recorder) close(f *folder, name string) {
+	plain, zero, closed := cutStamp(name)
+	s := &segment{folder: f, path: filepath.Join(f.path, name), kind: wire.RecordedFrames, zero: zero}
+	if !closed {
+		if s.zero = f.zero; os.Rename(s.path, stamped(s.path, s.zero)) == nil {
+			s.path = stamped(s.path, s.zero)
+		}
+	}
+	if strings.HasSuffix(plain, recording.Extension(wire.RecordedVideo)) {
+		s.kind = wire.RecordedVideo
+	}
+	info, err := os.Stat(s.path)
+	if err != nil {
+		r.lose(s, lostUnreadable, err.Error())
+		return
+	}
+	s.bytes, s.written = info.Size(), info.ModTime()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.waiting = append(r.waiting, s)
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// end closes the files that are still open, once nothing writes to the folder.
+func (r *Recorder) end(f *folder) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteClockLocked()
+	for _, file := range f.unclosed() {
+		r.close(f, file.Name())
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.open, f)
+	r.tidyLocked(f)
+}
+
+// tidyLocked removes a folder that is no longer needed.
+func (r *Recorder) tidyLocked(f *folder) {
+	if !r.open[f] && !slices.ContainsFunc(r.waiting, func(s *segment) bool { return s.folder == f }) {
+		os.RemoveAll(f.path)
+	}
+}
+
+// unclosed returns the segments that have no stamp yet, oldest first.
+func (f *folder) unclosed() []fs.DirEntry {
+	files, _ := os.ReadDir(f.path) // without the directory, nothing is left to close
+	// The numbers may outgrow their six digits.
+	slices.SortStableFunc(files, func(a, b fs.DirEntry) int { return len(a.Name()) - len(b.Name()) })
+	return slices.DeleteFunc(files, func(file fs.DirEntry) bool { return file.Name() == aboutFile || strings.Contains(file.Name(), "@") })
+}
+
+// adopt takes over the folders of an earlier agent. It leaves alone what it does not understand.
+func (r *Recorder) adopt() {
+	entries, err := os.ReadDir(r.cfg.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	for _, entry := range entries {
+		err = errors.Join(err, r.adoptFolder(&folder{path: filepath.Join(r.cfg.Dir, entry.Name())}))
+	}
+	slices.SortStableFunc(r.waiting, func(a, b *segment) int { return a.written.Compare(b.written) })
+	if err != nil {
+		r.report(subject{"leftovers", ""}, 0, wire.Finding{Grade: wire.GradeWarning, Notice: true,
+			What:   fmt.Sprintf("node %s cannot read all recordings that wait on its disk: %v", r.cfg.Node, err),
+			Remedy: "Move the files that are named out of the data directory, and restart the agent."})
+	}
+}
+
+func (r *Recorder) adoptFolder(f *folder) error {
+	files, err := os.ReadDir(f.path)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(files, func(file fs.DirEntry) bool { return !strings.HasPrefix(file.Name(), aboutFile) }) {
+		return os.RemoveAll(f.path) // it has no segment
+	}
+	text, err := os.ReadFile(filepath.Join(f.path, aboutFile))
+	if err == nil {
+		err = errors.Join(json.Unmarshal(text, &f.about), f.Source.Validate())
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	for _, file := range files {
+		if plain, t, found := cutStamp(file.Name()); plain == zeroFile {
+			f.zero = t
+		} else if found {
+			r.close(f, file.Name())
+		}
+	}
+	r.end(f)
+	return nil
+}

@@ -1,0 +1,231 @@
+package recorder
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/framedb/framedb/actors/groups"
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Groups lets the recorder consume sources.
+type Groups struct {
+	Open func(context.Context, wire.Consume) (*groups.Consumer, wire.Consuming, error)
+	// Remove removes a group that has no consumer.
+	Remove func(context.Context, wire.GroupName) error
+}
+
+const (
+	// keepLast is how many frames of a source wait in Redis while no agent records it.
+	keepLast = 1000
+	// One sync of the disk covers up to takeAtOnce frames, or those of linger. A run pauses at
+	// twice as many.
+	takeAtOnce = 32
+	linger     = time.Second / 2
+	// maxSegment ends a segment of large frames early, in bytes.
+	maxSegment = 64 << 20
+	// endWithin limits the last calls of a consumer that has been stopped.
+	endWithin = 3 * time.Second
+)
+
+// followGroups runs a consumer for each source that this node records through a group.
+func (r *Recorder) followGroups(ctx context.Context, g Groups) {
+	var consumers job.Group
+	defer consumers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	running := map[about]context.CancelFunc{}
+	for {
+		v := r.cfg.View()
+		wanted := map[about]bool{}
+		for _, row := range v.Ingestions() {
+			if recording.ByGroup(&row.IngestionSpec) && ownerOf(v, row.Source) == r.cfg.Node {
+				wanted[about{row.Source, *row.Record}] = true
+			}
+		}
+		for a, stop := range running {
+			if !wanted[a] {
+				stop()
+				delete(running, a)
+			}
+		}
+		for a := range wanted {
+			if running[a] == nil {
+				own, stop := context.WithCancel(ctx)
+				running[a] = stop
+				consumers.Go(func() { r.supervise(own, func(ctx context.Context) { r.keepConsuming(ctx, g, a) }) })
+			}
+		}
+		if v.Changed(ctx) != nil {
+			return
+		}
+	}
+}
+
+// ownerOf returns the owner of a source's first cluster. Two agents that both take themselves
+// for it do no harm, because they share the group.
+func ownerOf(v *state.View, source wire.SourceID) wire.NodeName {
+	for _, m := range v.MappingsOf(source) {
+		if c, found := v.Cluster(m.Cluster); found {
+			return c.Status.Owner
+		}
+	}
+	return ""
+}
+
+// keepConsuming records a source until ctx ends. If the source is then no longer recorded,
+// it removes the group, which would collect frames for ten more minutes.
+func (r *Recorder) keepConsuming(ctx context.Context, g Groups, a about) {
+	trouble := subject{"group", string(a.Source)}
+	defer r.withdraw(trouble)
+	for pauses, more := retry.NewBackoff(time.Second/4, 5*time.Second), true; more; more = pauses.Sleep(ctx) {
+		err := r.consume(ctx, g, a, func() {
+			pauses.Reset()
+			r.withdraw(trouble)
+		})
+		if ctx.Err() == nil && !errors.Is(err, wire.ErrUnavailable) { // a cluster that is down has its own finding
+			r.report(trouble, 0, wire.Finding{Grade: wire.GradeWrong, Source: a.Source,
+				What:   fmt.Sprintf("source %s is not recorded on node %s: %v", a.Source, r.cfg.Node, err),
+				Remedy: "Remove the cause. The agent retries by itself."})
+		}
+	}
+	if row, found := r.cfg.View().Ingestion(a.Source); found && recording.ByGroup(&row.IngestionSpec) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endWithin)
+	defer cancel()
+	if err := g.Remove(ctx, recording.Group(a.Source)); err != nil && !errors.Is(err, wire.ErrNotFound) {
+		r.cfg.Logger.Warn("the group of a recording is left to expire", "source", a.Source, "err", err)
+	}
+}
+
+// consume writes frames to segments, and acknowledges them once they are on disk. It calls
+// working after each round, and returns at the first error.
+func (r *Recorder) consume(ctx context.Context, g Groups, a about, working func()) error {
+	c, _, err := g.Open(ctx, wire.Consume{
+		Consumer: rand.Text(), Sources: []string{string(a.Source)}, Group: recording.Group(a.Source), KeepLast: keepLast, Client: "recorder",
+	})
+	if err != nil {
+		return err
+	}
+	defer c.Close(false)
+	f, err := r.begin(a)
+	if err != nil {
+		return err
+	}
+	w := &frameWriter{recorder: r, folder: f}
+	defer r.end(f)
+	defer w.close()
+	for ctx.Err() == nil {
+		got, err := c.Take(ctx, groups.Want{Frames: takeAtOnce, Wait: linger, Linger: linger})
+		if err != nil {
+			return err
+		}
+		if err := settle(ctx, c, got, w.write(got.List)); err != nil {
+			return err
+		}
+		if w.file != nil && time.Since(w.opened) >= r.cfg.Length {
+			w.close()
+		}
+		working()
+	}
+	return nil
+}
+
+// settle acknowledges frames, or returns them as not at fault if writing them has failed.
+func settle(ctx context.Context, c *groups.Consumer, got *groups.Frames, failed error) error {
+	got.Release()
+	ids := make([]string, len(got.List))
+	for i, f := range got.List {
+		ids[i] = f.ID
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endWithin)
+	defer cancel()
+	if failed != nil {
+		c.Return(ctx, ids, frames.Return{Unused: true}) // otherwise they return when the consumer closes
+		return failed
+	}
+	return c.End(ctx, ids, nil)
+}
+
+// frameWriter writes the segments of a consumer.
+type frameWriter struct {
+	recorder *Recorder
+	folder   *folder
+	count    int // of segments
+
+	// These fields describe the open segment.
+	file        *os.File // nil if there is none
+	buffer      *bufio.Writer
+	opened      time.Time
+	first, last time.Time // the range of its frames' times
+	bytes       int
+}
+
+// write returns when the frames are on disk.
+func (w *frameWriter) write(list []groups.Frame) error {
+	for i := range list {
+		f := &list[i]
+		length := w.recorder.cfg.Length
+		if w.file != nil && (f.Time.Sub(w.first) >= length || w.last.Sub(f.Time) >= length || w.bytes >= maxSegment) {
+			if err := w.sync(); err != nil {
+				return err
+			}
+			w.close()
+		}
+		if w.file == nil {
+			if err := w.open(f.Time); err != nil {
+				return err
+			}
+		}
+		if err := recording.AppendFrame(w.buffer, &f.ConsumedFrame, f.Data); err != nil {
+			return err
+		}
+		if w.bytes += len(f.Data); f.Time.Before(w.first) {
+			w.first = f.Time
+		} else if f.Time.After(w.last) {
+			w.last = f.Time
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return w.sync()
+}
+
+func (w *frameWriter) open(at time.Time) (err error) {
+	name := fmt.Sprintf("%06d%s", w.count, recording.Extension(wire.RecordedFrames))
+	if w.file, err = os.OpenFile(filepath.Join(w.folder.path, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+		return err
+	}
+	w.count++
+	w.buffer, w.opened, w.first, w.last, w.bytes = bufio.NewWriter(w.file), time.Now(), at, at, 0
+	return nil
+}
+
+func (w *frameWriter) sync() error {
+	if err := w.buffer.Flush(); err != nil {
+		return err
+	}
+	return w.file.Sync()
+}
+
+// close ends the open segment, if there is one. What was not synced may be cut off.
+func (w *frameWriter) close() {
+	if w.file != nil {
+		w.file.Close()
+		w.recorder.close(w.folder, filepath.Base(w.file.Name()))
+		w.file = nil
+	}
+}

@@ -1,0 +1,144 @@
+// Package recorder records the sources of this node: it keeps their segments on disk until
+// a persistent instance has them, and keeps the instances that it owns from filling up. See
+// internal/recording/DESIGN.md.
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Config configures a Recorder.
+type Config struct {
+	Node wire.NodeName
+	// Dir holds the segments that no instance has yet. It is created when it is needed.
+	Dir string
+	// MinFree is how many bytes waiting segments must leave free on that disk.
+	MinFree int64
+	View    func() *state.View
+	// Store returns the objects of a persistent instance.
+	Store func(wire.FrameDBID) *objects.Store
+	// Usage returns the database's own estimate of its bytes, and the instance's size.
+	Usage  func(context.Context, *wire.PersistentInstance) (used, size float64, err error)
+	Logger *slog.Logger
+	// Registerer gets the metrics, and Crashes the panics; nil for none.
+	Registerer prometheus.Registerer
+	Crashes    *crashlog.Log
+	// Length is the length of a segment. A shorter one can be read sooner, but makes more
+	// objects. Default 10 s.
+	Length time.Duration
+}
+
+// Recorder is safe for concurrent use.
+type Recorder struct {
+	cfg     Config
+	metrics metrics
+	wake    chan struct{} // a segment has begun to wait
+
+	mu      sync.Mutex
+	open    map[*folder]bool        // guarded by mu; still written to
+	waiting []*segment              // guarded by mu; oldest first
+	busy    map[wire.FrameDBID]bool // guarded by mu; has an uploader
+	notices map[subject]notice      // guarded by mu
+}
+
+// New returns a Recorder that has taken over the segments of an earlier agent. It starts nothing.
+func New(cfg Config) *Recorder {
+	cfg.Length = cmp.Or(cfg.Length, 10*time.Second)
+	r := &Recorder{
+		cfg: cfg, metrics: newMetrics(cfg.Registerer), wake: make(chan struct{}, 1),
+		open: map[*folder]bool{}, busy: map[wire.FrameDBID]bool{}, notices: map[subject]notice{},
+	}
+	r.adopt()
+	return r
+}
+
+// Run uploads segments, records sources through their groups and trims instances, until ctx
+// ends. The view must be current. Segments count towards quota.
+func (r *Recorder) Run(ctx context.Context, groups Groups, quota Quota) {
+	var parts job.Group
+	for _, part := range []func(context.Context){
+		func(ctx context.Context) { r.uploadAll(ctx, quota) },
+		func(ctx context.Context) { r.followGroups(ctx, groups) },
+		r.trimAll,
+	} {
+		parts.Go(func() { r.supervise(ctx, part) })
+	}
+	parts.Wait()
+}
+
+// crashPause is the delay before a part that has panicked starts again.
+const crashPause = 5 * time.Second
+
+// supervise runs f until it returns without a panic, or ctx ends.
+func (r *Recorder) supervise(ctx context.Context, f func(context.Context)) {
+	for more := true; more; more = retry.Sleep(ctx, crashPause) {
+		p := job.Catch(func() { f(ctx) })
+		if p == nil {
+			return
+		}
+		r.cfg.Logger.Error("a part of the recorder crashed; restarting", "in", crashPause, "panic", p)
+		r.cfg.Crashes.Record(crashlog.Recorder, "", p)
+	}
+}
+
+// subject identifies a finding: its topic, and the name of a source or an instance.
+type subject struct{ topic, name string }
+
+// notice is a finding that holds until a time, or until it is withdrawn if that is zero.
+type notice struct {
+	wire.Finding
+	until time.Time
+}
+
+// lossKept is how long a loss is reported.
+const lossKept = 15 * time.Minute
+
+// report adds or replaces a finding, and logs a new one. It lasts for d, or with 0 until it
+// is withdrawn.
+func (r *Recorder) report(about subject, d time.Duration, f wire.Finding) {
+	f.Check, f.Node = findings.Recording, r.cfg.Node
+	n := notice{Finding: f}
+	if d > 0 {
+		n.until = time.Now().Add(d)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, known := r.notices[about]; !known {
+		r.cfg.Logger.Warn("recording has a problem", "what", f.What)
+	}
+	r.notices[about] = n
+}
+
+func (r *Recorder) withdraw(about subject) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.notices, about)
+}
+
+// Findings returns the current problems of recording on this node.
+func (r *Recorder) Findings() (list []wire.Finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.notices, func(_ subject, n notice) bool { return !n.until.IsZero() && time.Now().After(n.until) })
+	for _, n := range r.notices {
+		list = append(list, n.Finding)
+	}
+	slices.SortFunc(list, func(a, b wire.Finding) int { return cmp.Compare(a.What, b.What) })
+	return list
+}

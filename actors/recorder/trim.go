@@ -1,0 +1,71 @@
+package recorder
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// The oldest segments are deleted above trimAbove percent of an instance's size.
+	trimAbove = 90
+	// An instance is listed only above listAbove percent by its own estimate, which lags.
+	listAbove = 50
+	// After a round, trimming rests for restFactor times as long, and at least for one segment.
+	restFactor = 20
+	// pageWithin limits one query.
+	pageWithin = 10 * time.Second
+	// trimKept is how long a deletion is reported.
+	trimKept = time.Hour
+)
+
+// trimAll keeps the instances that this node owns below their size.
+func (r *Recorder) trimAll(ctx context.Context) {
+	for rest := r.cfg.Length; retry.Sleep(ctx, rest); {
+		began := time.Now()
+		for _, p := range r.cfg.View().PersistentInstances() {
+			// FrameDB does not know the size of an external database.
+			if p.External == nil && p.Status.Owner == r.cfg.Node && p.Status.Phase == wire.PhaseReady {
+				if err := r.trim(ctx, p); err != nil && ctx.Err() == nil {
+					r.cfg.Logger.Debug("recordings could not be trimmed", "framedb_id", p.ID, "err", err)
+				}
+			}
+		}
+		rest = min(max(r.cfg.Length, restFactor*time.Since(began)), 5*time.Minute)
+	}
+}
+
+func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
+	about := subject{"trim", string(p.ID)}
+	patient, cancel := context.WithTimeout(ctx, pageWithin)
+	defer cancel()
+	used, size, err := r.cfg.Usage(patient, p)
+	if err != nil {
+		return err
+	} else if used < size*listAbove/100 {
+		r.withdraw(about)
+		return nil
+	}
+	in := recording.Instance{ID: p.ID, Store: r.cfg.Store(p.ID), Patience: pageWithin}
+	done, err := recording.Trim(ctx, in, int64(min(size*trimAbove/100, 1<<62)))
+	r.metrics.trimmed.Add(float64(done.Segments))
+	if err == nil && done.Segments > 0 {
+		r.report(about, trimKept, wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
+			What: fmt.Sprintf("only %.1f hours of recordings fit into persistent instance %s: its oldest segments are deleted early, above %d %% of its size of %s",
+				done.Kept.Hours(), p.ID, trimAbove, p.StorageSize),
+			Remedy: "Raise --size, or lower --record-keep.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, int64(size)>>29+1)})
+	}
+	return err
+}
+
+// Trims reports whether an instance is kept below its size by deleting segments.
+func (r *Recorder) Trims(id wire.FrameDBID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n, found := r.notices[subject{"trim", string(id)}]
+	return found && time.Now().Before(n.until)
+}

@@ -1,0 +1,274 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// Quota is the limit that segments share with the spool of ingestion.
+type Quota interface {
+	// Add counts n more bytes, or fewer if n is negative, even beyond the limit.
+	Add(n int64)
+	Used() (used, limit int64)
+}
+
+const (
+	// measureEvery is the pause between two checks of the quota and the disk.
+	measureEvery = time.Second
+	// spoolShare is the part of the quota, in percent, above which segments are deleted. The
+	// rest lets live frames enter the spool meanwhile.
+	spoolShare = 90
+	// uploadWithin ends an upload to a database that has stopped answering.
+	uploadWithin = time.Minute
+)
+
+// uploadAll keeps an uploader running for each instance that segments wait for, so that one
+// that is down holds up no other.
+func (r *Recorder) uploadAll(ctx context.Context, quota Quota) {
+	var uploaders job.Group
+	defer uploaders.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var counted int64
+	defer func() { quota.Add(-counted) }()
+	tick := time.NewTicker(measureEvery)
+	defer tick.Stop()
+	for {
+		bytes := r.measure()
+		quota.Add(bytes - counted)
+		counted = bytes
+		used, limit := quota.Used()
+		r.shed(max(used-limit/100*spoolShare, r.cfg.MinFree-r.free()))
+		for _, id := range r.unattended() {
+			uploaders.Go(func() { r.supervise(ctx, func(ctx context.Context) { r.drain(ctx, id, true) }) })
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-r.wake:
+		}
+	}
+}
+
+// Flush uploads what waits, until ctx ends or the first failure of each instance. Call it
+// after Run has returned and the cameras have stopped. The rest waits for the next agent.
+func (r *Recorder) Flush(ctx context.Context) {
+	var uploaders job.Group
+	for _, id := range r.unattended() {
+		uploaders.Go(func() { r.drain(ctx, id, false) })
+	}
+	uploaders.Wait()
+}
+
+// unattended returns the instances that need an uploader. The caller must drain each.
+func (r *Recorder) unattended() (ids []wire.FrameDBID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.waiting {
+		if id := s.folder.Record.Instance; !r.busy[id] {
+			r.busy[id], ids = true, append(ids, id)
+		}
+	}
+	return ids
+}
+
+// drain uploads the segments of an instance, oldest first, until none is left.
+func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
+	trouble := subject{"upload", string(id)}
+	for pauses := retry.NewBackoff(time.Second/2, 5*time.Second); ; {
+		s := r.next(id, ctx.Err() == nil)
+		if s == nil {
+			r.withdraw(trouble)
+			return
+		}
+		err := r.attempt(ctx, s)
+		if err == nil {
+			pauses.Reset()
+			r.withdraw(trouble)
+			continue
+		} else if !persist {
+			return
+		}
+		if ctx.Err() == nil {
+			r.report(trouble, 0, wire.Finding{Grade: wire.GradeWrong, Storage: id,
+				What:   fmt.Sprintf("recordings for persistent instance %s wait on the disk of node %s: %v", id, r.cfg.Node, err),
+				Remedy: "Remove the cause. The agent retries by itself, and deletes the oldest segments when its spool is full.", Command: "framedb storage list"})
+		}
+		pauses.Sleep(ctx)
+	}
+}
+
+// next takes the oldest segment of an instance. If it returns nil, the uploader must end.
+func (r *Recorder) next(id wire.FrameDBID, wanted bool) *segment {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := slices.IndexFunc(r.waiting, func(s *segment) bool { return s.folder.Record.Instance == id })
+	if i < 0 || !wanted {
+		delete(r.busy, id)
+		return nil
+	}
+	r.waiting[i].taken = true
+	return r.waiting[i]
+}
+
+// attempt uploads a segment and deletes its file. After an error, the segment waits again.
+func (r *Recorder) attempt(ctx context.Context, s *segment) error {
+	err := r.upload(ctx, s)
+	if err == nil {
+		os.Remove(s.path)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s.taken = false; err == nil {
+		r.waiting = slices.DeleteFunc(r.waiting, func(other *segment) bool { return other == s })
+		r.tidyLocked(s.folder)
+	}
+	return err
+}
+
+// upload returns nil if the file is no longer needed: it is stored, or counted as lost.
+func (r *Recorder) upload(ctx context.Context, s *segment) error {
+	to, found := r.destination(s.folder)
+	if !found {
+		r.lose(s, lostInstance, fmt.Sprintf("persistent instance %s was removed", s.folder.Record.Instance))
+		return nil
+	}
+	ttl := keepOf(to) - max(time.Since(s.written), 0)
+	if ttl < time.Millisecond {
+		r.metrics.lost.WithLabelValues(string(lostExpired)).Inc() // it would be gone by now anyway
+		return nil
+	}
+	file, err := os.Open(s.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		r.lose(s, lostUnreadable, err.Error())
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer file.Close()
+	content, err := s.scan(file)
+	if errors.Is(err, recording.ErrEmpty) {
+		return nil
+	} else if err != nil {
+		r.lose(s, lostUnreadable, err.Error())
+		return nil
+	}
+	// With a deadline, the store would wait that long for a database that is down.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer time.AfterFunc(uploadWithin, cancel).Stop()
+	if err := recording.Put(ctx, r.cfg.Store(to.Instance), s.folder.Source, &content, file, ttl); errors.Is(err, context.Canceled) {
+		return fmt.Errorf("the database has not answered for %v", uploadWithin)
+	} else if err != nil {
+		return err
+	}
+	r.metrics.stored(s.folder.Source, content.Bytes)
+	return nil
+}
+
+func (s *segment) scan(file *os.File) (recording.Segment, error) {
+	switch {
+	case s.kind == wire.RecordedFrames:
+		return recording.ScanFrames(file)
+	case s.zero.IsZero(): // the camera ended before its first frame had a time
+		return recording.Segment{}, recording.ErrEmpty
+	}
+	return recording.ScanVideo(file, s.zero, s.written)
+}
+
+// destination returns the source's current settings, or else those that the folder began with.
+func (r *Recorder) destination(f *folder) (wire.IngestRecord, bool) {
+	v := r.cfg.View()
+	if row, found := v.Ingestion(f.Source); found && row.Record != nil {
+		return *row.Record, true
+	}
+	_, found := v.Persistent(f.Record.Instance)
+	return f.Record, found
+}
+
+func keepOf(r wire.IngestRecord) time.Duration {
+	return time.Duration(cmp.Or(r.Keep, wire.DefaultRecordKeep)) * time.Millisecond
+}
+
+// measure returns the bytes of all segments on disk, and closes those that cameras have finished.
+func (r *Recorder) measure() (bytes int64) {
+	r.mu.Lock()
+	for _, s := range r.waiting {
+		bytes += s.bytes
+	}
+	r.metrics.waiting.Set(float64(bytes))
+	open := make([]*folder, 0, len(r.open))
+	for f := range r.open {
+		open = append(open, f)
+	}
+	r.mu.Unlock()
+	for _, f := range open {
+		bytes += r.collect(f)
+	}
+	return bytes
+}
+
+// free returns the free bytes of the disk, or a large number if they are unknown.
+func (r *Recorder) free() int64 {
+	var fs unix.Statfs_t
+	if unix.Statfs(r.cfg.Dir, &fs) != nil || fs.Blocks == 0 {
+		return math.MaxInt64 / 2
+	}
+	return int64(fs.Bavail) * int64(fs.Bsize)
+}
+
+// shed deletes the oldest waiting segments to free excess bytes. It spares the newest one of
+// each source, so that a full spool does not stop uploads that work.
+func (r *Recorder) shed(excess int64) {
+	for _, s := range r.takeOldest(excess) {
+		r.lose(s, lostSpoolFull, "the spool or its disk was full")
+	}
+}
+
+func (r *Recorder) takeOldest(excess int64) (deleted []*segment) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if excess <= 0 {
+		return nil
+	}
+	newest := map[wire.SourceID]*segment{}
+	for _, s := range r.waiting {
+		newest[s.folder.Source] = s
+	}
+	r.waiting = slices.DeleteFunc(r.waiting, func(s *segment) bool {
+		if excess <= 0 || s.taken || newest[s.folder.Source] == s {
+			return false
+		}
+		excess, deleted = excess-s.bytes, append(deleted, s)
+		return true
+	})
+	for _, s := range deleted {
+		os.Remove(s.path)
+		r.tidyLocked(s.folder)
+	}
+	return deleted
+}
+
+// lose counts and reports a segment that will never be stored.
+func (r *Recorder) lose(s *segment, reason loss, why string) {
+	source := s.folder.Source
+	r.metrics.lost.WithLabelValues(string(reason)).Inc()
+	r.report(subject{"loss", string(source)}, lossKept, wire.Finding{Grade: wire.GradeWrong, Source: source,
+		What:   fmt.Sprintf("node %s has lost segments of the recording of %s: %s", r.cfg.Node, source, why),
+		Remedy: "Remove the cause. To bridge longer outages of an instance, raise ingest_spool_bytes.", Command: "framedb recording list " + string(source)})
+}

@@ -1,0 +1,58 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/actors/recorder"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// recorderFlush is how long shutdown keeps uploading the last segments.
+const recorderFlush = 2 * time.Second
+
+// openRecorder comes before ingestion, so that the last segments of its cameras are uploaded
+// at shutdown.
+func (a *agent) openRecorder(context.Context) error {
+	a.recorder = recorder.New(recorder.Config{
+		Node: a.node, Dir: a.dir.join(recordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
+		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Length: a.cfg.segmentLength,
+		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
+			used, err := a.objects.Usage(ctx, p.ID)
+			return float64(used), bytesOf(p.StorageSize), err
+		},
+	})
+	a.life.started("last segments", func(ctx context.Context) error {
+		if a.registered.Load() { // a stale store would make their instances look removed
+			ctx, cancel := context.WithTimeout(ctx, recorderFlush)
+			defer cancel()
+			a.recorder.Flush(ctx)
+		}
+		return nil
+	})
+	return nil
+}
+
+// runRecorder starts recording once the log is replayed.
+func (a *agent) runRecorder(context.Context) error {
+	groups := recorder.Groups{Open: a.consumers.Open, Remove: func(ctx context.Context, name wire.GroupName) error {
+		_, err := a.consumers.RemoveGroup(ctx, name, func() error {
+			_, err := a.store.Propose(ctx, "", state.RemoveGroup{Name: name})
+			return err
+		})
+		return err
+	}}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("recorder", func() error {
+		if a.store.WaitReady(ctx) == nil {
+			a.recorder.Run(ctx, groups, a.ingest.Quota())
+		}
+		return nil
+	})
+	a.life.started("recorder", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+	return nil
+}

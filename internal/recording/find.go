@@ -1,0 +1,156 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Instance is a persistent instance that may hold recordings.
+type Instance struct {
+	ID    wire.FrameDBID
+	Store *objects.Store
+	// Patience is how long one page of a listing may take.
+	Patience time.Duration
+}
+
+const (
+	// longestSegment is how far before a period the search begins. A camera's segment ends
+	// only at a keyframe.
+	longestSegment = 10 * time.Minute
+	// keySlack is how far Put may have moved a key behind its segment's start.
+	keySlack = time.Second
+	// askAtOnce bounds the instances that are listed at the same time.
+	askAtOnce = 16
+)
+
+// each calls f for the objects below a prefix and after a key, in order, until it returns false.
+func (in Instance) each(ctx context.Context, prefix, after string, f func(*objects.Info) bool) error {
+	for opts := (objects.ListOptions{Prefix: prefix, After: after}); ; {
+		patient, cancel := context.WithTimeout(ctx, in.Patience)
+		page, err := in.Store.List(patient, opts)
+		cancel()
+		if err != nil {
+			return err
+		}
+		for i := range page.Objects {
+			if !f(&page.Objects[i]) {
+				return nil
+			}
+		}
+		if opts.Cursor = page.Next; page.Next == "" {
+			return nil
+		}
+	}
+}
+
+// search calls f for each segment of a source that overlaps p, one call at a time. It returns
+// the instances that failed, and their errors.
+func search(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, f func(Segment)) (failed []wire.FrameDBID, why error) {
+	after, last := "", "\xff"
+	if !p.From.IsZero() {
+		after = keyAt(source, p.From.Add(-longestSegment))
+	}
+	if to := p.To.Add(keySlack); !p.To.IsZero() && to.UTC().Year() <= 9999 {
+		last = keyAt(source, to)
+	}
+	p = closed(p)
+	var mu sync.Mutex
+	var listings errgroup.Group
+	listings.SetLimit(askAtOnce)
+	for _, in := range instances {
+		listings.Go(func() error {
+			err := in.each(ctx, prefixOf(source), after, func(o *objects.Info) bool {
+				if s, ok := segmentOf(in.ID, o); ok && s.To.After(p.From) && s.From.Before(p.To) {
+					mu.Lock()
+					defer mu.Unlock()
+					f(s)
+				}
+				return string(o.Key) < last
+			})
+			if err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failed, why = append(failed, in.ID), errors.Join(why, fmt.Errorf("persistent instance %s: %w", in.ID, err))
+			}
+			return nil
+		})
+	}
+	listings.Wait()
+	slices.Sort(failed)
+	return failed, why
+}
+
+// Find returns what the instances hold of a source in a period, with its segments.
+//
+// Errors: ErrNotFound, which names the nearest recording; ErrUnavailable if nothing was found
+// and an instance has not answered; ctx's error.
+func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, now time.Time) (wire.Recording, error) {
+	r := wire.Recording{Source: source}
+	var why error
+	r.Unreachable, why = search(ctx, instances, source, p, func(s Segment) { r.Segments = append(r.Segments, s) })
+	switch {
+	case ctx.Err() != nil:
+		return wire.Recording{}, ctx.Err()
+	case len(r.Segments) == 0 && why != nil:
+		return wire.Recording{}, wire.Errorf(wire.CodeUnavailable, "no recording of %s was found, but not all persistent instances have answered (see framedb storage list): %v", source, why)
+	case len(r.Segments) == 0:
+		return wire.Recording{}, notFound(ctx, instances, source, p)
+	}
+	slices.SortStableFunc(r.Segments, func(a, b Segment) int { return a.From.Compare(b.From) })
+	summarize(&r, p, now)
+	return r, nil
+}
+
+// summarize derives the ranges, the gaps and the bytes from the sorted segments.
+func summarize(r *wire.Recording, p wire.Period, now time.Time) {
+	r.Gaps = []wire.Period{}
+	covered, slack := p.From, leastGap // the end of what is covered so far, and its tolerance
+	for i := range r.Segments {
+		s := &r.Segments[i]
+		gap := !covered.IsZero() && s.From.Sub(covered) > max(slack, tolerance(s))
+		if gap {
+			r.Gaps = append(r.Gaps, wire.Period{From: covered, To: s.From})
+		}
+		if n := len(r.Ranges); n == 0 || gap || r.Ranges[n-1].Kind != s.Kind || r.Ranges[n-1].Instance != s.Instance {
+			r.Ranges = append(r.Ranges, wire.RecordedRange{Period: wire.Period{From: later(s.From, p.From)}, Kind: s.Kind, Instance: s.Instance})
+		}
+		last := &r.Ranges[len(r.Ranges)-1]
+		last.To = earlier(later(last.To, s.To), closed(p).To)
+		last.Segments++
+		last.Bytes += s.Bytes
+		r.Bytes += s.Bytes
+		covered, slack = later(covered, s.To), tolerance(s)
+	}
+	if to := earlier(p.To, now); !p.To.IsZero() && to.Sub(covered) > slack {
+		r.Gaps = append(r.Gaps, wire.Period{From: covered, To: to})
+	}
+}
+
+// notFound describes an empty period by the recording that is nearest to it.
+func notFound(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period) error {
+	var before, after time.Time
+	search(ctx, instances, source, wire.Period{}, func(s Segment) {
+		if !s.To.After(p.From) {
+			before = later(before, s.To)
+		} else if after.IsZero() || s.From.Before(after) {
+			after = s.From
+		}
+	})
+	verb, nearest := "ends", before
+	switch {
+	case before.IsZero() && after.IsZero():
+		return wire.Errorf(wire.CodeNotFound, "source %s has no recording: start one with framedb ingestion set --record; its first segment appears after 10 s", source)
+	case before.IsZero() || !after.IsZero() && after.Sub(p.To) < p.From.Sub(before):
+		verb, nearest = "begins", after
+	}
+	return wire.Errorf(wire.CodeNotFound, "source %s has no recording in that period: the nearest one %s at %s", source, verb, nearest.UTC().Format(time.RFC3339))
+}

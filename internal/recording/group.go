@@ -1,0 +1,24 @@
+package recording
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// ByGroup reports whether a source is recorded frame by frame, through a consumer group. An
+// RTSP camera is not: its own video is copied.
+func ByGroup(spec *wire.IngestionSpec) bool {
+	return spec.Record != nil && (spec.Camera == nil || !strings.HasPrefix(strings.ToLower(spec.Camera.URL), "rtsp"))
+}
+
+// Group returns the name of the consumer group that records a source.
+func Group(source wire.SourceID) wire.GroupName {
+	name := wire.GroupName("recording-" + source)
+	if name.Validate() != nil { // sources may be longer, and have colons
+		name = wire.GroupName(fmt.Sprintf("recording-%.8x", sha256.Sum256([]byte(source))))
+	}
+	return name
+}

@@ -1,0 +1,166 @@
+package recording
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// stretch is a sequence of video segments from one connection to a camera, so that their
+// timestamps continue. Its period is the part that is wanted.
+type stretch struct {
+	wire.Period
+	segments []Segment
+}
+
+// longestStretch keeps the timestamps of a stretch within one wrap, in segments.
+const longestStretch = 1000
+
+// stretches groups sorted video segments. Where they overlap, as after a change of owner,
+// the earlier one is used.
+func stretches(segments []Segment, p wire.Period) (all []stretch) {
+	var last *Segment
+	for i := range segments {
+		s := &segments[i]
+		switch n := len(all); {
+		case last != nil && (!s.To.After(last.To) || !last.To.Before(p.To) && !continues(last, s)): // it adds nothing
+			continue
+		case last != nil && continues(last, s) && len(all[n-1].segments) < longestStretch:
+			all[n-1].segments = append(all[n-1].segments, *s)
+		default:
+			if last != nil && !continues(last, s) {
+				p.From = later(p.From, last.To)
+			}
+			all = append(all, stretch{p, []Segment{*s}})
+		}
+		last = s
+	}
+	return all
+}
+
+// continues reports whether next follows s in time and in its timestamps.
+func continues(s, next *Segment) bool {
+	return ticksAfter(next.PTS, s.PTS) > 0 && timeOf(s, next.PTS).Sub(next.From).Abs() < leastGap &&
+		next.From.Sub(s.To).Abs() <= max(tolerance(s), tolerance(next))
+}
+
+// joiner writes stretches as one MPEG-TS.
+type joiner struct {
+	reader *Reader
+	out    *bufio.Writer
+	// closeGaps makes each stretch begin where the previous one has ended. Otherwise the
+	// timestamps stay as they are.
+	closeGaps bool
+
+	counters [1 << 13]byte // the continuity counter of each PID, which restarts in each segment
+	shift    int64         // added to timestamps
+	next     int64         // the timestamp at which another stretch begins
+	begun    bool          // the stretch has its shift
+}
+
+func (r *Reader) join(ctx context.Context, w io.Writer, closeGaps bool, all ...stretch) error {
+	j := joiner{reader: r, out: bufio.NewWriterSize(w, 64<<10), closeGaps: closeGaps}
+	for _, st := range all {
+		j.begun = false
+		for i := range st.segments {
+			if err := j.add(ctx, &st.segments[i], st.Period); err != nil {
+				return err
+			}
+		}
+	}
+	return j.out.Flush()
+}
+
+// add copies the frames from the keyframe before p up to the last one that p needs.
+func (j *joiner) add(ctx context.Context, s *Segment, p wire.Period) error {
+	start, err := j.keyframeBefore(ctx, s, p.From)
+	if err != nil {
+		return err
+	}
+	var failed error
+	video := uint16(0xffff) // the PID
+	err = j.reader.read(ctx, s, func(r io.Reader) error {
+		return eachPacket(r, func(pk *packet, offset int64) bool {
+			pts, dts := pk.stamps()
+			if pts != nil {
+				video = pk.pid()
+			}
+			if offset < start && pk.pid() == video {
+				return true
+			}
+			if pts != nil {
+				if !timeOf(s, readStamp(dts)).Before(p.To) {
+					return false
+				}
+				j.restamp(pts, dts, interval(s))
+			}
+			failed = j.write(pk)
+			return failed == nil
+		})
+	})
+	return cmp.Or(failed, err)
+}
+
+// keyframeBefore returns the offset of the segment's last keyframe that is not after t.
+func (j *joiner) keyframeBefore(ctx context.Context, s *Segment, t time.Time) (found int64, err error) {
+	if !t.After(s.From) {
+		return 0, nil
+	}
+	err = j.reader.read(ctx, s, func(r io.Reader) error {
+		return eachPacket(r, func(p *packet, offset int64) bool {
+			if pts, _ := p.stamps(); pts != nil && p.isKeyframe() {
+				if timeOf(s, readStamp(pts)).After(t) {
+					return false
+				}
+				found = offset
+			}
+			return true
+		})
+	})
+	return found, err
+}
+
+func (j *joiner) restamp(pts, dts []byte, interval time.Duration) {
+	if !j.closeGaps {
+		return
+	}
+	shown, decoded := readStamp(pts), readStamp(dts)
+	if !j.begun {
+		j.shift, j.begun = j.next-decoded, true
+	}
+	writeStamp(pts, shown+j.shift)
+	writeStamp(dts, decoded+j.shift)
+	j.next += max(0, ticksAfter(shown+j.shift+ticksOf(interval), j.next))
+}
+
+func (j *joiner) write(p *packet) error {
+	if counter := &j.counters[p.pid()]; p[3]&0x10 != 0 { // only packets with a payload count
+		p[3] = p[3]&0xf0 | *counter&0x0f
+		*counter++
+	}
+	_, err := j.out.Write(p[:])
+	return err
+}
+
+// pipe passes what produce writes to consume. An error of produce takes precedence, because
+// it causes any other.
+func pipe(produce func(io.Writer) error, consume func(io.Reader) error) error {
+	r, w := io.Pipe()
+	produced := make(chan error, 1)
+	go func() {
+		err := produce(w)
+		w.CloseWithError(err)
+		produced <- err
+	}()
+	err := consume(r)
+	r.Close()
+	if first := <-produced; first != nil && !errors.Is(first, io.ErrClosedPipe) {
+		return first
+	}
+	return err
+}

@@ -1,0 +1,62 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
+)
+
+// Reader reads the segments that Find has returned. It has one object open at a time.
+type Reader struct {
+	Store func(wire.FrameDBID) *objects.Store
+	// FFmpeg names the program; the default is the one in PATH.
+	FFmpeg string
+}
+
+func (r *Reader) read(ctx context.Context, s *Segment, f func(io.Reader) error) error {
+	object, err := r.Store(s.Instance).Get(ctx, objects.Key(s.Key), objects.GetOptions{})
+	if errors.Is(err, wire.ErrNotFound) {
+		return wire.Errorf(wire.CodeNotFound, "the segment of %s has expired or was deleted meanwhile: begin later", s.From.Format(time.RFC3339))
+	}
+	if err == nil {
+		defer object.Close()
+		err = f(object)
+	}
+	if err != nil {
+		return fmt.Errorf("segment %s in %s: %w", s.Key, s.Instance, err)
+	}
+	return nil
+}
+
+// MP4 writes a period as a fragmented MP4 without its gaps. Video is copied, from the keyframe
+// before the period. Frames are encoded as H.264.
+//
+// Errors: ErrConflict (the encoding changes, or the frames are no pictures), ErrNotFound (no
+// frame lies in the period, or a segment is gone), those of ffmpeg, the instances and w.
+func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wire.Period) error {
+	first := &segments[0]
+	for _, s := range segments {
+		if s.Kind != first.Kind || s.Codec != first.Codec {
+			return wire.Errorf(wire.CodeConflict, "the recording changes from %s %q to %s %q at %s, and one video cannot hold both: get the parts separately",
+				first.Kind, first.Codec, s.Kind, s.Codec, s.From.Format(time.RFC3339Nano))
+		}
+	}
+	if first.Kind == wire.RecordedFrames {
+		return pipe(
+			func(stills io.Writer) error { return r.writeStills(ctx, stills, segments, closed(p)) },
+			func(stills io.Reader) error { return video.EncodeMP4(ctx, r.FFmpeg, stills, first.Codec, w) })
+	}
+	return pipe(
+		func(ts io.Writer) error { return r.join(ctx, ts, true, stretches(segments, closed(p))...) },
+		func(ts io.Reader) error { return video.CopyMP4(ctx, r.FFmpeg, ts, w) })
+}
+
+func noFrame(nearest *Segment) error {
+	return wire.Errorf(wire.CodeNotFound, "the period lies between two frames: the nearest recording begins at %s", nearest.From.Format(time.RFC3339Nano))
+}

@@ -1,0 +1,174 @@
+// Package recording keeps the video of sources as segments in persistent instances, and reads
+// periods of it back as MP4 or as frames. See DESIGN.md.
+package recording
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Segment is one object of a recording.
+type Segment = wire.RecordedSegment
+
+// A segment's key is root, its source, a slash, its start in keyLayout, and an extension.
+const (
+	root      = "recordings/"
+	keyLayout = "2006-01-02/15/04-05.000"
+)
+
+// The names of a segment's metadata.
+const (
+	metaStart  = "start"
+	metaEnd    = "end"
+	metaFrames = "frames"
+	metaCodec  = "codec"
+	metaPTS    = "pts"
+)
+
+// Extension returns the end of the keys and file names of a kind of segment.
+func Extension(kind wire.RecordingKind) string {
+	if kind == wire.RecordedVideo {
+		return ".ts"
+	}
+	return ".frames"
+}
+
+func contentType(kind wire.RecordingKind) string {
+	if kind == wire.RecordedVideo {
+		return "video/mp2t"
+	}
+	return wire.ContentFrames
+}
+
+func prefixOf(source wire.SourceID) string { return root + string(source) + "/" }
+
+// keyAt returns the key of a segment that starts at t, without the extension.
+func keyAt(source wire.SourceID, t time.Time) string {
+	return prefixOf(source) + t.UTC().Format(keyLayout)
+}
+
+// SourceOf returns the source of a key that has the form of a segment's key.
+func SourceOf(key objects.Key) (wire.SourceID, bool) {
+	source, _, ok := parseKey(key)
+	return source, ok
+}
+
+func parseKey(key objects.Key) (wire.SourceID, wire.RecordingKind, bool) {
+	rest, below := strings.CutPrefix(string(key), root)
+	source, name, _ := strings.Cut(rest, "/")
+	for _, kind := range []wire.RecordingKind{wire.RecordedVideo, wire.RecordedFrames} {
+		if start, found := strings.CutSuffix(name, Extension(kind)); below && found {
+			_, err := time.Parse(keyLayout, start)
+			return wire.SourceID(source), kind, err == nil
+		}
+	}
+	return "", "", false
+}
+
+// segmentOf reads a listed object. It reports false for any object that Put has not stored.
+func segmentOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
+	_, kind, named := parseKey(o.Key)
+	s := Segment{Kind: kind, Instance: id, Key: string(o.Key), Bytes: o.Size, Codec: o.User[metaCodec]}
+	var errs [4]error
+	s.From, errs[0] = time.Parse(time.RFC3339Nano, o.User[metaStart])
+	s.To, errs[1] = time.Parse(time.RFC3339Nano, o.User[metaEnd])
+	s.Frames, errs[2] = strconv.Atoi(o.User[metaFrames])
+	if kind == wire.RecordedVideo {
+		s.PTS, errs[3] = strconv.ParseInt(o.User[metaPTS], 10, 64)
+	}
+	return s, named && errors.Join(errs[:]...) == nil && s.To.After(s.From) && s.Frames > 0
+}
+
+func metadataOf(s *Segment) map[string]string {
+	user := map[string]string{
+		metaStart: s.From.UTC().Format(time.RFC3339Nano), metaEnd: s.To.UTC().Format(time.RFC3339Nano),
+		metaFrames: strconv.Itoa(s.Frames), metaCodec: s.Codec,
+	}
+	if s.Kind == wire.RecordedVideo {
+		user[metaPTS] = strconv.FormatInt(s.PTS, 10)
+	}
+	return user
+}
+
+// Put stores the first s.Bytes bytes of data as a segment that expires after ttl. It never
+// replaces another segment with the same start: it takes the key of the next free
+// millisecond. Storing the same segment again changes nothing.
+func Put(ctx context.Context, store *objects.Store, source wire.SourceID, s *Segment, data io.ReaderAt, ttl time.Duration) error {
+	opts := objects.PutOptions{Size: &s.Bytes, ContentType: contentType(s.Kind), User: metadataOf(s), TTL: ttl, Condition: objects.Condition{IfAbsent: true}}
+	for at := s.From; ; at = at.Add(time.Millisecond) {
+		key := objects.Key(keyAt(source, at) + Extension(s.Kind))
+		_, err := store.Put(ctx, key, io.NewSectionReader(data, 0, s.Bytes), opts)
+		if !errors.Is(err, wire.ErrPrecondition) {
+			return err
+		}
+		if same, err := holds(ctx, store, key, io.NewSectionReader(data, 0, s.Bytes)); same || err != nil {
+			return err
+		}
+	}
+}
+
+// holds reports whether an object has the given content.
+func holds(ctx context.Context, store *objects.Store, key objects.Key, content io.Reader) (bool, error) {
+	info, err := store.Stat(ctx, key)
+	if errors.Is(err, wire.ErrCorrupt) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	sum := objects.NewSummer()
+	_, err = io.Copy(sum, content)
+	return err == nil && sum.Sum() == info.Sum, err
+}
+
+// interval returns the mean time between the frames of a segment.
+func interval(s *Segment) time.Duration { return s.To.Sub(s.From) / time.Duration(s.Frames) }
+
+// leastGap is the shortest pause that counts as a gap. It exceeds the corrections of a
+// camera's time offset.
+const leastGap = time.Second
+
+// tolerance returns the longest pause before or after a segment that is not a gap.
+func tolerance(s *Segment) time.Duration { return max(leastGap, 2*interval(s)) }
+
+// end returns the end of n frames from first to last: the last one lasts as long as the others.
+func end(first, last time.Time, n int) time.Time {
+	if n < 2 {
+		return last.Add(time.Millisecond)
+	}
+	return last.Add(max(last.Sub(first)/time.Duration(n-1), time.Millisecond))
+}
+
+// endless is the end of a period that has none.
+func endless() time.Time { return time.Unix(math.MaxInt64>>2, 0) }
+
+// closed returns p with an end.
+func closed(p wire.Period) wire.Period {
+	if p.To.IsZero() {
+		p.To = endless()
+	}
+	return p
+}
+
+func within(t time.Time, p wire.Period) bool { return !t.Before(p.From) && t.Before(p.To) }
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
