@@ -91,10 +91,13 @@ func (c *Consumer) flushLocked(ctx context.Context) error {
 
 // reconcileLocked sends a seat's updates.
 func (c *Consumer) reconcileLocked(ctx context.Context, s *seat) error {
+	if s.doubt {
+		s.credit.revokeLocked()
+	}
 	if err := c.updatesLocked(s).send(ctx, s.to, c.me); err != nil {
 		return err
 	}
-	s.acks, s.doubt = nil, false
+	s.acks, s.doubt, s.credit.revoked = nil, false, 0
 	clear(s.returns)
 	return nil
 }
@@ -108,11 +111,15 @@ type updates struct {
 	// not in held go back.
 	doubt bool
 	held  []frames.Mark
+	// With revoke, Redis may have a credit. A frame that it delivered against revoked goes back.
+	revoke  bool
+	revoked frames.Credit
 }
 
 func (c *Consumer) updatesLocked(s *seat) updates {
 	// The frames of an expired seat were forgotten, but they are at fault.
 	u := updates{acks: slices.Clone(s.acks), returns: map[frames.Return][]frames.Mark{}, doubt: s.doubt && !s.expired}
+	u.revoked, u.revoke = s.credit.revoked, s.credit.revoked != 0 || s.doubt && s.credit.last > 0
 	for mark, how := range s.returns {
 		u.returns[how] = append(u.returns[how], mark)
 	}
@@ -128,6 +135,11 @@ func (c *Consumer) updatesLocked(s *seat) updates {
 }
 
 func (u updates) send(ctx context.Context, to *frames.Cluster, me frames.Consumer) error {
+	if u.revoke { // first, so that no frame is pushed between the steps
+		if err := to.RevokeCredit(ctx, me, u.revoked); err != nil {
+			return err
+		}
+	}
 	if len(u.acks) > 0 {
 		if _, err := to.EndFrames(ctx, me, frames.Acknowledged, u.acks); err != nil {
 			return err

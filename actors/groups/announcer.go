@@ -78,10 +78,12 @@ func (a *announcer) follow(ctx context.Context) error {
 		return err
 	}
 	a.loadLibrary6(ctx, rdb)
-	pubsub := rdb.Subscribe(ctx, written)
+	pubsub := rdb.Subscribe(ctx, written, frames.AnnouncedChannel)
 	defer pubsub.Close()
-	if _, err := pubsub.Receive(ctx); err != nil {
-		return err
+	for range 2 {
+		if _, err := pubsub.Receive(ctx); err != nil {
+			return err
+		}
 	}
 	if _, err := enableNotifications(ctx, rdb); err != nil {
 		return err
@@ -97,9 +99,11 @@ func (a *announcer) follow(ctx context.Context) error {
 	defer look.Stop()
 	mapped := time.NewTicker(settleFor)
 	defer mapped.Stop()
-	grown := time.NewTicker(gather / 2)
-	defer grown.Stop()
+	var grown <-chan time.Time
 	for {
+		if grown == nil && a.assembled.isHolding() {
+			grown = time.After(gather / 2)
+		}
 		select {
 		case m := <-messages:
 			if err := a.handle(ctx, m, messages); err != nil {
@@ -109,7 +113,8 @@ func (a *announcer) follow(ctx context.Context) error {
 			if err := a.catchUp(ctx, pubsub, messages); err != nil {
 				return err
 			}
-		case now := <-grown.C:
+		case now := <-grown:
+			grown = nil
 			if err := a.announce(ctx, a.assembled.announcements(a.assembled.grown(now))); err != nil {
 				return err
 			}
@@ -172,7 +177,11 @@ func (a *announcer) handle(ctx context.Context, first any, messages <-chan any) 
 		if !isKey {
 			return errBroken
 		}
-		ready = a.assembled.add(ready, message.Payload, time.Now())
+		if message.Channel == written {
+			ready = a.assembled.add(ready, message.Payload, time.Now())
+		} else if frame, ok := wire.ParseFrame(message.Payload); ok {
+			ready = a.assembled.announced(ready, frame)
+		}
 		select {
 		case m = <-messages:
 			continue
@@ -256,8 +265,10 @@ func drain(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) (keys
 		select {
 		case m := <-messages:
 			if message, isKey := m.(*redis.Message); isKey {
-				keys = append(keys, message.Payload)
-			} else if s, ok := m.(*redis.Subscription); ok && s.Channel == barrier && s.Count == 2 {
+				if message.Channel == written {
+					keys = append(keys, message.Payload)
+				}
+			} else if s, ok := m.(*redis.Subscription); ok && s.Channel == barrier && s.Count == 3 {
 				return keys, nil
 			} else {
 				return nil, errBroken

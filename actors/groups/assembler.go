@@ -18,6 +18,11 @@ type assembler struct {
 	latest  map[wire.SourceID]progress
 	young   map[wire.SourceID]*young
 	writers selfAnnounced
+	// announcing holds the sources whose writers have announced their last frame. A new frame of
+	// such a source waits in expected until its writer's announcement follows, or for at most
+	// gather/2. That saves a call to Redis for each frame.
+	announcing map[wire.SourceID]bool
+	expected   wire.FrameKey
 
 	// counted is the frame of the previous notification, if that was a count without data.
 	// Usually the data is next. If not, the frame is tried anyway, because its data may be older
@@ -46,7 +51,8 @@ type young struct {
 func newAssembler(sources func() Sources) *assembler {
 	return &assembler{
 		sources: sources, sizes: map[wire.SourceID][]string{}, latest: map[wire.SourceID]progress{}, young: map[wire.SourceID]*young{},
-		dataless: [2]map[wire.FrameKey]bool{{}, {}},
+		announcing: map[wire.SourceID]bool{},
+		dataless:   [2]map[wire.FrameKey]bool{{}, {}},
 	}
 }
 
@@ -110,11 +116,44 @@ func (h *assembler) awaitData(frame wire.FrameKey) {
 
 // release appends the frame to ready, or holds it back while its source is young.
 func (h *assembler) release(ready []wire.FrameKey, frame wire.FrameKey) []wire.FrameKey {
+	ready = h.releaseExpected(ready)
 	if y := h.young[frame.Source()]; y != nil {
 		y.frames = append(y.frames, frame)
 		return ready
 	}
+	if h.announcing[frame.Source()] {
+		h.expected = frame
+		return ready
+	}
 	return append(ready, frame)
+}
+
+// announced records that a frame's writer has announced it.
+func (h *assembler) announced(ready []wire.FrameKey, frame wire.FrameKey) []wire.FrameKey {
+	if frame == h.expected {
+		h.expected = wire.FrameKey{}
+	}
+	ready = h.releaseExpected(ready)
+	if h.sources().has(frame.Source()) {
+		h.announcing[frame.Source()] = true
+	}
+	return ready
+}
+
+// releaseExpected gives up waiting for a writer's announcement.
+func (h *assembler) releaseExpected(ready []wire.FrameKey) []wire.FrameKey {
+	frame := h.expected
+	if frame == (wire.FrameKey{}) {
+		return ready
+	}
+	h.expected = wire.FrameKey{}
+	delete(h.announcing, frame.Source())
+	return append(ready, frame)
+}
+
+// isHolding reports whether frames wait for a call of grown.
+func (h *assembler) isHolding() bool {
+	return len(h.young) > 0 || h.counted != (wire.FrameKey{}) || h.expected != (wire.FrameKey{})
 }
 
 // addAll records keys and returns the frames that can now be announced.
@@ -135,10 +174,10 @@ func (h *assembler) noteSize(source wire.SourceID, size string) {
 	h.sizes[source] = append(sizes, size)
 }
 
-// grown returns the frames that were held back: a count that nothing has followed, and those
-// of young sources whose gather period has ended.
+// grown returns the frames that were held back: one that its writer has not announced, a
+// count that nothing has followed, and those of young sources whose gather period has ended.
 func (h *assembler) grown(now time.Time) (ready []wire.FrameKey) {
-	ready = h.tryCounted(nil)
+	ready = h.releaseExpected(h.tryCounted(nil))
 	for source, y := range h.young {
 		if now.After(y.until) {
 			ready = append(ready, y.frames...)

@@ -70,3 +70,23 @@ func TestSizesThatKeepChanging(t *testing.T) {
 		}
 	}
 }
+
+func TestAssemblerSkipsFramesThatWritersAnnounce(t *testing.T) {
+	h := newAssembler(func() Sources { return Sources{"cam": {}} })
+	h.sizes["cam"] = []string{"8x8"}
+	set := func(n int) []wire.FrameKey {
+		return h.add(h.add(nil, frame("cam", n).Count(), time.Time{}), frame("cam", n).Data("8x8"), time.Time{})
+	}
+	var got []uint64
+	for _, ready := range [][]wire.FrameKey{
+		h.announced(set(1), frame("cam", 1)), h.announced(set(2), frame("cam", 2)), set(3), set(4), set(5),
+		h.announced(nil, frame("cam", 5)), set(6), h.grown(time.Time{}), set(7),
+	} {
+		for _, f := range ready {
+			got = append(got, f.Number)
+		}
+	}
+	if fmt.Sprint(got) != "[1 3 4 5 6 7]" || h.isHolding() {
+		t.Errorf("the Keeper announces %v, want all but frame 2, in order", got)
+	}
+}

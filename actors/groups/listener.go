@@ -11,11 +11,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// listener receives notifications of ready frames from one cluster's master. A single
+// listener receives pushed frames and notifications of ready ones from one cluster's master. A single
 // goroutine receives them and runs the callbacks, which must not block.
 type listener struct {
 	to    *frames.Cluster
@@ -26,21 +25,21 @@ type listener struct {
 	made atomic.Int64
 
 	mu       sync.Mutex
-	channels map[string]map[*seat]func(wire.SourceID) // guarded by mu
-	pubsub   *redis.PubSub                            // guarded by mu; nil while there is no connection
+	channels map[string]map[*seat]func(string) // guarded by mu
+	pubsub   *redis.PubSub                     // guarded by mu; nil while there is no connection
 }
 
 func newListener(to *frames.Cluster, log *slog.Logger) *listener {
-	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(wire.SourceID){}}
+	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(string){}}
 }
 
-// subscribe registers f for each message on the channel, which names a source. f is also
-// called without a source after each reconnect, because messages may have been lost.
-func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func(wire.SourceID)) {
+// subscribe registers f for each message on the channel. f is also called with an empty
+// message after each reconnect, because messages may have been lost.
+func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func(string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.channels[channel] == nil {
-		l.channels[channel] = map[*seat]func(wire.SourceID){}
+		l.channels[channel] = map[*seat]func(string){}
 	}
 	l.channels[channel][s] = f
 	if l.pubsub != nil {
@@ -94,7 +93,7 @@ func (l *listener) receive(ctx context.Context) (received bool, err error) {
 			received = true
 			l.call(m.Channel, "")
 		case *redis.Message:
-			l.call(m.Channel, wire.SourceID(m.Payload))
+			l.call(m.Channel, m.Payload)
 		}
 	}
 }
@@ -114,10 +113,10 @@ func (l *listener) disconnect() {
 	l.pubsub = nil
 }
 
-func (l *listener) call(channel string, source wire.SourceID) {
+func (l *listener) call(channel, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.channels[channel] {
-		f(source)
+		f(message)
 	}
 }

@@ -32,6 +32,7 @@ func (c *Consumer) expireIfOverdue() {
 	c.late = true
 	for _, s := range c.seats {
 		s.expired = true
+		s.credit.revokeLocked()
 		signal(s.changed)
 	}
 }

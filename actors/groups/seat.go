@@ -24,6 +24,7 @@ type seat struct {
 	changed  chan struct{}      // signals that sync should run
 	uneven   chan struct{}      // signals that the group's sources must be assigned again
 	unowned  chan wire.SourceID // sources that have frames and no consumer
+	credit   credit
 
 	// Guarded by Consumer.mu:
 	wanted  targets                       // the sources that are mapped here
@@ -60,7 +61,7 @@ func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
 	}
 	ctx, stop := context.WithCancel(c.ctx)
 	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, returns: map[frames.Mark]frames.Return{}, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
-	s.unowned = make(chan wire.SourceID, maxUnowned)
+	s.unowned, s.credit.ready = make(chan wire.SourceID, maxUnowned), c.ready
 	c.seats[name] = s
 	c.workers.Go(func() { c.maintain(ctx, s) })
 	return nil
@@ -68,6 +69,7 @@ func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
 
 func (c *Consumer) removeSeatLocked(s *seat) {
 	s.stop()
+	s.credit.revokeLocked()
 	maps.DeleteFunc(c.seats, func(_ wire.ClusterName, other *seat) bool { return other == s })
 	maps.DeleteFunc(c.held, func(_ string, h holding) bool { return h.seat == s })
 	c.later = slices.DeleteFunc(c.later, func(g delivery) bool { return g.seat == s })
@@ -127,8 +129,9 @@ func (c *Consumer) subscribe(s *seat) {
 			c.moves.arrived(source)
 		}
 	}
-	s.listener.subscribe(c.hub.ctx, c.me.ReadyChannel(), s, ready)
-	s.listener.subscribe(c.hub.ctx, frames.Consumer{Group: c.me.Group}.ReadyChannel(), s, func(source wire.SourceID) {
+	s.listener.subscribe(c.hub.ctx, c.me.ReadyChannel(), s, func(source string) { ready(wire.SourceID(source)) })
+	s.listener.subscribe(c.hub.ctx, frames.Consumer{Group: c.me.Group}.ReadyChannel(), s, func(message string) {
+		source := wire.SourceID(message)
 		ready(source)
 		if source == "" {
 			signal(s.uneven)
@@ -140,7 +143,8 @@ func (c *Consumer) subscribe(s *seat) {
 			}
 		}
 	})
-	s.listener.subscribe(c.hub.ctx, c.me.MovedChannel(), s, func(wire.SourceID) { signal(c.moves.due) })
+	s.listener.subscribe(c.hub.ctx, c.me.PushChannel(), s, func(message string) { ready(s.credit.receive(message)) })
+	s.listener.subscribe(c.hub.ctx, c.me.MovedChannel(), s, func(string) { signal(c.moves.due) })
 }
 
 // groupPlan describes the consumer's group to a cluster.
@@ -170,8 +174,17 @@ func (s *seat) failLocked(err error) error {
 		err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", s.to.Name())
 	}
 	s.down, s.doubt = err, true
+	s.credit.revokeLocked()
 	signal(s.changed)
 	return err
+}
+
+// checkMasterLocked raises doubt after a new connection, because a new master may not know of
+// the last acknowledgements.
+func (s *seat) checkMasterLocked() {
+	if made := s.listener.made.Load(); made != s.asked {
+		s.doubt, s.asked = true, made
+	}
 }
 
 // sync renews the consumer on one cluster, and restores whatever Redis lacks: the group,
@@ -194,6 +207,9 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err == nil {
+		err = c.checkCreditLocked(ctx, s)
+	}
 	if err != nil {
 		s.joined = nil
 		return s.failLocked(err)
@@ -294,7 +310,10 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted targets) erro
 // frames and sources.
 func (c *Consumer) depart(ctx context.Context, s *seat) error {
 	var unsent updates
-	c.locked(func() { unsent = c.updatesLocked(s) })
+	c.locked(func() {
+		s.credit.revokeLocked()
+		unsent = c.updatesLocked(s)
+	})
 	if err := unsent.send(ctx, s.to, c.me); err != nil {
 		return err
 	}
@@ -303,7 +322,7 @@ func (c *Consumer) depart(ctx context.Context, s *seat) error {
 		return err
 	}
 	c.mu.Lock()
-	s.member, s.expired, s.acks = false, false, nil
+	s.member, s.expired, s.acks, s.credit.revoked = false, false, nil, 0
 	clear(s.returns)
 	c.mu.Unlock()
 	if c.spec.Group == "" {

@@ -79,7 +79,11 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 	defer until.Stop()
 	for {
 		had := len(all.List)
-		full, err := c.collect(c.ctx, all, w.Frames) // not ctx: a started Redis call must finish
+		select {
+		case <-c.ready: // collect covers it
+		default:
+		}
+		full, err := c.collect(c.ctx, all, w) // not ctx: a started Redis call must finish
 		switch {
 		case err != nil && len(all.List) == 0:
 			return nil, err
@@ -88,24 +92,39 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 		case had == 0 && len(all.List) > 0:
 			until.Reset(w.Linger)
 		}
-		select {
-		case <-c.ready:
-		case <-time.After(min(cmp.Or(c.retryIn, pollEvery), pollEvery)):
-		case <-until.C:
-			return all, nil
-		case <-ctx.Done():
+		if !c.await(ctx, until.C) {
+			if err := c.read(c.ctx, all, c.withdraw(c.ctx)); err != nil {
+				return nil, err
+			}
 			return all, nil
 		}
 	}
 }
 
+// await waits until frames may be there. It returns false if the wait is over.
+func (c *Consumer) await(ctx context.Context, until <-chan time.Time) bool {
+	var again <-chan time.Time
+	if c.retryIn > 0 || !c.isPushedTo() { // otherwise the seat's renewal makes up for lost messages
+		again = time.After(min(cmp.Or(c.retryIn, pollEvery), pollEvery))
+	}
+	select {
+	case <-c.ready:
+	case <-again:
+	case <-until:
+		return false
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
 // maxAnswer is the size in bytes at which no more frames are added to an answer.
 const maxAnswer = 32 << 20
 
-// collect adds the frames that are waiting now, up to n frames and about maxAnswer bytes
+// collect adds the frames that are waiting now, up to w.Frames and about maxAnswer bytes
 // in total. It reports whether the answer can take no more.
-func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, err error) {
-	for len(all.List) < n {
+func (c *Consumer) collect(ctx context.Context, all *Frames, w Want) (full bool, err error) {
+	for len(all.List) < w.Frames {
 		room := maxAnswer - all.bytes()
 		if room <= 0 {
 			return true, nil
@@ -114,7 +133,7 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 		if c.largest > 0 {
 			some = max(1, room/c.largest)
 		}
-		got, err := c.ask(ctx, min(some, n-len(all.List)), all.List, n)
+		got, err := c.ask(ctx, min(some, w.Frames-len(all.List)), all.List, w)
 		if len(got) == 0 || err != nil {
 			return false, err
 		}
@@ -131,8 +150,8 @@ func (c *Consumer) collect(ctx context.Context, all *Frames, n int) (full bool, 
 	return false, nil
 }
 
-// ask takes up to n frames from Redis to add to batch, whose full size is want.
-func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, want int) ([]delivery, error) {
+// ask takes up to n frames from Redis to add to batch.
+func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, w Want) ([]delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rejoinLocked()
@@ -144,11 +163,13 @@ func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, want int) ([]d
 		return nil, nil
 	}
 	if len(c.later) == 0 {
-		demand := frames.Demand{Frames: n, Most: max(wire.MinHeld, 4*want)}
+		demand := frames.Demand{Frames: n, Most: max(wire.MinHeld, 4*w.Frames)}
 		for _, f := range batch {
 			demand.Batch = append(demand.Batch, f.Source)
 		}
-		if got, err := c.askSeatsLocked(ctx, demand); len(got) > 0 || err != nil {
+		// Several clusters could each push a frame, and a spread group has no owner to push to.
+		push := len(batch) == 0 && w.Wait > 0 && len(c.seats) == 1 && !c.spec.Spread
+		if got, err := c.askSeatsLocked(ctx, demand, push); len(got) > 0 || err != nil {
 			return got, err
 		}
 	}
@@ -160,13 +181,16 @@ func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, want int) ([]d
 
 // askSeatsLocked asks the clusters until the demand is met. It stops at a frame that has
 // failed before, and adds that to c.later.
-func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand) ([]delivery, error) {
+func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand, push bool) ([]delivery, error) {
 	seats := slices.Collect(maps.Values(c.seats))
 	rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] }) // for fairness among clusters
+	if i := slices.Index(seats, c.creditedLocked()); i > 0 {                             // its credit must end, whatever the others have
+		seats[0], seats[i] = seats[i], seats[0]
+	}
 	var got []delivery
 	var errs []error
 	for _, s := range seats {
-		some, err := c.askSeatLocked(ctx, s, demand)
+		some, err := c.askSeatLocked(ctx, s, demand, push)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -194,7 +218,12 @@ func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand) ([]
 	return nil, nil
 }
 
-func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Demand) ([]delivery, error) {
+// askSeatLocked asks one cluster, unless it has pushed a frame. With push, it leaves a credit
+// if it gets none.
+func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Demand, push bool) ([]delivery, error) {
+	if d, ok := s.credit.redeemLocked(); ok {
+		return c.holdLocked(s, []frames.Delivery{d}), nil
+	}
 	if s.down != nil && (len(c.seats) > 1 || errors.Is(s.down, wire.ErrConflict)) {
 		return nil, s.down
 	}
@@ -203,17 +232,21 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Dem
 	}
 	ctx, cancel := c.boundLocked(ctx)
 	defer cancel()
-	// A new master may not know of the last acknowledgements.
-	if made := s.listener.made.Load(); made != s.asked {
-		s.doubt, s.asked = true, made
-	}
-	if s.doubt || len(s.returns) > 0 {
+	if s.checkMasterLocked(); s.doubt && s.credit.out != 0 {
+		// Reconciling would return a frame whose message is on its way. That follows next time.
+		demand.Frames, push = 0, false
+		signal(c.ready)
+	} else if s.doubt || len(s.returns) > 0 {
 		if err := c.reconcileLocked(ctx, s); err != nil {
 			return nil, s.failLocked(err)
 		}
 	}
 	demand.Done = s.acks
+	s.credit.renewLocked(&demand, push)
 	taken, err := s.to.Deliver(ctx, c.me, demand)
+	if err != nil && demand.Withdraw != 0 {
+		s.doubt = true
+	}
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
 		signal(s.changed) // makes sync rejoin the group
@@ -222,18 +255,26 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Dem
 		return nil, s.failLocked(err)
 	}
 	s.acks = s.acks[:0]
+	if !taken.Credited {
+		s.credit.out = 0
+	}
 	if taken.RetryIn > 0 {
 		c.retryIn = min(cmp.Or(c.retryIn, taken.RetryIn), taken.RetryIn)
 	}
 	if taken.Unreadable > 0 {
 		signal(c.ready) // others may wait behind them
 	}
-	got := make([]delivery, len(taken.List))
-	for i, d := range taken.List {
+	return c.holdLocked(s, taken.List), err
+}
+
+// holdLocked records that the consumer holds frames.
+func (c *Consumer) holdLocked(s *seat, list []frames.Delivery) []delivery {
+	got := make([]delivery, len(list))
+	for i, d := range list {
 		got[i] = delivery{Delivery: d, seat: s}
 		c.held[got[i].id()] = holding{s, d.Mark, time.Now()}
 	}
-	return got, err
+	return got
 }
 
 // read fetches the data of deliveries and appends the frames to all.List. The group skips

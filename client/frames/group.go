@@ -33,14 +33,13 @@ var groupDeliverScript string
 var groupMemberScript string
 
 func groupScripts() string {
-	return keysScript + groupScript + groupDeliverScript + groupMemberScript + groupSourceScript + groupMoveScript + groupPlanScript
+	return keysScript + groupScript + groupDeliverScript + groupPushScript + groupMemberScript + groupSourceScript + groupMoveScript + groupPlanScript
 }
 
 const (
 	fnGroupAnnounce function = "group_announce"
 	fnGroupJoin     function = "group_join"
 	fnGroupAdopt    function = "group_adopt"
-	fnGroupTake     function = "group_take"
 	fnGroupAck      function = "group_ack"
 	fnGroupNack     function = "group_nack"
 	fnGroupLeave    function = "group_leave"
@@ -58,7 +57,7 @@ const (
 )
 
 func groupFunctions() []function {
-	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupAdopt, fnGroupTake, fnGroupAck, fnGroupNack,
+	return []function{fnGroupAnnounce, fnGroupJoin, fnGroupAdopt, fnGroupAwait, fnGroupRevoke, fnGroupAck, fnGroupNack,
 		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve,
 		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupRetire, fnGroupRecord,
 		fnGroupSubscribe, fnGroupClaim, fnGroupNeglect, fnGroupClose, fnGroupRemove, fnGroupBacklogs, fnGroupMissed, fnGroupPosition,

@@ -21,7 +21,8 @@
 --                             not reported, so f and z lower s; m when f, l or z last
 --                             grew, q when drops were last reported; u a mark and
 --                             until when that frame waits; x is 1 if restarted has to
---                             be reported, or the mark of the frame that reports it
+--                             be reported, or the mark of the frame that reports it.
+--                             c<C> is a credit; see group_push.lua
 --    framedb:pending:<G>:<S>  sorted set: the other pending frames, by delivery time
 --    framedb:moved:<G>        hash: sources that moved here, and when; they are held
 --                             back until their former cluster has been drained
@@ -46,7 +47,8 @@
 -- once, and an entry never releases a newer frame with the same key. <deliveries> has a
 -- leading zero for each delivery that does not count towards the limit.
 --
--- Channel framedb:ready:<G>:<C> signals that frames are waiting for C.
+-- Channel framedb:ready:<G>:<C> signals that frames are waiting for C. Channel
+-- framedb:announced names the frames that their writers announce.
 
 local keep_ended, keep_events = 1000, 100
 local linger_ms = 600000 -- how long a group lasts without a consumer
@@ -86,11 +88,12 @@ local function parse(entry)
 end
 
 local function next_mark()
-  local last, mark = redis.call('GET', 'framedb:mark'), micros()
-  if last and mark <= last + 0 then mark = last + 1 end
-  mark = string.format('%.0f', mark)
-  redis.call('SET', 'framedb:mark', mark)
-  return mark
+  local now = micros()
+  local mark = digits(now)
+  local last = tonumber(redis.call('SET', 'framedb:mark', mark, 'GET') or 0)
+  if now > last then return mark end
+  redis.call('SET', 'framedb:mark', digits(last + 1))
+  return digits(last + 1)
 end
 
 local function is_marked(frame, mark)
@@ -126,19 +129,20 @@ local function record(event)
   redis.call('LTRIM', 'framedb:events', -keep_events, -1)
 end
 
--- make_ready signals the source's owner that frames are waiting.
-local function make_ready(g, source)
+-- make_ready signals the source's owner that frames are waiting. owner and now (in
+-- microseconds) are optional.
+local function make_ready(g, source, owner, now)
   if g == '' then return end
-  local to = g .. ':' .. (redis.call('HGET', 'framedb:group:' .. g, 'o' .. source) or '')
-  if redis.call('ZADD', 'framedb:ready:' .. to, 'NX', micros(), source) == 1 then
+  local to = g .. ':' .. (owner or redis.call('HGET', 'framedb:group:' .. g, 'o' .. source) or '')
+  if redis.call('ZADD', 'framedb:ready:' .. to, 'NX', now or micros(), source) == 1 then
     redis.call('PUBLISH', 'framedb:ready:' .. to, source)
   end
 end
 
--- drop releases the oldest waiting frames until keep are left.
-local function drop(g, source, keep)
+-- drop releases the oldest waiting frames until keep are left. The queue's length is optional.
+local function drop(g, source, keep, length)
   local list = 'framedb:waiting:' .. g .. ':' .. source
-  for _ = keep + 1, redis.call('LLEN', list) do
+  for _ = keep + 1, length or redis.call('LLEN', list) do
     local mark, _, dropped, _, frame, sizes = parse(redis.call('LPOP', list))
     finish(mark, frame, sizes)
     note(g, 'd', source)
@@ -146,10 +150,22 @@ local function drop(g, source, keep)
   end
 end
 
-local function push(g, source, entry, keep)
+-- signal publishes a message for the subscribers of this server only.
+local function signal(channel, message)
+  redis.set_repl(redis.REPL_NONE)
+  redis.pcall('PUBLISH', channel, message)
+  redis.set_repl(redis.REPL_ALL)
+end
+
+local spend_credit -- see group_push.lua
+
+local function push(g, source, mark, entry, keep)
+  local spent, owner
+  if g ~= '' then spent, owner = spend_credit(g, source, mark, entry) end
+  if spent then return end
   local n = redis.call('RPUSH', 'framedb:waiting:' .. g .. ':' .. source, entry)
-  if n > tonumber(keep) then drop(g, source, tonumber(keep)) end
-  if n == 1 then make_ready(g, source) end
+  if n > tonumber(keep) then drop(g, source, tonumber(keep), n) end
+  if n == 1 then make_ready(g, source, owner, mark) end
   if n == 1 and g == '' then redis.call('HSETNX', 'framedb:histories', source, keep) end
 end
 
@@ -198,8 +214,9 @@ local function announce(by, least, frame, time, sizes, rest)
   if not time:find('^%d+$') then time = invalid_time end
   if time == '0' then time = string.format('%.0f', math.floor(mark / 1000)) end
   local entry = table.concat({mark, '0', '0', time, frame, sizes, rest}, ' ')
-  for i = 1, #groups, 2 do push(groups[i], source, entry, groups[i + 1]) end
+  for i = 1, #groups, 2 do push(groups[i], source, mark, entry, groups[i + 1]) end
   redis.call('HINCRBY', 'framedb:announced', by .. source, 1)
+  if by == 'w' then signal('framedb:announced', frame) end
   return 1
 end
 

@@ -38,6 +38,12 @@ type Demand struct {
 	// Batch lists the sources of which the consumer's batch has a frame. A group with
 	// keep_last 1 delivers no second one.
 	Batch []wire.SourceID
+	// Credit stays in Redis if nothing is delivered. The next frame that is announced for the
+	// consumer is then delivered at once, on its PushChannel. Other frames are signaled as usual.
+	Credit Credit
+	// Withdraw ends an earlier credit whose frame has not arrived. If one was delivered against
+	// it, that frame is the whole result.
+	Withdraw Credit
 }
 
 // Delivered is the result of [Cluster.Deliver].
@@ -49,6 +55,8 @@ type Delivered struct {
 	// RetryIn is when a paused source may have a frame, which no notification announces. It is
 	// 0 if no source is paused.
 	RetryIn time.Duration
+	// Credited means that Redis has kept Demand.Credit.
+	Credited bool
 }
 
 // Deliver acknowledges frames and then delivers waiting ones, without blocking. The
@@ -56,14 +64,14 @@ type Delivered struct {
 //
 // Errors: ErrNotFound (the consumer expired, or Redis lost its data), ErrTooLarge (the
 // consumer would hold too many frames), ErrSuperseded. After any other error, frames may
-// have been delivered; recover with ReturnUnknown.
+// have been delivered; recover with RevokeCredit and ReturnUnknown.
 func (c *Cluster) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, error) {
 	var batch strings.Builder
 	for _, source := range d.Batch {
 		batch.WriteString(string(source) + " ")
 	}
-	args := []string{string(m.Group), m.ID, m.Session, strconv.Itoa(d.Frames), strconv.Itoa(d.Most), batch.String()}
-	reply, err := c.run(ctx, fnGroupTake, false, nil, withMarks(args, d.Done))
+	args := []string{d.Withdraw.text(), d.Credit.text(), string(m.Group), m.ID, m.Session, strconv.Itoa(d.Frames), strconv.Itoa(d.Most), batch.String()}
+	reply, err := c.run(ctx, fnGroupAwait, false, nil, withMarks(args, d.Done))
 	answer, _ := reply.([]any)
 	if err != nil || len(answer) != 3 {
 		return Delivered{}, cmp.Or(err, resp.ErrProtocol)
@@ -79,7 +87,8 @@ func (c *Cluster) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered,
 		list[i].Restarted = slices.Contains(restarted, string(list[i].Mark))
 	}
 	retryIn, _ := answer[2].(int64)
-	return Delivered{List: list, Unreadable: len(lost), RetryIn: time.Duration(retryIn) * time.Millisecond}, nil
+	credited := d.Credit != 0 && len(list)+len(lost) == 0
+	return Delivered{List: list, Unreadable: len(lost), RetryIn: time.Duration(retryIn) * time.Millisecond, Credited: credited}, nil
 }
 
 // TakeFrames is a short form of [Cluster.Deliver].

@@ -194,7 +194,10 @@ end
 local function is_paused(t, source)
   local group = 'framedb:group:' .. t.g
   local handover, pause = unpack(redis.call('HMGET', group, 'w' .. source, 'u' .. source))
-  if handover and t.now < tonumber(handover) then return true end
+  if handover and t.now < tonumber(handover) then
+    t.retry = math.min(t.retry or math.huge, handover - t.now)
+    return true
+  end
   if t.moved and is_held(t.g, source) then return true end
   if not pause then return false end
   local last, due = pause:match('^(%d+) (%d+)$')
