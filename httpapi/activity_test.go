@@ -67,6 +67,7 @@ type newest struct {
 	Stored  *time.Time       `json:"stored_at"`
 	Age     *int64           `json:"age_ms"`
 	Sizes   map[string]int64 `json:"sizes"`
+	Total   int64            `json:"frames_total"`
 }
 
 type recent struct {
@@ -114,6 +115,15 @@ func TestNewestFrames(t *testing.T) {
 			if len(r.Frames) != 2 || r.Total != want || r.Frames[0].Frame != "cam?0?0__10" || r.Frames[1].Frame != "cam?0?0__9" || (r.Frames[0].At != nil) != announce {
 				t.Errorf("recent: %+v", r)
 			}
+
+			before := decoded[[]newest](t, a.get("/v1/newest").want(t, 200))[0]
+			for _, n := range []uint64{100, 200, 300} { // one counter may number several sources
+				last = a.write(t, to, n, picture, announce)
+			}
+			eventually(t, "three more frames are counted", func() bool {
+				got := decoded[[]newest](t, a.get("/v1/newest").want(t, 200))[0]
+				return got.Frame == last.String() && got.Total == before.Total+3
+			})
 		})
 	}
 }

@@ -84,6 +84,10 @@ type areas struct {
 
 func newAreas(cfg *Config, s *shared) areas {
 	samples := activity.NewCache(s.clusters, s.listings)
+	ingest := ingestapi.New(ingestapi.Config{
+		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
+		Connections: cfg.connections(), Stopping: s.stopping,
+	})
 	return areas{
 		compat: compat.New(compat.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
@@ -94,7 +98,7 @@ func newAreas(cfg *Config, s *shared) areas {
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
-			Members: cfg.Members, Findings: cfg.Findings, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
+			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Others: s.others, Stopping: s.stopping,
 		}),
 		frames: frameapi.New(frameapi.Config{
@@ -104,10 +108,7 @@ func newAreas(cfg *Config, s *shared) areas {
 		groups: groupapi.New(groupapi.Config{
 			Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
 		}),
-		ingest: ingestapi.New(ingestapi.Config{
-			Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
-			Connections: cfg.connections(), Stopping: s.stopping,
-		}),
+		ingest: ingest,
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 		}),

@@ -169,6 +169,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/findings", path: "/v1/findings"},
 		{method: "GET", route: "/v1/findings/node", path: "/v1/findings/node"},
 		{method: "GET", route: "/v1/activity", path: "/v1/activity", status: 200},
+		{method: "GET", route: "/v1/inputs", path: "/v1/inputs?source=cam-1", status: 200},
 		{method: "GET", route: "/v1/newest", path: "/v1/newest?source=cam-1", status: 200},
 		{method: "GET", route: "/v1/session", path: "/v1/session", status: 200},
 		{method: "GET", route: "/v1/events", path: "/v1/events"},

@@ -110,6 +110,9 @@ func New(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s.areas = newAreas(&s.cfg, &s.shared)
+	if err := s.ingest.RegisterMetrics(cfg.Registerer); err != nil {
+		return nil, err
+	}
 	s.http = cfg.newHTTPServer(s.engine())
 	s.s3 = cfg.newHTTPServer(newS3(&s.cfg, &s.shared))
 	return s, nil

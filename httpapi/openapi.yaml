@@ -1724,6 +1724,24 @@ paths:
       responses:
         '200': {description: activity, content: {application/json: {schema: {$ref: '#/components/schemas/Activity'}}}}
         default: *failure
+  /v1/inputs:
+    get:
+      operationId: listInputs
+      tags: [ingest]
+      summary: List the cameras, queues, directories and refused senders of all agents that answer
+      parameters: [{name: source, in: query, description: only this source, schema: {$ref: '#/components/schemas/SourceID'}}]
+      responses:
+        '200':
+          description: the inputs and senders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [inputs, refused_senders]
+                properties:
+                  inputs: {type: array, description: as in IngestStatus, items: {type: object, additionalProperties: true}}
+                  refused_senders: {type: array, items: {$ref: '#/components/schemas/RefusedSender'}}
+        default: *failure
   /v1/newest:
     get:
       operationId: newestFrames
@@ -2052,6 +2070,8 @@ components:
         age_ms: {type: integer, description: how long ago that was}
         sizes: {type: object, description: bytes of each size, additionalProperties: {type: integer}}
         format: {type: string}
+        meta: {description: "the writer's JSON; only for sources that the request names"}
+        frames_total: {type: integer, description: "grows by one with each frame, and may start again; only differences have a meaning"}
         unreachable: {type: string, description: why the query failed; the other fields are then the last known ones}
     RecentFrames:
       type: object
@@ -2068,6 +2088,7 @@ components:
               sizes: {type: object, description: bytes of each size, additionalProperties: {type: integer}}
               at: {type: string, format: date-time, description: when it was taken; absent where its writer does not announce it}
               format: {type: string}
+              meta: {description: "the writer's JSON"}
         total: {type: integer, description: how many are in memory}
     Session:
       type: object
@@ -2220,6 +2241,16 @@ components:
         code: {type: string}
         message: {type: string}
         field: {type: string}
+    RefusedSender:
+      type: object
+      description: a sender with at least three refused frames in a row, the latest within ten minutes
+      required: [source_id, node, sender, frames, reason]
+      properties:
+        source_id: {$ref: '#/components/schemas/SourceID'}
+        node: {type: string}
+        sender: {type: string, description: its address and program}
+        frames: {type: integer, description: refusals since its last accepted frame}
+        reason: {type: string, description: of the latest refusal}
     IngestStatus:
       type: object
       required: [node, memory_bytes, spool_frames, spool_bytes, lag_ms, lanes, inputs]
@@ -2229,6 +2260,7 @@ components:
         spool_frames: {type: integer}
         spool_bytes: {type: integer}
         lag_ms: {type: integer, description: age of the oldest frame on disk}
+        refused_senders: {type: array, items: {$ref: '#/components/schemas/RefusedSender'}}
         lanes:
           type: array
           items:

@@ -172,6 +172,7 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/findings", s.status.Findings),
 		web.Reader.Get(status.NodeFindingsPath, s.status.NodeFindings),
 		web.Reader.Get("/v1/activity", s.status.Activity),
+		web.Reader.Get("/v1/inputs", s.status.Inputs),
 		web.Reader.Get("/v1/newest", s.status.Newest).Narrow(web.SourcesInQuery),
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),

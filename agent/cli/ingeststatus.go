@@ -93,6 +93,13 @@ func (s *session) ingestStatusTables(now *ingestRates) {
 	if len(now.Inputs) > 0 {
 		s.inputTable(now.Inputs)
 	}
+	if len(now.Refused) > 0 {
+		t := newTable(s.out, "SOURCE", "REFUSED SENDER", "FRAMES", "REASON")
+		for _, r := range now.Refused {
+			t.row(r.Source, r.Sender, r.Frames, r.Reason)
+		}
+		t.flush()
+	}
 }
 
 func (s *session) laneTable(now *ingestRates) {

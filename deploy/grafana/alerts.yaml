@@ -120,6 +120,12 @@ groups:
     annotations:
       summary: 'The agent at {{ $labels.instance }} has lost segments of a recording ({{ $labels.reason }}).'
       runbook: docs/runbook.md#framedbrecordinglost
+  - alert: FrameDBFramesRefused
+    expr: framedb_ingest_refused_senders > 0
+    labels: {severity: warning}
+    annotations:
+      summary: 'All frames of {{ $value }} senders are refused at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbframesrefused
   - alert: FrameDBPanic
     expr: increase(framedb_panics_total[15m]) > 0
     labels: {severity: warning}

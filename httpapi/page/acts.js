@@ -83,6 +83,6 @@ export const unmapSource = (s) => act({
 export const firstSteps = (tag, withCluster) => [
 	withCluster && `framedb cluster create cameras --node-tag ${tag}`,
 	`framedb source map camera-001 --node-tag ${tag} --groups`,
-	'ffmpeg -i rtsp://camera/1 -f image2pipe -c:v mjpeg - | framedb ingest --source camera-001 -',
+	'framedb ingestion set camera-001 --camera rtsp://192.0.2.7/main --fps 5',
 ].filter(Boolean);
 export const needsAdmin = (what) => h('p.hint', `${what} needs a token with the role admin.`);

@@ -47,7 +47,7 @@ export async function send(of, { as = 'json', headers = {}, signal, ...more } = 
 		answer = await fetch(address(of), { headers, cache: 'no-store', signal: request.signal, ...more });
 		clearTimeout(timer);
 		if (answer.status >= 400) body = errorBody(answer.status, await answer.text());
-		else if (answer.status !== 204 && answer.status !== 304) body = await answer[as]();
+		else if (answer.status !== 204 && answer.status !== 304) body = as === 'json' ? parse(await answer.text()) : await answer[as]();
 	} catch {
 		signal?.throwIfAborted();
 		heard.lost();
@@ -64,6 +64,10 @@ export async function send(of, { as = 'json', headers = {}, signal, ...more } = 
 	if (failure) throw failure;
 	return { status: answer.status, headers: answer.headers, body };
 }
+
+// parse keeps the digits of integers that a Number would round, such as nanoseconds in a frame's meta.
+const parse = (text) => JSON.parse(text, JSON.rawJSON && /"meta":.*\d{16}/s.test(text) ? exact : undefined);
+const exact = (_, value, { source }) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
 
 // errorBody parses an error of the agent. Anything else comes from a proxy.
 export function errorBody(status, text) {

@@ -8,19 +8,19 @@ const windowOf = 10; // seconds over which a frame rate is taken
 let skew = Infinity;
 export const agentTime = () => Date.now() / 1000 - (Number.isFinite(skew) ? skew : 0);
 
-// Source is a mapping of a source, with the samples of its frame numbers.
+// Source is a mapping of a source, with the samples of its frame count.
 class Source {
-	samples = []; // { t, n }: frame n was stored at t, in seconds of the agent's clock
+	samples = []; // { t, n }: the nth frame was stored at t, in seconds of the agent's clock
 	take(row) {
 		const now = Date.now() / 1000;
 		const stored = row.stored_at && Date.parse(row.stored_at) / 1000;
 		if (stored) skew = Math.min(skew, now - stored - row.age_ms / 1000);
-		const [, prefix, n] = /^(.*)__(\d+)$/.exec(row.frame ?? '') ?? [];
-		if (prefix !== this.prefix) { this.samples = []; this.prefix = prefix; }
-		if (prefix && Number(n) !== this.samples.at(-1)?.n) this.samples.push({ t: stored || agentTime(), n: Number(n) });
+		const n = row.frames_total ?? 0;
+		if (n < this.samples.at(-1)?.n) this.samples = []; // the count has started again
+		if (row.frame && n !== this.samples.at(-1)?.n) this.samples.push({ t: stored || agentTime(), n });
 		while (this.samples.length > 2 && this.samples[1].t < agentTime() - remembered) this.samples.shift();
 		this.first ??= agentTime();
-		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', unreachable: '' }, row, { seen: now });
+		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', meta: undefined, unreachable: '' }, row, { seen: now });
 	}
 	// age is the age of the newest frame in seconds, or null if unknown.
 	get age() { return this.age_ms == null ? null : this.age_ms / 1000 + Date.now() / 1000 - this.seen; }
@@ -33,7 +33,7 @@ class Source {
 		const from = this.samples.find((s) => s.t >= last?.t - windowOf);
 		return from && last.t - from.t > 0.2 ? (last.n - from.n) / (last.t - from.t) : null;
 	}
-	// numberAt interpolates the frame number at a given time.
+	// numberAt interpolates the frame count at a given time.
 	numberAt(t) {
 		const after = this.samples.findIndex((s) => s.t >= t);
 		if (after === 0) return this.samples[0].n;

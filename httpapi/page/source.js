@@ -4,6 +4,7 @@ import { get, path, retry } from './api.js';
 import { every, pollNow, viewSignal } from './poll.js';
 import { button } from './ask.js';
 import { unmapSource } from './acts.js';
+import { inputPanels, inputsOf, inputTrouble, refreshInputs } from './inputs.js';
 import { agentTime, late, mappingsOf, refresh } from './live.js';
 import { inTurn, Picture, showOnce } from './pictures.js';
 import { groupsOf, motion, noPicture, pulse, refreshGroups } from './sources.js';
@@ -17,6 +18,7 @@ export function source(id, tag, keys) {
 	const big = h('img', { alt: `Frame of ${id}`, width: 1280, height: 720, hidden: true });
 	const picture = new Picture(big);
 	const [about, why, strip, where, side] = [h('p.about'), h('p.why', { hidden: true }), h('div.strip', { role: 'group', 'aria-label': 'Frames in memory' }), h('span'), h('div.aside')];
+	const [inputs, meta] = [h('div.aside'), h('div')];
 	let s = null;
 	let frames = []; // newest first; not refreshed while one is held
 	let total = 0;
@@ -64,6 +66,7 @@ export function source(id, tag, keys) {
 		const age = held === null ? s.age : frame.at && agentTime() - Date.parse(frame.at) / 1000;
 		about.replaceChildren(...flat([n && h('b', `Frame ${number(+n)}`), age != null && h('span', `${time(Math.max(0.1, age))} old`),
 			frame && h('span', bytes(Math.max(0, ...Object.values(frame.sizes)))), frame?.count > 0 && h('span', `reference count ${number(frame.count)}`)]));
+		drawMeta(meta, held === null ? s : frame);
 		live.className = `button live ${held === null && !s.silent ? 'on' : ''}`;
 		live.setAttribute('aria-pressed', String(held === null));
 		for (const b of strip.children) current(b, held !== null && b.index <= held && held < b.index + b.stride);
@@ -99,6 +102,10 @@ export function source(id, tag, keys) {
 		drawStrip();
 	};
 	every(5000, refreshGroups);
+	every(5000, async () => {
+		await refreshInputs(signal, id);
+		swap(inputs, JSON.stringify(inputsOf(id)), () => inputPanels(id));
+	});
 	every(1000, async () => {
 		await refresh([id], signal);
 		const found = mappingsOf(id).find((m) => !tag || m.node_tag === tag);
@@ -109,7 +116,7 @@ export function source(id, tag, keys) {
 		if (s !== found) { s = found; Object.assign(beat, pulse(s)); }
 		if (first) every(10000, refreshFrames);
 		const behind = groupsOf(s).some(late);
-		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : behind ? state('warning', 'a group is behind') : state('ok', 'sends'));
+		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : inputTrouble(id) ? state('wrong', inputTrouble(id)) : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : behind ? state('warning', 'a group is behind') : state('ok', 'sends'));
 		swap(side, JSON.stringify([s.frame, s.fps, total, groupsOf(s)]), () => details(s, total, beat));
 		beat.draw();
 		if (held === null && (motion.playing || !picture.frame)) await look();
@@ -117,9 +124,15 @@ export function source(id, tag, keys) {
 	const body = h('div.one', { hidden: true },
 		h('figure.viewer', h('div.screen', big, why),
 			h('figcaption', button('', () => step(-1), { sign: 'left', label: 'One frame back', kind: 'step' }), button('', () => step(1), { sign: 'right', label: 'One frame forward', kind: 'step' }), about, live),
-			strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1))))),
-		h('aside', side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --last 1 --count 1 > now.jpg`)));
+			strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1)))), meta),
+		h('aside', inputs, side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --last 1 --count 1 > now.jpg`)));
 	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body];
+}
+
+// drawMeta names the frame, because the live picture may be newer.
+function drawMeta(el, { frame, meta } = {}) {
+	const text = JSON.stringify(meta, null, 2);
+	swap(el, text ? frame + text : '', () => text && [h('h2', `Meta of frame ${number(+/\d+$/.exec(frame)[0])}`), h('pre.meta', text)]);
 }
 
 function details(s, total, beat) {

@@ -4,6 +4,7 @@ import { Failure, get } from './api.js';
 import { every } from './poll.js';
 import { button } from './ask.js';
 import { firstSteps, mapSource } from './acts.js';
+import { addCamera, inputLines, inputTrouble, refreshInputs } from './inputs.js';
 import { agentTime, groupsBySource, late, refresh, refreshAll, sourceAddress, sourcesNow } from './live.js';
 import { inTurn, Picture } from './pictures.js';
 import { bytes, number, rate, time } from './words.js';
@@ -25,10 +26,10 @@ export function sources() {
 	let kind = 'All';
 	const search = h('input', { type: 'search', id: 'filter', placeholder: 'Filter by name', 'aria-label': 'Filter by name', autocomplete: 'off', spellcheck: 'false', oninput: sift });
 
-	// sort puts silent sources first, then those with a lagging group. Tiles stay in place if nothing changed.
+	// sort puts silent and troubled sources first, then those with a lagging group. Tiles stay in place if nothing changed.
 	let order = [];
 	function sort(list) {
-		const rank = (s) => (s.silent ? 0 : groupsOf(s).some(late) ? 1 : s.empty ? 3 : 2);
+		const rank = (s) => (s.silent || inputTrouble(s.source_id) ? 0 : groupsOf(s).some(late) ? 1 : s.empty ? 3 : 2);
 		const sorted = list.toSorted((a, b) => rank(a) - rank(b) || (a.source_id < b.source_id ? -1 : 1));
 		if (sorted.length === order.length && sorted.every((s, i) => s === order[i])) return;
 		order = sorted;
@@ -60,6 +61,7 @@ export function sources() {
 		else body.replaceChildren(empty('No camera is mapped', 'Say where one writes, then send its frames.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', !status.clusters.length)));
 	});
 	every(5000, async (signal) => { await refreshGroups(signal); sort(sourcesNow()); sift(); });
+	every(5000, async (signal) => { await refreshInputs(signal); sort(sourcesNow()); sift(); });
 	// A tile is refreshed when it becomes visible, and then once a second.
 	every(200, async (signal) => {
 		const now = Date.now();
@@ -77,7 +79,7 @@ export function sources() {
 		head('Sources', h('div.tools', search,
 			h('fieldset.switch', h('legend.unseen', 'Show'), Object.keys(kinds).map((k) => h('label',
 				h('input', { type: 'radio', name: 'kind', checked: k === kind, onchange() { kind = k; sift(); } }), h('span', k, ' ', numbers[k] = h('b', '0'))))),
-			pause), button('Map a source', mapSource, { needs: 'admin' })),
+			pause), button('Add a camera', addCamera, { needs: 'admin' }), button('Map a source', mapSource, { needs: 'admin' })),
 		body,
 	];
 }
@@ -118,7 +120,7 @@ function tile(s) {
 		size.title = sizes.map(([name, n]) => `${name}, ${bytes(n)}`).join('\n');
 		size.textContent = sizes.length ? `${sizes[0][0].replace('x', ' × ')}${sizes.length > 1 ? ` and ${sizes.length - 1} more` : ''}` : '';
 		fps.replaceChildren(...(s.fps == null ? [] : [rate(s.fps), h('small', ' fps')]));
-		lags.replaceChildren(...groupsOf(s).map((g) => h('li', { class: late(g) && 'wrong' }, h('span', late(g) && icon('warning'), g.group), h('span', lagText(s, g)))));
+		lags.replaceChildren(...inputLines(s.source_id), ...groupsOf(s).map((g) => h('li', { class: late(g) && 'wrong' }, h('span', late(g) && icon('warning'), g.group), h('span', lagText(s, g)))));
 		beat.draw();
 	}
 	el.tile = t;

@@ -4,6 +4,7 @@ package activity
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -77,6 +78,9 @@ type Frame struct {
 	Stored time.Time        // like At, but when the frame was announced, whatever time its writer gave
 	Sizes  map[string]int64 // the length in bytes of each size
 	Format string           // the format that the writer announced
+	Meta   json.RawMessage
+	// Total counts the source's frames up to this one, from an arbitrary start.
+	Total int64
 }
 
 func (n *Frame) bytes() (all int64) {

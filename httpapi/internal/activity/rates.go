@@ -24,7 +24,7 @@ type RatePoint struct {
 	Acknowledged float64 `json:"acknowledged"`
 }
 
-// Rates holds the recent rate points. They are differences of frame numbers and group
+// Rates holds the recent rate points. They are differences of the sources' and groups'
 // counters between two samples, so they cost nothing while nobody requests them.
 type Rates struct {
 	mu     sync.Mutex
@@ -35,7 +35,7 @@ type Rates struct {
 
 // tally records the progress of a cluster's sources and groups.
 type tally struct {
-	frames       map[wire.SourceID]wire.FrameKey
+	frames       map[wire.SourceID]int64
 	acknowledged map[groupSource]int64
 }
 
@@ -45,9 +45,9 @@ type groupSource struct {
 }
 
 func tallyOf(a *Sample) tally {
-	t := tally{map[wire.SourceID]wire.FrameKey{}, map[groupSource]int64{}}
+	t := tally{map[wire.SourceID]int64{}, map[groupSource]int64{}}
 	for source, newest := range a.Sources {
-		t.frames[source] = newest.Frame
+		t.frames[source] = newest.Total
 	}
 	for name, g := range a.groups {
 		for _, s := range g.Sources {
@@ -82,12 +82,12 @@ func (r *Rates) Add(now time.Time, samples map[wire.ClusterName]Sample) []RatePo
 // count adds one cluster's progress. It skips a source or group that has restarted since
 // the previous sample.
 func (p *RatePoint) count(before, now tally, a *Sample, seconds float64) {
-	for source, frame := range now.frames {
-		was := before.frames[source]
-		if was.Prefix != frame.Prefix || was.Number > frame.Number {
+	for source, total := range now.frames {
+		was, found := before.frames[source]
+		if !found || was > total {
 			continue
 		}
-		n := float64(frame.Number-was.Number) / seconds
+		n := float64(total-was) / seconds
 		newest := a.Sources[source]
 		p.Frames += n
 		p.Bytes += n * float64(newest.bytes())

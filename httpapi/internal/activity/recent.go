@@ -2,6 +2,7 @@ package activity
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strconv"
@@ -17,8 +18,9 @@ import (
 type RecentFrame struct {
 	wire.FrameInfo
 	// At is the capture time. It is absent if the writer does not announce its frames.
-	At     *time.Time `json:"at,omitempty"`
-	Format string     `json:"format,omitempty"`
+	At     *time.Time      `json:"at,omitempty"`
+	Format string          `json:"format,omitempty"`
+	Meta   json.RawMessage `json:"meta,omitempty"`
 }
 
 // LastAnnounced returns the newest frame that a source has announced, if there is one.
@@ -118,7 +120,7 @@ func describeEntries(ctx context.Context, rdb *redis.Client, entries []string) (
 		if err != nil {
 			count = -1
 		}
-		frames = append(frames, RecentFrame{FrameInfo: wire.FrameInfo{Frame: f.Frame.String(), Count: count, Sizes: f.Sizes}, At: &f.At, Format: f.Format})
+		frames = append(frames, RecentFrame{FrameInfo: wire.FrameInfo{Frame: f.Frame.String(), Count: count, Sizes: f.Sizes}, At: &f.At, Format: f.Format, Meta: f.Meta})
 	}
 	return frames, nil
 }

@@ -20,6 +20,9 @@ import (
 // pipelined is how many commands go to Redis at once.
 const pipelined = 1000
 
+// announcedKey counts the frames of each source that writers and agents have announced.
+const announcedKey = "framedb:announced"
+
 // query asks a cluster's master for its memory use, its consumer groups and each
 // source's newest frame. If a source announces its frames in a Redis list, query reads that
 // list. For other sources it scans the keys.
@@ -87,9 +90,11 @@ func groupsOf(ctx context.Context, to *frames.Cluster) ([]frames.GroupEnd, map[w
 // have announced none.
 func announced(ctx context.Context, rdb *redis.Client, mappings []*wire.Mapping, found map[wire.SourceID]Frame) (quiet []wire.SourceID, err error) {
 	newest := make([]*redis.StringCmd, len(mappings))
+	totals := make([]*redis.SliceCmd, len(mappings))
 	_, err = rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for i, m := range mappings {
 			newest[i] = p.LIndex(ctx, frames.WaitingKey("", m.Source), -1)
+			totals[i] = p.HMGet(ctx, announcedKey, "w"+string(m.Source), "a"+string(m.Source))
 		}
 		return nil
 	})
@@ -98,6 +103,11 @@ func announced(ctx context.Context, rdb *redis.Client, mappings []*wire.Mapping,
 	}
 	for i, m := range mappings {
 		if frame, ok := parseEntry(newest[i].Val()); ok {
+			for _, field := range totals[i].Val() {
+				text, _ := field.(string)
+				n, _ := strconv.ParseInt(text, 10, 64)
+				frame.Total += n
+			}
 			found[m.Source] = frame
 		} else {
 			quiet = append(quiet, m.Source)
@@ -113,7 +123,7 @@ func parseEntry(entry string) (Frame, bool) {
 	for _, size := range d.Sizes {
 		sizes[size] = 0
 	}
-	return Frame{Frame: d.Frame, At: d.Time, Stored: d.Mark.Announced(), Sizes: sizes, Format: d.Format}, err == nil
+	return Frame{Frame: d.Frame, At: d.Time, Stored: d.Mark.Announced(), Sizes: sizes, Format: d.Format, Meta: d.Meta}, err == nil
 }
 
 // measure fills in how many bytes each size has.

@@ -16,6 +16,12 @@ type scan struct {
 	newest map[wire.SourceID]Frame
 }
 
+// news holds what a scan finds of a source, compared with the previous scan.
+type news struct {
+	frames   map[wire.FrameKey]bool // newer than the previous newest frame
+	complete bool                   // that frame is still there, so no newer one was deleted
+}
+
 // scanAgain is the minimum time for which a scan is cached.
 const scanAgain = 2 * time.Second
 
@@ -32,21 +38,54 @@ func (a *Cache) scan(ctx context.Context, rdb *redis.Client, last scan) (scan, e
 	defer hold.Release()
 	begin := time.Now()
 	next := scan{newest: map[wire.SourceID]Frame{}}
+	found := map[wire.SourceID]*news{}
+	for source := range last.newest {
+		found[source] = &news{frames: map[wire.FrameKey]bool{}}
+	}
 	keys := rdb.Scan(ctx, 0, `*\?*\?*__*x*`, 1000).Iterator()
 	for keys.Next(ctx) {
-		next.see(keys.Val())
+		frame, size, ok := wire.ParseDataKey(keys.Val())
+		if !ok {
+			continue
+		}
+		next.see(frame, size)
+		if n := found[frame.Source()]; n != nil {
+			n.see(frame, last.newest[frame.Source()].Frame)
+		}
 	}
+	next.count(last, found)
 	next.at = time.Now()
 	next.took = next.at.Sub(begin)
 	next.date(last)
 	return next, keys.Err()
 }
 
-func (s *scan) see(key string) {
-	frame, size, ok := wire.ParseDataKey(key)
-	if !ok {
-		return
+func (n *news) see(frame, previous wire.FrameKey) {
+	if frame == previous {
+		n.complete = true
+	} else if CompareWritten(frame, previous) > 0 {
+		n.frames[frame] = true
 	}
+}
+
+// count sets the totals. If frames were deleted before a scan could count them, only their
+// numbers are left, and it assumes that those are consecutive.
+func (s *scan) count(last scan, found map[wire.SourceID]*news) {
+	for source, n := range found {
+		frame, exists := s.newest[source]
+		if !exists {
+			continue
+		}
+		before := last.newest[source]
+		frame.Total = before.Total + int64(len(n.frames))
+		if !n.complete && before.Frame.Prefix == frame.Frame.Prefix && frame.Frame.Number > before.Frame.Number {
+			frame.Total = before.Total + int64(frame.Frame.Number-before.Frame.Number)
+		}
+		s.newest[source] = frame
+	}
+}
+
+func (s *scan) see(frame wire.FrameKey, size string) {
 	source := frame.Source()
 	known, found := s.newest[source]
 	if !found || CompareWritten(frame, known.Frame) > 0 {

@@ -38,8 +38,12 @@ type Hold interface {
 // tools do not read the response.
 func (s *Service) Ingest(c *gin.Context) (web.Reply, error) {
 	r, err := s.ingestBody(c)
+	from := senderOf(c.Param("source"), c.Request)
 	if err != nil {
 		s.logRefusal(c, err)
+		s.refusals.note(from, wire.AsError(err), time.Now())
+	} else if !r.Written { // streams note each frame
+		s.refusals.note(from, nil, time.Now())
 	}
 	return r, err
 }
@@ -215,10 +219,19 @@ func (s *Service) IngestStatus(c *gin.Context) (web.Reply, error) {
 	if s.cfg.Ingest == nil {
 		return web.Reply{}, web.RetryableError(wire.CodeUnavailable, "ingestion is not available on this agent")
 	}
-	status := s.cfg.Ingest.IngestStatus()
+	return web.OK(s.Status(source))
+}
+
+// Status returns the state of ingestion on this agent. An empty source selects all sources.
+func (s *Service) Status(source wire.SourceID) (status wire.IngestStatus) {
+	if s.cfg.Ingest != nil {
+		status = s.cfg.Ingest.IngestStatus()
+	}
+	status.Refused = s.Refused()
 	if source != "" {
+		status.Refused = slices.DeleteFunc(status.Refused, func(r wire.RefusedSender) bool { return r.Source != source })
 		status.Lanes = slices.DeleteFunc(status.Lanes, func(l wire.IngestLane) bool { return l.Source != source })
 		status.Inputs = slices.DeleteFunc(status.Inputs, func(in wire.IngestInput) bool { return in.Source != source })
 	}
-	return web.OK(status)
+	return status
 }

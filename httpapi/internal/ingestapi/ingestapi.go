@@ -8,12 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 // Config configures a Service. httpapi.Config describes the fields that it shares.
 type Config struct {
+	Node   wire.NodeName
 	Store  control.Store
 	Ingest Ingest
 	Logger *slog.Logger
@@ -29,11 +31,12 @@ type Config struct {
 type Service struct {
 	cfg           Config
 	ingestStreams *web.Budget
+	refusals      refusals
 	// refusalLogged is when refused frames were last logged.
 	refusalLogged atomic.Pointer[time.Time]
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, ingestStreams: web.NewBudget(min(maxIngestStreams, int64(cfg.Connections)/2))}
+	return &Service{cfg: cfg, ingestStreams: web.NewBudget(min(maxIngestStreams, int64(cfg.Connections)/2)), refusals: refusals{streaks: map[sender]streak{}}}
 }

@@ -66,11 +66,13 @@ func (s *Service) ingestStream(c *gin.Context, in ingestRequest, from fromStream
 	if !out.live && c.Request.ContentLength < 0 {
 		out.most = maxEndless
 	}
+	sender := senderOf(string(in.source), c.Request)
 	// Frames already received are stored even if the sender disconnects.
 	err = from(context.WithoutCancel(c.Request.Context()), in.source, body, in.level, func(r ingest.Result) error {
 		if r.Error != nil {
 			s.logRefusal(c, r.Error)
 		}
+		s.refusals.note(sender, r.Error, time.Now())
 		return out.result(r)
 	})
 	if body.stopped() && err != nil {

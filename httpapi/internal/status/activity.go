@@ -1,6 +1,7 @@
 package status
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -61,6 +62,10 @@ type newestReport struct {
 	// Sizes maps each size of the frame to its length in bytes.
 	Sizes  map[string]int64 `json:"sizes,omitempty"`
 	Format string           `json:"format,omitempty"`
+	// Meta is present only for the sources that the request names.
+	Meta json.RawMessage `json:"meta,omitempty"`
+	// Total grows by one with each frame of the source; see activity.Frame.
+	Total int64 `json:"frames_total,omitempty"`
 	// Unreachable is why the query failed. The other fields then hold the last known values.
 	Unreachable string `json:"unreachable,omitempty"`
 }
@@ -90,10 +95,14 @@ func (s *Service) Newest(c *gin.Context) (web.Reply, error) {
 	v := s.cfg.Control.ViewWith(c.Request.Context(), func(v *state.View) bool {
 		return !slices.ContainsFunc(sources, func(source wire.SourceID) bool { return len(v.MappingsOf(source)) == 0 })
 	})
-	if len(sources) == 0 {
-		sources = v.SourcesAfter(q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit))
+	if len(sources) > 0 {
+		return web.OK(s.newestOf(c, v, sources))
 	}
-	return web.OK(s.newestOf(c, v, sources))
+	page := s.newestOf(c, v, v.SourcesAfter(q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit)))
+	for i := range page {
+		page[i].Meta = nil // up to 4 KiB in each of thousands of rows
+	}
+	return web.OK(page)
 }
 
 func (s *Service) newestOf(c *gin.Context, v *state.View, sources []wire.SourceID) []newestReport {
@@ -121,6 +130,7 @@ func newestIn(a *activity.Sample, m *wire.Mapping, now time.Time) newestReport {
 		return r
 	}
 	r.Frame, r.Sizes, r.Format = newest.Frame.String(), newest.Sizes, newest.Format
+	r.Meta, r.Total = newest.Meta, newest.Total
 	if !newest.At.IsZero() {
 		age := max(0, now.Sub(newest.Stored).Milliseconds())
 		r.At, r.Stored, r.Age = &newest.At, &newest.Stored, &age

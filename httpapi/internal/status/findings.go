@@ -67,6 +67,7 @@ func (s *Service) nodeFindings() (list []wire.Finding) {
 	if s.cfg.Findings != nil {
 		list = s.cfg.Findings()
 	}
+	list = append(list, s.cfg.Senders()...)
 	if why := s.cfg.Tokens.Failure(); why != "" {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Security, Node: s.cfg.Node,
 			What:   fmt.Sprintf("the API tokens of node %s could not be reloaded: %s", s.cfg.Node, why),
@@ -97,7 +98,8 @@ func (s *Service) acceptsPassword(check string) bool {
 // agentFindings returns the findings of another agent. It adds a finding if the request
 // fails or if that agent has a different Redis password.
 func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Finding {
-	report, err := s.askNodeReport(caller, m.Address)
+	var report nodeReport
+	err := s.askAgent(caller, m.Address, NodeFindingsPath, &report)
 	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Members, Node: m.Name}
 	var refusal *wire.Error
 	switch {
@@ -122,28 +124,28 @@ func (s *Service) agentFindings(caller *http.Request, m *wire.Member) []wire.Fin
 	return append(report.Findings, f)
 }
 
-// askNodeReport fetches the nodeReport of the agent at addr. The error is a *wire.Error
+// askAgent decodes the response of the agent at addr into report. The error is a *wire.Error
 // only if that agent responded with an error.
-func (s *Service) askNodeReport(caller *http.Request, addr string) (report nodeReport, err error) {
+func (s *Service) askAgent(caller *http.Request, addr, path string, report any) error {
 	ctx, cancel := context.WithTimeout(caller.Context(), activity.Timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+NodeFindingsPath, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
-		return report, err
+		return err
 	}
 	req.Header[web.Authorization] = s.cfg.Tokens.Forwarded(caller)
 	req.Header.Set(wire.HeaderDeployment, s.cfg.Store.Deployment())
 	req.Close = true // only a new connection shows an expired certificate
 	res, err := s.cfg.Others.Transport.RoundTrip(req)
 	if err != nil {
-		return report, err
+		return err
 	}
 	defer res.Body.Close()
 	body := json.NewDecoder(io.LimitReader(res.Body, wire.MaxBody))
 	var failure wire.Failure
 	switch {
 	case res.StatusCode == http.StatusOK:
-		err = body.Decode(&report)
+		err = body.Decode(report)
 	case res.StatusCode == http.StatusBadRequest:
 		err = findings.ErrNeedsTLS
 	case body.Decode(&failure) != nil || failure.Code == "":
@@ -151,5 +153,5 @@ func (s *Service) askNodeReport(caller *http.Request, addr string) (report nodeR
 	default:
 		err = &failure.Error
 	}
-	return report, err
+	return err
 }

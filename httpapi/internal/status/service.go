@@ -34,6 +34,9 @@ type Config struct {
 	Ready          func() error
 	Gatherer       prometheus.Gatherer
 
+	// Senders returns the findings about refused senders, and Ingest the state of ingestion.
+	Senders func() []wire.Finding
+	Ingest  func(wire.SourceID) wire.IngestStatus
 	// Kubernetes is true if the agent runs there.
 	Kubernetes bool
 	Objects    Usage

@@ -78,7 +78,7 @@ class Data:
         self._sharer = Sharer()
         self._known_sizes: dict[tuple[str, str], dict[str, float]] = {}  # by cluster and source
         self._prefix = ""
-        self._number = 0
+        self._numbers: dict[str, int] = {}
         register(self)
 
     @property
@@ -179,8 +179,9 @@ class Data:
         with self._lock:
             if not self._prefix:
                 self._prefix = f"?{random.SystemRandom().getrandbits(31)}?{time.time_ns() // 1_000_000}__"
-            self._number += 1
-            return f"{source}{self._prefix}{self._number - 1}"
+            number = self._numbers.get(source, 0)
+            self._numbers[source] = number + 1
+            return f"{source}{self._prefix}{number}"
 
     def put(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement, share: bool = False) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
