@@ -27,7 +27,9 @@ func TestInputsAreShown(t *testing.T) {
 	b.shows("pre.meta", "{\n  \"ns\": 1700000000123456789,\n  \"note\": \""+hostile+"\"\n}")
 
 	n.ask("PUT", "v1/ingestions/raw", "application/json", `{"sizes":["64x36"]}`)
-	n.ask("POST", "v1/ingest/raw", "video/x-motion-jpeg", strings.Repeat(picture(1), 3))
+	if _, err := n.request("POST", "v1/ingest/raw", http.Header{"Content-Type": {"video/x-motion-jpeg"}}, strings.Repeat(picture(1), 3)); err != nil {
+		t.Fatal(err)
+	}
 	b.shows(".head .state", "frames are refused")
 	b.shows(".input dd", "3 frames")
 	b.shoot("refused")
