@@ -183,6 +183,8 @@ type Config struct {
 	IngestSyncEvery time.Duration `koanf:"ingest_sync_every"`
 	// IngestSpillAfter is how long a frame waits for a slow target before it is spooled.
 	IngestSpillAfter time.Duration `koanf:"ingest_spill_after"`
+	// FFmpeg is the program that decodes cameras; default: looked up in PATH.
+	FFmpeg string `koanf:"ffmpeg"`
 
 	// SharedMemoryBytes limits the shared memory in which local programs read frames without
 	// copying; 0 disables it. The agent uses at most half of the difference between its memory

@@ -39,6 +39,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
+	list = append(list, cameraFindings(a.ingest.intake.Inputs())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
 	}

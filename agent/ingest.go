@@ -37,6 +37,7 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.keep = func(fields int) bool { return allKeep(fields, a.node, a.gossip.Members(), a.store.View().Nodes()) }
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Logger: a.log,
+		FFmpeg: a.cfg.FFmpeg, Staleness: a.store.Staleness,
 		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
 			return groups.ForLane(a.store.View(), to, source)
 		},
@@ -132,7 +133,7 @@ const maxTroubles = 20
 func (f ingestAdapter) degraded() []string {
 	var wrong []string
 	for _, in := range f.intake.Inputs() {
-		if in.Trouble != "" {
+		if in.Trouble != "" && in.Camera == nil {
 			wrong = append(wrong, fmt.Sprintf("ingest: no frames of source %s can be fetched on node %s: %s", in.Source, f.node, in.Trouble))
 		}
 	}

@@ -70,8 +70,12 @@ func (h healthMetrics) collectFrameDBs(out gauges) {
 }
 
 func (h healthMetrics) collectInputs(out gauges) {
-	var failing, skipped, refused float64
+	var failing, skipped, refused, cameras, down float64
 	for _, in := range h.ingest.intake.Inputs() {
+		if in.Camera != nil {
+			cameras, down = cameras+1, down+oneIf(in.Camera.State == wire.CameraDown)
+			continue
+		}
 		failing += oneIf(in.Trouble != "")
 		refused += float64(in.Refused)
 		for _, s := range in.SkippedFiles() {
@@ -79,6 +83,8 @@ func (h healthMetrics) collectInputs(out gauges) {
 		}
 	}
 	out.set("framedb_ingest_inputs_failing", "Watched directories and queues that cannot be read.", failing)
+	out.set("framedb_ingest_cameras", "Cameras that this agent runs.", cameras)
+	out.set("framedb_ingest_cameras_down", "Cameras of this agent that deliver no pictures.", down)
 	out.set("framedb_ingest_skipped_files", "Files in watched directories that are skipped.", skipped)
 	out.set("framedb_ingest_dead_letters", "Files and queue elements that the running inputs have dead-lettered.", refused)
 }

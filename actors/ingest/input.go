@@ -24,10 +24,11 @@ type Queues interface {
 // Fetcher fetches the frames of one source from one input. Each input has one Fetcher at a
 // time in the whole deployment.
 type Fetcher struct {
-	Service *Service
-	Source  wire.SourceID
-	Input   Input
-	Queues  Queues // of Input.Cluster; nil for a directory
+	Service  *Service
+	Source   wire.SourceID
+	Input    Input
+	Queues   Queues   // of Input.Cluster; nil for a directory
+	Recorder Recorder // for a camera; may be nil
 
 	now      func() time.Time // for files; nil is time.Now
 	noLeases bool             // see watch.Config
@@ -38,10 +39,11 @@ type Fetcher struct {
 
 // FetchStatus reports the failures of a Fetcher.
 type FetchStatus struct {
-	Refused int64           // elements or files that were dead-lettered
-	Refusal error           // the reason for the latest refusal
-	Trouble error           // why the input cannot be read now
-	Skipped []watch.Skipped // files that are ignored or not complete yet
+	Refused int64             // elements or files that were dead-lettered
+	Refusal error             // the reason for the latest refusal
+	Trouble error             // why the input cannot be read now
+	Skipped []watch.Skipped   // files that are ignored or not complete yet
+	Camera  wire.CameraStatus // without URL and Node
 }
 
 // Status returns the current status.
@@ -69,6 +71,10 @@ func (f *Fetcher) troubled(why error) {
 // the subdirectory "bad".
 func (f *Fetcher) Run(ctx context.Context) {
 	log := f.Service.log.With("source", f.Source, "input", f.Input.Kind)
+	if f.Input.Kind == InputCamera {
+		f.runCamera(ctx, log)
+		return
+	}
 	one := f.open(log)
 	defer one.close()
 	for backoff := newBackoff(); ctx.Err() == nil; {

@@ -35,6 +35,8 @@ type metrics struct {
 	expired       prometheus.Counter
 	dropped       prometheus.Counter
 	messages      *prometheus.CounterVec
+
+	cameraDropped, cameraRestarts prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
@@ -85,6 +87,9 @@ func newMetrics(reg prometheus.Registerer, s *Service) (*metrics, error) {
 		expired:       counter("expired_frames_total", "Frames that expired in the spool."),
 		dropped:       counter("dropped_frames_total", "Acknowledged frames that were dropped. Should be zero."),
 		messages:      counters("backpressure_messages_total", "Back-pressure messages, by direction (sent or heard).", "way"),
+
+		cameraDropped:  counter("camera_dropped_frames_total", "Decoded frames of cameras that were not stored."),
+		cameraRestarts: counter("camera_restarts_total", "Connections to cameras that failed or ended."),
 	}
 	all = append(all, depths{s})
 	var done []prometheus.Collector

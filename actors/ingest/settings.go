@@ -58,6 +58,7 @@ const (
 	InputList      InputKind = "list"      // a Redis list, to which producers LPUSH
 	InputStream    InputKind = "stream"    // a Redis stream, read as one consumer of a group
 	InputDirectory InputKind = "directory" // files that appear in a directory of the agent's node
+	InputCamera    InputKind = "camera"    // a network camera
 )
 
 // AfterFile selects what happens to an ingested file.
@@ -88,4 +89,6 @@ type Input struct {
 	// Done is the absolute path of the directory that files are moved to. The default is the
 	// subdirectory "done" of Path.
 	Done string `json:"done,omitempty"`
+	// Camera has secrets.
+	Camera CameraInput `json:"-"`
 }

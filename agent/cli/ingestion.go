@@ -23,6 +23,7 @@ type ingestionFlags struct {
 	linger, ttl, keepTo time.Duration
 	queue               wire.IngestQueue
 	directory           wire.IngestDirectory
+	video               cameraFlags
 }
 
 func (a *app) ingestionSet() *cobra.Command {
@@ -36,8 +37,13 @@ memory; use --ttl to expire frames in a persistent instance.
 
 With --directory, an agent ingests the pictures in each file of a directory after its
 writer has closed it. The file is then DELETED, unless --directory-done names a
-directory to move it to.`,
-		Example: "  framedb ingestion set camera-001 --target archive --ack durable\n" +
+directory to move it to.
+
+With --camera, an agent decodes a network camera and reconnects whenever it fails.
+Responses show its URL as rtsp://host:port/...; give that form to keep the stored URL
+and login.`,
+		Example: "  framedb ingestion set gate --camera rtsp://192.0.2.7/main --camera-login-file login.txt --fps 5\n" +
+			"  framedb ingestion set camera-001 --target archive --ack durable\n" +
 			"  framedb ingestion set camera-001 --ttl 1m --keep-frames 1000\n" +
 			"  framedb ingestion set camera-001 --directory-node node1 --directory /in/camera-001 --directory-done /old/camera-001",
 		ValidArgsFunction: a.completeSources(nil),
@@ -52,6 +58,9 @@ directory to move it to.`,
 			}
 			if d := in.Directory; d != nil && d.Done == "" {
 				s.note("files in %s are deleted when their frames are stored: give --directory-done DIR to keep them", d.Path)
+			}
+			if in.Camera != nil {
+				s.note("an agent is connecting to the camera: see framedb ingest status %s", in.Source)
 			}
 			return s.print(in, func() { s.ingestionTable([]wire.Ingestion{in}) })
 		}),
@@ -77,6 +86,8 @@ directory to move it to.`,
 	f.StringVar(&o.directory.Pattern, "directory-pattern", "", "only files that match this pattern, such as *.jpg; case is ignored (default *)")
 	f.BoolVar(&o.directory.Subfolders, "directory-subfolders", false, "include subdirectories")
 	f.StringVar(&o.directory.Done, "directory-done", "", "move files here after their frames are stored (default: delete them)")
+	o.video.add(cmd, &o.spec)
+	must(cmd.RegisterFlagCompletionFunc("record", a.completeStorage(-1)))
 	must(cmd.RegisterFlagCompletionFunc("target", a.completeStorage(-1)))
 	must(cmd.RegisterFlagCompletionFunc("queue-cluster", a.completeClusters(-1)))
 	return cmd
@@ -100,7 +111,11 @@ func (o *ingestionFlags) toSpec(cmd *cobra.Command) (wire.IngestionSpec, error) 
 		}
 		spec.Directory = &o.directory
 	}
-	return spec, checkSizes(cmd, "sizes", spec.Sizes)
+	if err := checkSizes(cmd, "sizes", spec.Sizes); err != nil {
+		return spec, err
+	}
+	err := o.video.apply(cmd, &spec)
+	return spec, err
 }
 
 // inFlag rewrites an error about a field of wire.IngestionSpec to name the flag.
@@ -114,6 +129,8 @@ func inFlag(err error) error {
 		"queue.cluster": "--queue-cluster", "queue.key": "--queue-key", "queue.kind": "--queue-kind", "queue.group": "--queue-group",
 		"directory.path": "--directory", "directory.node": "--directory-node",
 		"directory.pattern": "--directory-pattern", "directory.done": "--directory-done", "directory.subfolders": "--directory-subfolders",
+		"camera": "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
+		"record": "--record", "record.instance": "--record", "record.keep_ms": "--record-keep (in ms)",
 	}[e.Field]
 	if !found {
 		return err
@@ -156,6 +173,12 @@ func fromCell(spec *wire.IngestionSpec) string {
 			then = "then moved to " + d.Done
 		}
 		parts = append(parts, fmt.Sprintf("%s on %s (%s)", d.Path, d.Node, then))
+	}
+	if spec.Camera != nil {
+		parts = append(parts, cameraCell(spec))
+	}
+	if spec.Record != nil {
+		parts = append(parts, recordCell(spec.Record))
 	}
 	return strings.Join(parts, ", ")
 }

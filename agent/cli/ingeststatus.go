@@ -17,7 +17,7 @@ func (a *app) ingestStatusCommand() *cobra.Command {
 		Use:   "status [SOURCE]",
 		Short: "Show the rate, lag and spool of each source that the agent ingests",
 		Long: `Show the rate, lag and spool of each source and target that this agent ingests, and
-the queues and directories that it reads. LAG is the age of the oldest frame on disk.`,
+the cameras, queues and directories that it reads. LAG is the age of the oldest frame on disk.`,
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			return s.ingestStatus(ctx, wire.SourceID(argument(args, 0, "")), watch)
@@ -90,8 +90,8 @@ func (s *session) ingestStatusTables(now *ingestRates) {
 	if len(now.Lanes) > 0 {
 		s.laneTable(now)
 	}
-	if len(now.Inputs) > 0 {
-		s.inputTable(now.Inputs)
+	if others := s.cameraTable(now.Inputs); len(others) > 0 {
+		s.inputTable(others)
 	}
 	if len(now.Refused) > 0 {
 		t := newTable(s.out, "SOURCE", "REFUSED SENDER", "FRAMES", "REASON")

@@ -269,8 +269,8 @@ func TestDecoderDropsFramesWithoutMemoryAndReleasesTheRest(t *testing.T) {
 	var held, large atomic.Int64
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	d := open(ctx, t, videotest.File(t, videotest.Spec{Frames: 500}), video.Options{Pixels: wire.PixelsBGR24, Sizes: []string{"64x32", "640x360"}, Alloc: func(n int) video.Buffer {
-		if n == 3*640*360 && large.Add(1)%2 == 0 {
+	d := open(ctx, t, videotest.File(t, videotest.Spec{Frames: 500}), video.Options{Pixels: wire.PixelsBGR24, Sizes: []string{"64x32", "640x360"}, Alloc: func(size string, n int) video.Buffer {
+		if size == "640x360" && large.Add(1)%2 == 0 {
 			return nil
 		}
 		held.Add(1)

@@ -104,7 +104,7 @@ func (o *Options) readPicture(r *bufio.Reader, size string) (p Picture, err erro
 	}
 	if o.Alloc == nil {
 		p.Buffer = make(heapBuffer, n)
-	} else if p.Buffer = o.Alloc(n); p.Buffer == nil {
+	} else if p.Buffer = o.Alloc(size, n); p.Buffer == nil {
 		_, err = r.Discard(n)
 		return p, err
 	}

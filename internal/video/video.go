@@ -23,7 +23,7 @@ type Options struct {
 	Pixels wire.Pixels
 	// Alloc provides the memory that a picture of n bytes is read into. It is called
 	// concurrently. If it returns nil, the frame is dropped. The default is the heap.
-	Alloc func(n int) Buffer
+	Alloc func(size string, n int) Buffer
 }
 
 // Buffer is the memory of one picture.

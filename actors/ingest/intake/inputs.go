@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -24,8 +25,8 @@ type input struct {
 }
 
 // Fetch runs a Fetcher for each input of this node until ctx ends, and waits for them. A
-// queue belongs to the owner of its cluster, and a directory to the node that it names. A
-// Fetcher that panics is restarted after a pause.
+// queue belongs to the owner of its cluster, and a directory to the node that it names; for
+// cameras, see cameraNode. A Fetcher that panics is restarted after a pause.
 func (i *Intake) Fetch(ctx context.Context, service *ingest.Service) {
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -66,6 +67,9 @@ func (i *Intake) inputs(v *state.View) map[input]bool {
 				all[input{row.Source, ingest.Input{Kind: ingest.InputKind(q.Kind), Cluster: q.Cluster, Key: q.Key, Group: q.Group}}] = true
 			}
 		}
+		if row.Camera != nil && cameraNode(v, row) == i.cfg.Node {
+			all[input{row.Source, i.cameraInput(v, row)}] = true
+		}
 		if d := row.Directory; d != nil && d.Node == i.cfg.Node {
 			in := ingest.Input{Kind: ingest.InputDirectory, Path: d.Path, Glob: d.Pattern, Subfolders: d.Subfolders, After: ingest.AfterDelete}
 			if d.Done != "" {
@@ -82,7 +86,7 @@ const crashPause = 5 * time.Second
 
 func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in input) {
 	log := i.cfg.Logger.With("source", in.source, "input", in.Kind)
-	f := &ingest.Fetcher{Service: service, Source: in.source, Input: in.Input}
+	f := &ingest.Fetcher{Service: service, Source: in.source, Input: in.Input, Recorder: i.cfg.Recorder}
 	if in.Cluster != "" {
 		f.Queues = queues{i, in.Cluster}
 	}
@@ -97,7 +101,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	log.Info("input started")
 	defer log.Info("input stopped")
 	for ctx.Err() == nil {
-		if err := fetch(ctx, f); err != nil {
+		if err := i.fetch(ctx, f); err != nil {
 			log.Error("input crashed; restarting", "in", crashPause, "err", err)
 			retry.Sleep(ctx, crashPause)
 		}
@@ -105,13 +109,17 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 }
 
 // fetch runs f until ctx ends, and returns a panic as an error.
-func fetch(ctx context.Context, f *ingest.Fetcher) (err error) {
+func (i *Intake) fetch(ctx context.Context, f *ingest.Fetcher) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v\n%s", p, debug.Stack())
 		}
 	}()
-	f.Run(ctx)
+	if f.Input.Kind == ingest.InputCamera && !f.Input.Camera.Pinned {
+		i.runConfirmed(ctx, f)
+	} else {
+		f.Run(ctx)
+	}
 	return nil
 }
 
@@ -141,6 +149,9 @@ func (i *Intake) inputStatus(f *ingest.Fetcher) wire.IngestInput {
 	out := wire.IngestInput{Source: f.Source, Refused: st.Refused}
 	if in := f.Input; in.Kind == ingest.InputDirectory {
 		out.Directory = &wire.IngestDirectory{Node: i.cfg.Node, Path: in.Path, Pattern: in.Glob, Done: in.Done, Subfolders: in.Subfolders}
+	} else if in.Kind == ingest.InputCamera {
+		out.Camera = &st.Camera
+		out.Camera.URL, out.Camera.Node, out.Camera.State = in.Camera.Address.String(), i.cfg.Node, cmp.Or(st.Camera.State, wire.CameraConnecting)
 	} else {
 		out.Queue = &wire.IngestQueue{Kind: wire.QueueKind(in.Kind), Cluster: in.Cluster, Key: in.Key, Group: in.Group}
 	}

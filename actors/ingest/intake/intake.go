@@ -5,6 +5,7 @@ package intake
 import (
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
@@ -24,6 +25,11 @@ type Config struct {
 	Objects func(wire.FrameDBID) *objects.Store
 	Groups  Groups // nil for none
 	Logger  *slog.Logger
+
+	FFmpeg   string          // empty for the one in PATH
+	Recorder ingest.Recorder // nil for none
+	// Staleness returns the time since the leader was last heard. Only cameras need it.
+	Staleness func() time.Duration
 }
 
 // Intake is an ingest.Router over the store. Safe for concurrent use.

@@ -1,0 +1,191 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
+)
+
+// CameraInput is a camera and how to decode it. A change of any field needs a new connection.
+type CameraInput struct {
+	Address wire.CameraAddress
+	FFmpeg  string
+	FPS     float64
+	Pixels  wire.Pixels
+	Sizes   string // separated by spaces
+	Record  wire.IngestRecord
+	Pinned  bool // it runs here whoever owns its cluster
+}
+
+// Recorder stores the segments that a camera's ffmpeg copies.
+type Recorder interface {
+	// Begin is called before each connection. After an error, the camera runs unrecorded.
+	Begin(wire.SourceID, wire.IngestRecord) (video.Recording, error)
+}
+
+const (
+	// cameraBacklog is the number of decoded frames that may wait for Ingest. More are dropped.
+	cameraBacklog = 256
+	// rateWindow is the time over which a camera's rate is measured.
+	rateWindow = 5 * time.Second
+)
+
+// errNoRoom is the trouble of a camera whose frames find no memory.
+var errNoRoom = errors.New("frames are dropped, because ingest_memory_bytes is full or their target is too slow")
+
+// cameraFetcher ingests the frames of a camera. A camera cannot wait, so frames that cannot be
+// ingested at once are dropped and counted.
+type cameraFetcher struct {
+	*Fetcher
+	log     *slog.Logger
+	backlog chan video.Frame
+	recent  []time.Time // the times of the frames in rateWindow
+}
+
+// runCamera returns when ctx has ended and ffmpeg is gone.
+func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
+	in := f.Input.Camera
+	c := &cameraFetcher{Fetcher: f, log: log.With("camera", in.Address.String()), backlog: make(chan video.Frame, cameraBacklog)}
+	camera := &video.Camera{
+		Address: in.Address, Deliver: c.deliver, Failed: c.failed, Record: c.record,
+		Options: video.Options{FFmpeg: in.FFmpeg, FPS: in.FPS, Pixels: in.Pixels, Sizes: strings.Fields(in.Sizes), Alloc: c.alloc},
+	}
+	c.update(func(s *FetchStatus) { s.Camera.State, s.Camera.Cause, s.Trouble = wire.CameraConnecting, "", nil })
+	job.Run(ctx, func(ctx context.Context) {
+		defer close(c.backlog)
+		camera.Run(ctx)
+	}, c.store)
+}
+
+// Suspended reports that a camera is not running, and why.
+func (f *Fetcher) Suspended(cause string) {
+	f.update(func(s *FetchStatus) {
+		s.Camera.State, s.Camera.Cause, s.Camera.FPS, s.Trouble = wire.CameraDown, cause, 0, errors.New(cause)
+	})
+}
+
+func (f *Fetcher) update(change func(*FetchStatus)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change(&f.status)
+}
+
+// granted is the ingestion memory of one picture.
+type granted struct {
+	*Grant
+	data []byte
+}
+
+func (g granted) Bytes() []byte { return g.data }
+
+func (c *cameraFetcher) alloc(size string, n int) video.Buffer {
+	grant, data, err := c.Service.Reserve(c.Source, size, n)
+	if err != nil {
+		return nil
+	}
+	return granted{grant, data}
+}
+
+func (c *cameraFetcher) record() video.Recording {
+	to := c.Input.Camera.Record
+	if c.Recorder == nil || to.Instance == "" {
+		return nil
+	}
+	recording, err := c.Recorder.Begin(c.Source, to)
+	if err != nil {
+		c.log.Warn("the camera runs without recording", "err", err)
+		return nil
+	}
+	return recording
+}
+
+func (c *cameraFetcher) failed(why *video.Failure) {
+	if why.Cause == video.CauseNoFFmpeg {
+		why.Cause += " on " + string(c.Service.cfg.Agent)
+	}
+	if c.Status().Camera.Cause != why.Cause {
+		c.log.Warn("the camera is down; reconnecting", "err", why)
+	}
+	c.recent = nil
+	c.Service.metrics.cameraRestarts.Inc()
+	c.update(func(s *FetchStatus) {
+		s.Camera.State, s.Camera.Cause, s.Camera.FPS, s.Trouble = wire.CameraDown, why.Cause, 0, why
+		s.Camera.Restarts++
+	})
+}
+
+func (c *cameraFetcher) deliver(f video.Frame, size string) {
+	begins := c.recent == nil
+	if begins {
+		c.log.Info("the camera is streaming", "size", size)
+	}
+	for len(c.recent) > 1 && f.Time.Sub(c.recent[0]) > rateWindow {
+		c.recent = c.recent[1:]
+	}
+	c.recent = append(c.recent, f.Time)
+	c.update(func(s *FetchStatus) {
+		if s.Camera.Frames++; begins {
+			s.Camera.State, s.Camera.Cause, s.Camera.Size, s.Trouble = wire.CameraStreaming, "", size, nil
+		}
+		if span := f.Time.Sub(c.recent[0]); span > 0 {
+			s.Camera.FPS = float64(len(c.recent)-1) / span.Seconds()
+		}
+	})
+	if f.Pictures == nil || len(c.backlog) == cap(c.backlog) {
+		f.Release()
+		c.finished(1, errNoRoom)
+		return
+	}
+	c.backlog <- f
+}
+
+// finished counts dropped frames. Their reason is the camera's trouble until frames are stored.
+func (c *cameraFetcher) finished(dropped int, why error) {
+	c.Service.metrics.cameraDropped.Add(float64(dropped))
+	c.update(func(s *FetchStatus) {
+		if s.Camera.Dropped += int64(dropped); s.Camera.State == wire.CameraStreaming {
+			s.Trouble = why
+		}
+	})
+}
+
+// store ingests the backlog until it is closed.
+func (c *cameraFetcher) store(ctx context.Context) {
+	raw := c.Input.Camera.Pixels == wire.PixelsBGR24
+	for first := range c.backlog {
+		batch := []video.Frame{first}
+		for range len(c.backlog) {
+			batch = append(batch, <-c.backlog)
+		}
+		var grant *Grant
+		frames := make([]ingest.Frame, len(batch))
+		for i, f := range batch {
+			if frames[i].Time = f.Time; raw {
+				frames[i].Format = string(wire.PixelsBGR24)
+			}
+			for _, p := range f.Pictures {
+				frames[i].Sizes = append(frames[i].Sizes, ingest.Size{Name: p.Size, Data: p.Data})
+				grant = grant.Add(p.Buffer.(granted).Grant)
+			}
+		}
+		results, err := c.Service.Ingest(ctx, c.Source, frames, Options{Grant: grant, Level: ingest.Level{NoSpool: raw}})
+		failed := slices.DeleteFunc(results, func(r ingest.Result) bool { return r.Error == nil })
+		switch {
+		case ctx.Err() != nil: // the service finishes what it has accepted
+		case err != nil:
+			c.finished(len(frames), err)
+		case len(failed) > 0:
+			c.finished(len(failed), failed[0].Error)
+		default:
+			c.finished(0, nil)
+		}
+	}
+}

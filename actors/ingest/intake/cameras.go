@@ -1,0 +1,81 @@
+package intake
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/actors/ingest"
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// maxStaleness is how long a camera runs without word from the leader. It is well below the
+	// time after which another node takes its cluster over.
+	maxStaleness = 10 * time.Second
+	// confirmEvery is how often that is checked.
+	confirmEvery = 500 * time.Millisecond
+)
+
+// cameraNode returns the node that runs a source's camera. The first node runs a camera whose
+// frames have no destination, so that somebody reports it.
+func cameraNode(v *state.View, row *wire.Ingestion) wire.NodeName {
+	if row.Camera.Node != "" {
+		return row.Camera.Node
+	}
+	if p, found := v.Persistent(row.Target); found {
+		return p.Status.Owner
+	}
+	if mappings := v.MappingsOf(row.Source); len(mappings) > 0 {
+		if c, found := v.Cluster(mappings[0].Cluster); found {
+			return c.Status.Owner
+		}
+	}
+	if nodes := v.Nodes(); len(nodes) > 0 {
+		return nodes[0].Name
+	}
+	return ""
+}
+
+func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
+	in := ingest.CameraInput{FFmpeg: i.cfg.FFmpeg, FPS: row.FPS, Pixels: row.Pixels, Pinned: row.Camera.Node != ""}
+	in.Address, _ = v.Camera(row.Source)
+	if row.Record != nil {
+		in.Record = *row.Record
+	}
+	sizes := row.Sizes
+	if len(sizes) == 0 && row.Target == "" {
+		for _, m := range v.MappingsOf(row.Source) {
+			for _, size := range metadata.Parse(m.Metadata).Sizes {
+				if wire.IsSize(size) && !slices.Contains(sizes, size) {
+					sizes = append(slices.Clip(sizes), size)
+				}
+			}
+		}
+	}
+	in.Sizes = strings.Join(sizes, " ")
+	return ingest.Input{Kind: ingest.InputCamera, Camera: in}
+}
+
+// runConfirmed runs a camera while this node is sure to be its place. Unlike a queue's elements,
+// its frames would be stored twice if two nodes ran it.
+func (i *Intake) runConfirmed(ctx context.Context, f *ingest.Fetcher) {
+	await := func(ctx context.Context, confirmed bool) {
+		for i.cfg.Staleness() < maxStaleness != confirmed && retry.Sleep(ctx, confirmEvery) {
+		}
+	}
+	for await(ctx, true); ctx.Err() == nil; await(ctx, true) {
+		held, lost := context.WithCancel(ctx)
+		job.Run(held, f.Run, func(held context.Context) {
+			await(held, false)
+			lost()
+		})
+		lost()
+		f.Suspended("the leader is unreachable")
+	}
+}

@@ -1,0 +1,164 @@
+package videotest
+
+import (
+	"bytes"
+	"cmp"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/bluenviron/gortsplib/v5"
+	"github.com/bluenviron/gortsplib/v5/pkg/base"
+	"github.com/bluenviron/gortsplib/v5/pkg/description"
+	"github.com/bluenviron/gortsplib/v5/pkg/format"
+	"github.com/bluenviron/gortsplib/v5/pkg/liberrors"
+)
+
+// Camera is an RTSP server on loopback that plays a video in real time, again and again.
+type Camera struct {
+	// Frozen stops the pictures, but not the RTCP reports.
+	Frozen atomic.Bool
+	// Stalled holds pictures back and sends them later, as a network does.
+	Stalled atomic.Bool
+	// Ahead is added to the camera's clock, in seconds.
+	Ahead atomic.Int64
+	// Plays counts the clients that have started playing.
+	Plays atomic.Int64
+
+	t        testing.TB
+	login    string
+	address  string
+	rate     int
+	pictures [][][]byte // the NAL units of each
+	stop     func()
+
+	mu       sync.Mutex
+	stream   *gortsplib.ServerStream // guarded by mu
+	captured map[int]time.Time       // guarded by mu
+}
+
+// NewCamera starts a camera that lasts until the test ends. The default is a video of a minute.
+// login is "user:password", or empty.
+func NewCamera(t testing.TB, s Spec, login string) *Camera {
+	c := &Camera{t: t, login: login, address: "127.0.0.1:0", captured: map[int]time.Time{}, stop: func() {}}
+	t.Cleanup(func() { c.stop() })
+	c.Reboot(s)
+	return c
+}
+
+// URL returns the camera's URL, without the login.
+func (c *Camera) URL() string { return "rtsp://" + c.address + "/main" }
+
+// Captured returns when the picture with a number was last captured.
+func (c *Camera) Captured(number int) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.captured[number]
+}
+
+// Stop closes all connections and the port.
+func (c *Camera) Stop() { c.stop() }
+
+// Reboot stops the camera, and starts it on the same port with another video.
+func (c *Camera) Reboot(s Spec) {
+	c.t.Helper()
+	s.Name, s.Frames, s.Args = "camera.h264", cmp.Or(s.Frames, 60*s.rate()), append([]string{"-bf", "0"}, s.Args...)
+	data, err := os.ReadFile(File(c.t, s))
+	c.check(err)
+	c.stop()
+	c.rate, c.pictures = s.rate(), nil
+	var units [][]byte
+	for _, unit := range bytes.Split(data, []byte{0, 0, 1})[1:] {
+		units = append(units, bytes.TrimRight(unit, "\x00"))
+		if kind := unit[0] & 0x1f; kind == 1 || kind == 5 { // the picture's only slice
+			c.pictures, units = append(c.pictures, units), nil
+		}
+	}
+	h264 := &format.H264{PayloadTyp: 96, PacketizationMode: 1, SPS: c.pictures[0][0], PPS: c.pictures[0][1]}
+	media := &description.Media{Type: description.MediaTypeVideo, Formats: []format.Format{h264}}
+	listener, err := net.Listen("tcp", c.address)
+	c.check(err)
+	c.address = listener.Addr().String()
+	server := &gortsplib.Server{Handler: handler{c}, RTSPAddress: c.address, WriteQueueSize: 4096, Listen: func(string, string) (net.Listener, error) { return listener, nil }}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.check(server.Start())
+	stream := &gortsplib.ServerStream{Server: server, Desc: &description.Session{Medias: []*description.Media{media}}}
+	c.check(stream.Initialize())
+	c.stream = stream
+	done := make(chan struct{})
+	var playing sync.WaitGroup
+	playing.Go(func() { c.play(done, stream, h264, s.First) })
+	c.stop = sync.OnceFunc(func() {
+		close(done)
+		playing.Wait()
+		stream.Close()
+		server.Close()
+	})
+}
+
+func (c *Camera) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, h264 *format.H264, first int) {
+	encoder, err := h264.CreateEncoder()
+	if err != nil {
+		c.t.Error(err)
+		return
+	}
+	start, interval := time.Now(), time.Second/time.Duration(c.rate)
+	tick := time.NewTicker(interval / 2)
+	defer tick.Stop()
+	for n := 0; ; {
+		select {
+		case <-done:
+			return
+		case <-tick.C:
+		}
+		for ; !c.Stalled.Load() && time.Duration(n)*interval <= time.Since(start); n++ {
+			if c.Frozen.Load() {
+				continue
+			}
+			c.mu.Lock()
+			c.captured[first+n%len(c.pictures)] = start.Add(time.Duration(n) * interval)
+			c.mu.Unlock()
+			packets, _ := encoder.Encode(c.pictures[n%len(c.pictures)]) // fails only without units
+			for _, p := range packets {
+				p.Timestamp = uint32(int64(n*90000/c.rate) + c.Ahead.Load()*90000)
+				_ = stream.WritePacketRTP(stream.Desc.Medias[0], p) // a client that is too slow loses it
+			}
+		}
+	}
+}
+
+type handler struct{ *Camera }
+
+func (h handler) admit(conn *gortsplib.ServerConn, req *base.Request) (*base.Response, *gortsplib.ServerStream, error) {
+	if user, password, needed := strings.Cut(h.login, ":"); needed && !conn.VerifyCredentials(req, user, password) {
+		return &base.Response{StatusCode: base.StatusUnauthorized}, nil, liberrors.ErrServerAuth{}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return &base.Response{StatusCode: base.StatusOK}, h.stream, nil
+}
+
+func (h handler) OnDescribe(c *gortsplib.ServerHandlerOnDescribeCtx) (*base.Response, *gortsplib.ServerStream, error) {
+	return h.admit(c.Conn, c.Request)
+}
+
+func (h handler) OnSetup(c *gortsplib.ServerHandlerOnSetupCtx) (*base.Response, *gortsplib.ServerStream, error) {
+	return h.admit(c.Conn, c.Request)
+}
+
+func (h handler) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error) {
+	h.Plays.Add(1)
+	return &base.Response{StatusCode: base.StatusOK}, nil
+}
