@@ -85,6 +85,7 @@ func (b *bed) monitor() func() []string {
 }
 
 // The write is one request, and each group's acknowledgement with its next credit is another.
+// Reading the data is not counted: this Hub has no shared memory, so it reads for each consumer.
 // A seat's renewal or a tick of the Keeper can add one at any time, so the median counts.
 func TestPushTakesThreeRequestsForTwoGroups(t *testing.T) {
 	t.Parallel()

@@ -30,6 +30,7 @@ _SPARE = 15.0  # seconds beyond the time that the agent was asked to wait
 _DIAL = 5.0  # seconds
 _TELL_WITHIN = 0.5  # seconds; the lock may be held by the code that a signal has interrupted
 _MOST = 512 << 20
+_encode = json.JSONEncoder(separators=(",", ":")).encode  # json.dumps would make an encoder for each request
 
 
 class NoGroupsError(UnavailableError):
@@ -100,7 +101,7 @@ class Line:
             raise NoGroupsError(self.agent, refusal) if code in (404, 405) else refusal
 
     def _send(self, message: Request) -> None:
-        self._socket.sendall(json.dumps(message, separators=(",", ":")).encode() + b"\n")
+        self._socket.sendall(_encode(message).encode() + b"\n")
 
     def _read_line(self) -> dict[str, Any]:
         line = self._in.readline()
@@ -125,7 +126,9 @@ class Line:
                     self._turn.wait_for(lambda: self._answered == mine or self.broken)
             if self.broken:
                 raise ConnectionResetError("the connection broke")
-            self._socket.settimeout((request.get("wait_ms", 0) + request.get("linger_ms", 0)) / 1000 + _SPARE)
+            timeout = (request.get("wait_ms", 0) + request.get("linger_ms", 0)) / 1000 + _SPARE
+            if timeout != self._socket.gettimeout():  # setting it is a system call
+                self._socket.settimeout(timeout)
             for _ in range(owed):
                 self._read_line()
             answer = self._read_line()
