@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/actors/routing"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
@@ -43,6 +44,8 @@ type Config struct {
 	Namespace string
 	Store     Store
 	Driver    deploy.Driver
+	// Authority verifies the servers of clusters with TLS. It may be nil.
+	Authority *redisdial.Authority
 
 	// Storage manages persistent instances.
 	Storage Storage
@@ -146,7 +149,7 @@ func New(cfg Config) (*Actors, error) {
 	a := &Actors{
 		cfg:       cfg,
 		log:       cfg.Logger,
-		sentinels: sentinel.New(sentinel.Config{Password: cfg.Driver.Password(), Logger: cfg.Logger}),
+		sentinels: sentinel.New(sentinel.Config{Password: cfg.Driver.Password(), Authority: cfg.Authority, Logger: cfg.Logger}),
 		records:   newRecords(cfg.Driver.Password()),
 		tags:      newTags(cfg.Driver),
 		lease:     newLease(cfg.Store.CatchUp, cfg.Ownership.Lease),

@@ -27,6 +27,7 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/objects/pool"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
@@ -67,8 +68,10 @@ type agent struct {
 	node      wire.NodeName
 	password  string
 	passwords passwordFiles
-	certs     *certs.Certs    // nil without TLS
-	tokens    *httpapi.Tokens // nil without authentication
+	certs     *certs.Certs         // nil without TLS
+	authority *redisdial.Authority // nil without TLS
+	redisTLS  *deploy.TLS          // nil without TLS
+	tokens    *httpapi.Tokens      // nil without authentication
 	listeners []net.Listener
 	s3        net.Listener // nil without s3_listen
 	store     *raftstore.Store
@@ -139,7 +142,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openRecorder, a.openIngest, a.openConsumers, a.runRecorder, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openRedisTLS, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openRecorder, a.openIngest, a.openConsumers, a.runRecorder, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -263,7 +266,7 @@ func (a *agent) openDriver(ctx context.Context) error {
 	if err := open(ctx); err != nil {
 		return err
 	}
-	a.sentinels = sentinel.New(sentinel.Config{Password: a.password, Logger: a.log})
+	a.sentinels = sentinel.New(sentinel.Config{Password: a.password, Authority: a.authority, Logger: a.log})
 	a.life.started("Sentinel connections", func(context.Context) error { return a.sentinels.Close() })
 	return nil
 }
@@ -274,7 +277,7 @@ func (a *agent) openProcesses(context.Context) error {
 		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel, Forwarder: a.cfg.forwarder,
 		BasePort: a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
 		StorageDir: a.dir.join(storageDir), TiDBServer: a.cfg.TiDBServer, MariaDB: a.cfg.MariaDB, BaseStoragePort: a.cfg.StoragePort,
-		Passwords: a.acceptedPasswords, StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
+		Passwords: a.acceptedPasswords, TLS: a.redisTLS, StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
 	})
 	if err != nil {
 		return err
@@ -325,7 +328,7 @@ func (a *agent) startActors(context.Context) error {
 		namespace = a.cfg.Namespace
 	}
 	a.actors, err = actors.New(actors.Config{
-		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver,
+		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,

@@ -36,13 +36,16 @@ func CertsCommand() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "certs HOST...",
-		Short: "Create a certificate authority and TLS certificates for agents",
+		Short: "Create a certificate authority and TLS certificates for agents and Redis",
 		Long: `Create HOST.crt and HOST.key for each HOST, which is a server's IP address or
 DNS name. They are signed by the authority in ca.crt and ca.key, which is created
 if the directory has none. Run it again to add a server or to renew a certificate.
 
 Give each agent its two files and ca.crt as tls_cert_file, tls_key_file and
-tls_ca_file. Keep ca.key off the servers: whoever has it can join the deployment.`,
+tls_ca_file. Keep ca.key off the servers: whoever has it can join the deployment.
+
+For clusters with TLS, also give it HOST_redis.crt and HOST_redis.key as
+redis_tls_cert_file and redis_tls_key_file.`,
 		Example: "  framedb certs 192.0.2.1 192.0.2.2 192.0.2.3",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, hosts []string) error {
@@ -74,22 +77,33 @@ func issueCertificates(out io.Writer, dir string, hosts []string, days int) erro
 	}
 	fmt.Fprintf(out, "%s.crt is the authority\n", filepath.Join(dir, authorityName))
 	for _, host := range hosts {
-		cert := newCertificate(host, days)
-		cert.NotAfter = slices.MinFunc([]time.Time{cert.NotAfter, authority.Leaf.NotAfter}, time.Time.Compare)
-		cert.KeyUsage, cert.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-		cert.DNSNames = []string{certs.Name}
-		if ip := net.ParseIP(host); ip != nil {
-			cert.IPAddresses = []net.IP{ip}
-		} else {
-			cert.DNSNames = append(cert.DNSNames, host)
+		for _, holder := range []struct{ name, suffix string }{{certs.Name, ""}, {certs.RedisName, "_redis"}} {
+			cert := hostCertificate(host, holder.name, days, authority.Leaf)
+			base := filepath.Join(dir, host+holder.suffix)
+			if err := writeKeyPair(base, cert, &authority); err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "%[1]s.crt and %[1]s.key are valid until %s\n", base, cert.NotAfter.Format(time.DateOnly))
 		}
-		base := filepath.Join(dir, host)
-		if err := writeKeyPair(base, cert, &authority); err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%[1]s.crt and %[1]s.key are valid until %s\n", base, cert.NotAfter.Format(time.DateOnly))
 	}
 	return nil
+}
+
+// hostCertificate returns the template of a certificate for host and the DNS name of its holder.
+func hostCertificate(host, name string, days int, authority *x509.Certificate) *x509.Certificate {
+	cert := newCertificate(host, days)
+	cert.NotAfter = slices.MinFunc([]time.Time{cert.NotAfter, authority.NotAfter}, time.Time.Compare)
+	cert.KeyUsage, cert.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	if name == certs.Name {
+		cert.ExtKeyUsage = append(cert.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+	}
+	cert.DNSNames = []string{name}
+	if ip := net.ParseIP(host); ip != nil {
+		cert.IPAddresses = []net.IP{ip}
+	} else if host != certs.Name {
+		cert.DNSNames = append(cert.DNSNames, host)
+	}
+	return cert
 }
 
 // openAuthority loads the certificate authority in dir. If neither of its files exists,

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/deploy/process"
 )
 
@@ -26,11 +24,7 @@ func check(out io.Writer, cfg Config) error {
 	if cfg.Driver == processDriver {
 		cfg.RedisServer, cfg.RedisSentinel, errPrograms = process.Programs(cfg.RedisServer, cfg.RedisSentinel)
 	}
-	var errTLS error
-	if cfg.TLSCertFile != "" {
-		_, errTLS = certs.Open(cfg.tlsFiles(), slog.New(slog.DiscardHandler))
-	}
-	if err := errors.Join(errName, errPrograms, errTLS); err != nil {
+	if err := errors.Join(errName, errPrograms, cfg.checkTLSFiles()); err != nil {
 		return err
 	}
 	for _, note := range cfg.notes {

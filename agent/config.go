@@ -101,6 +101,11 @@ type Config struct {
 	TLSCertFile string `koanf:"tls_cert_file"`
 	TLSKeyFile  string `koanf:"tls_key_file"`
 	TLSCAFile   string `koanf:"tls_ca_file"`
+	// RedisTLSCertFile and RedisTLSKeyFile hold the certificate for the Redis and Sentinel
+	// servers of clusters with TLS. TLSCAFile must sign it, for the DNS name framedb-redis and
+	// not for framedb-agent. Replaced files reach the running servers.
+	RedisTLSCertFile string `koanf:"redis_tls_cert_file"`
+	RedisTLSKeyFile  string `koanf:"redis_tls_key_file"`
 	// TLSOptional also allows plaintext connections in both directions, for a rolling
 	// migration to TLS.
 	TLSOptional bool `koanf:"tls_optional"`

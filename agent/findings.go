@@ -42,6 +42,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, cameraFindings(a.ingest.intake.Inputs())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
+		list = append(list, a.redisCertificateFindings(time.Now())...)
 	}
 	for _, what := range a.ingest.degraded() {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: a.node, What: what,
@@ -128,6 +129,10 @@ func missedByGossip(members []cluster.Member, servers []wire.RaftServer) (list [
 }
 
 func certificateFindings(node wire.NodeName, expires, now time.Time) []wire.Finding {
+	return expiryFindings(node, "certificate", "tls_cert_file and tls_key_file", expires, now)
+}
+
+func expiryFindings(node wire.NodeName, what, files string, expires, now time.Time) []wire.Finding {
 	if expires.Sub(now) >= renewBefore {
 		return nil
 	}
@@ -136,8 +141,8 @@ func certificateFindings(node wire.NodeName, expires, now time.Time) []wire.Find
 		grade, verb = wire.GradeWrong, "expired"
 	}
 	return []wire.Finding{{Grade: grade, Check: findings.TLS, Node: node,
-		What:   fmt.Sprintf("the certificate of agent %s %s at %s", node, verb, expires.UTC().Format(time.RFC3339)),
-		Remedy: "Replace its tls_cert_file and tls_key_file. The agent reads them again within seconds."}}
+		What:   fmt.Sprintf("the %s of agent %s %s at %s", what, node, verb, expires.UTC().Format(time.RFC3339)),
+		Remedy: "Replace its " + files + ". The agent reads them again within seconds."}}
 }
 
 func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataLoss, now time.Time) (list []wire.Finding) {

@@ -75,7 +75,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	driver, err := kubernetes.New(kubernetes.Config{
-		Layout: a.cfg.layout(), Client: client, Node: a.node, Password: a.password, Shared: a.shared(), Passwords: a.acceptedPasswords, Logger: a.log,
+		Layout: a.cfg.layout(), Client: client, Node: a.node, Password: a.password, Shared: a.shared(), Passwords: a.acceptedPasswords, TLS: a.redisTLS, Logger: a.log,
 	})
 	if err != nil {
 		return err

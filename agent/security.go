@@ -38,7 +38,7 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 // secretFiles returns the paths of the files that hold secrets. The path of a file that is
 // not configured is empty.
 func (c *Config) secretFiles() []string {
-	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile}
+	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile, c.RedisTLSKeyFile}
 	for _, t := range c.BackupTargets {
 		files = append(files, t.SecretKeyFile)
 	}

@@ -17,7 +17,7 @@ func (a *agent) openFrameCache(context.Context) error {
 	}
 	masters := framecache.NewClusters(a.store.View, a.sentinels, a.password, a.log)
 	store, err := framecache.New(framecache.Config{
-		Limit: limit, Masters: masters, Password: a.password, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Limit: limit, Masters: masters, Password: a.password, TLS: a.redisTLS, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 	})
 	if err != nil {
 		return err

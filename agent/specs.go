@@ -21,6 +21,9 @@ func (s specs) Check(spec *wire.ClusterSpec) error {
 	if driver := s.agent.driver.Name(); driver != kubernetesDriver && !spec.Kubernetes.IsZero() {
 		return wire.InField("kubernetes", wire.Errorf(wire.CodeInvalidArgument, "this deployment uses the %s driver, which runs no pods: omit this field", driver))
 	}
+	if _, err := s.agent.redisTLS.Bundle(); spec.TLS && err != nil {
+		return err
+	}
 	return kubernetes.CheckSpec(spec)
 }
 

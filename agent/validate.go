@@ -48,6 +48,8 @@ func (c *Config) Validate() error {
 		{certs.CertField, checkReadable(c.TLSCertFile)},
 		{certs.KeyField, checkReadable(c.TLSKeyFile)},
 		{certs.CAField, checkReadable(c.TLSCAFile)},
+		{certs.RedisCertField, checkReadable(c.RedisTLSCertFile)},
+		{certs.RedisKeyField, checkReadable(c.RedisTLSKeyFile)},
 		{"api_tokens_file", checkTokens(c.APITokensFile, "")},
 		{"narrow_tokens_file", checkTokens(c.APITokensFile, c.NarrowTokensFile)},
 		{"page_host", checkEach(c.PageHosts, checkPageHost)},
@@ -93,7 +95,7 @@ func (c *Config) checkTLS() (wrong []error) {
 		wrong = append(wrong, wire.InField("tls_optional", wire.Errorf(wire.CodeInvalidArgument,
 			"requires TLS: give tls_cert_file, tls_key_file and tls_ca_file, or leave it out")))
 	}
-	return wrong
+	return append(wrong, c.checkRedisTLS())
 }
 
 // asInvalid gives CodeInvalidArgument to an error without a code.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects/pool"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -18,6 +19,8 @@ type Client struct {
 	written writeIndex
 	places  *places
 	opened  *pool.Pool // connections of Objects
+	// authority verifies Redis and Sentinel.
+	authority *redisdial.Authority
 	// silence is maxSilence, except in tests.
 	silence time.Duration
 }
@@ -34,7 +37,8 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, agents: agents, silence: maxSilence}
 	c.places = newPlaces(c)
-	c.opened = pool.New(pool.Config{Locator: c.places, Logger: cfg.Logger})
+	c.authority = redisdial.NewAuthority(keepAuthority, c.fetchAuthority)
+	c.opened = pool.New(pool.Config{Locator: c.places, Authority: c.authority, Directory: directory{c}, Logger: cfg.Logger})
 	return c, nil
 }
 

@@ -96,6 +96,7 @@ func open(ctx context.Context, c *Client, cfg Config) (*FrameDB, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.authority.Set(status.CA)
 	password, err := findPassword(ctx, c, cfg)
 	if err != nil {
 		return nil, err
@@ -106,7 +107,7 @@ func open(ctx context.Context, c *Client, cfg Config) (*FrameDB, error) {
 	}
 	db := &FrameDB{
 		client: c, cfg: cfg, log: cfg.Logger, password: password, tags: tags,
-		sentinels: sentinel.New(sentinel.Config{Password: password, Logger: cfg.Logger}),
+		sentinels: sentinel.New(sentinel.Config{Password: password, Authority: c.authority, Logger: cfg.Logger}),
 		routes:    map[wire.SourceID]*sourceRoute{},
 		clusters:  map[wire.ClusterName]*frames.Cluster{},
 		readers:   map[wire.SourceID]*framesChannel{},

@@ -184,7 +184,7 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 		User: wire.DefaultStorageUser, Database: wire.DefaultDatabase,
 	}
 	if row.External != nil {
-		place.User, place.Database, place.TLS = row.External.User, row.External.Database, row.External.TLS
+		place.User, place.Database, place.TLS, place.CA = row.External.User, row.External.Database, row.External.TLS, row.External.CA
 	}
 	// A socket path is valid only on the server's own node.
 	if localNode, err := c.agents.localNode(ctx); err == nil && localNode != "" && localNode == row.Status.Node {

@@ -111,6 +111,7 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 	if id != "" {
 		req.Header.Set(wire.HeaderRequestID, string(id))
 	}
+	req.Header.Set(wire.HeaderRedisTLS, "true")
 	c.written.demand(req)
 	res, err := a.do(req)
 	if err != nil {

@@ -96,6 +96,7 @@ type Member struct {
 	Node     wire.NodeName
 	Redis    Process
 	Sentinel Process
+	TLS      MemberTLS
 }
 
 // Process is one server of a member.

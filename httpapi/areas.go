@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/compat"
@@ -63,6 +64,14 @@ func newShared(cfg *Config) (s shared, err error) {
 	return s, err
 }
 
+// authority returns the CA certificates of Redis and Sentinel, or nil.
+func (cfg *Config) authority() *redisdial.Authority {
+	if cfg.Sentinels == nil {
+		return nil
+	}
+	return cfg.Sentinels.Dialer().Authority
+}
+
 // forget drops the metrics of a removed cluster.
 func (cfg *Config) forget(name wire.ClusterName) {
 	if cfg.Counters != nil {
@@ -97,7 +106,7 @@ func newAreas(cfg *Config, s *shared) areas {
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,
-			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
+			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Others: s.others, Stopping: s.stopping,
 		}),

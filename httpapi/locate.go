@@ -68,7 +68,7 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		User: wire.DefaultStorageUser, Database: wire.DefaultDatabase,
 	}
 	if p.External != nil {
-		place.User, place.Database, place.TLS = p.External.User, p.External.Database, p.External.TLS
+		place.User, place.Database, place.TLS, place.CA = p.External.User, p.External.Database, p.External.TLS, p.External.CA
 	}
 	if p.Status.Node == l.Node {
 		place.Socket = p.Status.Socket

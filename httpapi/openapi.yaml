@@ -2418,6 +2418,7 @@ components:
           quorum: {$ref: '#/components/schemas/Quorum'}
           <<: &settings
             enable_metrics: {type: boolean}
+            tls: {type: boolean, description: 'Redis and Sentinel accept only TLS on their TCP ports'}
             backup: {type: boolean, description: append-only file}
             across_nodes: {type: boolean, description: 'each member runs on a different node of the tag; needs 3 replicas and 3 nodes, and is chosen at creation'}
             max_memory: {type: integer, minimum: 0, description: "memory limit of each member in bytes, at least 1048576; 0 sets no explicit limit"}
@@ -2453,6 +2454,7 @@ components:
             phase: {$ref: '#/components/schemas/Phase'}
             reason: {type: string}
             observed_generation: {type: integer}
+            tls: {type: string, enum: [switching, 'on'], description: 'how Redis and Sentinel are reached over TCP; absent for plaintext'}
             ready_members: {type: integer}
             stable_address: {$ref: '#/components/schemas/Endpoint'}
             master: {$ref: '#/components/schemas/FrameDBID'}
@@ -2495,6 +2497,7 @@ components:
         reason: {type: string}
         host: {type: string}
         port: {$ref: '#/components/schemas/Port'}
+        tls: {type: string, enum: [switching, 'on'], description: 'how Redis and Sentinel are reached over TCP; absent for plaintext'}
         sentinel_port: {$ref: '#/components/schemas/Port'}
         socket: {type: string, description: 'unix socket, when it runs on the node of the agent that answers'}
         modify_index: {type: integer}
@@ -2692,6 +2695,7 @@ components:
         user: {type: string, description: default root}
         database: {type: string, description: default framedb}
         tls: {type: boolean}
+        ca: {type: string, description: 'certificates in PEM format that verify the server instead of those of the system; requires tls'}
     BackupPlan:
       type: object
       required: [schedule, target]
@@ -2913,6 +2917,7 @@ components:
         version: {type: string}
         driver: {type: string}
         socket: {type: string}
+        ca: {type: string, description: 'certificates in PEM format that verify Redis and Sentinel'}
         socket_dir: {type: string}
         leader: {type: string, description: empty while there is none}
         index: {type: integer}

@@ -119,7 +119,7 @@ func (c *cluster) serve(ctx context.Context) error {
 		return err
 	}
 	s := &session{store: c.store, master: master, frames: map[string]*frame{}}
-	cfg := tracking.Config{Network: "unix", Address: socket, Password: c.store.cfg.Password, Changed: s.changed}
+	cfg := tracking.Config{Network: "unix", Address: socket, Password: c.store.cfg.Password, Dialer: c.store.cfg.TLS.Dialer(c.name), Changed: s.changed}
 	if socket == "" {
 		cfg.Network, cfg.Address = "tcp", net.JoinHostPort(master.Host, strconv.Itoa(master.Port))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/crashlog"
 )
 
@@ -35,7 +36,8 @@ type Config struct {
 	// memory counts toward the agent's memory limit.
 	Limit      int64
 	Masters    Masters
-	Password   string // of Redis
+	Password   string      // of Redis
+	TLS        *deploy.TLS // nil if the agent has no certificates
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 	// Crashes records the panics that close a connection; nil for none.

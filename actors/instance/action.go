@@ -18,7 +18,7 @@ type Action interface {
 type Apply struct {
 	Spec wire.ClusterSpec
 	// Generation is the generation of Spec. It is 0 if Spec was enlarged because surplus
-	// members cannot leave yet.
+	// members cannot leave yet, or if its TLS cannot change yet.
 	Generation uint64
 }
 

@@ -81,6 +81,6 @@ func (i *Instance) tellChildren(c actor.Context, s seen) {
 		c.Send(i.publisher, routing.Master{Endpoint: s.master})
 	}
 	if s.any {
-		c.Send(i.watch, follow{s.sentinels, s.members})
+		c.Send(i.watch, follow{s.sentinels, s.members, s.tls})
 	}
 }

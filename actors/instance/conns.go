@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -23,6 +24,7 @@ type Conns struct {
 
 	mu      sync.Mutex
 	closed  bool
+	dialer  redisdial.Dialer                // guarded by mu
 	clients map[wire.Endpoint]*redis.Client // guarded by mu
 }
 
@@ -42,6 +44,7 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	rdb := redis.NewClient(&redis.Options{
 		Addr:     net.JoinHostPort(e.Host, strconv.Itoa(e.Port)),
 		Password: c.password,
+		Dialer:   c.dialer.Dial,
 		// The next round retries. A retry here would only prolong this one.
 		MaxRetries:               -1,
 		ReadBufferSize:           4 << 10, // replies are short, and there are many connections
@@ -63,6 +66,17 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 		rdb.Close()
 	}
 	return rdb
+}
+
+// use sets the dialer, and closes the connections of another one.
+func (c *Conns) use(dialer redisdial.Dialer) {
+	c.mu.Lock()
+	changed := dialer != c.dialer
+	c.dialer = dialer
+	c.mu.Unlock()
+	if changed {
+		c.Keep(nil)
+	}
 }
 
 // Keep closes the connections to all members that are not in list.

@@ -31,6 +31,10 @@ type Member struct {
 	InfoErr error
 	// Says is the report of its Sentinel; valid if Says.Err is nil.
 	Says sentinel.Report
+
+	// marker is the result of askMarker; valid if markerErr is nil. A cluster without TLS is not asked.
+	marker    string
+	markerErr error
 }
 
 // Info is the state that one Redis reports.

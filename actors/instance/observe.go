@@ -30,17 +30,20 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 		o.Members = append(o.Members, Member{Member: m, Says: sentinel.Report{Err: errNotRunning}, InfoErr: errNotRunning})
 	}
 	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName,
-		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName)
+		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName, tlsPortName, tlsFileName)
 	var asking job.Group
 	asking.Go(func() { w.askSentinels(ctx, &o) })
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Redis.Running {
 			asking.Go(func() { m.Info, m.InfoErr = w.askRedis(ctx, m.redis(), parameters) })
 		}
+		if m := &o.Members[i]; m.Sentinel.Running && w.cfg.Sentinels.Dialer().TLS != wire.TLSOff {
+			asking.Go(func() { m.marker, m.markerErr = w.askMarker(ctx, m.sentinel()) })
+		}
 	}
 	asking.Wait()
 	o.skipped = skippedSettings(spec.Settings, o.Members)
-	w.cfg.Record.conns.Keep(endpoints(o.Members))
+	w.cfg.Record.conns.Keep(append(endpoints(o.Members), o.sentinels()...))
 	return o
 }
 

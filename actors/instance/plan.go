@@ -55,6 +55,7 @@ type Past struct {
 	stable wire.Endpoint
 	// logged is the last plan that was logged, so that a repeated plan is logged once.
 	logged string
+	tls    tlsPast
 }
 
 // Plan holds the actions of one round, in order, and the report to store afterwards.
@@ -83,11 +84,13 @@ func MakePlan(in Input) Plan {
 		p.demote()
 		p.unfence()
 		p.configure()
-		if !p.failover() && !p.chosenDied() && !p.apply() {
-			p.restart()
+		if !p.secure() {
+			if !p.failover() && !p.chosenDied() && !p.apply() {
+				p.restart()
+			}
+			p.setSentinels()
+			p.resetSentinel()
 		}
-		p.setSentinels()
-		p.resetSentinel()
 		p.serveTag()
 		p.serveMaster()
 	}
@@ -206,6 +209,9 @@ func (p *planner) apply() bool {
 	spec, generation := p.Cluster.ClusterSpec, p.Cluster.Generation
 	if p.shrinks() && !p.mayShrink() && !p.surgeAbandoned() {
 		spec.Replicas, generation = p.present(), 0
+	}
+	if p.tlsDeferred() {
+		spec.TLS, generation = !spec.TLS, 0
 	}
 	if generation != 0 && (p.Past.Applied != generation || p.shrinks()) || !p.allRun(spec.Replicas) || p.Seen.FilesLost {
 		p.do(Apply{Spec: spec, Generation: generation})

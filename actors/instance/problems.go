@@ -13,7 +13,8 @@ func (p *planner) problems() []string {
 	all := p.memberProblems()
 	all = append(all, p.masterProblems()...)
 	all = append(all, p.sentinelProblems()...)
-	return append(all, p.syncProblems()...)
+	all = append(all, p.syncProblems()...)
+	return append(all, p.tlsProblems()...)
 }
 
 // oneSentence returns the first problem and the number of others.

@@ -97,7 +97,7 @@ func phase(old wire.Phase, well bool) wire.Phase {
 // settled reports whether the newest spec is in effect: the driver has applied it, no
 // member is leaving and no setting differs.
 func (p *planner) settled() bool {
-	if p.Past.Applied != p.Cluster.Generation || p.shrinks() {
+	if p.Past.Applied != p.Cluster.Generation || p.shrinks() || p.Cluster.Status.TLS != p.wantedTLS() {
 		return false
 	}
 	return !slices.ContainsFunc(p.actions, func(a Action) bool {
@@ -122,7 +122,7 @@ func (p *planner) instance(m *Member) wire.Instance {
 	row := wire.Instance{
 		ID: m.ID, Kind: wire.KindMemory, Cluster: p.Cluster.Name, NodeTag: p.Cluster.NodeTag, Node: m.Node,
 		Role: wire.RoleUnknown, Host: m.Redis.Host, Port: m.Redis.Port,
-		SentinelPort: m.Sentinel.Port, Socket: m.Redis.Socket,
+		SentinelPort: m.Sentinel.Port, Socket: m.Redis.Socket, TLS: p.Cluster.Status.TLS,
 	}
 	if m.Answers() {
 		row.Role = m.Info.Role

@@ -9,12 +9,16 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 )
 
 // follow tells the watch which Sentinels and which Redis members run.
-type follow struct{ sentinels, members []wire.Endpoint }
+type follow struct {
+	sentinels, members []wire.Endpoint
+	tls                wire.TLSState
+}
 
 func (follow) IgnoreDeadLetterLogging() {}
 
@@ -40,7 +44,7 @@ func (w *watch) Receive(c actor.Context) {
 	case *actor.Restarting:
 		w.cfg.Record.Poke() // the round tells the new watch what to follow
 	case follow:
-		if !slices.Equal(w.to.sentinels, msg.sentinels) || !slices.Equal(w.to.members, msg.members) {
+		if !slices.Equal(w.to.sentinels, msg.sentinels) || !slices.Equal(w.to.members, msg.members) || w.to.tls != msg.tls {
 			w.stop()
 			w.listen(msg)
 		}
@@ -56,12 +60,13 @@ func (w *watch) stop() {
 
 func (w *watch) listen(to follow) {
 	w.to = to
+	sentinels := w.cfg.Sentinels.Using(to.tls)
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(w.jobs.Context())
 	if len(to.sentinels) > 0 {
 		w.jobs.Go(func(context.Context) {
 			// WatchFailovers reconnects by itself and returns only ctx's error.
-			_ = w.cfg.Sentinels.WatchFailovers(ctx, to.sentinels, w.cfg.Record.Poke, func(old wire.Endpoint, promoted bool) {
+			_ = sentinels.WatchFailovers(ctx, to.sentinels, w.cfg.Record.Poke, func(old wire.Endpoint, promoted bool) {
 				if slices.Contains(to.members, old) {
 					w.jobs.Go(func(context.Context) { w.hold(ctx, old, promoted) })
 				}
@@ -69,7 +74,7 @@ func (w *watch) listen(to follow) {
 		})
 	}
 	for _, member := range to.members {
-		w.jobs.Go(func(context.Context) { w.watchMember(ctx, member) })
+		w.jobs.Go(func(context.Context) { w.watchMember(ctx, sentinels.Dialer(), member) })
 	}
 }
 
@@ -90,11 +95,12 @@ func (w *watch) hold(ctx context.Context, old wire.Endpoint, promoted bool) {
 
 // watchMember keeps an idle connection to a member and triggers a round when the
 // connection closes. Redis applies no idle timeout to the connection.
-func (w *watch) watchMember(ctx context.Context, member wire.Endpoint) {
+func (w *watch) watchMember(ctx context.Context, dialer redisdial.Dialer, member wire.Endpoint) {
 	for next := time.Now(); retry.Sleep(ctx, time.Until(next)); {
 		next = time.Now().Add(w.cfg.Timing.Unready)
-		dialer := net.Dialer{Timeout: askTimeout}
-		conn, err := dialer.DialContext(ctx, "tcp", address(member))
+		dialing, cancel := context.WithTimeout(ctx, askTimeout)
+		conn, err := dialer.Dial(dialing, "tcp", address(member))
+		cancel()
 		if err != nil {
 			continue
 		}

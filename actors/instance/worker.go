@@ -40,6 +40,7 @@ type seen struct {
 	// sentinels and members list the running servers; valid if any is true.
 	any                bool
 	sentinels, members []wire.Endpoint
+	tls                wire.TLSState
 }
 
 // round observes, plans and acts once. The caller must hold the cluster's round.Turn.
@@ -56,6 +57,7 @@ func (w *worker) round(ctx context.Context) result {
 	if !ok {
 		return result{Outcome: round.Outcome{Gone: true}}
 	}
+	w.useTLS(in.Cluster.Status.TLS)
 	if in.Cluster.Status.Phase != wire.PhaseRemoving {
 		in.Seen = w.observe(limited, &in.Cluster.ClusterSpec)
 		w.cfg.Record.saw(in.Seen)
@@ -129,7 +131,7 @@ func (w *worker) input() (Input, bool) {
 }
 
 func (w *worker) outcome(in *Input, plan *Plan) result {
-	res := result{Outcome: round.Outcome{Ready: true}, seen: seen{any: in.Seen.Err == nil, sentinels: in.Seen.sentinels()}}
+	res := result{Outcome: round.Outcome{Ready: true}, seen: seen{any: in.Seen.Err == nil, sentinels: in.Seen.sentinels(), tls: plan.Report.Status.TLS}}
 	for i := range in.Seen.Members {
 		if m := &in.Seen.Members[i]; m.Redis.Running {
 			res.seen.members = append(res.seen.members, m.redis())
@@ -227,6 +229,8 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	case DropWriters:
 		w.dropWriters(ctx, a)
 		return nil
+	case tlsAction:
+		return w.doTLS(ctx, a)
 	case Purge:
 		return w.purge(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/round"
+	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/raftstore/state"
@@ -74,7 +75,7 @@ func atWork(t *testing.T) (*hands, *worker) {
 	h.do(state.CreateClusters{Names: []wire.ClusterName{"x"}, Spec: wire.ClusterSpec{NodeTag: "tag", Replicas: 1, Quorum: 1}})
 	h.do(state.AssignOwner{Item: state.Item{Cluster: "x"}, Owner: "n1"})
 	return h, &worker{now: time.Now, cfg: Config{
-		Cluster: "x", Node: "n1", Epoch: 1, Store: h, Driver: h, Tags: h, Lease: h,
+		Cluster: "x", Node: "n1", Epoch: 1, Store: h, Driver: h, Tags: h, Lease: h, Sentinels: sentinel.New(sentinel.Config{}),
 		Record: NewRecord("", round.NewTurn()), Logger: slog.New(slog.DiscardHandler), Timing: DefaultTiming(),
 	}}
 }

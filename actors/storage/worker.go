@@ -129,7 +129,7 @@ func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *
 		at.Socket = seen.Socket
 	}
 	if e := row.External; e != nil {
-		at.User, at.Database, at.TLS = e.User, e.Database, e.TLS
+		at.User, at.Database, at.TLS, at.CA = e.User, e.Database, e.TLS, e.CA
 	}
 	return at
 }

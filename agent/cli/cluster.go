@@ -81,6 +81,9 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 	t.row("Backup", onOff(c.Backup))
 	t.row("Metrics", onOff(c.EnableMetrics))
 	t.row("Failover", fmt.Sprintf("down after %v, timeout %v, %d at once", millis(c.DownAfter), millis(c.FailoverTimeout), c.ParallelSyncs))
+	if c.Status.TLS != wire.TLSOff {
+		t.row("TLS", c.Status.TLS)
+	}
 	if len(c.Settings) > 0 {
 		t.row("Settings", settingsLine(c.Settings))
 	}

@@ -39,6 +39,7 @@ the creation continues and the exit code is 5.`,
 	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
+	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
 	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
 	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m0s)")

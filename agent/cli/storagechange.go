@@ -19,6 +19,7 @@ import (
 // storageFlags are the flags that storage create and update share.
 type storageFlags struct {
 	size, parameters string
+	caFile           string
 	pods             string
 	external         wire.ExternalStorage
 	exclusive        bool
@@ -36,6 +37,7 @@ func (o *storageFlags) add(cmd *cobra.Command) {
 	f.StringVar(&o.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
 	f.StringVar(&o.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
 	f.BoolVar(&o.external.TLS, "external-tls", false, "connect to that server by TLS")
+	f.StringVar(&o.caFile, "external-ca", "", "PEM file with the authority of that server's certificate; implies --external-tls")
 	f.BoolVar(&o.exclusive, "exclusive", false, "no other program writes into data_table: treat any mismatch as corruption")
 	f.StringVar(&o.backup.Schedule, "backup", "", `when to back it up: a cron line in UTC, or "@every 6h", "@daily" and the like`)
 	f.StringVar(&o.backup.Target, "backup-target", "", "a backup target from the agents' configuration")
@@ -52,9 +54,16 @@ func (o *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err err
 	if given("exclusive") {
 		u.Exclusive = &o.exclusive
 	}
-	switch external := given("external-user") || given("external-database") || given("external-tls"); {
+	switch external := given("external-user") || given("external-database") || given("external-tls") || given("external-ca"); {
 	case given("external"):
 		u.External = &o.external
+		if given("external-ca") {
+			ca, err := textfile.Read(o.caFile)
+			if err != nil || len(ca) == 0 {
+				return u, usagef(cmd, "--external-ca %s: give a readable PEM file", quoted(o.caFile))
+			}
+			o.external.TLS, o.external.CA = true, string(ca)
+		}
 	case external:
 		return u, usagef(cmd, "give --external host:port, too")
 	}

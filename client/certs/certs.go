@@ -19,6 +19,9 @@ import (
 // instead of the address, because agent addresses change.
 const Name = "framedb-agent"
 
+// RedisName is the DNS name that the certificate of every Redis and Sentinel must contain.
+const RedisName = "framedb-redis"
+
 // Files holds the paths of PEM files.
 type Files struct {
 	// Cert is the agent's certificate, followed by any intermediates. Key is its private key.
@@ -43,6 +46,7 @@ type Certs struct {
 	files Files
 	log   *slog.Logger
 	now   func() time.Time
+	load  func(now time.Time) (*material, error)
 
 	mu      sync.Mutex
 	read    *material // guarded by mu
@@ -57,6 +61,9 @@ type material struct {
 	server  *tls.Config // accepts any client; nil without Files.Cert
 	agents  *tls.Config // accepts only agents; nil without Files.Cert
 	expires time.Time
+
+	authority []byte // PEM
+	bundle    []byte // see Certs.Bundle
 }
 
 // Open loads the files. If they are later replaced by invalid files, the returned Certs
@@ -65,17 +72,19 @@ type material struct {
 // Open returns an ErrInvalidArgument with the file's configuration key if a file is
 // unreadable, or if the certificate is not signed by the authority, has expired, lacks
 // [Name], or does not allow both server and client authentication.
-func Open(files Files, log *slog.Logger) (*Certs, error) {
-	c := &Certs{files: files, log: log, now: time.Now}
+func Open(files Files, log *slog.Logger) (*Certs, error) { return open(files, log, files.read) }
+
+func open(files Files, log *slog.Logger, load func(time.Time) (*material, error)) (*Certs, error) {
+	c := &Certs{files: files, log: log, now: time.Now, load: load}
 	var err error
 	c.stamp, c.checked = files.stamp(), c.now()
-	if c.read, err = files.read(c.now()); err != nil {
+	if c.read, err = load(c.now()); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// Expires returns the expiry time of the agent's certificate.
+// Expires returns the expiry time of the certificate.
 func (c *Certs) Expires() time.Time { return c.current().expires }
 
 // current reloads changed files and returns the latest valid contents.
@@ -91,7 +100,7 @@ func (c *Certs) current() *material {
 	if stamp == c.stamp {
 		return c.read
 	}
-	read, err := c.files.read(now)
+	read, err := c.load(now)
 	if err != nil { // retried later, because the certificate may not be valid yet
 		if stamp != c.failed {
 			c.log.Error("the new TLS files cannot be used; keeping the previous certificates", "err", err)
@@ -124,7 +133,7 @@ func (f Files) read(now time.Time) (*material, error) {
 	if !roots.AppendCertsFromPEM(pem) {
 		return nil, invalid(CAField, "%s has no certificate: give the authority's certificates in PEM format", f.CA)
 	}
-	m := &material{client: &tls.Config{RootCAs: roots, ServerName: Name, MinVersion: tls.VersionTLS12}}
+	m := &material{client: &tls.Config{RootCAs: roots, ServerName: Name, MinVersion: tls.VersionTLS12}, authority: certificatesIn(pem)}
 	if f.Cert == "" {
 		return m, nil
 	}
@@ -135,12 +144,7 @@ func (f Files) read(now time.Time) (*material, error) {
 	if err != nil {
 		return nil, invalid(KeyField, "%v", err)
 	}
-	intermediates := x509.NewCertPool()
-	for _, der := range cert.Certificate[1:] {
-		if one, err := x509.ParseCertificate(der); err == nil {
-			intermediates.AddCert(one)
-		}
-	}
+	intermediates := intermediatesOf(cert)
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		_, err := cert.Leaf.Verify(x509.VerifyOptions{
 			DNSName: Name, Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
@@ -157,6 +161,16 @@ func (f Files) read(now time.Time) (*material, error) {
 		VerifyConnection: func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(Name) },
 	}
 	return m, nil
+}
+
+func intermediatesOf(cert tls.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, der := range cert.Certificate[1:] {
+		if one, err := x509.ParseCertificate(der); err == nil {
+			pool.AddCert(one)
+		}
+	}
+	return pool
 }
 
 func plain(err error) error {

@@ -29,6 +29,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/internal/buffers"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -45,6 +46,12 @@ type Config struct {
 	// Sentinels locates the master. Several clusters may share one client. If it is nil, the
 	// Cluster creates and closes its own.
 	Sentinels *sentinel.Client
+	// Authority verifies the servers of a cluster with TLS. It is used only if Sentinels is
+	// nil; otherwise that client's authority applies.
+	Authority *redisdial.Authority
+	// Directory, if not nil, is asked when no master is found, because TLS may have been
+	// switched since the members were set.
+	Directory Directory
 	// PoolSize limits the connections to the master, and so the concurrent calls. Further
 	// calls wait. More connections than processor cores bring little benefit. The default is
 	// 16.
@@ -72,11 +79,13 @@ type Cluster struct {
 	lengths      lengths
 	listings     listings
 
-	mu      sync.Mutex
-	members []wire.Instance
-	link    *link // to the master; nil when it is not known
-	watch   *watch
-	closed  bool
+	mu        sync.Mutex
+	members   []wire.Instance
+	tls       wire.TLSState
+	rechecked time.Time // when the Directory was last asked
+	link      *link     // to the master; nil when it is not known
+	watch     *watch
+	closed    bool
 }
 
 // New returns a client for the cluster with the given members. It connects on first use.
@@ -91,11 +100,11 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Cluster {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Cluster{cfg: cfg, name: name, members: slices.Clone(members), resolving: make(chan struct{}, 1)}
+	c := &Cluster{cfg: cfg, name: name, members: slices.Clone(members), tls: tlsOf(members), resolving: make(chan struct{}, 1)}
 	c.log = cfg.Logger.With("cluster", name)
 	if cfg.Sentinels == nil {
 		c.ownSentinels = true
-		c.cfg.Sentinels = sentinel.New(sentinel.Config{Password: cfg.Password, Logger: cfg.Logger})
+		c.cfg.Sentinels = sentinel.New(sentinel.Config{Password: cfg.Password, Authority: cfg.Authority, Logger: cfg.Logger})
 	}
 	c.resolving <- struct{}{}
 	return c
@@ -104,17 +113,13 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Cluster {
 // Name returns the cluster's name.
 func (c *Cluster) Name() wire.ClusterName { return c.name }
 
-// SetMembers updates the addresses of the members and their Sentinels. Working connections
+// SetMembers updates the members' addresses and their TLS state. Working connections
 // to the master stay open.
 func (c *Cluster) SetMembers(members []wire.Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.members = slices.Clone(members)
-	if c.watch != nil && !slices.Equal(c.watch.sentinels, sentinelsOf(members)) {
-		c.watch.stop()
-		c.watch = nil
-		c.startWatchLocked()
-	}
+	c.updateLocked(tlsOf(members))
 }
 
 // Close closes all connections and waits for background goroutines. Calls in progress fail

@@ -38,6 +38,7 @@ type link struct {
 	socket   string // the unix socket that is used; "" is TCP
 	runID    string // identifies the server process
 	password string
+	connect  dialFunc
 	slots    chan struct{} // one element for each connection that is in use
 
 	// lost is set when probe or the go-redis client cannot connect to this process. The
@@ -51,15 +52,17 @@ type link struct {
 	rdb    *redis.Client
 }
 
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
 // conn is a pooled connection.
 type conn struct {
 	*resp.Conn
 	broken bool // has unread replies and must not be reused
 }
 
-func newLink(master wire.Endpoint, socket, password string, size int) *link {
+func newLink(master wire.Endpoint, socket, password string, size int, connect dialFunc) *link {
 	return &link{
-		master: master, socket: socket, password: password,
+		master: master, socket: socket, password: password, connect: connect,
 		slots: make(chan struct{}, size), inUse: map[*conn]struct{}{},
 	}
 }
@@ -184,10 +187,11 @@ func (l *link) dial(ctx context.Context) (*conn, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	network, addr := l.network()
-	c, err := resp.Dial(ctx, network, addr)
+	nc, err := l.connect(ctx, network, addr)
 	if err != nil {
 		return nil, "", err
 	}
+	c := resp.NewConn(nc)
 	end := c.Within(ctx, dialTimeout)
 	replies, err := c.Login(l.password, []string{"ROLE"}, []string{"INFO", "server"})
 	switch {
@@ -241,9 +245,8 @@ func (l *link) client() (*redis.Client, error) {
 			MaxActiveConns:           64, // each subscription needs one outside the pool
 			OnConnect:                func(ctx context.Context, cn *redis.Conn) error { return l.noteDial(ctx, l.check(ctx, cn)) },
 		}
-		dial := redis.NewDialer(opts)
 		opts.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := dial(ctx, network, addr)
+			conn, err := l.connect(ctx, network, addr)
 			return conn, l.noteDial(ctx, err)
 		}
 		l.rdb = redis.NewClient(opts)

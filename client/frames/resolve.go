@@ -3,6 +3,7 @@ package frames
 import (
 	"context"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -35,6 +36,7 @@ func (c *Cluster) master(ctx context.Context) (*link, error) {
 	}
 	l, err := c.find(ctx)
 	if err != nil {
+		c.recheckTLS()
 		return nil, err
 	}
 	c.log.Debug("found the master", "master", l.master, "socket", l.socket)
@@ -85,11 +87,11 @@ func (c *Cluster) find(ctx context.Context) (*link, error) {
 	c.mu.Lock()
 	members := c.members
 	c.mu.Unlock()
-	master, err := c.cfg.Sentinels.Master(ctx, sentinelsOf(members))
+	master, err := c.sentinels().Master(ctx, sentinelsOf(members))
 	if err != nil {
 		return nil, err
 	}
-	l := newLink(master, "", c.cfg.Password, c.cfg.PoolSize)
+	l := newLink(master, "", c.cfg.Password, c.cfg.PoolSize, c.dial)
 	first, runID, err := l.dial(ctx)
 	if err != nil {
 		return nil, err
@@ -112,7 +114,7 @@ func (c *Cluster) local(ctx context.Context, master wire.Endpoint, runID string,
 		if _, err := os.Stat(m.Socket); err != nil {
 			return nil // another machine
 		}
-		l := newLink(master, m.Socket, c.cfg.Password, c.cfg.PoolSize)
+		l := newLink(master, m.Socket, c.cfg.Password, c.cfg.PoolSize, c.dial)
 		cn, there, err := l.dial(ctx)
 		if err == nil && there != runID {
 			cn.Close()
@@ -136,6 +138,10 @@ type watch struct {
 	stop      context.CancelFunc
 }
 
+func (w *watch) covers(members []wire.Instance) bool {
+	return slices.Equal(w.sentinels, sentinelsOf(members))
+}
+
 func (c *Cluster) startWatchLocked() {
 	if c.watch != nil || c.closed {
 		return
@@ -145,7 +151,7 @@ func (c *Cluster) startWatchLocked() {
 	c.watch = &watch{sentinels: sentinels, stop: stop}
 	changed := make(chan struct{}, 1)
 	c.watchers.Go(func() {
-		c.cfg.Sentinels.Watch(ctx, sentinels, func() {
+		c.sentinels().Watch(ctx, sentinels, func() {
 			select {
 			case changed <- struct{}{}:
 			default:
@@ -169,7 +175,7 @@ func (c *Cluster) startWatchLocked() {
 func (c *Cluster) verify(ctx context.Context, sentinels []wire.Endpoint) {
 	pause := retry.NewBackoff(firstPause, maxPause)
 	for deadline := time.Now().Add(c.cfg.RetryFor); ; {
-		master, err := c.cfg.Sentinels.Master(ctx, sentinels)
+		master, err := c.sentinels().Master(ctx, sentinels)
 		if l, _ := c.known(); err == nil && l != nil && l.master != master {
 			c.log.Info("the master has changed", "from", l.master, "to", master)
 			c.drop(l)

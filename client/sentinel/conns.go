@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -23,14 +24,20 @@ type conns struct {
 	users    sync.WaitGroup // counts the holders of connections
 
 	mu        sync.Mutex
-	byServer  map[wire.Endpoint]*conn
+	byServer  map[target]*conn
 	nextSweep time.Time
 	closed    bool
 }
 
+// target is a server and the way to dial it.
+type target struct {
+	server wire.Endpoint
+	dialer redisdial.Dialer
+}
+
 // conn is the connection to one server, which may have to be dialled yet.
 type conn struct {
-	server   wire.Endpoint
+	target
 	password string
 	turn     chan struct{} // holds one token, which guards live
 	live     *resp.Conn
@@ -40,22 +47,23 @@ type conn struct {
 }
 
 func newConns(password string) *conns {
-	return &conns{password: password, byServer: map[wire.Endpoint]*conn{}}
+	return &conns{password: password, byServer: map[target]*conn{}}
 }
 
 // hold returns the connection to a server. It is not closed as idle until done is called.
-func (c *conns) hold(server wire.Endpoint) (cn *conn, done func(), err error) {
+func (c *conns) hold(dialer redisdial.Dialer, server wire.Endpoint) (cn *conn, done func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, nil, wire.Errorf(wire.CodeUnavailable, "the Sentinel client is closed")
 	}
 	c.sweepLocked(time.Now())
-	cn = c.byServer[server]
+	to := target{server, dialer}
+	cn = c.byServer[to]
 	if cn == nil {
-		cn = &conn{server: server, password: c.password, turn: make(chan struct{}, 1)}
+		cn = &conn{target: to, password: c.password, turn: make(chan struct{}, 1)}
 		cn.turn <- struct{}{}
-		c.byServer[server] = cn
+		c.byServer[to] = cn
 	}
 	cn.holders++
 	c.users.Add(1)
@@ -122,7 +130,7 @@ func (cn *conn) use(ctx context.Context, f func(*resp.Conn) error) error {
 
 func (cn *conn) try(ctx context.Context, f func(*resp.Conn) error) error {
 	if cn.live == nil {
-		live, err := dial(ctx, cn.server, cn.password)
+		live, err := dial(ctx, cn.dialer, cn.server, cn.password)
 		if err != nil {
 			return err
 		}
@@ -139,13 +147,14 @@ func (cn *conn) try(ctx context.Context, f func(*resp.Conn) error) error {
 }
 
 // dial connects and authenticates, within stepTimeout.
-func dial(ctx context.Context, server wire.Endpoint, password string) (*resp.Conn, error) {
+func dial(ctx context.Context, dialer redisdial.Dialer, server wire.Endpoint, password string) (*resp.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	c, err := resp.Dial(ctx, "tcp", addr(server))
+	nc, err := dialer.Dial(ctx, "tcp", addr(server))
 	if err != nil {
 		return nil, err
 	}
+	c := resp.NewConn(nc)
 	end := c.Within(ctx, stepTimeout)
 	_, err = c.Login(password)
 	if !end() || err != nil {

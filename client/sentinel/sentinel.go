@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -30,7 +31,9 @@ type Config struct {
 	// Password is used for both Sentinel and Redis. The login of wire.AppUser permits lookups
 	// only.
 	Password string
-	Logger   *slog.Logger // nil is silent
+	// Authority verifies the servers of clusters with TLS; see [Client.Using].
+	Authority *redisdial.Authority
+	Logger    *slog.Logger // nil is silent
 }
 
 // Client keeps one connection to each Sentinel and master that it has queried. Connections
@@ -38,6 +41,7 @@ type Config struct {
 type Client struct {
 	log     *slog.Logger
 	conns   *conns
+	dialer  redisdial.Dialer
 	silence time.Duration // silentFor, shortened in tests
 }
 
@@ -47,8 +51,19 @@ func New(cfg Config) *Client {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Client{log: log, conns: newConns(cfg.Password), silence: silentFor}
+	return &Client{log: log, conns: newConns(cfg.Password), dialer: redisdial.Dialer{Authority: cfg.Authority}, silence: silentFor}
 }
+
+// Using returns a client for clusters in the given TLS state. New's client uses plaintext.
+// Both share their connections, and closing one closes the other.
+func (c *Client) Using(state wire.TLSState) *Client {
+	using := *c
+	using.dialer.TLS = state
+	return &using
+}
+
+// Dialer returns the dialer with which the client connects.
+func (c *Client) Dialer() redisdial.Dialer { return c.dialer }
 
 // Close waits for requests in progress, at most a second, and closes the connections.
 // Later calls return ErrUnavailable. A Watch ends only with its own ctx.
@@ -137,7 +152,7 @@ func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) 
 //
 // Errors: ErrUnavailable, ctx.Err().
 func (c *Client) Role(ctx context.Context, server wire.Endpoint) (wire.Role, error) {
-	cn, done, err := c.conns.hold(server)
+	cn, done, err := c.conns.hold(c.dialer, server)
 	if err != nil {
 		return wire.RoleUnknown, err
 	}

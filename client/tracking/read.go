@@ -3,7 +3,6 @@ package tracking
 import (
 	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
@@ -19,7 +18,7 @@ type reader struct{ *resp.Conn }
 func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []any, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialWithin)
 	defer cancel()
-	nc, err := new(net.Dialer).DialContext(ctx, t.cfg.Network, t.cfg.Address)
+	nc, err := t.cfg.Dialer.Dial(ctx, t.cfg.Network, t.cfg.Address)
 	if err != nil {
 		return nil, nil, err
 	}

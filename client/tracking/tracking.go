@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/internal/resp"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -51,6 +52,7 @@ type Config struct {
 	Network  string // "tcp" or "unix"
 	Address  string // host:port, or the socket's path
 	Password string
+	Dialer   redisdial.Dialer
 	// Changed is called with keys that were read through the tracker and have
 	// changed since, in the order of the changes; nil stands for all keys. It must
 	// not block, nor call the tracker.

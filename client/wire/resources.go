@@ -77,6 +77,8 @@ type ClusterStatus struct {
 	// Sentinel. It is zero until the cluster has had a master, and while an agent
 	// of an older version is registered.
 	StableAddress Endpoint `json:"stable_address,omitzero"`
+	// TLS says how the servers are reached now. It follows ClusterSpec.TLS.
+	TLS TLSState `json:"tls,omitempty"`
 	// Owner is the node whose agent manages the cluster.
 	Owner NodeName `json:"owner,omitempty"`
 	// OwnerEpoch increases with each change of owner. It fences off the previous owner.
@@ -112,6 +114,8 @@ type Instance struct {
 	Port int    `json:"port"`
 	// SentinelPort is the port of the Sentinel beside a Redis member, on Host.
 	SentinelPort int `json:"sentinel_port,omitempty"`
+	// TLS is the ClusterStatus.TLS of a Redis member's cluster.
+	TLS TLSState `json:"tls,omitempty"`
 	// Socket is the unix socket path on Node, empty where there is none.
 	Socket      string `json:"socket,omitempty"`
 	ModifyIndex uint64 `json:"modify_index"`
@@ -291,6 +295,9 @@ type Status struct {
 	// SharedTags are the node tags on which several clusters are in use. They have
 	// no <tag>.sock; each cluster has its _<cluster>.sock.
 	SharedTags []NodeTag `json:"shared_tags,omitempty"`
+	// CA holds the certificates of the agent's tls_ca_file, in PEM format. Clients verify
+	// Redis and Sentinel against them.
+	CA string `json:"ca,omitempty"`
 	// Deployment identifies the deployment. It is empty until the agents have bootstrapped
 	// Raft. `framedb raft recover` assigns a new ID.
 	Deployment string               `json:"deployment"`

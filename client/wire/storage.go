@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/pem"
 	"net"
 	"regexp"
 	"strconv"
@@ -83,6 +84,9 @@ type ExternalStorage struct {
 	User     string `json:"user,omitempty"`     // default "root"
 	Database string `json:"database,omitempty"` // default DefaultDatabase; it must exist unless User may create it
 	TLS      bool   `json:"tls,omitempty"`
+	// CA holds the certificates, in PEM format, that verify the server instead of the
+	// system's. It requires TLS.
+	CA string `json:"ca,omitempty"`
 }
 
 // DefaultDatabase is the database that holds data_table.
@@ -293,7 +297,33 @@ func (e *ExternalStorage) validate() error {
 	if e.User == "" || len(e.User) > 80 || !isPrintable(e.User) || strings.ContainsAny(e.User, ":@/") {
 		return InField("external.user", Errorf(CodeInvalidArgument, "%q is no user: give up to 80 printable characters without ':', '@' and '/'", e.User))
 	}
+	if err := e.checkCA(); err != nil {
+		return InField("external.ca", err)
+	}
 	return nil
+}
+
+// MaxCA bounds ExternalStorage.CA, in bytes.
+const MaxCA = 256 << 10
+
+// checkCA checks only the PEM structure, because Raft's state machine calls it and parsers of
+// certificates change between versions of Go.
+func (e *ExternalStorage) checkCA() error {
+	block, rest := pem.Decode([]byte(e.CA))
+	switch {
+	case e.CA == "":
+		return nil
+	case !e.TLS:
+		return Errorf(CodeInvalidArgument, "it requires external.tls")
+	case len(e.CA) > MaxCA:
+		return Errorf(CodeInvalidArgument, "it has %d bytes: at most %d are allowed", len(e.CA), MaxCA)
+	}
+	for block != nil && block.Type == "CERTIFICATE" {
+		if block, rest = pem.Decode(rest); block == nil {
+			return nil
+		}
+	}
+	return Errorf(CodeInvalidArgument, "give the authority's certificates in PEM format, and no key")
 }
 
 func (p *BackupPlan) validate() error {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -26,6 +27,10 @@ type Config struct {
 	Password  string          `json:"password"`
 	Members   []wire.Endpoint `json:"members"`
 	Sentinels []wire.Endpoint `json:"sentinels"`
+	// TLS and CA say how the forwarder queries the servers. The TLS of its clients passes
+	// through it.
+	TLS wire.TLSState `json:"tls,omitempty"`
+	CA  string        `json:"ca,omitempty"`
 }
 
 // master represents one member's period as the master.
@@ -116,14 +121,15 @@ func (t *tracker) reload() error {
 	if err := json.Unmarshal(text, &cfg); err != nil {
 		return fmt.Errorf("read %s: %w", t.path, err)
 	}
-	if t.client != nil && cfg.Password != t.cfg.Password {
+	if t.client != nil && (cfg.Password != t.cfg.Password || cfg.CA != t.cfg.CA) {
 		t.client.Close()
 		t.client = nil
 	}
 	if t.client == nil {
-		t.client = sentinel.New(sentinel.Config{Password: cfg.Password})
+		authority := redisdial.NewAuthority(0, func(context.Context) (string, error) { return cfg.CA, nil })
+		t.client = sentinel.New(sentinel.Config{Password: cfg.Password, Authority: authority})
 	}
-	t.cfg = cfg
+	t.cfg, t.client = cfg, t.client.Using(cfg.TLS)
 	return nil
 }
 

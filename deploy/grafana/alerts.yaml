@@ -88,7 +88,7 @@ groups:
       summary: 'The disk at {{ $labels.instance }} is full.'
       runbook: docs/runbook.md#framedbdiskfull
   - alert: FrameDBCertificateExpiring
-    expr: framedb_tls_certificate_expires_seconds - time() < 7 * 86400
+    expr: framedb_tls_certificate_expires_seconds - time() < 7 * 86400 or framedb_redis_tls_certificate_expires_seconds - time() < 7 * 86400
     for: 5m
     labels: {severity: warning}
     annotations:

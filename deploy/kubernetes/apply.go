@@ -53,10 +53,14 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		Passwords: passwords, overrides: parsed,
 	}
 	design.Passwords.Peer = peer
+	if design.bundle, err = d.bundleOf(name, spec.TLS, s.secret); err != nil {
+		return err
+	}
 	design.Members, k.stays = keep(members, spec.Replicas, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
 	if err := d.applyObjects(ctx, k, &s, &design); err != nil {
 		return err
 	}
+	k.bundle = design.bundle
 	if strange := strangers(members); len(strange) > 0 {
 		if err := d.introduce(ctx, &design, strange); err != nil {
 			return err
@@ -220,7 +224,7 @@ func (d *Driver) release(ctx context.Context, design *Design, pods []pod, member
 	todo := decide(members, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
 	var problems []error
 	for _, o := range todo.give {
-		if err := d.servers.tell(ctx, ips[o.ordinal], peer, o, spec); err != nil {
+		if err := d.serversOf(name).tell(ctx, ips[o.ordinal], peer, o, spec); err != nil {
 			problems = append(problems, wire.Errorf(wire.CodeUnavailable, "could not assign a role to %s: %s: %v", name.Member(o.ordinal), o, err))
 			continue
 		}
@@ -229,12 +233,12 @@ func (d *Driver) release(ctx context.Context, design *Design, pods []pod, member
 	if spec.Replicas < guardedFrom {
 		for _, m := range members {
 			if m.redis == active {
-				problems = append(problems, wrap("allow writes without replicas", d.servers.unguard(ctx, ips[m.ordinal], peer)))
+				problems = append(problems, wrap("allow writes without replicas", d.serversOf(name).unguard(ctx, ips[m.ordinal], peer)))
 			}
 		}
 	}
 	for _, one := range outdated(members, design.Passwords.taken()) {
-		err := d.servers.admit(ctx, ips[one.ordinal], peer, one.port, design.Passwords.taken())
+		err := d.serversOf(name).admit(ctx, ips[one.ordinal], peer, one.port, design.Passwords.taken())
 		problems = append(problems, wrap("update the passwords of "+one.String(), err))
 	}
 	if ctx.Err() != nil {

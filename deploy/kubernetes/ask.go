@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
@@ -25,6 +26,8 @@ const askTimeout = time.Second
 // to another cluster by now, so calls by address log in with the cluster's own peer
 // password.
 type servers interface {
+	// using returns an interface that connects with dialer.
+	using(dialer redisdial.Dialer) servers
 	// redis records the state of a running Redis in m.
 	redis(ctx context.Context, ip, peer string, m *seen) error
 	// sentinel records the state of a running Sentinel in m.
@@ -45,16 +48,16 @@ type servers interface {
 }
 
 // realServers implements servers over the network.
-type realServers struct{}
+type realServers struct{ dialer redisdial.Dialer }
 
 var _ servers = realServers{}
 
 // ask calls f with a client for host:port. An empty user is the default user.
-func ask(ctx context.Context, host string, port int, user, password string, f func(context.Context, *redis.Client) error) error {
+func (r realServers) ask(ctx context.Context, host string, port int, user, password string, f func(context.Context, *redis.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	// Dial first, because go-redis writes refused connections to the standard log.
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	conn, err := r.dialer.Dial(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return err
 	}
@@ -77,8 +80,8 @@ func ask(ctx context.Context, host string, port int, user, password string, f fu
 	return f(ctx, rdb)
 }
 
-func (realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
-	return ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+func (r realServers) redis(ctx context.Context, ip, peer string, m *seen) error {
+	return r.ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 		info, err := rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
 		if err != nil {
 			return err
@@ -113,8 +116,8 @@ func (m *seen) readInfo(info string) {
 	m.empty = deploy.NeverSynced(info)
 }
 
-func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error {
-	return ask(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) (err error) {
+func (r realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error {
+	return r.ask(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) (err error) {
 		if m.sentinelTakes, err = redisacl.Read(ctx, rdb); err != nil {
 			return err
 		}
@@ -147,13 +150,13 @@ func (realServers) sentinel(ctx context.Context, ip, peer string, m *seen) error
 	})
 }
 
-func (realServers) tell(ctx context.Context, ip, peer string, o order, spec *wire.ClusterSpec) error {
+func (r realServers) tell(ctx context.Context, ip, peer string, o order, spec *wire.ClusterSpec) error {
 	if o.sentinel {
-		return ask(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+		return r.ask(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 			return watchMaster(ctx, rdb, peer, o.master, spec)
 		})
 	}
-	return ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+	return r.ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 		if o.promotes {
 			return errors.Join(rdb.Do(ctx, "REPLICAOF", "NO", "ONE").Err(), rdb.Do(ctx, admitReplicas...).Err())
 		}
@@ -195,8 +198,8 @@ func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wir
 	return nil
 }
 
-func (realServers) admit(ctx context.Context, ip, peer string, port int, logins redisacl.Logins) error {
-	return ask(ctx, ip, port, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+func (r realServers) admit(ctx context.Context, ip, peer string, port int, logins redisacl.Logins) error {
+	return r.ask(ctx, ip, port, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 		if port == sentinelPort {
 			return logins.Apply(ctx, rdb, redisacl.Sentinel)
 		}
@@ -204,14 +207,14 @@ func (realServers) admit(ctx context.Context, ip, peer string, port int, logins 
 	})
 }
 
-func (realServers) unguard(ctx context.Context, ip, peer string) error {
-	return ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+func (r realServers) unguard(ctx context.Context, ip, peer string) error {
+	return r.ask(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 		return rdb.ConfigSet(ctx, "min-replicas-to-write", "0").Err()
 	})
 }
 
-func (realServers) peerPassword(ctx context.Context, host, password string) (peer string, err error) {
-	err = ask(ctx, host, redisPort, "", password, func(ctx context.Context, rdb *redis.Client) error {
+func (r realServers) peerPassword(ctx context.Context, host, password string) (peer string, err error) {
+	err = r.ask(ctx, host, redisPort, "", password, func(ctx context.Context, rdb *redis.Client) error {
 		got, err := rdb.ConfigGet(ctx, "master*").Result()
 		if err == nil && got["masteruser"] == replicaUser {
 			peer = got["masterauth"]
@@ -230,7 +233,7 @@ func (d *Driver) queryServers(ctx context.Context, name wire.ClusterName, peer s
 		m.ordinal = p.ordinal
 		if p.redis.running {
 			m.redis = silent
-			asking.Go(func() { m.redisForeign = d.asked(name, redisContainer, m, d.servers.redis(ctx, p.ip, peer, m)) })
+			asking.Go(func() { m.redisForeign = d.asked(name, redisContainer, m, d.serversOf(name).redis(ctx, p.ip, peer, m)) })
 		}
 	}
 	asking.Wait()
@@ -239,7 +242,7 @@ func (d *Driver) queryServers(ctx context.Context, name wire.ClusterName, peer s
 		if p.sentinel.running {
 			m.sentinel = silent
 			asking.Go(func() {
-				m.sentinelForeign = d.asked(name, sentinelContainer, m, d.servers.sentinel(ctx, p.ip, peer, m))
+				m.sentinelForeign = d.asked(name, sentinelContainer, m, d.serversOf(name).sentinel(ctx, p.ip, peer, m))
 			})
 		}
 		if m.redis == active && m.follows.Port == 0 {

@@ -62,10 +62,10 @@ const (
 // redisConf returns the configuration that all members share; the rest is on the command
 // line. The file is mounted read-only, so a role that Sentinel assigns does not survive a
 // restart.
-func redisConf(spec *wire.ClusterSpec) string {
+func redisConf(spec *wire.ClusterSpec, b bundle) string {
 	f := new(redisconf.File)
 	f.Set("bind", "*", "-::*")
-	f.Set("port", redisPort)
+	f.Listen(redisPort, b.startFile())
 	f.Set("daemonize", "no")
 	f.Set("dir", dataDir)
 	f.Set("logfile", `""`)
@@ -85,10 +85,10 @@ func redisConf(spec *wire.ClusterSpec) string {
 	return f.String()
 }
 
-func sentinelConf() string {
+func sentinelConf(b bundle) string {
 	f := new(redisconf.File)
 	f.Set("bind", "*", "-::*")
-	f.Set("port", sentinelPort)
+	f.Listen(sentinelPort, b.startFile())
 	f.Set("daemonize", "no")
 	f.Set("dir", dataDir)
 	f.Set("logfile", `""`)
@@ -236,11 +236,11 @@ const neverSynced = 1
 func ready() string {
 	return `#!/bin/sh
 # Exits 0 when this member has the data, and lets readers and replicas in then.
-export REDISCLI_AUTH="$(cat ` + confDir + "/" + peerKey + `)"
-info=$(redis-cli --user ` + probeUser + ` --no-auth-warning info replication | tr -d '\r')
+` + chooseTransport + `export REDISCLI_AUTH="$(cat ` + confDir + "/" + peerKey + `)"
+info=$(redis-cli $via --user ` + probeUser + ` --no-auth-warning info replication | tr -d '\r')
 has() { printf '%s\n' "$info" | grep -q "^$1\$"; }
 has role:master || { has master_sync_in_progress:0 && ! has slave_repl_offset:` + strconv.Itoa(neverSynced) + `; } || exit 1
-agent() { redis-cli --user ` + agentUser + ` --no-auth-warning "$@"; }
+agent() { redis-cli $via --user ` + agentUser + ` --no-auth-warning "$@"; }
 agent ` + strings.TrimSpace(fmt.Sprintln(admitReplicas...)) + ` >/dev/null
 # Once: agents change the priority later.
 [ "$(agent config get replica-serve-stale-data | tail -n 1)" != no ] ||
@@ -249,16 +249,16 @@ agent ` + strings.TrimSpace(fmt.Sprintln(admitReplicas...)) + ` >/dev/null
 }
 
 // preStop returns the script that delays the end of a pod while its member is the master and
-// has a replica. The owner hands over meanwhile, so no write is lost. The script uses the
-// port on loopback, because it runs in both containers.
+// has a replica. The owner hands over meanwhile, so no write is lost. The script runs in both
+// containers.
 func preStop() string {
 	return `#!/bin/sh
 # Waits until this member has handed over, if there is a replica to take its place.
-export REDISCLI_AUTH="$(cat ` + confDir + "/" + peerKey + `)"
+` + chooseTransport + `export REDISCLI_AUTH="$(cat ` + confDir + "/" + peerKey + `)"
 has() { printf '%s\n' "$info" | grep -q "^$1\$"; }
 end=$(($(date +%s) + ` + strconv.Itoa(handoverWait) + `))
 while [ "$(date +%s)" -lt "$end" ]; do
-  info=$(timeout 2 redis-cli --user ` + probeUser + ` --no-auth-warning info replication | tr -d '\r')
+  info=$(timeout 2 redis-cli $via --user ` + probeUser + ` --no-auth-warning info replication | tr -d '\r')
   has role:master && ! has connected_slaves:0 || exit 0
   sleep 1
 done

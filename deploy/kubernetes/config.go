@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
@@ -73,7 +74,9 @@ type Config struct {
 	Shared bool
 	// Passwords returns further passwords that servers accept if Shared is false.
 	Passwords redisacl.Source
-	Logger    *slog.Logger // nil is silent
+	// TLS is nil if the agent has no certificates.
+	TLS    *deploy.TLS
+	Logger *slog.Logger // nil is silent
 }
 
 // complete sets defaults and validates the configuration.

@@ -43,6 +43,8 @@ type clusterCache struct {
 	marks   map[objectKey]mark
 	// peer is the password of the cluster's internal users.
 	peer string
+	// bundle is the one that was applied last.
+	bundle bundle
 	// stays holds the reasons for keeping surplus members, by ordinal.
 	stays map[int]string
 	// labelled are the pods that have masterLabel.

@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
@@ -288,6 +289,8 @@ func (b *bed) outage() { b.away.Store(true) }
 func (b *bed) fail(a clienttesting.Action) (bool, runtime.Object, error) {
 	return b.away.Load() && a.GetVerb() != "watch", nil, apierrors.NewServiceUnavailable("the API server is away")
 }
+
+func (s *scripted) using(redisdial.Dialer) servers { return s }
 
 // scripted implements servers with preset replies.
 type scripted struct {

@@ -34,7 +34,7 @@ func (d *Driver) introduce(ctx context.Context, design *Design, strange []server
 	var asking sync.WaitGroup
 	for i, s := range strange {
 		asking.Go(func() {
-			err := d.servers.introduce(ctx, d.cfg.host(design.Name, s.ordinal), s.port, d.cfg.Password, design.Passwords.Peer)
+			err := d.serversOf(design.Name).introduce(ctx, d.cfg.host(design.Name, s.ordinal), s.port, d.cfg.Password, design.Passwords.Peer)
 			if err != nil {
 				problems[i] = fmt.Errorf("%w: %s lacks FrameDB's users, and creating them failed: %w", wire.ErrUnavailable, s, err)
 				return
@@ -48,8 +48,8 @@ func (d *Driver) introduce(ctx context.Context, design *Design, strange []server
 
 // introduce creates the driver's user last, so its presence shows that all steps
 // succeeded. The changes do not survive a restart of Redis.
-func (realServers) introduce(ctx context.Context, host string, port int, password, peer string) error {
-	return ask(ctx, host, port, "", password, func(ctx context.Context, rdb *redis.Client) error {
+func (r realServers) introduce(ctx context.Context, host string, port int, password, peer string) error {
+	return r.ask(ctx, host, port, "", password, func(ctx context.Context, rdb *redis.Client) error {
 		switch err := rdb.Do(ctx, "ACL", "GETUSER", agentUser).Err(); {
 		case err == nil:
 			return errors.New("it is a member of another cluster")

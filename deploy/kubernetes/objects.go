@@ -26,6 +26,7 @@ type Design struct {
 	Kept Kept
 	// overrides is parsed from Spec.Kubernetes.
 	overrides overrides
+	bundle    bundle
 }
 
 // Kept holds the immutable fields of a StatefulSet. It is zero if none exists yet.
@@ -83,7 +84,7 @@ func (d *Design) meta(name string) metav1.ObjectMeta {
 func (d *Design) secret() *corev1.Secret {
 	p := d.Passwords
 	// The API server does not return StringData, so outside changes to it would go unnoticed.
-	return &corev1.Secret{
+	secret := &corev1.Secret{
 		TypeMeta: typeMeta(corev1.SchemeGroupVersion, "Secret"), ObjectMeta: d.meta(serviceName(d.Name)),
 		Type: corev1.SecretTypeOpaque,
 		Data: map[string][]byte{
@@ -94,6 +95,10 @@ func (d *Design) secret() *corev1.Secret {
 			monitorAuthKey:  []byte(monitorAuth(p)),
 		},
 	}
+	if d.bundle.pem != nil {
+		secret.Data[d.bundle.key()] = d.bundle.pem
+	}
+	return secret
 }
 
 func (d *Design) configMap() *corev1.ConfigMap {
@@ -101,8 +106,8 @@ func (d *Design) configMap() *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: typeMeta(corev1.SchemeGroupVersion, "ConfigMap"), ObjectMeta: d.meta(serviceName(d.Name)),
 		Data: map[string]string{
-			redisConfKey:     redisConf(&d.Spec),
-			sentinelConfKey:  sentinelConf(),
+			redisConfKey:     redisConf(&d.Spec, d.bundle),
+			sentinelConfKey:  sentinelConf(d.bundle),
 			startSentinelKey: startSentinel(id, d.Layout.podDomain(d.Name)),
 			readyKey:         ready(),
 			preStopKey:       preStop(),

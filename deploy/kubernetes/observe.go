@@ -64,12 +64,14 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 			s.missing = late[0].String() + " has outdated passwords"
 		}
 	}
+	tls := d.observeTLS(name, k, &s)
 	out := deploy.Deployment{Exists: true, FilesLost: s.missing != "" || s.set == nil}
 	if s.missing != "" {
 		d.log.Warn("an object has to be applied again", "cluster", name, "reason", s.missing)
 	}
 	for i, p := range pods {
 		out.Members = append(out.Members, d.member(name, &s, k, p, members[i], &todo))
+		out.Members[i].TLS = tls
 	}
 	return out, ctx.Err()
 }

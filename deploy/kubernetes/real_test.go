@@ -47,7 +47,7 @@ func startMemberAt(t *testing.T, name wire.ClusterName, ip, peer string) *realMe
 	s := spec(2)
 	start := startSentinel(sentinelID("ns", name), "invalid")
 	for file, content := range map[string]string{
-		redisConfKey: redisConf(&s), sentinelConfKey: sentinelConf(), startSentinelKey: start, readyKey: ready(),
+		redisConfKey: redisConf(&s, bundle{}), sentinelConfKey: sentinelConf(bundle{}), startSentinelKey: start, readyKey: ready(),
 		redisAuthKey: redisAuth(p), sentinelAuthKey: sentinelAuth(p), monitorAuthKey: monitorAuth(p), peerKey: peer,
 	} {
 		content = strings.NewReplacer(
@@ -263,7 +263,7 @@ func TestASentinelThatWasHalfToldIsToldAgain(t *testing.T) {
 	}
 	m.start("sh", filepath.Join(m.dir, startSentinelKey))
 	m.seen("sentinel", servers.sentinel)
-	err := ask(ctx, m.ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+	err := (realServers{}).ask(ctx, m.ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
 		return rdb.Do(ctx, "SENTINEL", "MONITOR", wire.MasterName, m.ip, redisPort, 1).Err()
 	})
 	if err != nil {

@@ -200,13 +200,13 @@ func TestServersTakeANewPasswordWhileTheyRun(t *testing.T) {
 				t.Errorf("port %d takes %q", port, got)
 			}
 			ping := func(ctx context.Context, c *redis.Client) error { return c.Ping(ctx).Err() }
-			if err := ask(ctx, m.ip, port, "", "another", ping); err != nil {
+			if err := (realServers{}).ask(ctx, m.ip, port, "", "another", ping); err != nil {
 				t.Errorf("port %d, the new one: %v", port, err)
 			}
-			if err := ask(ctx, m.ip, port, wire.AppUser, "app", ping); (err == nil) != (step.passwords.App != nil) {
+			if err := (realServers{}).ask(ctx, m.ip, port, wire.AppUser, "app", ping); (err == nil) != (step.passwords.App != nil) {
 				t.Errorf("port %d, the application user: %v", port, err)
 			}
-			if err := ask(ctx, m.ip, port, "", password, ping); (err == nil) != step.old {
+			if err := (realServers{}).ask(ctx, m.ip, port, "", password, ping); (err == nil) != step.old {
 				t.Errorf("port %d, the former one: %v", port, err)
 			}
 		}

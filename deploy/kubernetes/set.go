@@ -155,7 +155,7 @@ func (d *Design) redisContainer() corev1.Container {
 	// killed only if it stops responding.
 	c.StartupProbe = probe(2, 43200, "sh", confDir+"/"+readyKey)
 	c.ReadinessProbe = probe(10, 2, "sh", confDir+"/"+readyKey)
-	c.LivenessProbe = probe(30, 3, "redis-cli", "ping") // any answer will do
+	c.LivenessProbe = probe(30, 3, "sh", "-c", redisAlive)
 	c.Lifecycle = awaitHandover()
 	return c
 }
@@ -169,7 +169,7 @@ func (d *Design) sentinelContainer() corev1.Container {
 	c.ReadinessProbe = &corev1.Probe{PeriodSeconds: 10, ProbeHandler: corev1.ProbeHandler{
 		TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(sentinelPort)},
 	}}
-	c.LivenessProbe = probe(30, 3, "redis-cli", "-p", "26379", "ping")
+	c.LivenessProbe = probe(30, 3, "sh", "-c", sentinelAlive)
 	c.Lifecycle = awaitHandover() // the quorum may need this Sentinel
 	return c
 }
@@ -181,7 +181,8 @@ func awaitHandover() *corev1.Lifecycle {
 func (d *Design) metricsContainer() corev1.Container {
 	c := d.container(metricsContainer, d.Layout.ExporterImage)
 	c.Env = append(c.Env,
-		corev1.EnvVar{Name: "REDIS_ADDR", Value: "redis://127.0.0.1:6379"},
+		// The socket works with and without TLS.
+		corev1.EnvVar{Name: "REDIS_ADDR", Value: "unix://" + filepath.Join(socketDir, "$(POD_NAME).sock")},
 		corev1.EnvVar{Name: "REDIS_USER", Value: probeUser},
 		corev1.EnvVar{Name: "REDIS_PASSWORD", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
 			LocalObjectReference: corev1.LocalObjectReference{Name: serviceName(d.Name)}, Key: peerKey,
@@ -189,6 +190,7 @@ func (d *Design) metricsContainer() corev1.Container {
 		// CONFIG would reveal the passwords.
 		corev1.EnvVar{Name: "REDIS_EXPORTER_CONFIG_COMMAND", Value: "-"})
 	c.Ports = []corev1.ContainerPort{containerPort("metrics", metricsPort)}
+	c.VolumeMounts = []corev1.VolumeMount{mount(socketVolume, socketDir, true)}
 	c.Resources = requests("10m", 32<<20)
 	return c
 }

@@ -27,17 +27,17 @@ func (d *Driver) ask(ctx context.Context, e wire.Endpoint, f func(context.Contex
 
 // askWithoutTimeout is like ask, but only ctx limits its duration.
 func (d *Driver) askWithoutTimeout(ctx context.Context, e wire.Endpoint, f func(context.Context, *redis.Client) error) error {
-	return askWith(ctx, e, d.cfg.Password, f)
+	return d.askWith(ctx, e, d.cfg.Password, f)
 }
 
 // askWith calls f with a new connection that logs in with password.
-func askWith(ctx context.Context, e wire.Endpoint, password string, f func(context.Context, *redis.Client) error) error {
-	return askAt(ctx, "tcp", address(e), password, f)
+func (d *Driver) askWith(ctx context.Context, e wire.Endpoint, password string, f func(context.Context, *redis.Client) error) error {
+	return d.askAt(ctx, "tcp", address(e), password, f)
 }
 
-func askAt(ctx context.Context, network, addr, password string, f func(context.Context, *redis.Client) error) error {
+func (d *Driver) askAt(ctx context.Context, network, addr, password string, f func(context.Context, *redis.Client) error) error {
 	// Dial here, because go-redis would write each refused connection to the standard log.
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	conn, err := d.cfg.localDialer().Dial(ctx, network, addr)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
@@ -52,6 +53,8 @@ type Config struct {
 	// Passwords returns further passwords that the servers accept; nil means none.
 	// Observe notices a change, and Apply passes it to the running servers.
 	Passwords redisacl.Source
+	// TLS is nil if the agent has no certificates.
+	TLS *deploy.TLS
 	// Host is the IP address that the processes listen on and announce. An existing cluster
 	// keeps its address until all its servers have stopped. Default 127.0.0.1.
 	Host string

@@ -28,7 +28,8 @@ type Driver struct {
 	sentinels *sentinel.Client
 	ports     ports
 
-	tags sync.Mutex // held while a tag's link changes
+	tags   sync.Mutex // held while a tag's link changes
+	bundle sync.Mutex // held while tlsDir changes
 
 	mu     sync.Mutex
 	turns  map[string]*turn // by directory
@@ -50,11 +51,12 @@ func New(cfg Config) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
+	local := cfg.localDialer()
 	d := &Driver{
 		cfg:       cfg,
 		log:       cfg.Logger,
 		boot:      boot,
-		sentinels: sentinel.New(sentinel.Config{Password: cfg.Password, Logger: cfg.Logger}),
+		sentinels: sentinel.New(sentinel.Config{Password: cfg.Password, Authority: local.Authority, Logger: cfg.Logger}).Using(local.TLS),
 		ports:     ports{owned: map[int]bool{}},
 		turns:     map[string]*turn{},
 	}
@@ -182,7 +184,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 			return deploy.Deployment{}, err
 		}
 		deployment.Members = append(deployment.Members, deploy.Member{
-			ID: m.id, Ordinal: m.ordinal, Node: d.cfg.Node, Redis: redis, Sentinel: beside,
+			ID: m.id, Ordinal: m.ordinal, Node: d.cfg.Node, Redis: redis, Sentinel: beside, TLS: d.memberTLS(&c.spec),
 		})
 	}
 	return deployment, nil

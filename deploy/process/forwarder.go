@@ -54,14 +54,14 @@ func (d *Driver) ensureForwarder(ctx context.Context, t *turn, name wire.Cluster
 	if len(c.members) == 0 {
 		return wire.Endpoint{}, wire.Errorf(wire.CodeNotFound, "cluster %s has no members on this node", name)
 	}
-	if running && t.frozen(ctx, c.forwarder.Endpoint) {
+	if running && t.frozen(ctx, d.cfg.localDialer(), c.forwarder.Endpoint) {
 		d.log.Warn("a forwarder does not answer and is replaced", "cluster", name, "log", c.forwarder.log())
 		if err := d.end(ctx, c.forwarder, 0); err != nil {
 			return wire.Endpoint{}, fmt.Errorf("forwarder: %w", err)
 		}
 		running, t.silentProbes = false, 0
 	}
-	if host := c.members[0].file.Host; running && c.forwarder.Host == host {
+	if host := c.members[0].file.Host; running && c.forwarder.Host == host && !d.forwarderPredatesTLS(c) {
 		err = d.updateForwarder(c, c.members)
 	} else {
 		err = d.startForwarder(ctx, c, host)
@@ -140,6 +140,7 @@ func (d *Driver) updateForwarder(c *cluster, members []*member) error {
 
 func (d *Driver) forwarderConf(c *cluster, members []*member) []byte {
 	f := forwarderFile{Listen: c.forwarder.Endpoint, Config: forward.Config{Password: d.Password()}}
+	f.TLS, f.CA = d.forwarderTLS(c.name)
 	for _, m := range members {
 		f.Members = append(f.Members, m.redis(d).Endpoint)
 		f.Sentinels = append(f.Sentinels, m.sentinel().Endpoint)

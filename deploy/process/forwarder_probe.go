@@ -2,9 +2,9 @@ package process
 
 import (
 	"context"
-	"net"
 	"time"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -19,11 +19,11 @@ const (
 // frozen probes a running forwarder and reports whether it has stopped forwarding. The
 // caller has just seen the master answer. A caller in a hurry, as during a failover, skips
 // the probe.
-func (t *turn) frozen(ctx context.Context, at wire.Endpoint) bool {
+func (t *turn) frozen(ctx context.Context, dialer redisdial.Dialer, at wire.Endpoint) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*probeTimeout {
 		return false
 	}
-	if forwards(ctx, at) {
+	if forwards(ctx, dialer, at) {
 		t.silentProbes = 0
 	} else if ctx.Err() == nil {
 		t.silentProbes++
@@ -33,10 +33,10 @@ func (t *turn) frozen(ctx context.Context, at wire.Endpoint) bool {
 
 // forwards reports whether a PING gets any reply. A connection alone proves nothing, because
 // the kernel accepts it for a frozen process.
-func forwards(ctx context.Context, at wire.Endpoint) bool {
+func forwards(ctx context.Context, dialer redisdial.Dialer, at wire.Endpoint) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address(at))
+	conn, err := dialer.Dial(ctx, "tcp", address(at))
 	if err != nil {
 		return false
 	}

@@ -26,6 +26,7 @@ import (
 //	<cluster>/<ordinal>/ports.json memberFile
 //	<cluster>/<ordinal>/redis.conf, redis.log, redis.pid, appendonlydir/
 //	<cluster>/<ordinal>/sentinel.conf, sentinel.log, sentinel.pid
+//	.tls/                          see tlsDir
 //	.removed-*                     directories that Remove is deleting
 const (
 	specName      = "spec.json"
@@ -253,7 +254,7 @@ func (s server) lastAddress() wire.Endpoint {
 		case len(words) != 2:
 		case words[0] == "bind":
 			e.Host = strings.Trim(words[1], `"`)
-		case words[0] == "port":
+		case (words[0] == "port" || words[0] == "tls-port") && words[1] != "0":
 			e.Port, _ = strconv.Atoi(words[1])
 		}
 	}

@@ -89,7 +89,7 @@ func (a *clusterApply) runStep(ctx context.Context, s server, step passwordStep)
 	ctx, cancel := context.WithTimeout(ctx, 2*askTimeout)
 	defer cancel()
 	for _, password := range a.passwords.Admin {
-		err = askWith(ctx, s.Endpoint, password, func(ctx context.Context, rdb *redis.Client) error { return step(ctx, rdb, s) })
+		err = a.askWith(ctx, s.Endpoint, password, func(ctx context.Context, rdb *redis.Client) error { return step(ctx, rdb, s) })
 		if !redis.HasErrorPrefix(err, "WRONGPASS") {
 			break
 		}

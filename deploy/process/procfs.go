@@ -170,6 +170,7 @@ func (d *Driver) serverOf(argv []string) (server, bool) {
 	dir, file := filepath.Split(argv[1])
 	port, err := strconv.Atoi(argv[5])
 	s := server{kind: kind(strings.TrimSuffix(file, ".conf")), dir: filepath.Clean(dir), Endpoint: wire.Endpoint{Host: argv[3], Port: port}}
+	s.tls = argv[4] == tlsPortFlag
 	if err != nil || s.kind != redisServer && s.kind != sentinelServer || !slices.Equal(argv[1:], s.args()) {
 		return server{}, false
 	}

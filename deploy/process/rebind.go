@@ -50,7 +50,7 @@ func (a *clusterApply) rebindRedis(ctx context.Context, s server) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	host := a.cfg.Host
-	return askAt(ctx, "unix", s.socket, a.cfg.Password, func(ctx context.Context, rdb *redis.Client) error {
+	return a.askAt(ctx, "unix", s.socket, a.cfg.Password, func(ctx context.Context, rdb *redis.Client) error {
 		if err := rdb.Do(ctx, "CONFIG", "SET", "bind", host, "replica-announce-ip", host).Err(); err != nil {
 			return err
 		}

@@ -8,10 +8,10 @@ import (
 )
 
 // commonConf begins a file with the directives that Redis and Sentinel share.
-func commonConf(s server, p redisacl.Passwords) *redisconf.File {
+func commonConf(cfg *Config, s server, p redisacl.Passwords, spec *wire.ClusterSpec) *redisconf.File {
 	f := new(redisconf.File)
 	f.Set("bind", s.Host)
-	f.Set("port", s.Port)
+	cfg.listen(f, s, spec)
 	f.Set("protected-mode", "yes")
 	f.Set("requirepass", redisconf.Quoted(p.Admin[0]))
 	if !onlyOne(p) {
@@ -31,7 +31,7 @@ func commonConf(s server, p redisacl.Passwords) *redisconf.File {
 // start, because Sentinel rewrites the file when it makes the member master or
 // replica.
 func redisConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, boot deploy.Boot) []byte {
-	f := commonConf(s, p)
+	f := commonConf(cfg, s, p, spec)
 	f.Set("masterauth", redisconf.Quoted(cfg.Password))
 	f.Set("unixsocket", redisconf.Quoted(s.socket))
 	f.Set("unixsocketperm", 777)

@@ -82,7 +82,7 @@ type knownMembers struct {
 // reused address would merge the two clusters.
 func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSpec, k sentinelState, others knownMembers) []byte {
 	const of = wire.MasterName
-	f := commonConf(s, p)
+	f := commonConf(cfg, s, p, spec)
 	f.Set("sentinel myid", k.id)
 	f.Set("sentinel announce-ip", s.Host)
 	f.Set("sentinel announce-port", s.Port)

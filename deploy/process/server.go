@@ -50,6 +50,7 @@ type server struct {
 	dir  string // holds the server's configuration, log and pid file
 	wire.Endpoint
 	socket string
+	tls    bool   // it starts, or started, with TLS; see provideTLS
 	found  []proc // its processes, if the process table was scanned
 	// program and answers are set for databases and forwarders. They are the executable and
 	// its readiness check.
@@ -74,7 +75,7 @@ func (s server) args() []string {
 	case tidbServer:
 		return []string{"--config=" + s.conf(), "--host=" + s.Host, "-P=" + strconv.Itoa(s.Port)}
 	}
-	args := []string{s.conf(), "--bind", s.Host, "--port", strconv.Itoa(s.Port)}
+	args := []string{s.conf(), "--bind", s.Host, s.portFlag(), strconv.Itoa(s.Port)}
 	if s.kind == sentinelServer {
 		args = append(args, "--sentinel")
 	}
@@ -117,6 +118,9 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 	}
 	if err := makeDir(d.cfg.SocketDir, 0o755); err != nil {
 		return err // the directory was deleted after New and cannot be recreated
+	}
+	if err := d.provideTLS(&s, conf); err != nil {
+		return err
 	}
 	if err := s.sweep(); err != nil {
 		return err

@@ -132,6 +132,9 @@ func clusterOf(name wire.ClusterName, s wire.ClusterSpec, metadata json.RawMessa
 		Replicas: &s.Replicas, Quorum: &s.Quorum, EnableMetrics: &s.EnableMetrics, Backup: &s.Backup, MaxMemoryPolicy: &s.MaxMemoryPolicy,
 		DownAfter: &s.DownAfter, FailoverTimeout: &s.FailoverTimeout, ParallelSyncs: &s.ParallelSyncs, Metadata: nilIfEmpty(metadata),
 	}
+	if s.TLS {
+		u.TLS = &s.TLS
+	}
 	if !s.MaxMemoryDefault {
 		u.MaxMemory = &s.MaxMemory
 	}

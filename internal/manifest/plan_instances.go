@@ -50,6 +50,9 @@ func (p *planner) updateCluster(e entry, old wire.Cluster, wanted cluster) {
 	if u.Kubernetes = nil; slices.Contains(fields, "kubernetes") {
 		u.Kubernetes = cmp.Or(wanted.Kubernetes, &wire.KubernetesSpec{})
 	}
+	if u.TLS = nil; slices.Contains(fields, "tls") {
+		u.TLS = new(wanted.TLS != nil)
+	}
 	if u.Metadata = nil; slices.Contains(fields, "metadata") {
 		u.Metadata = orEmpty(wanted.Metadata)
 	}

@@ -53,16 +53,6 @@ type large struct {
 	value []byte
 }
 
-// Dial connects to "tcp" host:port or "unix" path. It sends nothing.
-func Dial(ctx context.Context, network, addr string) (*Conn, error) {
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
-	return NewConn(nc), nil
-}
-
 // NewConn wraps a network connection.
 func NewConn(nc net.Conn) *Conn {
 	c := &Conn{Reader: NewReader(nc), nc: nc}

@@ -20,6 +20,6 @@ func (c *Conn) Alive() bool {
 // Gone reports whether the server has closed the connection. It may be called while the
 // connection is in use.
 func (c *Conn) Gone() bool {
-	state := closed
-	return c.raw != nil && (c.raw.Control(func(fd uintptr) { state = peek(fd, make([]byte, 1)) }) != nil || state == closed)
+	gone := false
+	return c.raw != nil && (c.raw.Control(func(fd uintptr) { gone = peek(fd, make([]byte, 1)) == closed || hungUp(fd) }) != nil || gone)
 }

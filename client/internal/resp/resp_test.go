@@ -199,10 +199,11 @@ func pair(t *testing.T) (*resp.Conn, net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	client, err := resp.Dial(t.Context(), "tcp", l.Addr().String())
+	nc, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+	client := resp.NewConn(nc)
 	server, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)

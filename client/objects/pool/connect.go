@@ -62,14 +62,16 @@ func (p *Pool) openMemory(o *opened, place Place) {
 	if len(place.Passwords) > 0 {
 		password = place.Passwords[0]
 	}
-	cluster := frames.New(frames.Config{Password: password, Sentinels: p.cfg.Sentinels, Logger: p.cfg.Logger}, place.Cluster, place.Members)
+	cluster := frames.New(frames.Config{
+		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.cfg.Directory, Logger: p.cfg.Logger,
+	}, place.Cluster, place.Members)
 	o.backend = redisstore.New(redisstore.Config{Master: cluster, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
 	o.members, o.close = cluster.SetMembers, cluster.Close
 }
 
 // openStorage logs in with the first password that works. It prefers the unix socket.
 func (p *Pool) openStorage(ctx context.Context, o *opened, place Place) error {
-	server := sqlstore.Server{Address: place.Address, User: place.User, Database: place.Database, TLS: place.TLS}
+	server := sqlstore.Server{Address: place.Address, User: place.User, Database: place.Database, TLS: place.TLS, CA: place.CA}
 	if _, err := os.Stat(place.Socket); err == nil {
 		server.Socket = place.Socket
 	}

@@ -30,6 +30,7 @@ type Place struct {
 	Socket         string
 	User, Database string
 	TLS            bool
+	CA             string // see wire.ExternalStorage
 }
 
 // Locator finds instances. It is asked on every call, so it should answer from memory.
@@ -58,5 +59,5 @@ func (p *Place) key() string {
 // an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
 	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive &&
-		p.Address == q.Address && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS
+		p.Address == q.Address && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
 }

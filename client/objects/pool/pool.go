@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -16,6 +18,9 @@ type Config struct {
 	Locator Locator
 	// Sentinels is used to find masters. If it is nil, each open cluster gets its own client.
 	Sentinels *sentinel.Client
+	// Authority and Directory are those of frames.Config.
+	Authority *redisdial.Authority
+	Directory frames.Directory
 	// MaxOpen limits the open instances. At the limit an idle one is closed, or the call fails
 	// with ErrOverloaded. Each persistent instance uses up to MaxConns connections, and each
 	// cluster a few connections and two goroutines. Default 64.

@@ -2,6 +2,8 @@ package sqlstore
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"database/sql"
 	"errors"
 
@@ -19,10 +21,12 @@ type Server struct {
 	Database       string
 	// TLS encrypts TCP connections and checks the server's certificate.
 	TLS bool
+	// CA holds the certificates, in PEM format, that replace the system's for that check.
+	CA string
 }
 
 // DSN returns the data source name for Connector, including the password. It cannot
-// express a socket path that contains '@'; OpenServer can.
+// express CA, or a socket path that contains '@'; OpenServer can.
 func (s Server) DSN() string { return s.config().FormatDSN() }
 
 func (s Server) config() *mysql.Config {
@@ -34,6 +38,10 @@ func (s Server) config() *mysql.Config {
 		cfg.Net, cfg.Addr = "unix", s.Socket
 	case s.TLS:
 		cfg.TLSConfig = "true"
+		if s.CA != "" {
+			cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12} // the driver sets ServerName
+			cfg.TLS.RootCAs.AppendCertsFromPEM([]byte(s.CA))
+		}
 	}
 	return cfg
 }

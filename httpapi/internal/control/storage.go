@@ -17,6 +17,9 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
+	if err := s.checkCA(in.External); err != nil {
+		return wire.PersistentInstance{}, err
+	}
 	in.ApplyDefaults()
 	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
 		return wire.PersistentInstance{}, err
@@ -36,6 +39,9 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
+	if err := s.checkCA(in.External); err != nil {
+		return wire.PersistentInstance{}, err
+	}
 	if err := s.checkPlan(in.Backup); err != nil {
 		return wire.PersistentInstance{}, err
 	}
@@ -112,6 +118,14 @@ func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
 		return nil
 	}
 	return s.RequireUpgraded("kubernetes")
+}
+
+// checkCA refuses the CA of an external server while an agent would drop it.
+func (s *Service) checkCA(external *wire.ExternalStorage) error {
+	if external == nil || external.CA == "" {
+		return nil
+	}
+	return s.RequireUpgraded("external.ca")
 }
 
 // checkPlan validates the schedule and the target, which the store cannot do.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/raftstore/state"
@@ -28,7 +29,7 @@ func (s *Service) Topology(ctx context.Context, v *state.View, name wire.Cluster
 	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
-	t, err := s.cfg.Sentinels.Topology(ctx, sentinels)
+	t, err := s.sentinelsFor(members).Topology(ctx, sentinels)
 	if err != nil {
 		return wire.Topology{}, unavailable(err, name)
 	}
@@ -44,7 +45,15 @@ func (s *Service) Topology(ctx context.Context, v *state.View, name wire.Cluster
 func (s *Service) Master(ctx context.Context, members []*wire.Instance) (wire.Endpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, roleLookupTimeout)
 	defer cancel()
-	return s.cfg.Sentinels.Master(ctx, SentinelsOf(members))
+	return s.sentinelsFor(members).Master(ctx, SentinelsOf(members))
+}
+
+// sentinelsFor returns the Sentinel client for the members' TLS state.
+func (s *Service) sentinelsFor(members []*wire.Instance) *sentinel.Client {
+	if len(members) == 0 {
+		return s.cfg.Sentinels
+	}
+	return s.cfg.Sentinels.Using(members[0].TLS)
 }
 
 // unavailable wraps a Sentinel error with the cluster's name. A timeout also counts as

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
@@ -25,6 +26,7 @@ type Config struct {
 	S3URL          string
 	StartedAt      time.Time
 	Password       string
+	Authority      *redisdial.Authority
 	OtherPasswords func() []string
 	Store          control.Store
 	Sync           control.Synchronizer

@@ -54,6 +54,7 @@ func (s *Service) Status(c *gin.Context) (web.Reply, error) {
 	v := s.cfg.Store.View()
 	control.SetIndex(c, v.Index())
 	status := s.statusOf(v, brief)
+	status.CA = s.cfg.Authority.PEM(c.Request.Context())
 	if brief {
 		return web.OK(briefStatus{Status: status})
 	}

@@ -57,6 +57,13 @@ func (a *Authority) Agent(dir string, change ...func(*x509.Certificate)) certs.F
 	}
 }
 
+// Redis is like Agent, but writes a certificate for Redis and Sentinel.
+func (a *Authority) Redis(dir string, change ...func(*x509.Certificate)) certs.Files {
+	a.t.Helper()
+	name := func(c *x509.Certificate) { c.DNSNames = []string{certs.RedisName} }
+	return a.Agent(dir, append([]func(*x509.Certificate){name}, change...)...)
+}
+
 // File writes the authority's certificate into dir, for clients.
 func (a *Authority) File(dir string) string {
 	a.t.Helper()
@@ -104,4 +111,9 @@ func write(t testing.TB, path, kind string, der []byte) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// PEM returns the authority's certificate.
+func (a *Authority) PEM() string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw}))
 }

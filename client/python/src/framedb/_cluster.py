@@ -10,6 +10,7 @@ from ._client import Pauses
 from ._errors import Error, OutcomeUnknownError, UnavailableError, error_of
 from ._redis import Connection, RedisError
 from ._settings import is_local_socket
+from ._tls import Dialer
 
 T = TypeVar("T")
 
@@ -25,6 +26,8 @@ class Cluster:
         self.name = name
         self.members: Sequence[dict[str, Any]] = ()
         self.functions: dict[Any, str] = {}  # versions of Redis functions, by the server's run ID
+        self.dialer = Dialer()
+        self.recheck_tls: Callable[[], None] = lambda: None  # updates the dialer after a connection has failed
         self._password, self._retry_for = password, retry_for
         self._lock = threading.Lock()
         self._idle: list[Connection] = []
@@ -62,6 +65,8 @@ class Cluster:
                 self._give(connection)
                 return result
             self._drop(connection)
+            if connection is None:
+                self.recheck_tls()
             if not pauses.wait():
                 raise UnavailableError(
                     f"cluster {self.name} has no master that answers: {error}",
@@ -78,7 +83,7 @@ class Cluster:
             address = self._address
         if address is None:
             return self._find()
-        return Connection(address, self._password)
+        return Connection(address, self._password, dialer=self.dialer)
 
     def _give(self, connection: Connection) -> None:
         with self._lock:
@@ -96,7 +101,7 @@ class Cluster:
     def _find(self) -> Connection:
         """Connect to the master that a Sentinel names, by its unix socket if it is on this machine."""
         host, port = self._ask_sentinels()
-        found = Connection((host, port), self._password)
+        found = Connection((host, port), self._password, dialer=self.dialer)
         try:
             if found.execute("ROLE")[0] != b"master":
                 raise ConnectionError(f"{host}:{port} is no longer the master")
@@ -116,7 +121,7 @@ class Cluster:
         error: Exception = ConnectionError("it has no members")
         for member in self.members:
             try:
-                sentinel = Connection((member["host"], member["sentinel_port"]), self._password, timeout=1.0)
+                sentinel = Connection((member["host"], member["sentinel_port"]), self._password, 1.0, self.dialer)
                 try:
                     answer = sentinel.execute("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
                 finally:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import contextlib
+import functools
 import logging
 import math
 import random
@@ -32,6 +34,7 @@ from ._http import Agent
 from ._memory import Master, Memory
 from ._redis import Argument, Connection, RedisError
 from ._share import Sharer
+from ._tls import HAS_TLS, Dialer
 from ._values import Announcement
 
 T = TypeVar("T")
@@ -69,6 +72,7 @@ class Data:
         self._password: str | None = None  # "" when the agent does not give it
         self._routes: dict[str, tuple[float, list[Route]]] = {}
         self._overdue: threading.Thread | None = None  # a refresh of routes that did not end in time
+        self._rechecking: threading.Thread | None = None
         self._agent: Agent | None = None  # the one that gave the last routes
         self._tags: list[str] = []  # of this machine, at that time
         self._clusters: dict[str, Cluster] = {}
@@ -127,7 +131,7 @@ class Data:
     def _look_up(self, source: str) -> list[Route]:
         password = self._find_password()
         try:
-            told = self._client.ask("GET", path("sources", source)).json()
+            told = self._client.ask("GET", path("sources", source), headers=HAS_TLS).json()
         except NotFoundError as e:
             e.remedy = f"db.map({source!r}), or framedb source map {source} --groups"
             raise
@@ -170,9 +174,33 @@ class Data:
             cluster = self._clusters.get(name)
             if cluster is None:
                 cluster = Cluster(name, password, self._client.settings.retry_for)
+                cluster.dialer = Dialer(self._authority)
+                cluster.recheck_tls = functools.partial(self._recheck_tls, name)
                 self._clusters[name] = cluster
             cluster.members = told["members"]
+            cluster.dialer.state = next((str(m.get("tls") or "") for m in cluster.members), "")
             return cluster
+
+    def _authority(self) -> str:
+        """Return the CA certificates that verify Redis, or "" if no agent answers."""
+        try:
+            return str(self._client.ask("GET", "/v1/status", query={"brief": "true"}).json().get("ca") or "")
+        except Error as e:
+            _log.debug("the CA certificate is unavailable: %s", e)
+            return ""
+
+    def _recheck_tls(self, name: str) -> None:
+        """Ask in the background whether the cluster's TLS was switched, because a hung agent must not delay a retry."""
+
+        def ask() -> None:
+            with contextlib.suppress(Error, KeyError):
+                status = self._client.ask("GET", path("clusters", name)).json()["status"]
+                self._clusters[name].dialer.state = status.get("tls") or ""
+
+        if not (self._rechecking and self._rechecking.is_alive()):
+            self._rechecking = threading.Thread(target=ask, daemon=True, name="framedb tls")
+            with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
+                self._rechecking.start()
 
     def next_frame(self, source: str) -> str:
         """Return a key that no other frame has."""

@@ -16,6 +16,7 @@ from ._errors import Error, NotFoundError, invalid
 from ._frame import FrameData, count_key, split_key
 from ._objects import Objects
 from ._settings import Settings
+from ._tls import HAS_TLS
 from ._values import Announcement
 
 
@@ -229,7 +230,7 @@ class FrameDB:
 
     def unmap(self, source: str, node_tag: str = "") -> None:
         """Remove a source's mapping for one node tag, or all its mappings."""
-        for route in self._client.ask("GET", path("sources", source)).json()["routes"]:
+        for route in self._client.ask("GET", path("sources", source), headers=HAS_TLS).json()["routes"]:
             if node_tag in ("", route["node_tag"]):
                 self._client.ask("DELETE", path("sources", source, "mappings", route["node_tag"]))
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import select
 import socket
+import ssl
 from collections.abc import Sequence
 from types import BuiltinFunctionType
 from typing import Any, BinaryIO, TypeAlias, cast
 
 from ._settings import dial_unix
+from ._tls import Dialer
 
 Argument: TypeAlias = "str | int | bytes | bytearray | memoryview"
 
@@ -28,14 +30,16 @@ class RedisError(Exception):
 class Connection:
     """One connection to a Redis server. It is for one thread at a time."""
 
-    def __init__(self, address: str | tuple[str, int], password: str = "", timeout: float = 5.0) -> None:
+    def __init__(
+        self, address: str | tuple[str, int], password: str = "", timeout: float = 5.0, dialer: Dialer | None = None
+    ) -> None:
         self.address = address
         if isinstance(address, str):
             self._socket = dial_unix(address, timeout)
         else:
-            self._socket = socket.create_connection(address, 1.0)
-            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self._socket = (dialer or Dialer()).dial(address)
             self._socket.settimeout(timeout)
+        self._tls = isinstance(self._socket, ssl.SSLSocket)
         self._in = cast(BinaryIO, self._socket.makefile("rb", 64 << 10))
         self.sent = False  # whether the last pipeline left this program
         # Windows has no poll, and libraries of green threads replace it.
@@ -81,7 +85,7 @@ class Connection:
 
     def _send_both(self, head: bytearray, value: bytes | bytearray | memoryview) -> None:
         """Send a large value with what precedes it, in one system call where that is possible."""
-        done = self._socket.sendmsg((head, value)) if hasattr(self._socket, "sendmsg") else 0
+        done = self._socket.sendmsg((head, value)) if hasattr(self._socket, "sendmsg") and not self._tls else 0
         if done < len(head):
             self._socket.sendall(head[done:])
         if rest := memoryview(value).cast("B")[max(0, done - len(head)) :]:
@@ -138,9 +142,9 @@ class Connection:
         timeout = self._socket.gettimeout()
         self._socket.settimeout(0)
         try:
-            self._socket.recv(1, socket.MSG_PEEK)
+            self._socket.recv(1, 0 if self._tls else socket.MSG_PEEK)  # with any input, the connection is discarded
         except OSError as e:
-            return isinstance(e, BlockingIOError)
+            return isinstance(e, (BlockingIOError, ssl.SSLWantReadError))
         finally:
             self._socket.settimeout(timeout)
         return False

@@ -1,0 +1,39 @@
+package certs_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/certstest"
+)
+
+func TestOpenRedisRefusesUnsafeCertificates(t *testing.T) {
+	authority := certstest.New(t)
+	own := authority.Agent(t.TempDir())
+	agent := open(t, own)
+	for why, files := range map[string]certs.Files{
+		"join the deployment":         own,
+		"is valid for framedb-agent":  authority.Redis(t.TempDir(), func(c *x509.Certificate) { c.DNSNames = append(c.DNSNames, certs.Name) }),
+		"can sign other certificates": authority.Redis(t.TempDir(), func(c *x509.Certificate) { c.IsCA, c.BasicConstraintsValid = true, true }),
+		"unknown authority":           certstest.New(t).Redis(t.TempDir()),
+		"not framedb-redis":           authority.Redis(t.TempDir(), func(c *x509.Certificate) { c.DNSNames = []string{"node1"} }),
+	} {
+		_, err := agent.OpenRedis(files.Cert, files.Key)
+		if !errors.Is(err, wire.ErrInvalidArgument) || wire.AsError(err).Field != certs.RedisCertField || !strings.Contains(err.Error(), why) {
+			t.Errorf("want %q, got %v", why, err)
+		}
+	}
+	good := authority.Redis(t.TempDir())
+	redis, err := agent.OpenRedis(good.Cert, good.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tls.X509KeyPair(redis.Bundle(), redis.Bundle()); err != nil || !strings.Contains(string(redis.Bundle()), authority.PEM()) {
+		t.Errorf("the bundle lacks its key pair or the authority: %v", err)
+	}
+}

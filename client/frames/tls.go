@@ -1,0 +1,72 @@
+package frames
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/framedb/framedb/client/sentinel"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Directory knows the current state of clusters.
+type Directory interface {
+	// TLS returns how a cluster's servers are reached now.
+	TLS(ctx context.Context, name wire.ClusterName) (wire.TLSState, error)
+}
+
+// recheckEvery is the minimum time between two questions to the Directory, and the time
+// limit of one.
+const recheckEvery = time.Second
+
+// sentinels returns the Sentinel client for the cluster's current TLS state.
+func (c *Cluster) sentinels() *sentinel.Client {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cfg.Sentinels.Using(c.tls)
+}
+
+// dial connects to a member in the cluster's current TLS state.
+func (c *Cluster) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return c.sentinels().Dialer().Dial(ctx, network, addr)
+}
+
+// recheckTLS asks the Directory in the background whether TLS was switched on or off.
+func (c *Cluster) recheckTLS() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cfg.Directory == nil || c.closed || time.Since(c.rechecked) < recheckEvery {
+		return
+	}
+	c.rechecked = time.Now()
+	c.watchers.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), recheckEvery)
+		defer cancel()
+		if state, err := c.cfg.Directory.TLS(ctx, c.name); err == nil {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.updateLocked(state)
+		}
+	})
+}
+
+// updateLocked stores the TLS state, and restarts the watch if that or the Sentinels have
+// changed.
+func (c *Cluster) updateLocked(state wire.TLSState) {
+	switched := state != c.tls
+	c.tls = state
+	if c.watch != nil && (switched || !c.watch.covers(c.members)) {
+		c.watch.stop()
+		c.watch = nil
+		c.startWatchLocked()
+	}
+}
+
+func tlsOf(members []wire.Instance) wire.TLSState {
+	if len(members) == 0 {
+		return wire.TLSOff
+	}
+	return members[0].TLS
+}

@@ -1,0 +1,16 @@
+package wire
+
+// TLSState says how the Redis and Sentinel servers of a cluster are reached over TCP. Unix
+// sockets are always plaintext.
+type TLSState string
+
+const (
+	TLSOff TLSState = ""
+	// TLSSwitching means that each server may use either protocol. The owner stores it before
+	// it changes the first server.
+	TLSSwitching TLSState = "switching"
+	TLSOn        TLSState = "on"
+)
+
+// HeaderRedisTLS is sent by clients that can connect to a cluster with TLS.
+const HeaderRedisTLS = "X-Framedb-Redis-Tls"
