@@ -128,6 +128,20 @@ func (a *agents) current(ctx context.Context) (*agent, error) {
 	return a.active, nil
 }
 
+// activeSocket returns the unix socket that calls use. It returns "" if there is none, and
+// during a search for an agent.
+func (a *agents) activeSocket() string {
+	select {
+	case a.mu <- struct{}{}:
+		defer a.unlock()
+		if a.active != nil {
+			return a.active.socket
+		}
+	default:
+	}
+	return ""
+}
+
 // withAddresses makes a transportError name all configured addresses.
 func (a *agents) withAddresses(err error) error {
 	if t, ok := errors.AsType[*transportError](err); ok {

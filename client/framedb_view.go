@@ -146,10 +146,18 @@ func (v *views) of(ctx context.Context, agents *agents) *sharedmem.Client {
 	if err != nil || local.socket == "" {
 		return nil
 	}
+	return v.use(local.socket, agents)
+}
+
+// known is like of, but never waits for a search.
+func (v *views) known(agents *agents) *sharedmem.Client { return v.use(agents.activeSocket(), agents) }
+
+// use returns the client, which it first makes if there is a socket.
+func (v *views) use(socket string, agents *agents) *sharedmem.Client {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.closed {
-		v.agent = sharedmem.New(local.socket, agents.token.Now)
+	if v.agent == nil && !v.closed && socket != "" && sharedmem.Supported {
+		v.agent = sharedmem.New(socket, agents.token.Now)
 	}
 	return v.agent
 }

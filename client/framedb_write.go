@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/metadata"
 )
@@ -83,8 +82,9 @@ func invalidMetadata(t target, err error) error {
 // them, and errors.Is matches each of their codes.
 //
 // Errors before anything is stored: ErrInvalidArgument (a required size is missing or
-// fails [frames.CheckSizes]), ErrConflict (the metadata is invalid, or opts.Meta is set
-// for a source without consumer groups). Other errors are those of [frames.Cluster.Put].
+// fails [frames.CheckSizes]), ErrConflict (the metadata is invalid, opts.Meta is set
+// for a source without consumer groups, or opts.Replicas for a local source). Other errors
+// are those of [frames.Cluster.Put].
 func (db *FrameDB) PutFrame(ctx context.Context, frame wire.FrameKey, sizes map[string][]byte, opts frames.PutOptions) ([]wire.Mapping, error) {
 	if err := db.live(); err != nil {
 		return nil, err
@@ -110,13 +110,16 @@ type framePut struct {
 // run writes to each tag that has neither succeeded nor failed permanently. It returns an
 // error if a master is unavailable.
 func (p *framePut) run(ctx context.Context, ts targets) error {
-	todo, grouped := make([][]frames.Pair, len(ts)), make([]bool, len(ts))
+	todo, metas := make([][]frames.Pair, len(ts)), make([]metadata.Fields, len(ts))
 	for i, t := range ts {
 		meta, err := metadataOf(t)
 		if err != nil {
 			return err
 		}
-		if grouped[i] = meta.Groups; !meta.Groups && len(p.opts.Meta) > 0 {
+		if metas[i] = meta; meta.Local && p.opts.Replicas > 0 {
+			return wire.InField("replicas", metadata.NotReplicated(p.frame.Source()))
+		}
+		if !meta.Groups && len(p.opts.Meta) > 0 {
 			return invalidMetadata(t, errors.New("it has no consumer groups to deliver Meta to; enable them with: framedb source metadata --groups"))
 		}
 		if todo[i], err = framePairs(t, meta, p.frame, p.sizes, nil); err != nil {
@@ -128,13 +131,7 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 		if p.settled(t.NodeTag) || len(todo[i]) == 0 {
 			continue
 		}
-		var offered sharedmem.Offered
-		if p.opts.Share && t.NodeTag == ts.best(p.db.tags).NodeTag { // the copy that this machine reads
-			offered = p.db.offer(ctx, t, todo[i][1:])
-		}
-		mark, err := t.cluster.PutFrameMarked(ctx, p.frame, todo[i], p.opts, grouped[i])
-		offered.Commit(sharedmem.Commit{Stored: err == nil, Formatted: frames.RecordsFormat(p.opts.Format), Mark: mark})
-		switch {
+		switch err := p.store(ctx, t, metas[i], t.NodeTag == ts.best(p.db.tags).NodeTag, todo[i]); {
 		case err == nil:
 			p.done = append(p.done, t.Mapping)
 		case unreachable(err):
@@ -144,28 +141,6 @@ func (p *framePut) run(ctx context.Context, ts targets) error {
 		}
 	}
 	return again
-}
-
-// offer hands a frame's data to the agent of this machine. If that fails, readers get
-// the frame from Redis.
-func (db *FrameDB) offer(ctx context.Context, t target, data []frames.Pair) sharedmem.Offered {
-	agent := db.offers.of(ctx, db.client.agents)
-	if agent == nil {
-		return sharedmem.Offered{}
-	}
-	master, _, err := t.cluster.Master(ctx)
-	if err != nil {
-		return sharedmem.Offered{}
-	}
-	keys, values := make([]string, len(data)), make([][]byte, len(data))
-	for i, pair := range data {
-		keys[i], values[i] = pair.Key, pair.Value
-	}
-	offered, err := agent.Offer(ctx, t.cluster.Name(), master, keys, values)
-	if err != nil {
-		db.log.Debug("the frame is not put into shared memory", "cluster", t.Cluster, "err", err)
-	}
-	return offered
 }
 
 func (p *framePut) settled(tag wire.NodeTag) bool {

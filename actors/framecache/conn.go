@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/framedb/framedb/actors/framecache/arena"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -27,6 +28,7 @@ type conn struct {
 	revoked  atomic.Bool // the token has failed a later check
 	packet   []byte
 	control  []byte // room for the descriptor of an offer
+	outbox   arena.Outbox
 	request  sharedmem.Request
 	reply    sharedmem.Answer
 
@@ -49,7 +51,7 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 	if err != nil {
 		return hello, err
 	}
-	welcome := sharedmem.Welcome{Version: min(hello.Version, sharedmem.NewestVersion)}
+	welcome := sharedmem.Welcome{Version: sharedmem.Negotiate(hello.Version)}
 	c.token, c.mayWrite = hello.Token, true
 	if c.server.admit != nil {
 		c.mayWrite, err = c.server.admit(c.nc, hello.Token)
@@ -58,23 +60,29 @@ func (c *conn) greet() (hello sharedmem.Hello, err error) {
 		refusal := wire.AsError(err)
 		welcome.Code, welcome.Message = refusal.Code, refusal.Message
 	} else {
-		c.server.enter(c, hello.Reader)
+		c.server.enter(c, hello)
 	}
 	_, writeErr := c.nc.Write(welcome.Append(c.packet[:0]))
 	return hello, errors.Join(err, writeErr)
 }
 
-// next handles one packet: an offer if it carries a descriptor, else a request.
+// next handles one packet.
 func (c *conn) next(ctx context.Context) error {
 	n, fds, err := sharedmem.Receive(c.nc, c.packet, c.control)
 	if err != nil {
 		return err
 	}
-	if len(fds) > 0 {
-		defer closeAll(fds)
-		return c.takeOffer(ctx, c.packet[:n], fds[0])
+	defer closeAll(fds)
+	packet := c.packet[:n]
+	switch sharedmem.KindOf(packet) {
+	case sharedmem.KindOffer:
+		return c.takeOffer(ctx, packet, fds)
+	case sharedmem.KindQuestion:
+		return c.tellWanted(packet)
+	case sharedmem.KindRelease:
+		return c.releaseKept(packet)
 	}
-	if err := c.request.Parse(c.packet[:n]); err != nil {
+	if err := c.request.Parse(packet); err != nil {
 		return err
 	}
 	return c.answer(ctx)

@@ -7,16 +7,19 @@ import (
 )
 
 // frame is a Redis value that is cached or being read. Store.mu guards all fields except
-// key, count, of and ready.
+// key, count, of, in, ready and unbounded.
 //
 //	being filled ─► in memory ─► dropped, still pinned ─► memory free
 //	            ├─► no room: tried again after a moment
 //	            └─► missing: dropped at once
 type frame struct {
 	key   string
-	count string // see Mark.Count; empty if no mark is needed
-	of    *session
-	ready chan struct{} // closed when filling has succeeded or failed
+	count string            // see Mark.Count; empty if no mark is needed
+	of    *session          // nil for a frame of a local source
+	in    map[string]*frame // the session's map that holds it
+	ready chan struct{}     // closed when filling has succeeded or failed
+	// unbounded is set if the frame's writer may take any time to commit it.
+	unbounded bool
 
 	pins      int
 	dropped   bool // removed from the cache; releasing the last pin frees its memory
@@ -31,14 +34,22 @@ type frame struct {
 	older, newer *frame // neighbours in Store.recent
 }
 
-// serves reports whether a request for mark may use the frame, or wait for it.
-func (f *frame) serves(mark int64) bool {
+// isReady reports whether filling has ended.
+func (f *frame) isReady() bool {
 	select {
 	case <-f.ready:
-		return mark == 0 || mark == f.mark
+		return true
 	default:
-		return mark == 0 || f.count != ""
+		return false
 	}
+}
+
+// serves reports whether a request for mark may use the frame, or wait for it.
+func (f *frame) serves(mark int64) bool {
+	if f.isReady() {
+		return mark == 0 || mark == f.mark
+	}
+	return mark == 0 || f.count != ""
 }
 
 func (f *frame) expired(now time.Time) bool { return !f.expires.IsZero() && !now.Before(f.expires) }
@@ -49,8 +60,8 @@ func (s *Store) dropLocked(f *frame) {
 		return
 	}
 	f.dropped = true
-	if f.of.frames[f.key] == f {
-		delete(f.of.frames, f.key)
+	if f.in[f.key] == f {
+		delete(f.in, f.key)
 	}
 	s.recent.remove(f)
 	s.freeLocked(f)

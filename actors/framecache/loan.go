@@ -2,18 +2,21 @@ package framecache
 
 import (
 	"context"
+	"time"
 
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Loan is a frame that the agent has pinned on behalf of a reader. It lasts until End, or
-// until the reader's last connection closes.
+// Loan is a frame that the agent has pinned on behalf of a reader. It lasts until End (but see
+// Hand), or until the reader's last connection closes.
 type Loan struct {
 	server *Server
 	reader *reader
 	frame  *frame
 	at     sharedmem.Location
+
+	ended, kept bool // guarded by Server.mu
 }
 
 // Location returns the frame's position, from which the reader's client creates a view.
@@ -39,6 +42,10 @@ func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, 
 	if r == nil {
 		return loans
 	}
+	// An older Python consumer pins each frame again by its key. That would miss a writer's copy.
+	if marks != nil && r.features&(sharedmem.FeatureWriters|sharedmem.FeatureKeep) != 0 {
+		s.store.demand.note(cluster, keys, time.Now())
+	}
 	for i, f := range s.store.find(ctx, query{cluster: cluster, keys: keys, marks: marks, quota: &r.quota}) {
 		if f.status == sharedmem.InMemory {
 			loans[i] = &Loan{server: s, reader: r, frame: f.frame, at: f.at}
@@ -63,15 +70,64 @@ func (s *Server) Lend(ctx context.Context, id uint64, cluster wire.ClusterName, 
 	return loans
 }
 
-// End releases the frame. The reader must no longer access it.
+// Hand must be called before the loan's location is sent to the reader. If the reader has
+// sharedmem.FeatureKeep, the frame then stays until both End and the reader's release. l may be nil.
+func (l *Loan) Hand() {
+	if l == nil || l.reader.features&sharedmem.FeatureKeep == 0 || l.at.Length < sharedmem.KeepFrom {
+		return
+	}
+	l.server.mu.Lock()
+	defer l.server.mu.Unlock()
+	l.kept = true
+	l.reader.kept[l.at] = append(l.reader.kept[l.at], l)
+}
+
+// End releases the frame. The reader must no longer access it, unless it keeps it; see Hand.
 func (l *Loan) End() {
 	l.server.mu.Lock()
-	lent := l.reader.loans[l]
-	delete(l.reader.loans, l)
+	l.ended = true
+	over := l.overLocked()
 	l.server.mu.Unlock()
-	if lent {
+	if over {
 		l.server.store.endLoan(l)
 	}
+}
+
+// overLocked removes a loan that nobody needs any more, and reports whether it did.
+func (l *Loan) overLocked() bool {
+	over := l.ended && !l.kept && l.reader.loans[l]
+	if over {
+		delete(l.reader.loans, l)
+	}
+	return over
+}
+
+// releaseKept handles a Release. It ignores unknown frames: closing the connection would end
+// the program's other views.
+func (c *conn) releaseKept(packet []byte) error {
+	var release sharedmem.Release
+	if err := release.Parse(packet); err != nil {
+		return err
+	}
+	var over []*Loan
+	c.server.mu.Lock()
+	for _, at := range release.Frames {
+		loans := c.reader.kept[at]
+		if len(loans) == 0 {
+			continue
+		}
+		if c.reader.kept[at] = loans[1:]; len(loans) == 1 {
+			delete(c.reader.kept, at)
+		}
+		if loans[0].kept = false; loans[0].overLocked() {
+			over = append(over, loans[0])
+		}
+	}
+	c.server.mu.Unlock()
+	for _, l := range over {
+		c.server.store.endLoan(l)
+	}
+	return nil
 }
 
 func (s *Store) endLoan(l *Loan) {

@@ -32,19 +32,20 @@ func (s *Store) allocLocked(n int) (arena.Block, bool) {
 
 // growLocked creates another segment in the background, if the limit allows.
 func (s *Store) growLocked() {
-	if s.growing || s.closed {
+	if s.grown != nil || s.closed {
 		return
 	}
 	size := s.arena.Plan()
 	if size == 0 {
 		return
 	}
-	s.growing = true
+	s.grown = make(chan struct{})
 	s.work.Go(func() {
 		segment, err := arena.Make(size)
 		s.mu.Lock()
 		defer s.unlock()
-		s.growing = false
+		close(s.grown)
+		s.grown = nil
 		if err != nil {
 			s.arena.Forget(size)
 			s.log.Warn("cannot grow shared memory; readers get copies", "bytes", size, "err", err)

@@ -6,7 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // cache.
 type metrics struct {
 	served, missing, full, quota, unavailable prometheus.Counter
-	filled, written, evicted                  prometheus.Counter
+	filled, written, evicted, declined        prometheus.Counter
 }
 
 func (m *metrics) register(to prometheus.Registerer, s *Store) error {
@@ -25,7 +25,11 @@ func (m *metrics) register(to prometheus.Registerer, s *Store) error {
 	m.evicted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "framedb_shared_memory_evicted_total", Help: "Frames that were dropped from shared memory to make room.",
 	})
-	all := []prometheus.Collector{reads, m.filled, m.written, m.evicted,
+	m.declined = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "framedb_shared_memory_declined_total", Help: "Frames of local sources for which shared memory had no room.",
+	})
+	all := []prometheus.Collector{reads, m.filled, m.written, m.evicted, m.declined,
+		s.gauge("local", "Shared memory that the frames of local sources take up, in bytes.", func() int64 { return s.locals.bytes }),
 		s.gauge("used", "Shared memory that frames take up, in bytes.", func() int64 { return s.arena.Used() }),
 		s.gauge("total", "Shared memory that the agent has allocated, in bytes.", func() int64 { return s.arena.Total() }),
 		s.gauge("limit", "Shared memory that the agent may allocate, in bytes.", func() int64 { return s.arena.Limit() }),

@@ -2,8 +2,6 @@ package framecache
 
 import (
 	"context"
-	"errors"
-	"os"
 	"slices"
 	"time"
 
@@ -21,72 +19,12 @@ const (
 	commitWithin = 100 * time.Millisecond
 )
 
-// errReadOnly ends the connection of a program that offers frames without the
-// writer role.
-var errReadOnly = errors.New("the token does not allow writing")
-
-// takeOffer handles an offer, in which a writer gives the cache a copy of the values that
-// it writes to Redis, and the commit that follows. The values are in the file fd.
-func (c *conn) takeOffer(ctx context.Context, packet []byte, fd int) error {
-	if !c.mayWrite {
-		return errReadOnly
-	}
-	var offer sharedmem.Offer
-	if err := offer.Parse(packet); err != nil {
-		return err
-	}
-	err := c.cache(ctx, &offer, fd)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		_, err = c.readCommit() // too late: the result is ignored
-	}
-	return err
-}
-
-// cache publishes the offered values if the writer has stored them. Otherwise, also after a
-// panic, it withdraws them, because readers wait for them.
-func (c *conn) cache(ctx context.Context, offer *sharedmem.Offer, fd int) error {
-	store := c.server.store
-	var reserved []reservation
-	if _, mayWrite := c.allowed(); mayWrite { // closing the connection would end its views
-		reserved = store.reserve(offer)
-	}
-	defer func() { store.withdraw(ctx, reserved) }()
-	result, err := c.receive(reserved, fd)
-	if err == nil && result.Stored {
-		store.publish(reserved, result)
-		reserved = nil
-	}
-	return err
-}
-
-// receive copies the values into the arena and waits for the writer's commit.
-func (c *conn) receive(reserved []reservation, fd int) (sharedmem.Commit, error) {
-	for _, r := range reserved {
-		if err := arena.ReadFile(fd, r.into, r.offset); err != nil {
-			return sharedmem.Commit{}, err
-		}
-	}
-	c.nc.SetDeadline(time.Now().Add(commitWithin))
-	defer c.nc.SetDeadline(time.Time{})
-	if err := c.send(new(sharedmem.Answer).Append(c.packet[:0]), nil); err != nil {
-		return sharedmem.Commit{}, err
-	}
-	return c.readCommit()
-}
-
-func (c *conn) readCommit() (result sharedmem.Commit, err error) {
-	n, err := c.nc.Read(c.packet)
-	if err == nil {
-		err = result.Parse(c.packet[:n])
-	}
-	return result, err
-}
-
 // reservation is a pinned frame that a writer fills. Its readers wait until it is
 // published or withdrawn.
 type reservation struct {
 	frame  *frame
 	into   []byte
+	value  int   // its index in the offer
 	offset int64 // of the value in the writer's file
 }
 
@@ -97,14 +35,20 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 	age := sharedmem.Now() - offer.Sent
 	s.mu.Lock()
 	defer s.unlock()
-	if session == nil || session.ended || session.master != offer.Master || age < 0 || age >= offeredFor {
+	if session == nil || session.ended {
+		return nil
+	}
+	index := session.frames
+	if offer.Use == sharedmem.ForConsumers { // the mark identifies such a frame, whatever its age and master
+		index, age = session.forConsumers, 0
+	} else if session.master != offer.Master || age < 0 || age >= offeredFor {
 		return nil
 	}
 	var end int64
-	for _, v := range offer.Values {
+	for i, v := range offer.Values {
 		size, offset := int(v.Length), end
 		end += int64(size)
-		if old := session.frames[v.Key]; old != nil {
+		if old := index[v.Key]; old != nil {
 			s.dropLocked(old)
 		}
 		key, _, isFrame := wire.ParseDataKey(v.Key)
@@ -116,11 +60,11 @@ func (s *Store) reserve(offer *sharedmem.Offer) (reserved []reservation) {
 			continue
 		}
 		f := &frame{
-			key: v.Key, count: key.Count(), of: session, ready: make(chan struct{}),
-			pins: 1, offered: true, block: block, size: size, expires: now.Add(offeredFor - age),
+			key: v.Key, count: key.Count(), of: session, in: index, ready: make(chan struct{}),
+			unbounded: offer.Use == sharedmem.ForConsumers, pins: 1, offered: true, block: block, size: size, expires: now.Add(offeredFor - age),
 		}
-		session.frames[v.Key] = f
-		reserved = append(reserved, reservation{f, s.arena.Bytes(block)[:size], offset})
+		index[v.Key] = f
+		reserved = append(reserved, reservation{f, s.arena.Bytes(block)[:size], i, offset})
 	}
 	return reserved
 }
@@ -146,7 +90,16 @@ func (s *Store) withdraw(ctx context.Context, reserved []reservation) {
 		return
 	}
 	if awaited := s.discard(reserved); len(awaited) > 0 {
+		defer s.unpin(awaited...) // not earlier, because a consumer may stop waiting
 		awaited[0].of.fill(ctx, awaited)
+	}
+}
+
+func (s *Store) unpin(frames ...*frame) {
+	s.mu.Lock()
+	defer s.unlock()
+	for _, f := range frames {
+		s.unpinLocked(f)
 	}
 }
 
@@ -157,9 +110,10 @@ func (s *Store) discard(reserved []reservation) (awaited []*frame) {
 		f := r.frame
 		s.arena.Free(f.block)
 		f.block, f.offered = arena.Block{}, false
-		if f.pins--; f.pins > 0 {
+		if f.pins > 1 {
 			awaited = append(awaited, f)
 		} else {
+			f.pins = 0
 			s.dropLocked(f)
 		}
 	}

@@ -43,7 +43,10 @@ type Server struct {
 type reader struct {
 	conns map[*conn]bool // guarded by Server.mu
 	loans map[*Loan]bool // guarded by Server.mu
-	quota quota
+	// kept holds the loans that wait for a Release. Server.mu guards it.
+	kept     map[sharedmem.Location][]*Loan
+	quota    quota
+	features uint16 // of its first connection
 }
 
 const (
@@ -165,6 +168,7 @@ func (s *Server) remove(nc *net.UnixConn) {
 // pins and loans are never released, because it may still use its views.
 func (s *Server) serve(nc *net.UnixConn) {
 	c := &conn{server: s, nc: nc, packet: make([]byte, sharedmem.MaxPacket), control: make([]byte, unix.CmsgSpace(4)), sent: map[sharedmem.SegmentID]bool{}}
+	defer c.outbox.Close()
 	hello, err := c.greet()
 	if c.reader == nil {
 		return
@@ -178,17 +182,20 @@ func (s *Server) serve(nc *net.UnixConn) {
 }
 
 // enter adds an admitted connection to its reader, unless it was closed meanwhile.
-func (s *Server) enter(c *conn, id uint64) {
+func (s *Server) enter(c *conn, hello sharedmem.Hello) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, open := s.conns[c.nc]; !open {
 		return
 	}
 	s.conns[c.nc] = time.Time{}
-	r := s.readers[id]
+	r := s.readers[hello.Reader]
 	if r == nil {
-		r = &reader{conns: map[*conn]bool{}, loans: map[*Loan]bool{}, quota: quota{limit: s.store.cfg.Limit / quotaShare}}
-		s.readers[id] = r
+		r = &reader{
+			conns: map[*conn]bool{}, loans: map[*Loan]bool{}, kept: map[sharedmem.Location][]*Loan{},
+			quota: quota{limit: s.store.cfg.Limit / quotaShare}, features: hello.Version,
+		}
+		s.readers[hello.Reader] = r
 	}
 	r.conns[c], c.reader = true, r
 }

@@ -110,7 +110,7 @@ func TestMemoryThatIsNotNeededGoesBack(t *testing.T) {
 		polltest.Until(t, "a segment", func() error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if s.growing {
+			if s.grown != nil {
 				return errors.New("it is being made")
 			}
 			return nil

@@ -44,9 +44,11 @@ type session struct {
 	master  wire.Endpoint
 	tracker *tracking.Tracker
 
-	frames  map[string]*frame // guarded by Store.mu: frames that are not dropped
-	offered []*frame          // guarded by Store.mu: writers' frames that have yet to expire
-	ended   bool              // guarded by Store.mu
+	frames map[string]*frame // guarded by Store.mu: frames that are not dropped
+	// forConsumers holds the writers' copies that readers by key must not see. Store.mu guards it.
+	forConsumers map[string]*frame
+	offered      []*frame // guarded by Store.mu: writers' frames that have yet to expire
+	ended        bool     // guarded by Store.mu
 }
 
 // session returns the session of a cluster. If there is none, it returns nil and starts
@@ -118,7 +120,7 @@ func (c *cluster) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s := &session{store: c.store, master: master, frames: map[string]*frame{}}
+	s := &session{store: c.store, master: master, frames: map[string]*frame{}, forConsumers: map[string]*frame{}}
 	cfg := tracking.Config{Network: "unix", Address: socket, Password: c.store.cfg.Password, Dialer: c.store.cfg.TLS.Dialer(c.name), Changed: s.changed}
 	if socket == "" {
 		cfg.Network, cfg.Address = "tcp", net.JoinHostPort(master.Host, strconv.Itoa(master.Port))
@@ -181,6 +183,9 @@ func (s *session) dropAllLocked() {
 	for _, f := range s.frames {
 		s.store.dropLocked(f)
 	}
+	for _, f := range s.forConsumers {
+		s.store.dropLocked(f)
+	}
 }
 
 // changed drops the frames whose keys Redis has invalidated. If keys is nil, it drops all
@@ -193,6 +198,9 @@ func (s *session) changed(keys []string) {
 	}
 	for _, key := range keys {
 		if f := s.frames[key]; f != nil {
+			s.store.dropLocked(f)
+		}
+		if f := s.forConsumers[key]; f != nil && !f.offered { // read from Redis after its writer failed
 			s.store.dropLocked(f)
 		}
 	}

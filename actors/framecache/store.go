@@ -9,6 +9,7 @@ package framecache
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 	// Crashes records the panics that close a connection; nil for none.
 	Crashes *crashlog.Log
+	// Local lets the Store keep the pixels of local sources; nil for none.
+	Local LocalSources
 }
 
 // Store holds frames in shared memory. Safe for concurrent use.
@@ -51,16 +54,18 @@ type Store struct {
 	metrics metrics
 	ctx     context.Context // ends with Close
 	stop    context.CancelFunc
-	work    sync.WaitGroup // goroutines that follow masters, make segments and close them
+	work    sync.WaitGroup // goroutines that follow masters, reap local frames, make segments and close them
 	removed atomic.Uint64  // how many segments were closed
+	demand  demand
 
 	mu        sync.Mutex
 	arena     *arena.Arena                  // guarded by mu, like all fields below
 	clusters  map[wire.ClusterName]*cluster // the clusters whose masters are tracked
 	recent    recent                        // unpinned frames, which can be evicted
-	growing   bool                          // a segment is being made
-	shrinking bool                          // shrink runs
-	peak      int64                         // most bytes in use since the last shrinkOnce
+	locals    locals
+	grown     chan struct{} // closed when the next segment is made; nil if none is being made
+	shrinking bool          // shrink runs
+	peak      int64         // most bytes in use since the last shrinkOnce
 	closed    bool
 }
 
@@ -68,6 +73,7 @@ type Store struct {
 func New(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, log: cfg.Logger, arena: arena.New(cfg.Limit), clusters: map[wire.ClusterName]*cluster{}}
 	s.recent.init()
+	s.locals = locals{byID: map[string]*localFrame{}, byName: map[localName]*localFrame{}, reapers: map[wire.ClusterName]*reaper{}}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s, s.metrics.register(cfg.Registerer, s)
 }
@@ -136,53 +142,80 @@ type found struct {
 
 // find answers a query.
 func (s *Store) find(ctx context.Context, q query) []found {
-	all := make([]found, len(q.keys))
-	frames, missing := s.claim(ctx, q)
-	if frames == nil {
-		for i := range all {
-			all[i].status = sharedmem.ReadRedis
+	frames := s.claimLocal(q)
+	if slices.Contains(frames, nil) {
+		if missing := s.claim(ctx, q, frames); len(missing) > 0 {
+			missing[0].of.fill(ctx, missing)
 		}
-		s.metrics.unavailable.Add(float64(len(all)))
-		return all
 	}
-	if len(missing) > 0 {
-		missing[0].of.fill(ctx, missing)
-	}
-	for _, f := range frames {
-		<-f.ready // cannot block forever: filling from Redis or from a writer has a deadline
-	}
+	await(frames)
 	s.mu.Lock()
 	defer s.unlock()
+	all := make([]found, len(q.keys))
 	for i, f := range frames {
-		all[i] = s.foundLocked(f, q.mark(i).At, q.quota)
+		if f != nil && f.isReady() {
+			all[i] = s.foundLocked(f, q.mark(i).At, q.quota)
+			continue
+		}
+		if f != nil {
+			s.unpinLocked(f)
+		}
+		all[i].status = sharedmem.ReadRedis
+		s.metrics.unavailable.Inc()
 	}
 	return all
 }
 
-// claim pins a frame for each key. For keys that are not cached, it creates empty frames
-// and also returns them in missing, which the caller must fill. It returns nil if nothing
-// can be served.
-func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
+// await waits until the frames are ready. It waits at most commitWithin for the unbounded
+// ones together; filling the others has a deadline.
+func await(frames []*frame) {
+	var late context.Context
+	for _, f := range frames {
+		switch {
+		case f == nil || f.isReady():
+		case !f.unbounded:
+			<-f.ready
+		default:
+			if late == nil {
+				var cancel context.CancelFunc
+				late, cancel = context.WithTimeout(context.Background(), commitWithin)
+				defer cancel()
+			}
+			select {
+			case <-f.ready:
+			case <-late.Done():
+			}
+		}
+	}
+}
+
+// claim pins a frame for each key that has none in frames yet. For keys that are not cached,
+// it creates empty frames and also returns them in missing, which the caller must fill. It
+// claims nothing if the session cannot serve the query.
+func (s *Store) claim(ctx context.Context, q query, frames []*frame) (missing []*frame) {
 	session := s.session(q.cluster)
 	if session == nil || !session.answers(ctx, q) {
-		return nil, nil
+		return nil
 	}
 	s.mu.Lock()
 	defer s.unlock()
 	if session.ended {
-		return nil, nil
+		return nil
 	}
 	now := time.Now()
-	frames = make([]*frame, len(q.keys))
 	for i, key := range q.keys {
-		f := session.frames[key]
-		mark := q.mark(i)
-		if f != nil && (f.expired(now) || !f.serves(mark.At) || f.offered && q.fresh) {
+		if frames[i] != nil {
+			continue
+		}
+		f, mark := session.frames[key], q.mark(i)
+		if copied := session.forConsumers[key]; copied != nil && mark.At != 0 && copied.serves(mark.At) {
+			f = copied
+		} else if f != nil && (f.expired(now) || !f.serves(mark.At) || f.offered && q.fresh) {
 			s.dropLocked(f)
 			f = nil
 		}
 		if f == nil {
-			f = &frame{key: key, count: mark.Count, of: session, ready: make(chan struct{})}
+			f = &frame{key: key, count: mark.Count, of: session, in: session.frames, ready: make(chan struct{})}
 			session.frames[key] = f
 			missing = append(missing, f)
 		}
@@ -190,7 +223,7 @@ func (s *Store) claim(ctx context.Context, q query) (frames, missing []*frame) {
 		s.recent.remove(f)
 		frames[i] = f
 	}
-	return frames, missing
+	return missing
 }
 
 // foundLocked returns the result for a claimed frame, and unpins it unless it is served.

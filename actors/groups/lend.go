@@ -34,7 +34,7 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []deliver
 		f := describe(&got[i], keys[i], loan.Start(int(at.Length)))
 		f.Memory = &wire.SharedMemory{Segment: uint64(at.Segment), Offset: at.Offset}
 		c.lent[f.ID] = loan
-		all.List = append(all.List, Frame{ConsumedFrame: f})
+		all.List = append(all.List, Frame{ConsumedFrame: f, loan: loan})
 	}
 	return others, theirs
 }

@@ -192,6 +192,7 @@ func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
 	data := make(net.Buffers, len(got.List))
 	for i, f := range got.List {
 		answer.Frames[i], data[i] = f.ConsumedFrame, f.Data
+		f.loan.Hand()
 	}
 	err := send(conn, answer, data)
 	if errors.Is(err, errNotSent) {

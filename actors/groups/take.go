@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -24,6 +25,7 @@ type Frames struct {
 type Frame struct {
 	wire.ConsumedFrame
 	Data []byte
+	loan *framecache.Loan // nil unless the frame is in shared memory
 }
 
 func (f *Frames) bytes() (n int) {
@@ -351,7 +353,7 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []deliver
 		if f := batch.Frames[i]; f.Missing || !current[i] {
 			lost = append(lost, g)
 		} else {
-			all.List = append(all.List, Frame{describe(&g, f.Key, f.Data), f.Data})
+			all.List = append(all.List, Frame{ConsumedFrame: describe(&g, f.Key, f.Data), Data: f.Data})
 		}
 	}
 	return lost, nil

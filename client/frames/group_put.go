@@ -67,11 +67,7 @@ func (c *Cluster) PutFrameMarked(ctx context.Context, frame wire.FrameKey, pairs
 		return 0, c.write(ctx, pairs, opts, putWithFormat)
 	}
 	a := Announcement{Frame: frame, Time: opts.Time, Format: opts.Format, Meta: json.RawMessage(opts.Meta)}
-	for _, pair := range pairs {
-		if _, size, isData := wire.ParseDataKey(pair.Key); isData {
-			a.Sizes = append(a.Sizes, size)
-		}
-	}
+	_, a.Sizes = announcedSizes(pairs)
 	return c.putMarked(ctx, pairs, opts, a)
 }
 
@@ -83,13 +79,13 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 	appendMSET(cn, pairs)
 	cn.Command(append([]string{"FCALL", fnGroupAnnounce.registered(), "0"}, a.args()...)...)
 	cn.Command("PEXPIRETIME", a.Frame.Count())
-	formats := recordFormat(cn, pairs, a.Format)
+	others := recordFormat(cn, pairs, a.Format) + unlinkReplaced(cn, pairs)
 	cn.Command("EXEC")
 	if err := flushWrite(cn, opts); err != nil {
 		return 0, err
 	}
 	var refused error
-	for range 4 + formats {
+	for range 4 + others {
 		if err := cn.Status(); err != nil && resp.CodeOf(err) == "" {
 			return 0, err
 		} else if err != nil && refused == nil {
@@ -108,7 +104,7 @@ func putAnnounced(cn *conn, pairs []Pair, opts PutOptions, a Announcement) (mark
 		return 0, err
 	}
 	answers, _ := reply.([]any)
-	if len(answers) != 3+formats {
+	if len(answers) != 3+others {
 		return 0, resp.ErrProtocol
 	}
 	if _, failed := answers[1].(resp.Error); failed {

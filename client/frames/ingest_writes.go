@@ -90,6 +90,7 @@ func (w *writes) send(cn *conn) (queued int, a announcement) {
 		if f.TTL == 0 {
 			queued += recordFormat(cn, f.Pairs, f.Format)
 		}
+		queued += unlinkReplaced(cn, f.Pairs)
 	}
 	for _, f := range w.frames {
 		cn.Command("SET", f.Token.key(), f.Frame, "PX", milliseconds(rememberToken))
@@ -113,12 +114,7 @@ func (f *LaneFrame) adoption() []string {
 		return nil
 	}
 	a := Announcement{Time: f.Time, Format: f.Format, Meta: []byte(f.Meta)}
-	for _, pair := range f.Pairs {
-		if frame, size, isData := wire.ParseDataKey(pair.Key); isData {
-			a.Frame, a.Sizes = frame, append(a.Sizes, size)
-		}
-	}
-	if a.Sizes == nil {
+	if a.Frame, a.Sizes = announcedSizes(f.Pairs); a.Sizes == nil {
 		return nil
 	}
 	return append([]string{strconv.FormatInt(f.LeastCount, 10)}, a.args()...)

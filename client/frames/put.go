@@ -30,7 +30,13 @@ type PutOptions struct {
 	// Share makes FrameDB.PutFrame also copy the frame to the local agent's shared memory, so
 	// that local readers have it as soon as Redis acknowledges it. This helps for frames above
 	// about 100 KiB. It has no effect on other calls or without a local agent.
+	//
+	// Without Share, PutFrame copies only the sizes that local consumers read, and only they
+	// get those copies.
 	Share bool
+	// NoShare makes FrameDB.PutFrame copy nothing, even with Share. That shortens the call and
+	// delays consumers. It has no effect on a local source.
+	NoShare bool
 
 	// The remaining fields are delivered to consumers (see client.Frame) if the source has
 	// consumer groups. Put ignores them.

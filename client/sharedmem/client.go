@@ -31,6 +31,7 @@ type Client struct {
 	reader   uint64
 	token    func() string
 	segments segments
+	wanted   answers
 	work     sync.WaitGroup // the scheduled call of tidy
 
 	mu     sync.Mutex

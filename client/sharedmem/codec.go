@@ -20,6 +20,11 @@ import (
 //	         u16 n, n x (u8 status (+128 formatted), u32 pin, u64 segment, u64 offset, u64 length)
 //	offer    5, u64 sent (ns), text cluster, text host, u16 port, u16 n, n x (text key, u32 length)
 //	commit   6, u8 stored (0, 1, or 2 if also formatted), u64 mark
+//	offer    7, u8 use (not 0), text format, and the fields of 5
+//	kept     8, text descriptor
+//	question 9, text cluster, text source
+//	wanted   10, u16 n, n x text size
+//	release  11, u16 n, n x (u64 segment, u64 offset, u64 length)
 const (
 	kindHello   = 1
 	kindWelcome = 2
@@ -27,6 +32,12 @@ const (
 	kindAnswer  = 4
 	kindOffer   = 5
 	kindCommit  = 6
+
+	kindOfferFor = 7
+	kindKept     = 8
+	kindQuestion = 9
+	kindWanted   = 10
+	kindRelease  = 11
 )
 
 const (
@@ -172,7 +183,12 @@ func (a *Answer) Parse(packet []byte) error {
 
 // Append appends the packet to b.
 func (o *Offer) Append(b []byte) []byte {
-	b = order.AppendUint64(append(b, kindOffer), uint64(o.Sent))
+	if o.Use == ForReaders {
+		b = append(b, kindOffer)
+	} else {
+		b = appendText(append(b, kindOfferFor, byte(o.Use)), o.Format)
+	}
+	b = order.AppendUint64(b, uint64(o.Sent))
 	b = appendText(b, string(o.Cluster))
 	b = appendText(b, o.Master.Host)
 	b = order.AppendUint16(b, uint16(o.Master.Port))
@@ -186,8 +202,12 @@ func (o *Offer) Append(b []byte) []byte {
 // Parse reads a packet.
 func (o *Offer) Parse(packet []byte) error {
 	p := parser{rest: packet}
-	p.kind(kindOffer)
-	*o = Offer{Sent: time.Duration(p.u64()), Cluster: wire.ClusterName(p.text())}
+	*o = Offer{}
+	if kind := p.u8(); kind != kindOffer {
+		o.Use, o.Format = Use(p.u8()), p.text()
+		p.failed = p.failed || kind != kindOfferFor || o.Use != ForConsumers && o.Use != ForKeeping
+	}
+	o.Sent, o.Cluster = time.Duration(p.u64()), wire.ClusterName(p.text())
 	o.Master = wire.Endpoint{Host: p.text(), Port: int(p.u16())}
 	for range p.count(MaxKeys) {
 		o.Values = append(o.Values, Value{Key: p.text(), Length: p.u32()})

@@ -27,7 +27,7 @@ func packets() *rapid.Generator[packet] {
 		}
 	})
 	return rapid.Custom(func(t *rapid.T) packet {
-		switch rapid.IntRange(kindHello, kindCommit).Draw(t, "kind") {
+		switch rapid.IntRange(kindHello, kindRelease).Draw(t, "kind") {
 		case kindOffer:
 			return &Offer{
 				Sent:    time.Duration(rapid.Int64().Draw(t, "sent")),
@@ -35,6 +35,19 @@ func packets() *rapid.Generator[packet] {
 				Master:  wire.Endpoint{Host: words().Draw(t, "host"), Port: int(rapid.Uint16().Draw(t, "port"))},
 				Values:  rapid.SliceOfN(rapid.Make[Value](), 1, MaxKeys).Draw(t, "values"),
 			}
+		case kindOfferFor:
+			return &Offer{
+				Use: rapid.SampledFrom([]Use{ForConsumers, ForKeeping}).Draw(t, "use"), Format: words().Draw(t, "format"),
+				Values: rapid.SliceOfN(rapid.Make[Value](), 1, MaxKeys).Draw(t, "values"),
+			}
+		case kindKept:
+			return &Kept{Descriptor: words().Draw(t, "descriptor")}
+		case kindQuestion:
+			return &Question{Cluster: wire.ClusterName(words().Draw(t, "cluster")), Source: wire.SourceID(words().Draw(t, "source"))}
+		case kindWanted:
+			return &Wanted{Sizes: rapid.SliceOfN(words(), 1, MaxKeys).Draw(t, "sizes")}
+		case kindRelease:
+			return &Release{Frames: rapid.SliceOfN(locations, 1, 50).Draw(t, "frames")}
 		case kindCommit:
 			stored := rapid.Bool().Draw(t, "stored")
 			return &Commit{Stored: stored, Formatted: stored && rapid.Bool().Draw(t, "formatted"), Mark: rapid.Int64().Draw(t, "mark")}
@@ -90,12 +103,17 @@ func FuzzPackets(f *testing.F) {
 		&Answer{Opened: []Segment{{1, 2}}, Closed: []SegmentID{3}, Found: []Found{{Status: InMemory, Pin: 1}}},
 		&Offer{Sent: 1, Cluster: "c1", Values: []Value{{"a", 2}}},
 		&Commit{Stored: true, Mark: 3},
+		&Offer{Use: ForKeeping, Format: "gray", Cluster: "c1", Values: []Value{{"a", 2}}},
+		&Kept{Descriptor: "{}"},
+		&Question{Cluster: "c1", Source: "cam"},
+		&Wanted{Sizes: []string{"1x1"}},
+		&Release{Frames: []Location{{1, 2, 3}}},
 	} {
 		f.Add(p.Append(nil))
 	}
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, p := range []packet{&Hello{}, &Welcome{}, &Request{}, &Answer{}, &Offer{}, &Commit{}} {
+		for _, p := range []packet{&Hello{}, &Welcome{}, &Request{}, &Answer{}, &Offer{}, &Commit{}, &Kept{}, &Question{}, &Wanted{}, &Release{}} {
 			if p.Parse(b) == nil && !bytes.Equal(p.Append(nil), b) {
 				t.Errorf("%x is read as %+v", b, p)
 			}

@@ -54,12 +54,15 @@ func populate(mem []byte) {
 	}
 }
 
-// mapNewFile creates a memory file and maps it writable.
+// mapNewFile creates a memory file that cannot shrink, and maps it writable.
 func mapNewFile(size uint64) (fd int, mem []byte, err error) {
-	if fd, err = unix.MemfdCreate("framedb-outbox", unix.MFD_CLOEXEC); err != nil {
+	if fd, err = unix.MemfdCreate("framedb-outbox", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING); err != nil {
 		return 0, nil, err
 	}
 	if err = unix.Ftruncate(fd, int64(size)); err == nil {
+		_, err = unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_SHRINK)
+	}
+	if err == nil {
 		mem, err = Map(fd, size, true)
 	}
 	if err != nil {

@@ -29,6 +29,7 @@
 // A writer sends an [Offer], stores the same values in Redis, and sends a [Commit].
 // The agent answers the offer with an empty [Answer] when it has copied the values;
 // a commit has no answer. Readers see the values only after the commit.
+// [FeatureWriters] adds offers that serve only consumers, and those of local sources.
 package sharedmem
 
 import (
@@ -65,6 +66,7 @@ func SocketPath(path string) string { return path + ".shm" }
 
 // Hello is the first packet of a connection.
 type Hello struct {
+	// Version may have features added, such as FeatureWriters.
 	Version uint16
 	// Reader is chosen at random by each program. The connections of one reader
 	// share one quota of pinned bytes.
@@ -119,6 +121,9 @@ type Offer struct {
 	Cluster wire.ClusterName
 	Master  wire.Endpoint
 	Values  []Value
+	Use     Use
+	// Format is the writer's name for the format of the values, if Use is ForKeeping.
+	Format string
 }
 
 // Value describes one value of an offer.

@@ -29,17 +29,19 @@ type Fields struct {
 	Groups bool
 	// History is the number of frames kept for groups that start later, 1 by default.
 	History int
+	// Local keeps the pixels in the shared memory of one node, instead of Redis. It needs Groups.
+	Local bool
 	// BackPressure enables back-pressure messages.
 	BackPressure bool
 
 	// Each error is an ErrInvalidArgument in the field "metadata.<name>", or nil. Without
 	// Groups, "history" belongs to the application and is not checked.
-	SizesErr, RefCountErr, GroupsErr, HistoryErr, BackPressureErr error
+	SizesErr, RefCountErr, GroupsErr, HistoryErr, LocalErr, BackPressureErr error
 }
 
 // Err returns the error of the first unusable field, or nil.
 func (f *Fields) Err() error {
-	return cmp.Or(f.SizesErr, f.RefCountErr, f.GroupsErr, f.HistoryErr, f.BackPressureErr)
+	return cmp.Or(f.SizesErr, f.RefCountErr, f.GroupsErr, f.HistoryErr, f.LocalErr, f.BackPressureErr)
 }
 
 // Parse reads a mapping's metadata. An unusable field does not affect the others. Text
@@ -51,6 +53,7 @@ func Parse(text json.RawMessage) Fields {
 		RefCount     json.RawMessage `json:"ref_count"`
 		Groups       json.RawMessage `json:"groups"`
 		History      json.RawMessage `json:"history"`
+		Local        json.RawMessage `json:"local_source"`
 		BackPressure json.RawMessage `json:"back_pressure"`
 	}
 	if len(text) == 0 || json.Unmarshal(text, &raw) != nil {
@@ -67,6 +70,9 @@ func Parse(text json.RawMessage) Fields {
 	f.Groups = wire.HasGroups(text)
 	if f.Groups && isSet(raw.History) {
 		f.History, f.HistoryErr = wire.HistoryOf(text)
+	}
+	if f.Local, f.LocalErr = parseBool(LocalField, raw.Local); f.Local && !f.Groups {
+		f.Local, f.LocalErr = false, wire.InField("metadata."+LocalField, wire.Errorf(wire.CodeInvalidArgument, "a local source needs consumer groups: give --groups as well"))
 	}
 	f.BackPressure, f.BackPressureErr = parseBool("back_pressure", raw.BackPressure)
 	return f

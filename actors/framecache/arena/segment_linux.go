@@ -2,7 +2,6 @@ package arena
 
 import (
 	"fmt"
-	"io"
 
 	"golang.org/x/sys/unix"
 
@@ -67,17 +66,4 @@ func (s *Segment) Close() error {
 		s.mem = nil
 	}
 	return unix.Close(s.FD)
-}
-
-// ReadFile reads len(into) bytes at offset from another program's memory file. It refuses
-// other kinds of file, because reading them could block.
-func ReadFile(fd int, into []byte, offset int64) error {
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_GET_SEALS, 0); err != nil {
-		return fmt.Errorf("not a memory file: %w", err)
-	}
-	n, err := unix.Pread(fd, into, offset)
-	if err == nil && n < len(into) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
 }

@@ -32,6 +32,19 @@ def test_shared_frames_are_not_read_from_redis(agent: Agent, db: framedb.FrameDB
         eventually(comes_from_its_writer, "the agent reads shared frames from Redis")
 
 
+def test_default_shares_the_sizes_that_consumers_read(agent: Agent, db: framedb.FrameDB, source: str) -> None:
+    def shared(share: bool | None) -> float:
+        written = counter(agent, "written")
+        db.put(source, {"1x1": b"abc", "2x2": b"abcdef"}, share=share)
+        (frame,) = frames.take(timeout=60)
+        assert frame.data == b"abcdef"
+        return counter(agent, "written") - written
+
+    with framedb.consume(source) as frames:
+        eventually(lambda: shared(None) == 1, "the writer does not share exactly the size that is read")
+        assert shared(False) == 0
+
+
 def test_sharing_without_shared_memory() -> None:
     agent = Agent(FRAMEDB_SHARED_MEMORY_BYTES="0")
     try:

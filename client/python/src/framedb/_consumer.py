@@ -14,7 +14,6 @@ from ._ending import is_orderly, when_known
 from ._frame import Frame
 from ._link import Link
 from ._member import Member
-from ._memory import Master
 
 if TYPE_CHECKING:
     from ._aio import AsyncConsumer
@@ -36,14 +35,8 @@ class Consumer:
     fork, the child needs its own consumer.
     """
 
-    def __init__(
-        self,
-        client: Client,
-        spec: dict[str, Any],
-        auto_ack: bool,
-        master_of: Callable[[str], Master | None],
-    ) -> None:
-        self._member = Member(Link(client, spec, master_of), auto_ack)
+    def __init__(self, client: Client, spec: dict[str, Any], auto_ack: bool) -> None:
+        self._member = Member(Link(client, spec), auto_ack)
         for note in self.notes:
             _log.warning("%s", note)
 

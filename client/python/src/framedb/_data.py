@@ -33,7 +33,7 @@ from ._headers import probe
 from ._http import Agent
 from ._memory import Master, Memory
 from ._redis import Argument, Connection, RedisError
-from ._share import Sharer
+from ._share import FOR_CONSUMERS, FOR_KEEPING, FOR_READERS, Offer, Sharer
 from ._tls import HAS_TLS, Dialer
 from ._values import Announcement
 
@@ -49,6 +49,7 @@ _SIZES_AGE = 3600.0  # seconds after which a source's sizes are recorded again
 _SIZES_TTL = 7 * 24 * 3600
 _FRAME_SIZES_TTL = 600
 _FEW_SIZES = 8  # how many sizes of a source a decrement tries for every frame
+_DESCRIPTOR = "framedb:local:"  # with a frame's name, the key that says which agent has its data
 _GROUP_LIBRARY = "framedb_groups_"
 
 
@@ -59,7 +60,7 @@ class Route:
         self.tag = str(told["node_tag"])
         metadata = _metadata.parse(told.get("metadata"))
         self.groups, self.ref_count, self.sizes = metadata.groups, metadata.ref_count, metadata.sizes
-        self.unusable = metadata.unusable
+        self.local, self.unusable = metadata.local, metadata.unusable
         self.cluster = cluster
 
 
@@ -76,7 +77,7 @@ class Data:
         self._agent: Agent | None = None  # the one that gave the last routes
         self._tags: list[str] = []  # of this machine, at that time
         self._clusters: dict[str, Cluster] = {}
-        self._masters: dict[tuple[str, str | None], tuple[float, Master | None]] = {}
+        self._masters: dict[str, tuple[float, Master | None]] = {}
         self._memory: Memory | None = None
         self._no_memory_until = 0.0
         self._sharer = Sharer()
@@ -147,16 +148,16 @@ class Data:
         tags = self._tags
         return min(routes, key=lambda r: tags.index(r.tag) if r.tag in tags else len(tags))
 
-    def master(self, source: str, tag: str | None) -> Master | None:
-        """Return the server that has the frames that consumers of the source get, as far as is known."""
-        since, master = self._masters.get((source, tag), (0.0, None))
+    def master(self, source: str) -> Master | None:
+        """Return the server from which this machine reads the source's frames, as far as is known."""
+        since, master = self._masters.get(source, (0.0, None))
         if time.monotonic() - since < _ROUTE_AGE:
             return master
         with contextlib.suppress(Error):
-            route = next((r for r in self.routes(source) if r.tag == tag), None) or self.route(source)
+            route = self.route(source)
             found = [m for m in route.cluster.members if m["role"] == "master"]
             master = Master(route.cluster.name, found[0]["host"], found[0]["port"]) if found else None
-        self._masters[source, tag] = time.monotonic(), master
+        self._masters[source] = time.monotonic(), master
         return master
 
     def tags(self) -> list[str]:
@@ -211,7 +212,9 @@ class Data:
             self._numbers[source] = number + 1
             return f"{source}{self._prefix}{number}"
 
-    def put(self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement, share: bool = False) -> str:
+    def put(
+        self, source: str, sizes: dict[str, bytes | memoryview], told: Announcement, share: bool | None = None
+    ) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
         if not self.is_direct:
             return self._put_by_agent(source, sizes, told)
@@ -236,22 +239,35 @@ class Data:
         for route in routes:
             if route.ref_count > 0:  # else nobody reads there
                 wanted = {s: sizes[s] for s in route.sizes or sorted(sizes)}
-                formatted = [s for s, data in wanted.items() if needs_record(data, s, told.format)]
-                write = partial(self._put, route, source, frame, wanted, told, formatted)
-                if share and route.tag == self.route(source).tag:  # the copy that this machine reads
-                    self._share(source, {f"{frame}__{s}": data for s, data in wanted.items()}, write, bool(formatted))
-                else:
-                    write()
+                write = partial(self._put, route, source, frame, wanted, told)
+                self._share(route, source, frame, wanted, told.format, share, write)
         return frame
 
     def _share(
-        self, source: str, values: dict[str, bytes | memoryview], write: Callable[[], int], formatted: bool
+        self,
+        route: Route,
+        source: str,
+        frame: str,
+        sizes: dict[str, bytes | memoryview],
+        format: str,
+        share: bool | None,
+        write: Callable[[bytes], int],
     ) -> None:
-        master, agent = self.master(source, None), self._agent
-        if agent and agent.address.socket and master:
-            self._sharer.share(agent.address.socket, agent.token, master, values, write, formatted)
+        """Call `write`, and give this machine's agent the sizes that are of use to it."""
+        agent, offer = self._agent, None
+        if agent and agent.address.socket:
+            if route.local:
+                offer = Offer(FOR_KEEPING, Master(route.cluster.name, "", 0), format)
+            elif share and route.tag == self.route(source).tag and (master := self.master(source)):
+                offer = Offer(FOR_READERS, master, formatted=any(needs_record(d, s, format) for s, d in sizes.items()))
+            elif share is not False and route.groups:
+                wanted = self._sharer.wanted(agent, route.cluster.name, source)
+                sizes = {size: data for size, data in sizes.items() if size in wanted}
+                offer = Offer(FOR_CONSUMERS, Master(route.cluster.name, "", 0))
+        if agent and offer and sizes:
+            self._sharer.share(agent, offer, {f"{frame}__{size}": data for size, data in sizes.items()}, write)
         else:
-            write()
+            write(b"")
 
     def _put(
         self,
@@ -260,14 +276,21 @@ class Data:
         frame: str,
         sizes: dict[str, bytes | memoryview],
         told: Announcement,
-        formatted: list[str],
+        descriptor: bytes,
     ) -> int:
-        """Store a frame on one node tag, and return its mark there: 0 if it has none."""
+        """Store a frame on one node tag, and return its mark there: 0 if it has none.
+
+        A descriptor from the agent takes the place of the data. The frame's key is new, so it has no old data.
+        """
         store: list[Argument] = ["MSET", count_key(frame), route.ref_count]
-        for size, data in sizes.items():
-            store += [f"{frame}__{size}", data]
         writes: list[list[Argument]] = [store]
-        writes += [["PEXPIREAT", f"{frame}__{s}", expiry_of(told.format)] for s in formatted]
+        if descriptor:
+            store += [_DESCRIPTOR + frame, descriptor]
+        else:
+            for size, data in sizes.items():
+                store += [f"{frame}__{size}", data]
+                if needs_record(data, size, told.format):
+                    writes.append(["PEXPIREAT", f"{frame}__{size}", expiry_of(told.format)])
         when = "0" if told.time is None else told.time or "00"  # "0" stands for now
         announce: list[Argument] = [frame, when, ",".join(sizes), f"{told.format} {told.meta}"]
         learn = self._learn(route.cluster.name, source, frame, sizes)
@@ -278,7 +301,7 @@ class Data:
             except OSError:
                 connection.sent = False  # nothing is written yet, so this can be repeated
                 raise
-            if not function and not formatted:
+            if not function and len(writes) == 1:
                 _raise_refusal(connection.pipeline([*learn, store])[-1:])
                 return 0
             calls: list[list[Argument]] = [["FCALL", function, 0, *announce], ["PEXPIRETIME", store[1]]]
@@ -391,7 +414,7 @@ class Data:
 
     def _shared(self, source: str, ask: Callable[[Memory, Master], T]) -> T | None:
         """Ask the shared memory of this machine's agent. Return None if that is unavailable."""
-        master, agent, now = self.master(source, None), self._agent, time.monotonic()
+        master, agent, now = self.master(source), self._agent, time.monotonic()
         if not (master and agent and agent.address.socket) or now < self._no_memory_until:
             return None
         try:

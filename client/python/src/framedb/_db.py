@@ -79,7 +79,7 @@ class FrameDB:
         format: str = "",
         quality: int = 90,
         meta: Any = None,
-        share: bool = False,
+        share: bool | None = None,
     ) -> str:
         """Store a frame and return its key.
 
@@ -92,8 +92,9 @@ class FrameDB:
         `time` is when the frame was taken, in seconds since 1970 or as a datetime. `meta` is data of your
         own for the consumers, up to 4 KiB of JSON. Both may hold numpy's scalars and arrays.
 
-        `share` also puts the frame into the shared memory of this machine's agent, so that readers here have
-        it at once. It pays from about 100 KiB on, and needs Redis' password.
+        The sizes that consumers on this machine read also go into its agent's shared memory, so that they have
+        the frame at once. `share=True` copies all sizes, for readers by key too, and `share=False` none. Sharing
+        needs Redis' password.
 
         Raises NotFoundError (the source is not mapped), InvalidArgumentError, UnavailableError,
         OutcomeUnknownError (it may be stored).
@@ -182,7 +183,7 @@ class FrameDB:
         }
         spec = {k: v for k, v in spec.items() if v}
         try:
-            return Consumer(self._client, spec, auto_ack, lambda source: self._data.master(source, tag))
+            return Consumer(self._client, spec, auto_ack)
         except NotFoundError as e:
             e.remedy = "in Python: framedb.connect().map(source)"
             raise

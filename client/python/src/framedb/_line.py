@@ -11,13 +11,12 @@ import selectors
 import socket
 import threading
 import time
-from collections.abc import Callable
 from typing import Any, BinaryIO, TypeAlias, cast
 
 from ._answer import decode_answer
 from ._errors import UnavailableError, error_of
 from ._http import Agent, NoAnswerError
-from ._memory import Master, Memory
+from ._memory import Memory
 from ._redis import read_exactly
 
 _log = logging.getLogger("framedb")
@@ -44,7 +43,7 @@ class NoGroupsError(UnavailableError):
 class Line:
     """One connection. Several threads may ask; each reads its own answer when its turn comes."""
 
-    def __init__(self, agent: Agent, hello: Request, master_of: Callable[[str], Master | None]) -> None:
+    def __init__(self, agent: Agent, hello: Request) -> None:
         """Connect. Raises Error for a refusal, NoGroupsError and NoAnswerError."""
         self.agent = agent
         self.broken = False
@@ -61,7 +60,6 @@ class Line:
         except OSError as e:
             raise NoAnswerError(agent, e, sent=False) from e
         self._in = cast(BinaryIO, self._socket.makefile("rb", 64 << 10))
-        self._master_of = master_of
         self._memory: Memory | None = None
         try:
             self._upgrade()
@@ -169,7 +167,7 @@ class Line:
             return list(zip(told, sent, strict=True))
         if memory is None:
             raise ConnectionError("the agent named shared memory that was not asked for")
-        lent, copies = iter(memory.frames(shared, self._master_of)), iter(sent)
+        lent, copies = iter(memory.frames(shared)), iter(sent)
         return [(t, next(lent if "memory" in t else copies)) for t in told]
 
     def _data(self, told: dict[str, Any]) -> memoryview:

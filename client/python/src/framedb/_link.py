@@ -8,14 +8,12 @@ import os
 import threading
 import time
 import weakref
-from collections.abc import Callable
 
 from ._client import Client, Pauses, final
 from ._errors import Error, UnavailableError
 from ._fork import register
 from ._http import Agent, NoAnswerError
 from ._line import Delivered, Line, NoGroupsError, Request
-from ._memory import Master
 
 _log = logging.getLogger("framedb")
 
@@ -30,9 +28,9 @@ _TRANSIENT = ("overloaded", "unavailable", "outcome_unknown", "disk_full", "no_l
 class Link:
     """A consumer's requests to whichever agent serves it. Any thread may send them."""
 
-    def __init__(self, client: Client, spec: Request, master_of: Callable[[str], Master | None]) -> None:
+    def __init__(self, client: Client, spec: Request) -> None:
         """Connect. Raises Error."""
-        self._client, self._master_of = client, master_of
+        self._client = client
         self._spec: Request = {"consumer": os.urandom(16).hex(), "client": f"pid {os.getpid()}", **spec}
         self._pid = os.getpid()
         self._closed = False
@@ -144,7 +142,7 @@ class Link:
     def _dial(self, agent: Agent) -> Line:
         with self._state:
             self._line, hello = None, {**self._spec, "held": sorted(self.held)}
-        line = Line(agent, hello, self._master_of)
+        line = Line(agent, hello)
         with self._state:
             if self._closed or hello["consumer"] != self._spec["consumer"]:  # let go by another thread meanwhile
                 line.close()

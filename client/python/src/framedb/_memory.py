@@ -3,8 +3,8 @@
 The agent answers on a second socket, where each message is one packet, and passes descriptors of sealed memory
 files. Numbers are little endian; the Go package client/sharedmem describes the packets.
 
-A frame that a consumer was given lies in such a file until it is acknowledged. Arrays may live longer, so a
-large frame is pinned once more, by its key, until the last view of it is gone. A small one is copied, which is quicker.
+A frame that a consumer was given lies in such a file until it is acknowledged. Arrays may live longer, so the
+agent keeps a large frame until it also learns that the last view is gone. A small one is copied, which is quicker.
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -27,10 +26,11 @@ from ._fork import register
 from ._pin import Pin
 
 _VERSION = 2
+WRITERS, _KEEP = 1 << 8, 1 << 9  # features, which are added to the version
+_RELEASE = 11  # a kind of packet
 WITH_FORMATS = 2  # the first version that knows which keys have a recorded format
 _MAX_PACKET = 64 << 10
 MAX_KEYS = 128
-_MAX_KEY = 400  # bytes, so that MAX_KEYS keys fit into a packet
 _MAX_RELEASED = 1024
 _DESCRIPTORS = 253
 _WITHIN = 1.0  # seconds for an answer, where the caller can read from Redis instead
@@ -38,7 +38,9 @@ _IN_MEMORY, _MISSING = 1, 2  # statuses of a key
 _FRESH = 1  # request flag: bypass the agent's cache, which may be 0.6 s old
 _FORMATS = 2  # request flag: add _FORMATTED to the status of keys that may have a recorded format
 _FORMATTED = 128
-_COPY_BELOW = 256 << 10  # bytes
+_COPY_BELOW = 256 << 10  # bytes; the protocol's limit for _KEEP
+_REPORT_FROM = 2 << 20  # bytes of frames without views that are worth a packet
+_CLOSED_EVERY = 10.0  # seconds after which the agent is asked which segments it has closed
 TIDY = 0.5  # seconds until an idle connection reports released views
 
 
@@ -66,7 +68,7 @@ def dial(agent_socket: str, token: str, number: int, within: float) -> tuple[soc
     try:
         connection.settimeout(within)
         connection.connect(agent_socket + ".shm")
-        connection.send(struct.pack("<BHQ", 1, _VERSION, number) + text(token))
+        connection.send(struct.pack("<BHQ", 1, _VERSION | WRITERS | _KEEP, number) + text(token))
         welcome = connection.recv(_MAX_PACKET)
         if not welcome or welcome[0] != 2:
             raise ConnectionError("shared memory is unavailable")
@@ -88,34 +90,40 @@ class Memory:
         self._lock = threading.Lock()
         self._segments: dict[int, mmap.mmap] = {}
         self._released: deque[int] = deque()
+        self._finished: deque[Place] = deque()
+        self._finished_bytes = 0
+        self._asked = time.monotonic()
         self._failed = False
         self._socket, self._version = dial(agent_socket, token, self.number, within)
         register(self)
 
-    def frames(self, told: list[dict[str, Any]], master_of: Callable[[str], Master | None]) -> list[memoryview]:
-        """Return the data of a consumer's unacknowledged frames, in order. Two of them may have the same key."""
-        places: list[Place] = []
-        large: dict[Master, list[tuple[str, Place]]] = {}
-        for frame in told:
-            key, at, length = frame["key"], frame["memory"], frame["length"]
-            places.append(Place(at["segment"], at["offset"], length))
-            if length >= _COPY_BELOW and len(key.encode()) <= _MAX_KEY and (master := master_of(frame["source"])):
-                large.setdefault(master, []).append((key, places[-1]))
-        views: dict[Place, memoryview] = {}
-        for master, lent in large.items():
-            for start in range(0, len(lent), MAX_KEYS):
-                views |= self._pin(master, lent[start : start + MAX_KEYS])
-        return [views[place] if place in views else memoryview(bytes(self._at(place))) for place in places]
+    def frames(self, told: list[dict[str, Any]]) -> list[memoryview]:
+        """Return the data of a consumer's new frames. A view stays valid while it or a derived view exists."""
+        if self._finished_bytes >= _REPORT_FROM:
+            self._report()
+        return [self._lent(Place(t["memory"]["segment"], t["memory"]["offset"], t["length"])) for t in told]
 
-    def _pin(self, master: Master, lent: list[tuple[str, Place]]) -> dict[Place, memoryview]:
-        """Pin the frames that still have their keys. A view stays valid while it or a derived view exists."""
-        views = {}
-        for (_, wanted), (status, pin, place) in zip(lent, self._ask([k for k, _ in lent], master, []), strict=True):
-            if status == _IN_MEMORY:
-                pinned = Pin(self.release, pin, self._at(place))
-                if place == wanted and (view := pinned.view()) is not None:
-                    views[place] = view
-        return views
+    def _lent(self, place: Place) -> memoryview:
+        data = self._at(place)
+        if place.length < _COPY_BELOW or not self._version & _KEEP:
+            return memoryview(bytes(data))
+        kept = Pin(self._finish, place, data)
+        view = kept.view()
+        return memoryview(bytes(data)) if view is None else view
+
+    def _finish(self, place: Place) -> None:
+        """Note that the last view of a consumer's frame is gone. The garbage collector may call this at any moment."""
+        self._finished.append(place)
+        self._finished_bytes += place.length  # a race only delays the report
+
+    def _report(self) -> None:
+        """Tell the agent of the consumer's frames that have no views. It does not answer."""
+        with self._lock:
+            self._finished_bytes = 0
+            while self._finished and not self._failed:
+                some = [self._finished.popleft() for _ in range(min(len(self._finished), _MAX_RELEASED))]
+                places = [struct.pack("<QQQ", *place) for place in some]
+                self._socket.send(b"".join([struct.pack("<BH", _RELEASE, len(some)), *places]))
 
     def get(self, master: Master, keys: list[str]) -> dict[str, memoryview | None]:
         """Return the values of keys, None for those that Redis does not have now.
@@ -177,7 +185,7 @@ class Memory:
             finally:
                 for descriptor in descriptors:
                     os.close(descriptor)
-            self._failed = False
+            self._failed, self._asked = False, time.monotonic()
             return found
 
     def _read(self, packet: bytes, descriptors: list[int]) -> list[tuple[int, int, Place]]:
@@ -204,8 +212,9 @@ class Memory:
         self._released.append(pin)
 
     def tidy(self) -> None:
-        """Report the released pins to the agent."""
-        if self._released:
+        """Report the released pins and the finished frames to the agent."""
+        self._report()
+        if self._released or (self._segments and time.monotonic() - self._asked > _CLOSED_EVERY):
             self._ask([], None, [])
 
     def tidy_soon(self) -> None:

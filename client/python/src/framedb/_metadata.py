@@ -18,6 +18,7 @@ class Metadata:
     sizes: list[str] = field(default_factory=list)
     ref_count: int = 1
     groups: bool = False
+    local: bool = False
     unusable: dict[str, str] = field(default_factory=dict)  # what to give instead, by field
 
 
@@ -40,6 +41,7 @@ def parse(metadata: object) -> Metadata:
     result.groups = groups is True and "groups" in metadata
     if groups is not None and not isinstance(groups, bool):
         result.unusable["groups"] = "true or false"
+    result.local = result.groups and fields.get("local_source") is True
     return result
 
 

@@ -12,7 +12,9 @@ import mmap
 import os
 import sys
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 _PROT_NONE = 0
 _MREMAP_MAYMOVE, _MREMAP_FIXED = 1, 2
@@ -24,8 +26,8 @@ class Pin:
     A finalizer on the view would run too early, because slices refer to the underlying buffer.
     """
 
-    def __init__(self, release: Callable[[int], None], number: int, data: memoryview) -> None:
-        self._release, self._number, self._data = release, number, data
+    def __init__(self, release: Callable[[T], None], what: T, data: memoryview) -> None:
+        self._release, self._data = functools.partial(release, what), data
         self._forget = _viewed.pop  # module variables may be gone when the finalizer runs
 
     def __buffer__(self, flags: int) -> memoryview:
@@ -55,7 +57,7 @@ class Pin:
 
     def __del__(self) -> None:
         self._forget(id(self), None)
-        self._release(self._number)
+        self._release()
 
 
 class _Pages:

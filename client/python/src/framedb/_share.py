@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import mmap
 import os
 import socket
@@ -14,41 +15,95 @@ import struct
 import time
 import weakref
 from collections.abc import Callable, Mapping
+from typing import NamedTuple, TypeVar
 
-from ._memory import MAX_KEYS, WITH_FORMATS, Master, dial, text
+from ._http import Agent
+from ._memory import MAX_KEYS, WITH_FORMATS, WRITERS, Master, dial, text
+
+T = TypeVar("T")
 
 _log = logging.getLogger("framedb")
 
-_OFFER, _COMMIT = 5, 6  # kinds of packets
+FOR_READERS, FOR_CONSUMERS, FOR_KEEPING = 0, 1, 2  # uses of an offer
+_ANSWER, _OFFER, _COMMIT, _OFFER_FOR, _KEPT, _QUESTION, _WANTED = 4, 5, 6, 7, 8, 9, 10  # kinds of packets
 _MAX_OFFERED = 64 << 20
+_MAX_ANSWER = 16 << 10
 _WITHIN = 0.1  # seconds for each wait, so that a frozen agent does not stop a camera
+_KEEP_WITHIN = 1.0  # seconds for the descriptor, for which the agent may have to allocate memory
 _RETRY_AFTER = 1.0
+_WANTED_FOR = 0.5  # seconds for which the wanted sizes are cached
+
+
+class Offer(NamedTuple):
+    """What the agent is to do with values. Only FOR_READERS needs the master's address and `formatted`."""
+
+    use: int
+    master: Master
+    format: str = ""
+    formatted: bool = False  # whether the writer records a format with the values
 
 
 class _Outbox:
     """A connection to the agent, and the memory file in which it passes values. For one thread at a time."""
 
-    def __init__(self, agent_socket: str, token: str) -> None:
+    def __init__(self, agent: Agent) -> None:
+        import fcntl
+
         with contextlib.ExitStack() as opened:
-            self._socket, self._version = dial(agent_socket, token, 0, _WITHIN)
+            self._socket, self._version = dial(agent.address.socket, agent.token, 0, _WITHIN)
             opened.enter_context(self._socket)
-            self._file = os.memfd_create("framedb-outbox")
-            opened.callback(os.close, self._file)
-            os.ftruncate(self._file, _MAX_OFFERED)  # only pages that are written take memory
-            self._memory = opened.enter_context(mmap.mmap(self._file, _MAX_OFFERED))
+            file = os.memfd_create("framedb-outbox", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+            opened.callback(os.close, file)
+            os.ftruncate(file, _MAX_OFFERED)  # only pages that are written take memory
+            fcntl.fcntl(file, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)  # so that the agent can map it
+            self._memory = opened.enter_context(mmap.mmap(file, _MAX_OFFERED))
+            self._file: int | None = file  # None once the agent has it
             weakref.finalize(self, opened.pop_all().close)
 
-    def offer(self, master: Master, values: Mapping[str, bytes | memoryview]) -> None:
+    def wanted(self, cluster: str, source: str) -> list[str]:
+        if not self._version & WRITERS:
+            return []
+        self._socket.send(bytes([_QUESTION]) + text(cluster) + text(source))
+        answer, at, sizes = self._receive(_WANTED), 3, []
+        while at < len(answer):
+            end = at + 2 + int.from_bytes(answer[at : at + 2], "little")
+            sizes.append(answer[at + 2 : end].decode())
+            at = end
+        return sizes
+
+    def offer(self, offer: Offer, values: Mapping[str, bytes | memoryview]) -> bytes:
+        """Send an offer. Return the descriptor, if the agent keeps the values."""
+        if offer.use and not self._version & WRITERS:
+            raise ConnectionError("the agent is too old for this offer")
         self._memory.seek(0)
         lengths = [text(key) + struct.pack("<I", self._memory.write(value)) for key, value in values.items()]
-        head = struct.pack("<BQ", _OFFER, time.monotonic_ns()) + text(master.cluster) + text(master.host)
-        socket.send_fds(self._socket, [head, struct.pack("<HH", master.port, len(values)), *lengths], [self._file])
+        cluster, host, port = offer.master
+        kind = bytes([_OFFER_FOR, offer.use]) + text(offer.format) if offer.use else bytes([_OFFER])
+        head = [kind, struct.pack("<Q", time.monotonic_ns()), text(cluster), text(host)]
+        packet = b"".join([*head, struct.pack("<HH", port, len(values)), *lengths])
+        if self._file is None:
+            self._socket.send(packet)
+        else:
+            socket.send_fds(self._socket, [packet], [self._file])
+            self._file = None if self._version & WRITERS else self._file
+        if offer.use != FOR_KEEPING:
+            return b""
+        self._socket.settimeout(_KEEP_WITHIN)
+        descriptor = self._receive(_KEPT)[3:]
+        self._socket.settimeout(_WITHIN)
+        return descriptor
 
-    def commit(self, mark: int | None, formatted: bool) -> None:
-        stored = 0 if mark is None else 2 if formatted and self._version >= WITH_FORMATS else 1
+    def commit(self, offer: Offer, mark: int | None) -> None:
+        stored = 0 if mark is None else 2 if offer.formatted and self._version >= WITH_FORMATS else 1
         self._socket.send(struct.pack("<BBQ", _COMMIT, stored, mark or 0))
-        if not self._socket.recv(64):  # the answer to the offer: the file is free again
+        if offer.use != FOR_KEEPING:
+            self._receive(_ANSWER)  # the file is free again
+
+    def _receive(self, kind: int) -> bytes:
+        packet = self._socket.recv(_MAX_ANSWER)
+        if not packet or packet[0] != kind:
             raise ConnectionError("the agent closed the connection for shared memory")
+        return packet
 
 
 class Sharer:
@@ -56,52 +111,59 @@ class Sharer:
 
     def __init__(self) -> None:
         self._idle: list[_Outbox] = []
-        self._retry_at = 0.0
+        self._retry_at = 0.0 if hasattr(os, "memfd_create") else math.inf
+        self._wanted: dict[tuple[str, str], list[str]] = {}
+        self._wanted_until = 0.0
+
+    def wanted(self, agent: Agent, cluster: str, source: str) -> list[str]:
+        """Return the sizes of a source that the consumers of this machine read."""
+        if (now := time.monotonic()) > self._wanted_until:
+            self._wanted, self._wanted_until = {}, now + _WANTED_FOR
+        sizes = self._wanted.get((cluster, source))
+        if sizes is None:
+            sizes = []
+            if asked := self._begin(agent, lambda outbox: outbox.wanted(cluster, source)):
+                outbox, sizes = asked
+                self._idle.append(outbox)
+            self._wanted[cluster, source] = sizes
+        return sizes
 
     def share(
-        self,
-        agent_socket: str,
-        token: str,
-        master: Master,
-        values: Mapping[str, bytes | memoryview],
-        write: Callable[[], int],
-        formatted: bool,
+        self, agent: Agent, offer: Offer, values: Mapping[str, bytes | memoryview], write: Callable[[bytes], int]
     ) -> None:
-        """Offer values while `write` stores them in Redis. It returns the frame's mark, or 0.
+        """Offer values while `write` stores them in Redis, or the descriptor if it gets one.
 
-        `formatted` says that it records a format with them.
+        `write` returns the frame's mark, or 0.
         """
-        outbox, mark = self._offer(agent_socket, token, master, values), None
-        try:
-            mark = write()
-        finally:
-            if outbox:
-                self._commit(outbox, mark, formatted)
-
-    def _offer(
-        self, agent_socket: str, token: str, master: Master, values: Mapping[str, bytes | memoryview]
-    ) -> _Outbox | None:
         fits = len(values) <= MAX_KEYS and sum(memoryview(v).nbytes for v in values.values()) <= _MAX_OFFERED
-        if not fits or time.monotonic() < self._retry_at or not hasattr(os, "memfd_create"):
+        offered = self._begin(agent, lambda outbox: outbox.offer(offer, values)) if fits else None
+        if not offered:
+            write(b"")
+            return
+        (outbox, descriptor), mark = offered, None
+        try:
+            mark = write(descriptor)
+        finally:
+            try:
+                outbox.commit(offer, mark)
+            except OSError as e:
+                self._pause(e)
+            else:
+                self._idle.append(outbox)
+
+    def _begin(self, agent: Agent, do: Callable[[_Outbox], T]) -> tuple[_Outbox, T] | None:
+        """Call `do` with an outbox, which then belongs to the caller. Return None if the agent fails."""
+        if time.monotonic() < self._retry_at:
             return None
         try:
             try:
                 outbox = self._idle.pop()
             except IndexError:
-                outbox = _Outbox(agent_socket, token)
-            outbox.offer(master, values)
+                outbox = _Outbox(agent)
+            return outbox, do(outbox)
         except OSError as e:
             self._pause(e)
             return None
-        return outbox
-
-    def _commit(self, outbox: _Outbox, mark: int | None, formatted: bool) -> None:
-        try:
-            outbox.commit(mark, formatted)
-        except OSError as e:
-            self._pause(e)
-        else:
-            self._idle.append(outbox)
 
     def _pause(self, error: OSError) -> None:
         _log.debug("frames are not put into shared memory: %s", error)

@@ -1,0 +1,207 @@
+package framecache
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
+
+const (
+	// reapAtOnce bounds the frames of one call, so that it takes Redis about a millisecond.
+	reapAtOnce = 256
+	// reapEvery is the pause between two calls. It grows to reapIdle while nothing changes.
+	reapEvery, reapIdle = 100 * time.Millisecond, time.Second
+	// reapAfter is how many bytes of new frames cut the pause short.
+	reapAfter = 16 << 20
+	// reapWithin bounds a call.
+	reapWithin = 5 * time.Second
+	// doubtFor is how long a frame may lack its descriptor or its mark. The last write of a dead
+	// writer may still be under way, or the agent may have asked a former master.
+	doubtFor = 2 * time.Second
+)
+
+// The states of a local frame in Redis.
+const (
+	isAnnounced = iota
+	isUnannounced
+	isDeleted // the script has now deleted its descriptor too
+	isReplaced
+	isAbsent
+)
+
+// inspect returns the state of each frame. Its arguments are the count's key, the descriptor's
+// key and the descriptor of each. The flags make replicas refuse it.
+const inspect = `#!lua flags=allow-oom
+local states = {}
+for i = 1, #ARGV, 3 do
+  local descriptor, state = redis.pcall('GET', ARGV[i + 1]), 4
+  if descriptor == ARGV[i + 2] then
+    local mark = redis.call('PEXPIRETIME', ARGV[i])
+    state = mark > 1e15 and 0 or mark ~= -2 and 1 or 2
+    if state == 2 then redis.call('UNLINK', ARGV[i + 1]) end
+  elseif descriptor then
+    state = 3
+  end
+  states[#states + 1] = state
+end
+return states`
+
+// reaper frees the local frames of one cluster when Redis has deleted their counts. It asks
+// instead of being told, so it does not matter who deletes a frame, or how.
+type reaper struct {
+	store   *Store
+	cluster wire.ClusterName
+	script  *redis.Script
+	wake    chan struct{}
+
+	queue []*localFrame // guarded by Store.mu: those to inspect next come first
+	added int64         // guarded by Store.mu: bytes of new frames since the last call
+}
+
+// reapLocked queues a frame for its cluster's reaper, which it starts if necessary.
+func (s *Store) reapLocked(l *localFrame) {
+	if s.closed {
+		return
+	}
+	r := s.locals.reapers[l.cluster]
+	if r == nil {
+		r = &reaper{store: s, cluster: l.cluster, script: redis.NewScript(inspect), wake: make(chan struct{}, 1)}
+		s.locals.reapers[l.cluster] = r
+		s.work.Go(r.run)
+	}
+	r.queue = append(r.queue, l)
+	if r.added += l.bytes; r.added >= min(reapAfter, s.localLimit()/8) {
+		r.signal()
+	}
+}
+
+func (s *Store) wakeReapersLocked() {
+	for _, r := range s.locals.reapers {
+		r.signal()
+	}
+}
+
+func (r *reaper) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run inspects the frames in turn until none is left.
+func (r *reaper) run() {
+	for pause := reapEvery; ; {
+		select {
+		case <-time.After(pause):
+		case <-r.wake:
+		case <-r.store.ctx.Done():
+			return
+		}
+		some := r.next()
+		if len(some) == 0 {
+			return
+		}
+		gone := make([]bool, len(some))
+		r.store.contain(func() { r.inspect(some, gone) })
+		r.finish(some, gone)
+		if pause = min(2*pause, reapIdle); len(some) == reapAtOnce || slices.Contains(gone, true) {
+			pause = reapEvery
+		}
+		if len(some) == reapAtOnce && slices.Contains(gone, true) {
+			r.signal()
+		}
+	}
+}
+
+// next takes frames from the queue. If there are none, the reaper must end.
+func (r *reaper) next() (some []*localFrame) {
+	r.store.mu.Lock()
+	defer r.store.unlock()
+	n := min(len(r.queue), reapAtOnce)
+	some, r.queue, r.added = r.queue[:n:n], r.queue[n:], 0
+	if n == 0 {
+		delete(r.store.locals.reapers, r.cluster)
+	}
+	return some
+}
+
+func (r *reaper) finish(some []*localFrame, gone []bool) {
+	r.store.mu.Lock()
+	defer r.store.unlock()
+	for i, l := range some {
+		if gone[i] {
+			r.store.releaseLocalLocked(l)
+		} else {
+			r.queue = append(r.queue, l)
+		}
+	}
+}
+
+// inspect sets gone for the frames that nobody can ask for any more. If Redis does not answer,
+// they all stay.
+func (r *reaper) inspect(some []*localFrame, gone []bool) {
+	ctx, cancel := context.WithTimeout(r.store.ctx, reapWithin)
+	defer cancel()
+	to, err := r.store.cfg.Local.Cluster(r.cluster)
+	if err != nil {
+		for i := range gone {
+			gone[i] = errors.Is(err, wire.ErrNotFound)
+		}
+		return
+	}
+	states, err := r.states(ctx, to, some)
+	if err != nil {
+		r.store.log.Debug("cannot look for deleted local frames", "cluster", r.cluster, "err", err)
+		return
+	}
+	for i, state := range states {
+		var announce bool
+		if gone[i], announce = some[i].judge(state, time.Now()); announce {
+			to.Announce(ctx, []frames.Announcement{some[i].announcement()}) // tried again in the next round
+		}
+	}
+}
+
+func (r *reaper) states(ctx context.Context, to *frames.Cluster, some []*localFrame) ([]int64, error) {
+	rdb, err := to.Redis(ctx)
+	if err != nil {
+		return nil, err
+	}
+	args := make([]any, 0, 3*len(some))
+	for _, l := range some {
+		args = append(args, l.frame.Count(), frames.DescriptorKey(l.frame), l.descriptor)
+	}
+	return r.script.Run(ctx, rdb, nil, args...).Int64Slice()
+}
+
+// judge decides whether a frame in this state is gone. It also reports whether the frame must
+// be announced: if its writer failed to, nobody else knows its sizes.
+func (l *localFrame) judge(state int64, now time.Time) (gone, announce bool) {
+	l.stored = l.stored || state == isAnnounced || state == isUnannounced
+	switch {
+	case state == isDeleted, state == isReplaced && l.stored:
+		return true, false
+	case state == isAnnounced, state == isUnannounced && l.marked: // another writer has reused the name
+		l.marked, l.doubtful = true, time.Time{}
+		return false, false
+	case l.doubtful.IsZero():
+		l.doubtful = now
+	}
+	overdue := now.Sub(l.doubtful) >= doubtFor
+	return overdue && state != isUnannounced, overdue && state == isUnannounced
+}
+
+func (l *localFrame) announcement() frames.Announcement {
+	a := frames.Announcement{Frame: l.frame, Format: l.format}
+	for _, f := range l.sizes {
+		_, size, _ := wire.ParseDataKey(f.key)
+		a.Sizes = append(a.Sizes, size)
+	}
+	return a
+}

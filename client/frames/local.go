@@ -1,0 +1,115 @@
+package frames
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// descriptorPrefix followed by a frame's name is the key of its Descriptor.
+const descriptorPrefix = "framedb:local:"
+
+// Descriptor stands in Redis for the data of a frame of a local source, which is in the
+// shared memory of one agent. Only that agent makes one. A data key of the same frame is
+// newer than the descriptor, and takes precedence.
+type Descriptor struct {
+	Node wire.NodeName `json:"node"`
+	// ID names the data at that agent. It is never used for other data.
+	ID     string `json:"id"`
+	Format string `json:"format,omitempty"`
+	// Sizes maps each size to its length in bytes.
+	Sizes map[string]int64 `json:"sizes"`
+}
+
+// DescriptorKey returns the key of a frame's [Descriptor]. A write that has this key among
+// its pairs announces the descriptor's sizes, and deletes their data keys.
+func DescriptorKey(frame wire.FrameKey) string { return descriptorPrefix + frame.String() }
+
+func parseDescriptorKey(key string) (wire.FrameKey, bool) {
+	name, found := strings.CutPrefix(key, descriptorPrefix)
+	if !found {
+		return wire.FrameKey{}, false
+	}
+	return wire.ParseFrame(name)
+}
+
+// ParseDescriptor returns the zero Descriptor for a value that is none.
+func ParseDescriptor(value []byte) (d Descriptor) {
+	if len(value) == 0 || json.Unmarshal(value, &d) != nil || d.ID == "" || CheckSizes(slices.Collect(maps.Keys(d.Sizes))...) != nil {
+		return Descriptor{}
+	}
+	return d
+}
+
+// Has reports whether the descriptor stands for a data key of its frame.
+func (d *Descriptor) Has(key string) bool {
+	_, size, _ := wire.ParseDataKey(key)
+	_, has := d.Sizes[size]
+	return has
+}
+
+// FormatOf returns the format that [Cluster.GetWithFormat] would return if the data were in
+// Redis.
+func (d *Descriptor) FormatOf(key string, data []byte) string {
+	if len(needFormat([]Pair{{Key: key, Value: data}}, d.Format)) == 0 {
+		return ""
+	}
+	return formatOfExpiry(expiryOfFormat(d.Format))
+}
+
+// Descriptors returns the descriptor of each frame. It is zero if the frame is gone or has
+// none.
+func (c *Cluster) Descriptors(ctx context.Context, of ...wire.FrameKey) ([]Descriptor, error) {
+	var keys []string
+	for _, frame := range of {
+		keys = append(keys, DescriptorKey(frame), frame.Count()) // a descriptor briefly outlasts its count
+	}
+	batch, err := c.Get(ctx, keys...)
+	if err != nil {
+		return nil, err
+	}
+	defer batch.Release()
+	all := make([]Descriptor, len(of))
+	for i := range all {
+		if !batch.Frames[2*i+1].Missing {
+			all[i] = ParseDescriptor(batch.Frames[2*i].Data)
+		}
+	}
+	return all, nil
+}
+
+// announcedSizes returns the frame of pairs, and its sizes from the data keys or the
+// descriptor.
+func announcedSizes(pairs []Pair) (frame wire.FrameKey, sizes []string) {
+	for _, pair := range pairs {
+		if f, size, isData := wire.ParseDataKey(pair.Key); isData {
+			frame, sizes = f, append(sizes, size)
+		} else if f, isDescriptor := parseDescriptorKey(pair.Key); isDescriptor {
+			frame, sizes = f, slices.AppendSeq(sizes, maps.Keys(ParseDescriptor(pair.Value).Sizes))
+			slices.Sort(sizes)
+		}
+	}
+	return frame, sizes
+}
+
+// unlinkReplaced appends a command that deletes the data keys which the descriptors among
+// pairs replace, and returns the number of commands. An earlier frame may have left them.
+func unlinkReplaced(cn *conn, pairs []Pair) (queued int) {
+	var keys []string
+	for _, pair := range pairs {
+		if frame, isDescriptor := parseDescriptorKey(pair.Key); isDescriptor {
+			for size := range ParseDescriptor(pair.Value).Sizes {
+				keys = append(keys, frame.Data(size))
+			}
+		}
+	}
+	if len(keys) == 0 {
+		return 0
+	}
+	cn.Command(append([]string{"UNLINK"}, keys...)...)
+	return 1
+}
