@@ -142,7 +142,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 // start starts the agent's parts in order. Each part may use the parts started before it.
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
-		a.openDataDir, a.openCerts, a.openRedisTLS, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.watchSpace, a.openBackups, a.openFrameCache, a.openRecorder, a.openIngest, a.openConsumers, a.runRecorder, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
+		a.openDataDir, a.openCerts, a.openRedisTLS, a.openTokens, a.listen, a.listenS3, a.logUnsafeSettings, a.openDriver, a.openStore, a.openObjects, a.openRecorder, a.watchSpace, a.openBackups, a.openFrameCache, a.openIngest, a.openConsumers, a.runRecorder, a.openGossip, a.startActors, a.registerHealthMetrics, a.serve, a.register, a.followLabel,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {

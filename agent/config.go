@@ -210,8 +210,6 @@ type Config struct {
 	forwarder string // process.Config.Forwarder
 	// timing is zero, which selects the defaults, except in tests.
 	timing instance.Timing
-	// segmentLength is that of recordings, and likewise zero.
-	segmentLength time.Duration
 	former        former
 	notes         []string // for the log: values that are not used as they were typed
 }

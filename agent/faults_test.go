@@ -250,7 +250,7 @@ func TestStartAndStopOrder(t *testing.T) {
 	p.up()
 	p.term()
 	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
-		"Raft store", "objects", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip", "actors", "REST API"}
+		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "recorder", "gossip", "actors", "REST API"}
 	if got := p.parts("started"); !slices.Equal(got, want) {
 		t.Errorf("started in the order\n%v, want\n%v", got, want)
 	}

@@ -33,8 +33,7 @@ const (
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
-	list = append(list, a.space.findings()...)
-	list = append(list, a.recorder.Findings()...)
+	list = slices.Concat(list, a.space.findings(), a.recorder.Findings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)

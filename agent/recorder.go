@@ -17,7 +17,7 @@ const recorderFlush = 2 * time.Second
 func (a *agent) openRecorder(context.Context) error {
 	a.recorder = recorder.New(recorder.Config{
 		Node: a.node, Dir: a.dir.join(recordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
-		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Length: a.cfg.segmentLength,
+		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
 			used, err := a.objects.Usage(ctx, p.ID)
 			return float64(used), bytesOf(p.StorageSize), err

@@ -41,6 +41,8 @@ type space struct {
 	view    func() *state.View
 	objects *pool.Pool
 	log     *slog.Logger
+	// trims reports whether recordings keep an instance nearly full, which has its own finding.
+	trims func(wire.FrameDBID) bool
 
 	mu    sync.Mutex
 	found []wire.Finding // guarded by mu
@@ -49,7 +51,7 @@ type space struct {
 // watchSpace runs only with the process driver. On Kubernetes each instance has its own
 // volumes.
 func (a *agent) watchSpace(context.Context) error {
-	a.space = &space{node: a.node, dir: a.dir.join(storageDir), minFree: a.cfg.StorageMinFree, view: a.store.View, objects: a.objects, log: a.log}
+	a.space = &space{node: a.node, dir: a.dir.join(storageDir), minFree: a.cfg.StorageMinFree, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims}
 	if !a.storage.StorageNodeBound() {
 		return nil
 	}
@@ -116,7 +118,7 @@ func (s *space) measure(ctx context.Context, p *wire.PersistentInstance) (found 
 			Remedy: "Delete objects, or free some space on that file system.", Command: "df -h " + s.dir})
 	}
 	used, err := s.objects.Usage(ctx, p.ID)
-	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 {
+	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 && !s.trims(p.ID) {
 		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s uses %.0f %% of its size of %s", p.ID, 100*float64(used)/size, p.StorageSize),
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})

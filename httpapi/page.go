@@ -25,7 +25,7 @@ var pageFiles embed.FS
 
 // pagePolicy lets the page load its own files and nothing else. Scripts cannot
 // turn text into markup: names, keys and metadata are untrusted.
-const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
+const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; media-src blob:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // pageFile is a file of the page with its header values.

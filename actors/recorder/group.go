@@ -135,7 +135,7 @@ func (r *Recorder) consume(ctx context.Context, g Groups, a about, working func(
 		if err := settle(ctx, c, got, w.write(got.List)); err != nil {
 			return err
 		}
-		if w.file != nil && time.Since(w.opened) >= r.cfg.Length {
+		if w.file != nil && time.Since(w.opened) >= length {
 			w.close()
 		}
 		working()
@@ -177,7 +177,6 @@ type frameWriter struct {
 func (w *frameWriter) write(list []groups.Frame) error {
 	for i := range list {
 		f := &list[i]
-		length := w.recorder.cfg.Length
 		if w.file != nil && (f.Time.Sub(w.first) >= length || w.last.Sub(f.Time) >= length || w.bytes >= maxSegment) {
 			if err := w.sync(); err != nil {
 				return err

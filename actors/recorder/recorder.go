@@ -39,10 +39,10 @@ type Config struct {
 	// Registerer gets the metrics, and Crashes the panics; nil for none.
 	Registerer prometheus.Registerer
 	Crashes    *crashlog.Log
-	// Length is the length of a segment. A shorter one can be read sooner, but makes more
-	// objects. Default 10 s.
-	Length time.Duration
 }
+
+// length is that of a segment of frames. A shorter one could be read sooner, but makes more objects.
+const length = 10 * time.Second
 
 // Recorder is safe for concurrent use.
 type Recorder struct {
@@ -59,7 +59,6 @@ type Recorder struct {
 
 // New returns a Recorder that has taken over the segments of an earlier agent. It starts nothing.
 func New(cfg Config) *Recorder {
-	cfg.Length = cmp.Or(cfg.Length, 10*time.Second)
 	r := &Recorder{
 		cfg: cfg, metrics: newMetrics(cfg.Registerer), wake: make(chan struct{}, 1),
 		open: map[*folder]bool{}, busy: map[wire.FrameDBID]bool{}, notices: map[subject]notice{},

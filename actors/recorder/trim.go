@@ -25,7 +25,7 @@ const (
 
 // trimAll keeps the instances that this node owns below their size.
 func (r *Recorder) trimAll(ctx context.Context) {
-	for rest := r.cfg.Length; retry.Sleep(ctx, rest); {
+	for rest := length; retry.Sleep(ctx, rest); {
 		began := time.Now()
 		for _, p := range r.cfg.View().PersistentInstances() {
 			// FrameDB does not know the size of an external database.
@@ -35,7 +35,7 @@ func (r *Recorder) trimAll(ctx context.Context) {
 				}
 			}
 		}
-		rest = min(max(r.cfg.Length, restFactor*time.Since(began)), 5*time.Minute)
+		rest = min(max(length, restFactor*time.Since(began)), 5*time.Minute)
 	}
 }
 

@@ -62,6 +62,7 @@ and login.`,
 			if in.Camera != nil {
 				s.note("an agent is connecting to the camera: see framedb ingest status %s", in.Source)
 			}
+			s.noteRecording(ctx, &in)
 			return s.print(in, func() { s.ingestionTable([]wire.Ingestion{in}) })
 		}),
 	}

@@ -30,7 +30,7 @@ type storageFlags struct {
 
 func (o *storageFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.size, "size", "", "size of each TiKV's volume, such as 10Gi; the process driver only warns above 90 % of it (default "+wire.DefaultStorageSize+")")
+	f.StringVar(&o.size, "size", "", "size of each TiKV's volume, such as 10Gi; above 90 % of it, the oldest recordings are deleted and the process driver warns (default "+wire.DefaultStorageSize+")")
 	f.StringVar(&o.parameters, "parameters", "", `database parameters: {"pd": {...}, "tikv": {...}, "tidb": {...}}, or @FILE with that`)
 	f.StringVar(&o.pods, "kubernetes", "", "tolerations and resources of the pods as YAML or JSON, or @FILE with that; {} removes them")
 	f.StringVar(&o.external.Address, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops")

@@ -7,6 +7,7 @@ import { unmapSource } from './acts.js';
 import { inputPanels, inputsOf, inputTrouble, refreshInputs } from './inputs.js';
 import { agentTime, late, mappingsOf, refresh } from './live.js';
 import { inTurn, Picture, showOnce } from './pictures.js';
+import { recording } from './recording.js';
 import { groupsOf, motion, noPicture, pulse, refreshGroups } from './sources.js';
 import { bytes, count, number, rate, shell, time } from './words.js';
 
@@ -126,7 +127,7 @@ export function source(id, tag, keys) {
 			h('figcaption', button('', () => step(-1), { sign: 'left', label: 'One frame back', kind: 'step' }), button('', () => step(1), { sign: 'right', label: 'One frame forward', kind: 'step' }), about, live),
 			strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1)))), meta),
 		h('aside', inputs, side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --last 1 --count 1 > now.jpg`)));
-	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body];
+	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body, recording(id, signal)];
 }
 
 // drawMeta names the frame, because the live picture may be newer.

@@ -1,0 +1,195 @@
+package recorder
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/actors/ingest/spool"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// bed has the persistent instance "archive", and plays a camera's ffmpeg.
+type bed struct {
+	*testing.T
+	cfg      Config
+	database *sqlstore.Backend
+	videos   [][]byte  // segments of one second
+	zero     time.Time // of the first
+}
+
+func newBed(t *testing.T, server *mysqltest.Server, videos [][]byte) *bed {
+	connector, err := sqlstore.Connector(server.Database())
+	check(t, err)
+	database, err := sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector})
+	check(t, err)
+	t.Cleanup(func() { database.Close() })
+	s := state.New()
+	command, err := state.Encode(state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "t", External: &wire.ExternalStorage{Address: "127.0.0.1:1"}}}, "", time.Now())
+	check(t, err)
+	if result := s.Apply(1, command); result.Err != nil {
+		t.Fatal(result.Err)
+	}
+	return &bed{T: t, database: database, videos: videos, zero: time.Now().Add(-time.Minute).Truncate(time.Second), cfg: Config{
+		Node: "n", Dir: filepath.Join(t.TempDir(), "recorder"), View: s.View, Logger: slog.New(slog.DiscardHandler),
+		Store: func(wire.FrameDBID) *objects.Store { return objects.New(database) },
+	}}
+}
+
+// run runs r until the test ends.
+func (b *bed) run(r *Recorder, quota Quota) {
+	var running sync.WaitGroup
+	running.Go(func() { r.Run(b.Context(), Groups{}, quota) })
+	b.Cleanup(running.Wait)
+}
+
+// film writes the first n segments of a connection.
+func (b *bed) film(r *Recorder, to wire.IngestRecord, n int) *Connection {
+	c, err := r.Begin("gate", to)
+	check(b.T, err)
+	c.Clock(90_000, b.zero.Add(time.Second))
+	for i, data := range b.videos[:n] {
+		check(b.T, os.WriteFile(filepath.Join(c.Dir(), fmt.Sprintf("%06d.ts", i)), data, 0o600))
+	}
+	return c
+}
+
+// awaitStored waits until the instance has exactly the segments of these seconds, and none waits.
+func (b *bed) awaitStored(want ...int) {
+	b.Helper()
+	polltest.Until(b, "the segments are stored", func() error {
+		found, _ := recording.Find(b.Context(), []recording.Instance{{Store: b.cfg.Store(""), Patience: time.Minute}}, "gate", wire.Period{}, time.Now())
+		var got []int
+		for _, s := range found.Segments {
+			got = append(got, int(s.From.Sub(b.zero)/time.Second))
+		}
+		if left, _ := os.ReadDir(b.cfg.Dir); !slices.Equal(got, want) || len(left) > 0 {
+			return fmt.Errorf("it has %v, and %d folders are left", got, len(left))
+		}
+		return nil
+	})
+}
+
+func (b *bed) awaitFinding(r *Recorder, text string) {
+	b.Helper()
+	polltest.Until(b, "the finding "+text, polltest.Holds(func() bool {
+		return slices.ContainsFunc(r.Findings(), func(f wire.Finding) bool { return strings.Contains(f.What, text) })
+	}))
+}
+
+func TestRecorder(t *testing.T) {
+	t.Parallel()
+	var videos [][]byte
+	for i := range 4 {
+		data, err := os.ReadFile(videotest.File(t, videotest.Spec{Name: "v.ts", Frames: 25, First: 25 * i, Args: []string{"-output_ts_offset", fmt.Sprint(i), "-mpegts_copyts", "1"}}))
+		check(t, err)
+		videos = append(videos, data)
+	}
+	server := mysqltest.Start(t)
+	for name, test := range map[string]func(*bed){
+		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
+		"expiry": testExpiry, "trimming": testTrimming,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(newBed(t, server, videos))
+		})
+	}
+}
+
+func testLeftovers(b *bed) {
+	killed := New(b.cfg)
+	b.film(killed, wire.IngestRecord{Instance: "archive"}, 3)
+	killed.measure() // closes all but the last
+	if len(killed.waiting) != 2 {
+		b.Fatalf("%d segments are closed", len(killed.waiting))
+	}
+	New(b.cfg).Flush(b.Context())
+	b.awaitStored(0, 1, 2)
+}
+
+func testFull(b *bed) {
+	_, err := b.database.SetRoom(b.Context(), sqlstore.Disk{})
+	check(b.T, err)
+	r, quota := New(b.cfg), spool.NewQuota(1<<20)
+	b.run(r, quota)
+	b.film(r, wire.IngestRecord{Instance: "archive"}, 4).End()
+	b.awaitFinding(r, "disk is full")
+	total := int64(len(slices.Concat(b.videos...)))
+	polltest.Until(b, "the segments count towards the spool", polltest.Holds(func() bool { used, _ := quota.Used(); return used == total }))
+
+	quota.Add(1 << 20) // live frames fill the spool
+	b.awaitFinding(r, "has lost segments of the recording of gate")
+	metrics := prometheus.NewRegistry()
+	metrics.MustRegister(r.metrics.lost.WithLabelValues(string(lostSpoolFull)))
+	polltest.Until(b, "all but the newest are deleted", polltest.Holds(func() bool {
+		lost, _ := metrics.Gather()
+		return lost[0].Metric[0].GetCounter().GetValue() == 3
+	}))
+	_, err = b.database.SetRoom(b.Context(), sqlstore.Disk{Free: 1 << 30})
+	check(b.T, err)
+	b.awaitStored(3)
+	polltest.Until(b, "only the loss is left", polltest.Holds(func() bool { used, _ := quota.Used(); return used == 1<<20 && len(r.Findings()) == 1 }))
+}
+
+func testRemoved(b *bed) {
+	r := New(b.cfg)
+	b.film(r, wire.IngestRecord{Instance: "gone"}, 1).End()
+	r.Flush(b.Context())
+	b.awaitFinding(r, "persistent instance gone was removed")
+	b.awaitStored()
+}
+
+func testExpiry(b *bed) {
+	r := New(b.cfg)
+	b.film(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 3).End()
+	r.waiting[0].written = time.Now().Add(-2 * time.Hour)
+	r.Flush(b.Context())
+	b.awaitStored(1, 2)
+	page, err := b.cfg.Store("").List(b.Context(), objects.ListOptions{})
+	check(b.T, err)
+	if o := page.Objects[0]; o.Expires.Sub(o.Modified).Round(time.Hour) != time.Hour || o.ContentType != "video/mp2t" {
+		b.Errorf("the object is %+v", o)
+	}
+}
+
+func testTrimming(b *bed) {
+	var used float64
+	size := float64(len(b.videos[2])+len(b.videos[3])+1) / 0.9
+	b.cfg.Usage = func(context.Context, *wire.PersistentInstance) (float64, float64, error) { return used, size, nil }
+	r := New(b.cfg)
+	b.film(r, wire.IngestRecord{Instance: "archive"}, 4).End()
+	r.Flush(b.Context())
+	archive, _ := b.cfg.View().Persistent("archive")
+	check(b.T, r.trim(b.Context(), archive))
+	b.awaitStored(0, 1, 2, 3)
+	used = 1 << 30 // the estimate stays high
+	for range 2 {
+		check(b.T, r.trim(b.Context(), archive))
+	}
+	b.awaitStored(2, 3)
+	b.awaitFinding(r, "only 0.0 hours of recordings fit")
+}

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// recorderPatience is how long ingestion set waits for the group of a recording.
+const recorderPatience = 3 * time.Second
+
+// noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
+// waits for the recording's group, so that a script's next frames are recorded.
+func (s *session) noteRecording(ctx context.Context, in *wire.Ingestion) {
+	byGroup := recording.ByGroup(&in.IngestionSpec)
+	if in.Target == "" && !byGroup {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, recorderPatience)
+	defer cancel()
+	source, err := s.client.Source(ctx, in.Source)
+	hasGroups := slices.ContainsFunc(source.Routes, func(m wire.Route) bool { return wire.HasGroups(m.Metadata) })
+	switch {
+	case err != nil && !errors.Is(err, wire.ErrNotFound): // the settings are stored anyway
+	case in.Target != "" && (hasGroups || byGroup):
+		s.note("warning: with --target, the consumer groups of %s get no ingested frames. To store the video and deliver it too, give only --record %s", in.Source, in.Target)
+	case byGroup && !hasGroups:
+		s.note("warning: nothing is recorded until %s has consumer groups: framedb source map %[1]s --groups", in.Source)
+	case byGroup:
+		for more := true; more; more = retry.Sleep(ctx, 20*time.Millisecond) {
+			list, _ := s.client.Groups(ctx, source.Routes[0].Cluster)
+			if slices.ContainsFunc(list.Groups, func(g wire.Group) bool { return g.Name == recording.Group(in.Source) && len(g.Consumers) > 0 }) {
+				return
+			}
+		}
+	}
+}

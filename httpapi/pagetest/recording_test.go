@@ -1,0 +1,55 @@
+package pagetest
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+func TestRecordingIsPlayed(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.cameras("gate-north")
+	b := open(t, narrow, higher)
+	b.visit(n.url() + "#/sources/gate-north")
+	b.click("List the recorded ranges")
+	b.until("the remedy is shown", "visible('.recording .trouble')[0]?.textContent.includes('--record')")
+
+	n.ask("POST", "v1/storage", "application/json", `{"framedb_id":"archive","node_tag":"node-1"}`)
+	n.ask("PUT", "v1/ingestions/gate-north", "application/json", `{"record":{"instance":"archive"}}`)
+	exists := func(path string) func() error {
+		return func() error {
+			if status, err := n.request("GET", path, http.Header{}, ""); status != http.StatusOK {
+				return fmt.Errorf("status %d: %v", status, err)
+			}
+			return nil
+		}
+	}
+	polltest.Until(t, "the recorder has its group", exists("v1/groups/recording-gate-north"))
+	var stream strings.Builder
+	now := time.Now()
+	for i := range 11 { // the last frame is an hour later, which closes the segment
+		f := ingest.Frame{Time: now.Add(time.Duration(i)*time.Second/5 + time.Duration(i/10-1)*time.Hour), Sizes: []ingest.Size{{Name: "320x180", Data: []byte(picture(i))}}}
+		f.Write(&stream)
+	}
+	if status, err := n.request("POST", "v1/ingest/gate-north", http.Header{"Content-Type": {wire.ContentFrames}}, stream.String()); status != http.StatusOK {
+		t.Fatal(status, err)
+	}
+	polltest.Until(t, "a segment is stored", exists("v1/recordings/gate-north/ranges"))
+
+	b.click("List the recorded ranges")
+	b.until("the range is listed", "visible('.recording tbody button').length > 0")
+	b.eval("visible('.recording tbody button').at(-1).click()")
+	b.until("the video has played", "visible('video')[0]?.ended && visible('video')[0].videoWidth > 0 && visible('video')[0].currentTime > 1.5")
+	b.shoot("recording")
+
+	b.eval("document.querySelector('.recording [name=from]').value = '2020-01-01T10:00', document.querySelector('.recording [name=to]').value = '2020-01-01T10:05'")
+	b.click("Play this period")
+	b.until("the nearest recording is named", "visible('.recording .trouble')[0]?.textContent.includes('the nearest one begins at') && !visible('video').length")
+}
