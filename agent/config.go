@@ -210,8 +210,8 @@ type Config struct {
 	forwarder string // process.Config.Forwarder
 	// timing is zero, which selects the defaults, except in tests.
 	timing instance.Timing
-	former        former
-	notes         []string // for the log: values that are not used as they were typed
+	former former
+	notes  []string // for the log: values that are not used as they were typed
 }
 
 const envPrefix = "FRAMEDB_"

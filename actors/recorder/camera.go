@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
 )
 
 // leastFree is the free disk space below which a camera connects without recording. Its
@@ -13,7 +14,7 @@ import (
 const leastFree = 16 << 20
 
 // Begin prepares the recording of one connection to a camera. It reports its error as a finding.
-func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (*Connection, error) {
+func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (video.Recording, error) {
 	trouble := subject{"camera", string(source)}
 	f, err := r.begin(about{source, to})
 	if err == nil && r.free() < leastFree {
@@ -27,22 +28,22 @@ func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (*Connectio
 		return nil, err
 	}
 	r.withdraw(trouble)
-	return &Connection{r, f}, nil
+	return connection{r, f}, nil
 }
 
-// Connection records one connection to a camera.
-type Connection struct {
+// connection records one connection to a camera.
+type connection struct {
 	recorder *Recorder
 	folder   *folder
 }
 
 // Dir returns the directory for ffmpeg's segments.
-func (c *Connection) Dir() string { return c.folder.path }
+func (c connection) Dir() string { return c.folder.path }
 
 // Clock notes the capture time of a frame. It never blocks.
-func (c *Connection) Clock(pts int64, at time.Time) {
+func (c connection) Clock(pts int64, at time.Time) {
 	c.folder.clock.Store(at.UnixNano() - pts*100_000/9) // a tick is 1/90,000 s
 }
 
 // End takes the last segments, after ffmpeg has exited.
-func (c *Connection) End() { c.recorder.end(c.folder) }
+func (c connection) End() { c.recorder.end(c.folder) }

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -67,7 +68,7 @@ func (b *bed) run(r *Recorder, quota Quota) {
 }
 
 // film writes the first n segments of a connection.
-func (b *bed) film(r *Recorder, to wire.IngestRecord, n int) *Connection {
+func (b *bed) film(r *Recorder, to wire.IngestRecord, n int) video.Recording {
 	c, err := r.Begin("gate", to)
 	check(b.T, err)
 	c.Clock(90_000, b.zero.Add(time.Second))

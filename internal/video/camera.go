@@ -184,5 +184,5 @@ func cameraInput(a wire.CameraAddress) *process {
 // segmentOutput returns the arguments that copy the video into files of about ten seconds.
 func segmentOutput(dir string) []string {
 	return append(strings.Fields("-map 0:v:0 -c copy -avoid_negative_ts disabled -f segment -segment_time 10 -segment_format mpegts "+
-		"-segment_format_options mpegts_copyts=1:flush_packets=1"), "file:"+filepath.Join(strings.ReplaceAll(dir, "%", "%%"), "%06d.ts"))
+		"-segment_format_options mpegts_copyts=1:flush_packets=1:avoid_negative_ts=disabled"), "file:"+filepath.Join(strings.ReplaceAll(dir, "%", "%%"), "%06d.ts"))
 }
