@@ -22,7 +22,7 @@ MARKER = b"F"
 
 
 class FrameDB:
-    """This package with its default options."""
+    """FrameDB with its default options."""
 
     def __init__(self, role: dict[str, Any]) -> None:
         import framedb
