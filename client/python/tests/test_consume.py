@@ -121,12 +121,12 @@ def test_batch_with_one_key_twice(
 
     def batch_with_first_frame() -> list[framedb.Frame]:
         """The first frame is lost if it is overwritten before the agent has read it."""
-        db._data._number = 0
+        db._data._numbers.clear()
         db.put(source, {"1x1": b"a" * length})
         with ThreadPoolExecutor() as pool:
             batch = pool.submit(next, batches)
             eventually(lambda: counts(db, group)["pending"] and not counts(db, group)["waiting"], "nothing is taken")
-            db._data._number = 0
+            db._data._numbers.clear()
             db.put(source, {"1x1": b"b" * length})
             eventually(lambda: counts(db, group)["waiting"] == 0, "the second frame is not taken")
             while counts(db, group)["pending"] < 2 and not batch.done():
