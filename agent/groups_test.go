@@ -1,7 +1,7 @@
 package agent
 
 import (
-	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -17,16 +17,24 @@ import (
 // framedb runs the command, and checks its exit code and that its output has the words.
 func (p *proc) framedb(line string, code int, words ...string) {
 	p.t.Helper()
+	if err := p.execute(p.t.Context(), line, code, words...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// execute is like framedb, for any goroutine.
+func (p *proc) execute(ctx context.Context, line string, code int, words ...string) error {
 	root := cli.NewRoot("test")
-	var out bytes.Buffer
+	var out lockedBuffer
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.SetArgs(append([]string{"--addr", p.socketAddr()}, strings.Fields(line)...))
-	got := cli.Execute(p.t.Context(), root)
+	got := cli.Execute(ctx, root)
 	if err := containsAll(strings.Join(strings.Fields(out.String()), " "), words...); err != nil || got != code {
-		p.t.Fatalf("framedb %s: exit code %d, want %d; %v\n%s", line, got, code, err, &out)
+		return fmt.Errorf("framedb %s: exit code %d, want %d; %v\n%s", line, got, code, err, &out)
 	}
+	return nil
 }
 
 func TestGroupCommands(t *testing.T) {

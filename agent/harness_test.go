@@ -40,6 +40,9 @@ func TestMain(m *testing.M) {
 func child() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
+	if os.Getenv(clientEnv) != "" {
+		return clientChild(ctx)
+	}
 	if os.Getenv(commandEnv) != "" {
 		return commandChild(ctx)
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"os"
 	"slices"
@@ -46,6 +47,10 @@ type Consume struct {
 	// ManualAck requires a call to [Frame.Ack] for each frame. By default, requesting the next
 	// frame or batch acknowledges the previous one.
 	ManualAck bool
+	// UntilEnd ends the consumer when each of its sources has had the end of a run; see
+	// [Client.Run]. Its loops then return, and Take returns io.EOF. If a run has failed, both give
+	// an ErrRunFailed instead. A run ends only when the group has acknowledged its last frame.
+	UntilEnd bool
 }
 
 // Consumer receives the frames of a group. Each request for frames acknowledges the
@@ -63,6 +68,7 @@ type Consumer struct {
 	client *Client
 	spec   wire.Consume
 	manual bool
+	ends   *runEnds // nil without UntilEnd
 
 	ctx  context.Context // ends with Close
 	stop context.CancelCauseFunc
@@ -97,6 +103,9 @@ func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 		return nil, err
 	}
 	consumer := &Consumer{client: c, spec: spec, manual: in.ManualAck, held: map[string]*Frame{}, connecting: make(chan struct{}, 1)}
+	if in.UntilEnd {
+		consumer.ends = &runEnds{failures: map[wire.SourceID]error{}}
+	}
 	consumer.ctx, consumer.stop = context.WithCancelCause(ctx)
 	if _, err := consumer.connect(ctx, c.cfg.RetryFor); err != nil {
 		consumer.stop(errConsumerClosed)
@@ -195,7 +204,9 @@ func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, erro
 		for {
 			batch, err := c.take(c.ctx, n, linger)
 			if err != nil {
-				yield(nil, err)
+				if err != io.EOF {
+					yield(nil, err)
+				}
 				return
 			}
 			if !yield(batch, nil) {
@@ -234,7 +245,8 @@ func (c *Consumer) rest() {
 // Errors: the context's error if no frame arrives in time, or the consumer's context has
 // ended; ErrTooLarge (with ManualAck:
 // more than max(64, 4n) frames would be unacknowledged); ErrConflict (the group now has
-// different settings); ErrUnavailable (the consumer is closed).
+// different settings); ErrUnavailable (the consumer is closed); io.EOF and ErrRunFailed (see
+// Consume.UntilEnd).
 func (c *Consumer) Take(ctx context.Context, n int) ([]*Frame, error) { return c.take(ctx, n, 0) }
 
 // longestWait is how long an agent waits before it reports that there is no frame. This
@@ -257,6 +269,12 @@ func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Fr
 		r := wire.ConsumeRequest{Ack: slices.Clone(c.last), Take: n, Wait: longestWait.Milliseconds(), Linger: linger.Milliseconds()}
 		c.idle = false
 		c.mu.Unlock()
+		if ended := c.ends.result(); ended != nil {
+			if len(r.Ack) > 0 {
+				return nil, cmp.Or(c.end(waiting, wire.ConsumeRequest{Ack: r.Ack}), ended)
+			}
+			return nil, ended
+		}
 		got, err := c.request(waiting, r)
 		switch {
 		case c.ctx.Err() != nil:

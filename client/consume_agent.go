@@ -141,7 +141,7 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerC
 		agent, err := c.client.agents.current(ctx)
 		if err == nil {
 			var answer wire.Consuming
-			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello); err == nil {
+			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello, c.ends); err == nil {
 				c.use(conn, answer)
 				return conn, nil
 			}

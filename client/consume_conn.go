@@ -31,6 +31,7 @@ type consumerConn struct {
 	broken  chan struct{} // closed when the reader exits
 	err     error         // valid after broken is closed
 
+	ends   *runEnds        // the consumer's
 	memory *consumerMemory // nil without shared memory
 	closed sync.Once       // several goroutines may call close
 }
@@ -50,7 +51,7 @@ type consumerResult struct {
 const maxInFlight = 256
 
 // dialConsumer opens a connection. ctx bounds only the opening.
-func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) (*consumerConn, wire.Consuming, error) {
+func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, ends *runEnds) (*consumerConn, wire.Consuming, error) {
 	var answer wire.Consuming
 	ctx, release := c.agents.guard(ctx, a, silentAfter)
 	defer release()
@@ -78,7 +79,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume) 
 		return nil, answer, notUpgraded(a, res)
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	l := &consumerConn{agent: a, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{}), abandoned: make(chan struct{})}
+	l := &consumerConn{agent: a, ends: ends, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{}), abandoned: make(chan struct{})}
 	l.memory, hello.Memory = openConsumerMemory(ctx, c, a)
 	if err := l.hello(hello, &answer); err != nil {
 		l.memory.release()
@@ -180,6 +181,7 @@ func (l *consumerConn) answer() (frames []*Frame, refused, err error) {
 	if a.Error != nil {
 		return nil, a.Error, nil
 	}
+	l.ends.note(&a)
 	frames = make([]*Frame, len(a.Frames))
 	for i, f := range a.Frames {
 		if frames[i], err = l.frame(f); err != nil {

@@ -19,9 +19,7 @@ const (
 // Frames queued while one batch is in flight form the next batch. It is safe for
 // concurrent use.
 type IngestStream struct {
-	client *Client
-	source wire.SourceID
-	opts   IngestOptions
+	send   sendBatch
 	each   func(ingest.Result)
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -39,8 +37,16 @@ type IngestStream struct {
 // each is not nil, a single goroutine calls it with the result of every frame, in order.
 // Retries and IDs work as in [Client.Ingest].
 func (c *Client) IngestStream(ctx context.Context, source wire.SourceID, opts IngestOptions, each func(ingest.Result)) *IngestStream {
+	return newIngestStream(ctx, func(ctx context.Context, batch []ingest.Frame) ([]ingest.Result, error) {
+		return c.Ingest(ctx, source, batch, opts)
+	}, each)
+}
+
+type sendBatch func(context.Context, []ingest.Frame) ([]ingest.Result, error)
+
+func newIngestStream(ctx context.Context, send sendBatch, each func(ingest.Result)) *IngestStream {
 	ctx, cancel := context.WithCancel(ctx)
-	s := &IngestStream{client: c, source: source, opts: opts, each: each, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+	s := &IngestStream{send: send, each: each, ctx: ctx, cancel: cancel, done: make(chan struct{})}
 	s.changed = sync.NewCond(&s.mu)
 	if each == nil {
 		s.each = func(ingest.Result) {}
@@ -95,7 +101,7 @@ func (s *IngestStream) run() {
 		if len(batch) == 0 {
 			return
 		}
-		results, err := s.client.Ingest(s.ctx, s.source, batch, s.opts)
+		results, err := s.send(s.ctx, batch)
 		if err != nil {
 			s.end(err)
 			return

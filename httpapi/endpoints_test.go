@@ -174,6 +174,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/session", path: "/v1/session", status: 200},
 		{method: "GET", route: "/v1/events", path: "/v1/events"},
 		{method: "GET", route: "/v1/consume", path: "/v1/consume", status: 400},
+		{"PUT", "/v1/runs/:source", "/v1/runs/cam-1", `{"run":"0123456789abcdef","wait_for":["detector"]}`, []string{"run"}, 409},
 		{method: "GET", route: "/v1/groups", path: "/v1/groups?cluster=alpha", status: 200},
 		{"POST", "/v1/groups", "/v1/groups", `{"group":"new","sources":["cam-*"],"keep_last":5,"spread":true,"node_tag":"node-1"}`, []string{"group", "sources"}, 201},
 		{method: "GET", route: "/v1/groups/:name", path: "/v1/groups/recorder", status: 200},

@@ -1806,6 +1806,24 @@ paths:
         '101': {description: the connection now uses the consumer protocol}
         '200': {description: frames, content: {multipart/x-mixed-replace: {schema: {type: string, format: binary}}, image/jpeg: {schema: {type: string, format: binary}}}}
         default: *failure
+  /v1/runs/{source}:
+    parameters:
+    - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/SourceID'}}
+    put:
+      operationId: updateRun
+      tags: [frames]
+      summary: Start, pace or end a run
+      description: |
+        A run is a finite sequence of frames of which the awaited groups lose none. Repeat the request until the state is
+        `running`, and then at least every two seconds, at any agent. Send the frames to `/v1/ingest/{source}?spool=false`, each
+        with an ID. Pause while 64 frames, or `max_bytes`, are sent beyond `done`. After the last frame, repeat the request with
+        `end` until the state is `ended`. A source has one run at a time; a second one gets `conflict`.
+      parameters:
+      - {name: wait, in: query, description: 'how long to wait for the start, for `until_done` or for the end', schema: {type: string, example: 250ms}}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateRun'}}}}
+      responses:
+        '200': {description: the run, content: {application/json: {schema: {$ref: '#/components/schemas/Run'}}}}
+        default: *failure
   /v1/groups:
     get:
       operationId: listGroups
@@ -2068,6 +2086,7 @@ components:
         at: {type: string, format: date-time, description: capture time; absent if unknown}
         stored_at: {type: string, format: date-time, description: when FrameDB learned of the frame; absent if unknown}
         age_ms: {type: integer, description: how long ago that was}
+        ended: &runEnded {type: boolean, description: the end of a run has followed the newest frame}
         sizes: {type: object, description: bytes of each size, additionalProperties: {type: integer}}
         format: {type: string}
         meta: {description: "the writer's JSON; only for sources that the request names"}
@@ -2101,6 +2120,30 @@ components:
         role: {type: string, enum: [consumer, reader, writer, admin]}
         s3_url: {type: string, description: the agent's S3 endpoint; absent without s3_listen}
     GroupName: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]*$', maxLength: 100}
+    UpdateRun:
+      type: object
+      required: [run]
+      additionalProperties: false
+      properties:
+        run: {type: string, pattern: '^[A-Za-z0-9]{16,64}$', description: an ID that the writer chooses}
+        wait_for: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/GroupName'}, description: 'the awaited groups; default: permanent groups and named groups with consumers, or else the first named group'}
+        clusters: {type: array, items: {type: string}, description: 'those of the response, once the run has started'}
+        frames: {type: integer, minimum: 0, description: how many frames are stored}
+        until_done: {type: integer, description: wait until `done` has this value}
+        end: {type: boolean, description: no frame follows}
+        abort: {type: boolean, description: end the run at once; needs `error`}
+        error: {type: string, maxLength: 1024, description: 'with `end` or `abort`: why the run is incomplete'}
+    Run:
+      type: object
+      required: [state, done]
+      properties:
+        state: {type: string, enum: [waiting, running, ended]}
+        awaited: {type: array, items: {type: string}, description: the groups that get every frame}
+        missing: {type: array, items: {type: string}, description: the awaited groups without a consumer}
+        clusters: {type: array, items: {type: string}}
+        done: {type: integer, description: how many frames all awaited groups have finished; negative while they work on earlier frames}
+        max_bytes: {type: integer, description: a quarter of the cluster's memory; absent for no limit}
+        error: {type: string, description: why the run has failed; absent if every frame was acknowledged}
     CreateGroup:
       type: object
       required: [group, sources]
@@ -2151,6 +2194,7 @@ components:
               cluster: {$ref: '#/components/schemas/ClusterName'}
               node_tag: {$ref: '#/components/schemas/NodeTag'}
               newest_ms: {type: integer, description: the age of its newest frame}
+              ended: *runEnded
         events:
           type: array
           description: the newest 100 of each cluster, the oldest first
@@ -2201,6 +2245,7 @@ components:
         pending: {type: integer, description: given to a consumer and not acknowledged}
         pending_ms: {type: integer, description: the time since the oldest pending frame was delivered}
         newest_ms: {type: integer, description: the age of the source's newest frame}
+        ended: *runEnded
         acknowledged: {type: integer}
         dropped: {type: integer, description: frames dropped because more than keep_last were waiting}
         failed: {type: integer, description: frames dead-lettered after three deliveries}

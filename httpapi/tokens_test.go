@@ -61,7 +61,7 @@ var (
 		"POST /nodes/getFramedbPods", "POST /nodes/getFramedbNodes",
 	}
 	forWriters = []string{"GET /v1/consume",
-		"POST /v1/ingest/:source",
+		"POST /v1/ingest/:source", "PUT /v1/runs/:source",
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",
 		"PUT /v1/framedbs/:framedb_id/objects/*key", "DELETE /v1/framedbs/:framedb_id/objects/*key",

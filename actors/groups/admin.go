@@ -21,7 +21,8 @@ const askAtOnce = 16
 // that they miss no frame. An unreachable cluster does not prevent the move: the groups
 // then subscribe afterwards, and count what they have missed.
 //
-// Errors: ErrConflict (the cluster evicts frames, or has one of the groups with other settings).
+// Errors: ErrConflict (the source has a run; the cluster evicts frames, or has one of the groups
+// with other settings).
 func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
 	ctx, cancel := context.WithTimeout(ctx, h.patience)
 	defer cancel()
@@ -41,6 +42,9 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 	to, err2 := h.cfg.Path(v, name)
 	err := errors.Join(err1, err2)
 	if err == nil {
+		if running, _ := from.HasRun(ctx, source); running {
+			return wire.Errorf(wire.CodeConflict, "source %q has a run, which cannot move: wait for its end, or stop its writer", source)
+		}
 		// Frames that older agents left there have no stay, and must not become part of the new one.
 		earlier := frames.SourcePlan{Source: source, Stay: 1}
 		// The move's own index is not known yet. This one sorts in the same place.

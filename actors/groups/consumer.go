@@ -35,6 +35,7 @@ type Consumer struct {
 	opened  chan struct{} // closed when Open has succeeded
 	ready   chan struct{} // signals that frames may be waiting
 	moves   moves
+	ends    *ends
 	// reading is replaced with mu held. Callbacks read it without the lock.
 	reading atomic.Pointer[reading]
 
@@ -125,6 +126,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	close(c.opened)
 	c.workers.Go(func() { c.followMappings(view, m) })
 	c.workers.Go(c.followMoves)
+	c.workers.Go(c.followRuns)
 	if !c.me.Group.Anonymous() {
 		c.workers.Go(c.keepRecorded)
 	}
@@ -148,7 +150,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c := &Consumer{
 		hub: h, spec: in, me: frames.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()},
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
-		opened: make(chan struct{}), ready: make(chan struct{}, 1), moves: moves{due: make(chan struct{}, 1)},
+		opened: make(chan struct{}), ready: make(chan struct{}, 1), moves: moves{due: make(chan struct{}, 1)}, ends: newEnds(),
 		seats: map[wire.ClusterName]*seat{}, held: map[string]holding{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 	}
 	for _, id := range in.Held {

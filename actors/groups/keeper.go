@@ -97,8 +97,11 @@ func isRecorded(v *state.View, cluster wire.ClusterName) bool {
 	return len(v.HandoversOn(cluster)) > 0 || slices.ContainsFunc(v.Groups(), func(g *state.Group) bool { return slices.Contains(g.Clusters, cluster) })
 }
 
-// tend removes expired consumers and groups, and reports whether a named group has ended.
+// tend ends runs and removes expired consumers and groups. It reports whether a named group has ended.
 func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) (ended bool, err error) {
+	if err := k.Cluster.TendRuns(ctx, expire); err != nil {
+		return false, err
+	}
 	for expire {
 		m, held, err := k.Cluster.ExpireConsumer(ctx)
 		if err != nil {

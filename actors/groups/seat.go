@@ -145,6 +145,10 @@ func (c *Consumer) subscribe(s *seat) {
 	})
 	s.listener.subscribe(c.hub.ctx, c.me.PushChannel(), s, func(message string) { ready(s.credit.receive(message)) })
 	s.listener.subscribe(c.hub.ctx, c.me.MovedChannel(), s, func(string) { signal(c.moves.due) })
+	s.listener.subscribe(c.hub.ctx, c.me.RunChannel(), s, func(source string) {
+		c.ends.suspect(s.to, wire.SourceID(source))
+		signal(c.ends.due)
+	})
 }
 
 // groupPlan describes the consumer's group to a cluster.

@@ -188,7 +188,7 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequ
 
 // sendFrames answers with frames. They are unused if nothing could be sent.
 func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
-	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List))}
+	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List)), Ended: got.Ended, AllEnded: got.AllEnded}
 	data := make(net.Buffers, len(got.List))
 	for i, f := range got.List {
 		answer.Frames[i], data[i] = f.ConsumedFrame, f.Data

@@ -16,7 +16,11 @@ import (
 
 // Frames is the result of Take.
 type Frames struct {
-	List    []Frame
+	List []Frame
+	// Ended and AllEnded are as in wire.ConsumeAnswer.
+	Ended    []wire.RunEnd
+	AllEnded bool
+
 	batches []*frames.Batch
 }
 
@@ -60,8 +64,8 @@ type Want struct {
 	Done []string
 }
 
-// Take returns waiting frames, or none if Wait expires or ctx ends. A frame that has failed
-// before is always returned alone.
+// Take returns waiting frames, or none if Wait expires, ctx ends or a run has ended.
+// A frame that has failed before is always returned alone.
 //
 // Errors: ErrTooLarge (the consumer holds too many frames), ErrUnavailable (none of its
 // clusters can be reached). Take returns no frames with an error.
@@ -70,6 +74,9 @@ func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 	all, err := c.take(ctx, w)
 	if err == nil && len(all.List) > 0 {
 		c.hub.metrics.note(all.List)
+	}
+	if err == nil {
+		all.Ended, all.AllEnded = c.ends.take(c.reading.Load().targets, len(all.List) > 0)
 	}
 	return all, err
 }
@@ -94,7 +101,7 @@ func (c *Consumer) take(ctx context.Context, w Want) (*Frames, error) {
 		case had == 0 && len(all.List) > 0:
 			until.Reset(w.Linger)
 		}
-		if !c.await(ctx, until.C) {
+		if c.ends.hasUnsent() || !c.await(ctx, until.C) {
 			if err := c.read(c.ctx, all, c.withdraw(c.ctx)); err != nil {
 				return nil, err
 			}

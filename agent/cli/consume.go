@@ -50,10 +50,14 @@ does not count if the command ends on SIGINT or SIGTERM, or cannot write its out
 With --exec, the shell runs a command for each frame, with the data on stdin and
 FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_KEY, FRAMEDB_TIME and FRAMEDB_META in the
 environment. If the command fails, the frame is redelivered after a second, and then
-after two. After three failures it counts as failed. With -o json, each line describes one frame.`,
+after two. After three failures it counts as failed. With -o json, each line describes one frame.
+
+With --until-end, the command exits when each source has had the end of a run, such as the
+last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 		Example: "  framedb consume camera-001 | ffplay -f mjpeg -\n" +
 			"  framedb consume camera-001 --last 1 --count 1 > now.jpg\n" +
 			"  framedb consume 'camera-*' --group recorder --keep-last 3000 --dir /rec\n" +
+			"  framedb consume clip --group detector --until-end --dir out\n" +
 			"  framedb consume camera-001 --group plates --exec 'alpr - >> plates.txt'",
 		ValidArgsFunction: a.completeSources(a.completeSources(nil)),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -67,6 +71,7 @@ after two. After three failures it counts as failed. With -o json, each line des
 	f.StringVar(&o.options.Size, "size", "", "the size to read, WxH (default: the largest)")
 	f.IntVar(&o.options.Last, "last", 0, "start with this many earlier frames")
 	f.IntVar(&o.count, "count", 0, "exit after this many frames")
+	f.BoolVar(&o.options.UntilEnd, "until-end", false, "exit when each source has had the end of a run")
 	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group process frames of one source concurrently")
 	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "redeliver a frame to another consumer if it is not acknowledged in this time (default: never)")
 	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: that of the agent's node)")

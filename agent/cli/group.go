@@ -89,7 +89,7 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 			if now.Dropped > was.Dropped { // drops are expected with keep_last 1
 				dropped = attention(dropped+" ("+rate(now.Dropped-was.Dropped)+"/s)", g.KeepLast > 1)
 			}
-			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), rate(now.Acknowledged-was.Acknowledged), lastFrameCell(now.NewestMS),
+			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), rate(now.Acknowledged-was.Acknowledged), lastFrameCell(now.NewestMS, now.Ended),
 				backlog(now.Waiting, now.LagMS), attention(backlog(now.Pending, now.PendingMS), now.PendingMS >= hangsMS),
 				now.Acknowledged, dropped, now.Failed, now.Lost, groupRemarks(g, now))
 		}
@@ -100,7 +100,7 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 		}
 	}
 	for _, u := range list.Unread {
-		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS), "-", "-", "-", "-", "-", "-", "")
+		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS, u.Ended), "-", "-", "-", "-", "-", "-", "")
 	}
 	t.flush()
 	s.unreachableGroups(list)
@@ -113,7 +113,10 @@ func attention(cell string, needed bool) string {
 	return cell
 }
 
-func lastFrameCell(ms int64) string {
+func lastFrameCell(ms int64, ended bool) string {
+	if ended {
+		return "ended"
+	}
 	if ms == 0 {
 		return "-"
 	}

@@ -23,6 +23,9 @@ type ingestFlags struct {
 	count  int64
 	ttl    time.Duration
 	watch  bool
+	run    runFlags
+	start  string
+	began  time.Time // the value of start, or else when the command began
 }
 
 // ingestFormat is the value of --format.
@@ -49,7 +52,7 @@ func (a *app) ingestCommand() *cobra.Command {
 	o := ingestFlags{format: ingestAuto}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
-		Short: "Send frames to the agent, or show its backlog",
+		Short: "Send videos or pictures to the agent, or show its backlog",
 		Long: `Send frames of a source to the agent. The agent writes them to the source's target,
 and spools them on disk while the target is down or slow.
 
@@ -58,9 +61,14 @@ PNM, BMP), as video tools write them. With --size, each file is stored unchanged
 frame. The files of a directory are sent in natural order (2 before 10). A damaged
 picture is skipped, and its file is reported with the reason.
 
+Video files are decoded with ffmpeg, and make a run: it starts when the groups of
+--wait-for have consumers, and goes at their pace, so that they get every frame. Their
+consumers then get its end; see consume --until-end. The exit code is 0 only if every frame
+was acknowledged. Pictures make a run if --wait-for is given.
+
 Without --source, show the rate, lag and spool of each source that the agent ingests.
 On a terminal, or with --watch, the display refreshes every second.`,
-		Example: "  ffmpeg -i rtsp://camera/1 -f image2pipe -c:v mjpeg - | framedb ingest --source camera-001 -\n" +
+		Example: "  framedb ingest --source clip --wait-for detector --fps 5 videos/\n" +
 			"  framedb ingest --source camera-001 --ack durable shots/",
 		ValidArgsFunction: completeFiles,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -83,6 +91,8 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.Int64Var(&o.count, "count", 0, "reference count of each frame (default: the source's setting)")
 	f.DurationVar(&o.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: the source's setting)")
 	f.BoolVar(&o.watch, "watch", false, "without --source: refresh every second")
+	o.run.add(cmd)
+	f.StringVar(&o.start, "start", "", "the time of a video's first frame, in RFC 3339 (default: the file's creation time, else now)")
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
 	cmd.AddCommand(a.ingestStatusCommand())
 	return cmd
@@ -99,15 +109,55 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	if s.cmd.Flags().Changed("count") && (o.count < 0 || o.count > ingest.MaxCount) || o.ttl < 0 || o.ttl > ingest.MaxTTL {
 		return usagef(s.cmd, "--count must be 0 to %d and --ttl at most %v", int64(ingest.MaxCount), ingest.MaxTTL)
 	}
+	if o.run.level, o.began = level, time.Now(); o.start != "" {
+		if o.began, err = time.Parse(time.RFC3339, o.start); err != nil || o.began.Unix() < 0 || o.began.Year() > 5000 {
+			return usagef(s.cmd, "--start: %q is not an RFC 3339 time from 1970 to 5000: give one such as 2026-01-31T23:59:59Z", o.start)
+		}
+	}
+	if err := o.run.check(s.cmd); err != nil {
+		return err
+	}
 	paths, err := s.listInputs(inputs)
 	if err != nil {
 		return err
 	}
+	for _, name := range []string{"fps", "sizes", "pixels", "start"} {
+		if s.cmd.Flags().Changed(name) && !slices.ContainsFunc(paths, o.isVideo) {
+			return usagef(s.cmd, "--%s applies to video files, and none is given", name)
+		}
+	}
+	feed := &feeder{flags: o, counted: s.cmd.Flags().Changed("count"), id: string(client.NewRequestID()), stdin: s.cmd.InOrStdin()}
+	if isRun, err := o.needsRun(ctx, paths); err != nil {
+		return err
+	} else if isRun {
+		return s.ingestRun(ctx, source, feed, paths)
+	}
+	return s.ingestStream(ctx, source, feed, paths)
+}
+
+func (s *session) ingestRun(ctx context.Context, source wire.SourceID, feed *feeder, paths []string) (err error) {
+	if feed.counted || feed.flags.ttl > 0 || feed.flags.run.level.Promise == ingest.Received || feed.flags.run.level.Promise == ingest.Durable {
+		return usagef(s.cmd, "a run keeps each frame in memory until its groups have it: leave out --count and --ttl, and give --ack master or replicated:N")
+	}
+	if slices.ContainsFunc(paths, feed.flags.isVideo) {
+		if feed.decoding, err = s.videoOptions(ctx, source, feed.flags.run); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx) // ends ffmpeg
+	defer cancel()
+	return s.writeRun(ctx, source, feed.flags.run, func(w *runWriter) error {
+		feed.writer, feed.meter = w, w.ingestMeter
+		return feed.all(ctx, paths)
+	})
+}
+
+func (s *session) ingestStream(ctx context.Context, source wire.SourceID, feed *feeder, paths []string) (err error) {
+	level := feed.flags.run.level
 	m := s.newIngestMeter(ctx, source, level)
-	feed := &feeder{flags: o, counted: s.cmd.Flags().Changed("count"), id: string(client.NewRequestID()), stdin: s.cmd.InOrStdin(), meter: m,
-		stream: s.client.IngestStream(ctx, source, client.IngestOptions{Level: level}, m.result)}
+	feed.meter, feed.stream = m, s.client.IngestStream(ctx, source, client.IngestOptions{Level: level}, m.result)
 	fed := make(chan error, 1)
-	go func() { fed <- feed.all(paths) }() // a read of stdin cannot be cancelled, so this may run until the process exits
+	go func() { fed <- feed.all(ctx, paths) }() // a read of stdin cannot be cancelled, so this may run until the process exits
 	select {
 	case err = <-fed:
 	case <-ctx.Done():

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
 )
 
 // listInputs replaces each directory by its files in natural order (2 before 10), and
@@ -58,16 +61,19 @@ type feeder struct {
 	n       int // frames without an ID of their own
 	stdin   io.Reader
 	meter   *ingestMeter // counts frames and reports failures
-	stream  *client.IngestStream
-	ended   error // error of stream; nothing can be sent after it
+	ended   error        // error of stream or writer; nothing can be sent after it
+
+	stream   *client.IngestStream // nil in a run
+	writer   *runWriter           // nil outside a run
+	decoding video.Options
 }
 
-func (f *feeder) all(paths []string) error {
+func (f *feeder) all(ctx context.Context, paths []string) error {
 	for _, path := range paths {
 		f.meter.begin(path)
-		err := f.file(path)
-		if f.ended != nil {
-			return f.ended
+		err := f.file(ctx, path)
+		if f.ended != nil || ctx.Err() != nil {
+			return cmp.Or(f.ended, ctx.Err())
 		}
 		if err != nil {
 			f.meter.bad(err)
@@ -76,7 +82,10 @@ func (f *feeder) all(paths []string) error {
 	return nil
 }
 
-func (f *feeder) file(path string) error {
+func (f *feeder) file(ctx context.Context, path string) error {
+	if f.flags.isVideo(path) {
+		return f.video(ctx, path)
+	}
 	if f.flags.size != "" {
 		picture, err := readPicture(f.stdin, path, f.flags.size)
 		if err != nil {
@@ -188,15 +197,19 @@ func (f *feeder) frames(r io.Reader) error {
 }
 
 func (f *feeder) send(frame ingest.Frame) error {
-	if frame.Key == (wire.FrameKey{}) && frame.ID == "" {
-		f.n++
-		frame.ID = wire.RequestID(fmt.Sprintf("%s/%d", f.id, f.n))
-	}
 	if frame.Count == nil && f.counted {
 		frame.Count = &f.flags.count
 	}
 	if frame.TTL == 0 {
 		frame.TTL = f.flags.ttl.Truncate(time.Millisecond)
+	}
+	if f.writer != nil {
+		f.ended = f.writer.send(frame)
+		return f.ended
+	}
+	if frame.Key == (wire.FrameKey{}) && frame.ID == "" {
+		f.n++
+		frame.ID = wire.RequestID(fmt.Sprintf("%s/%d", f.id, f.n))
 	}
 	f.meter.sent()
 	f.ended = f.stream.Send(frame)

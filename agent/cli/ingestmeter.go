@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -121,6 +122,27 @@ func (m *ingestMeter) failedLocked(file int, err error) {
 	if !m.ended {
 		m.writeLocked(err.Error() + "\n")
 	}
+}
+
+// say prints a line.
+func (m *ingestMeter) say(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writeLocked(text + "\n")
+}
+
+// damage returns the first failure with the name of its file, or nil.
+func (m *ingestMeter) damage() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range m.files {
+		if f.failed > 0 && f.path != "-" && !strings.Contains(m.first.Error(), f.path) {
+			return fmt.Errorf("%s: %w", filepath.Base(f.path), m.first)
+		} else if f.failed > 0 {
+			break
+		}
+	}
+	return m.first
 }
 
 // writeLocked writes to stderr. On a terminal it overwrites the status line.

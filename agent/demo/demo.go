@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // Options configure a run. Start from Defaults.
@@ -98,10 +99,14 @@ func Run(ctx context.Context, cfg client.Config, o Options) (_ Report, err error
 		return Report{}, fmt.Errorf("opening the data path: %w", err)
 	}
 	defer db.Close()
-	cluster, _, err := db.Cluster(ctx, o.Source)
+	cluster, mapping, err := db.Cluster(ctx, o.Source)
 	if err != nil {
 		return Report{}, err
 	}
 	// Using the time as the restart counter makes this run's keys unique.
-	return newRun(o, stage.tag, uint64(time.Now().UnixMilli())).do(ctx, cluster)
+	report, err := newRun(o, stage.tag, uint64(time.Now().UnixMilli())).do(ctx, cluster)
+	if err == nil && report.Err() == nil {
+		report.VideoFrames, err = playVideo(ctx, db, o, stage.tag, metadata.Parse(mapping.Metadata).Sizes)
+	}
+	return report, err
 }

@@ -23,6 +23,8 @@ type Report struct {
 	// that were lost or changed on that path.
 	Redis       Delay `json:"redis"`
 	RedisFaults int   `json:"redis_faults"`
+	// VideoFrames counts the frames of the video, all of which each group got unchanged.
+	VideoFrames int `json:"video_frames"`
 
 	wanted int
 }
@@ -73,6 +75,9 @@ func (r *Report) Print(out io.Writer) {
 	line("bytes checked", "%d", r.BytesChecked)
 	line("keys left over", "%d", r.LeftOver)
 	line("write to consumer", "%s (plain Redis: %s)", r.FrameDB, r.Redis)
+	if r.VideoFrames > 0 {
+		line("video as a run", "%d frames, each checked in both groups", r.VideoFrames)
+	}
 	w.Flush()
 	if r.RedisFaults > 0 {
 		fmt.Fprintf(out, "plain Redis lost or changed %d frames\n", r.RedisFaults)

@@ -33,7 +33,7 @@ var groupDeliverScript string
 var groupMemberScript string
 
 func groupScripts() string {
-	return keysScript + groupScript + groupDeliverScript + groupPushScript + groupMemberScript + groupSourceScript + groupMoveScript + groupPlanScript
+	return keysScript + groupScript + groupDeliverScript + groupPushScript + groupMemberScript + groupRunScript + groupSourceScript + groupMoveScript + groupPlanScript
 }
 
 const (
@@ -61,7 +61,7 @@ func groupFunctions() []function {
 		fnGroupLeave, fnGroupExpire, fnGroupEnd, fnGroupAssign, fnGroupList, fnGroupRelieve,
 		fnGroupSources, fnGroupHistory, fnGroupExport, fnGroupImport, fnGroupRetire, fnGroupRecord,
 		fnGroupSubscribe, fnGroupClaim, fnGroupNeglect, fnGroupClose, fnGroupRemove, fnGroupBacklogs, fnGroupMissed, fnGroupPosition,
-		fnGroupHold, fnGroupOpen, fnGroupReported}
+		fnGroupHold, fnGroupOpen, fnGroupReported, fnGroupRun, fnGroupTendRuns, fnGroupWitness}
 }
 
 // Mark uniquely identifies an announced frame within a cluster, even if its key is reused.
@@ -260,6 +260,8 @@ func refusedByGroup(err error) error {
 		return final{wire.InField("take", wire.Errorf(wire.CodeTooLarge, "the consumer holds too many frames: acknowledge some first"))}
 	case "ENDING":
 		return final{wire.InField("group", wire.Errorf(wire.CodeUnavailable, "the group is being removed: retry in a second"))}
+	case "RUNNING":
+		return final{wire.InField("run", wire.Errorf(wire.CodeConflict, "the source has another run: wait for its end, which comes 10 s after its writer was killed"))}
 	case "DIFFERS":
 		return final{differs(err)}
 	}

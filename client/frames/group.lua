@@ -139,10 +139,16 @@ local function make_ready(g, source, owner, now)
   end
 end
 
--- drop releases the oldest waiting frames until keep are left. The queue's length is optional.
+-- is_awaited reports whether a run protects a group's frames of a source; see group_run.lua.
+local function is_awaited(g, source) return g ~= '' and redis.call('SISMEMBER', 'framedb:awaited', g .. ' ' .. source) == 1 end
+
+-- drop releases the oldest waiting frames until keep are left, unless a run protects them. The
+-- queue's length is optional.
 local function drop(g, source, keep, length)
   local list = 'framedb:waiting:' .. g .. ':' .. source
-  for _ = keep + 1, length or redis.call('LLEN', list) do
+  local waiting = length or redis.call('LLEN', list)
+  if waiting <= keep or is_awaited(g, source) then return end
+  for _ = keep + 1, waiting do
     local mark, _, dropped, _, frame, sizes = parse(redis.call('LPOP', list))
     finish(mark, frame, sizes)
     note(g, 'd', source)

@@ -144,6 +144,7 @@ local function group_neglect(keys, args)
       redis.call('HSET', own, 'ends ' .. source, digits(now + linger_ms))
     elseif due <= now and redis.call('HEXISTS', group, 'p' .. source) == 0 then
       give(g, source, '')
+      redis.call('SREM', 'framedb:awaited', g .. ' ' .. source)
       local waiting = redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source)
       drop(g, source, math.max(0, waiting - left))
       if waiting > left then

@@ -25,6 +25,7 @@ local function group_history(keys, args)
   local source, n = args[1], tonumber(args[2])
   if n > 0 then return set_history(source, n) end
   drop('', source, 0)
+  forget_runs(source)
   redis.call('HDEL', 'framedb:groups:' .. source, '')
   if redis.call('EXISTS', 'framedb:earlier:' .. source) == 1 then redis.call('INCRBY', 'framedb:earlier:' .. source, digits(announced(source))) end
   redis.call('HDEL', 'framedb:announced', 'w' .. source, 'a' .. source)
@@ -34,13 +35,13 @@ local function group_history(keys, args)
 end
 
 -- weigh estimates the bytes that wait for a group, by the first frame of each source. It
--- leaves out sources with no more than spare frames.
+-- leaves out sources with no more than spare frames, and those that a run protects.
 local function weigh(g, sources, spare)
   local it = {group = g, bytes = 0, sources = {}}
   for _, source in ipairs(sources) do
     local list = 'framedb:waiting:' .. g .. ':' .. source
     local n = redis.call('LLEN', list)
-    if n > spare then
+    if n > spare and not is_awaited(g, source) then
       local _, _, _, _, frame, sizes = parse(redis.call('LINDEX', list, 0))
       local bytes = 100
       for size in sizes:gmatch('[^,]+') do bytes = bytes + redis.call('STRLEN', frame .. '__' .. size) end

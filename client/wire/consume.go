@@ -212,6 +212,10 @@ func (r *ConsumeRequest) Validate() error {
 type ConsumeAnswer struct {
 	Error  *Error          `json:"error,omitempty"`
 	Frames []ConsumedFrame `json:"frames,omitempty"`
+	// Ended lists the runs that the group has finished since the last answer. AllEnded means that
+	// each source of the consumer has had such an end. An answer may have these and no frames.
+	Ended    []RunEnd `json:"ended,omitempty"`
+	AllEnded bool     `json:"all_ended,omitempty"`
 }
 
 // ConsumedFrame describes a frame delivered to a consumer.

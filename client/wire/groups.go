@@ -123,6 +123,8 @@ type GroupSource struct {
 	WithoutSize  int64 `json:"without_size"`
 	// Unreported counts the missed frames that the next delivery reports as dropped.
 	Unreported int64 `json:"unreported,omitempty"`
+	// Ended is set if the end of a run has followed the source's newest frame.
+	Ended bool `json:"ended,omitempty"`
 }
 
 // UnreadSource is a source that no group reads.
@@ -130,7 +132,8 @@ type UnreadSource struct {
 	Source   SourceID    `json:"source"`
 	Cluster  ClusterName `json:"cluster"`
 	NodeTag  NodeTag     `json:"node_tag"`
-	NewestMS int64       `json:"newest_ms"` // the age of its newest frame
+	NewestMS int64       `json:"newest_ms"`       // the age of its newest frame
+	Ended    bool        `json:"ended,omitempty"` // see GroupSource
 }
 
 // GroupEventKind is the type of a [GroupEvent].

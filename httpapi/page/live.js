@@ -20,16 +20,16 @@ class Source {
 		if (row.frame && n !== this.samples.at(-1)?.n) this.samples.push({ t: stored || agentTime(), n });
 		while (this.samples.length > 2 && this.samples[1].t < agentTime() - remembered) this.samples.shift();
 		this.first ??= agentTime();
-		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', meta: undefined, unreachable: '' }, row, { seen: now });
+		Object.assign(this, { frame: '', age_ms: null, sizes: {}, format: '', ended: false, meta: undefined, unreachable: '' }, row, { seen: now });
 	}
 	// age is the age of the newest frame in seconds, or null if unknown.
 	get age() { return this.age_ms == null ? null : this.age_ms / 1000 + Date.now() / 1000 - this.seen; }
-	get silent() { return this.age > 30; }
+	get silent() { return this.age > 30 && !this.ended; }
 	get empty() { return !this.frame; }
 	// fps is null until two frames were seen.
 	get fps() {
 		const last = this.samples.at(-1);
-		if (this.silent) return 0;
+		if (this.silent || this.ended) return 0;
 		const from = this.samples.find((s) => s.t >= last?.t - windowOf);
 		return from && last.t - from.t > 0.2 ? (last.n - from.n) / (last.t - from.t) : null;
 	}

@@ -59,7 +59,7 @@ export function overview() {
 
 function drawFigures(el, status, activity) {
 	const sources = sourcesNow();
-	const sending = sources.filter((s) => !s.empty && !s.silent).length;
+	const sending = sources.filter((s) => !s.empty && !s.silent && !s.ended).length;
 	const used = activity && sum(activity.clusters, (c) => c.used_bytes);
 	el.replaceChildren(...flat([
 		sources.length > 0 && [`${number(sending)} of ${number(sources.length)}`, 'sources send'],

@@ -68,7 +68,7 @@ export function source(id, tag, keys) {
 		about.replaceChildren(...flat([n && h('b', `Frame ${number(+n)}`), age != null && h('span', `${time(Math.max(0.1, age))} old`),
 			frame && h('span', bytes(Math.max(0, ...Object.values(frame.sizes)))), frame?.count > 0 && h('span', `reference count ${number(frame.count)}`)]));
 		drawMeta(meta, held === null ? s : frame);
-		live.className = `button live ${held === null && !s.silent ? 'on' : ''}`;
+		live.className = `button live ${held === null && !s.silent && !s.ended ? 'on' : ''}`;
 		live.setAttribute('aria-pressed', String(held === null));
 		for (const b of strip.children) current(b, held !== null && b.index <= held && held < b.index + b.stride);
 	}
@@ -117,7 +117,7 @@ export function source(id, tag, keys) {
 		if (s !== found) { s = found; Object.assign(beat, pulse(s)); }
 		if (first) every(10000, refreshFrames);
 		const behind = groupsOf(s).some(late);
-		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : inputTrouble(id) ? state('wrong', inputTrouble(id)) : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : behind ? state('warning', 'a group is behind') : state('ok', 'sends'));
+		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : inputTrouble(id) ? state('wrong', inputTrouble(id)) : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : behind ? state('warning', 'a group is behind') : state('ok', s.ended ? 'ended' : 'sends'));
 		swap(side, JSON.stringify([s.frame, s.fps, total, groupsOf(s)]), () => details(s, total, beat));
 		beat.draw();
 		if (held === null && (motion.playing || !picture.frame)) await look();

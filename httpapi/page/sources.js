@@ -114,7 +114,7 @@ function tile(s) {
 	function draw() {
 		el.classList.toggle('silent', s.silent);
 		age.hidden = s.age == null;
-		if (s.age != null) age.replaceChildren(...(s.silent ? [icon('wrong'), `No frame for ${time(Math.floor(s.age))}`] : [motion.playing ? `${number(Math.max(s.age, 0.1), 1)} s old` : 'paused']));
+		if (s.age != null) age.replaceChildren(...(s.silent ? [icon('wrong'), `No frame for ${time(Math.floor(s.age))}`] : [s.ended ? 'ended' : motion.playing ? `${number(Math.max(s.age, 0.1), 1)} s old` : 'paused']));
 		const sizes = Object.entries(s.sizes).sort((a, b) => b[1] - a[1]);
 		size.hidden = !sizes.length;
 		size.title = sizes.map(([name, n]) => `${name}, ${bytes(n)}`).join('\n');

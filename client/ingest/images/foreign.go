@@ -59,6 +59,16 @@ func foreignOf(b []byte) (foreign, bool) {
 	return foreign{}, false
 }
 
+// IsVideo reports whether a file that begins with these bytes is a video, and whether its format
+// is known at all. It needs the first 32 bytes.
+func IsVideo(start []byte) (video, known bool) {
+	if len(start) > 0 && formatOf(start) != "" {
+		return false, true
+	}
+	f, known := foreignOf(start)
+	return f.video, known
+}
+
 func matches(b []byte, start string) bool {
 	if len(b) < len(start) {
 		return false
@@ -73,7 +83,7 @@ func matches(b []byte, start string) bool {
 
 func (f foreign) refusal() error {
 	if f.video {
-		return wire.Errorf(wire.CodeMalformed, "%s video is not supported: split it into pictures, for example with ffmpeg -i FILE -f image2pipe -c:v mjpeg -", f.name)
+		return wire.Errorf(wire.CodeMalformed, "%s video is not supported: split it into pictures by giving the file's name to framedb ingest", f.name)
 	}
 	return wire.Errorf(wire.CodeMalformed, "%s is not supported: convert it to JPEG, PNG or WebP, or give its size to store it as it is", f.name)
 }

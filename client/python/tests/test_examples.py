@@ -11,7 +11,7 @@ from pathlib import Path
 
 import cv2
 import numpy as np
-from agents import ROOT, eventually
+from agents import ROOT, Agent, eventually, program
 
 import framedb
 
@@ -20,12 +20,12 @@ EXAMPLES = ROOT / "client" / "python" / "examples"
 
 @contextmanager
 def running(name: str, *args: str) -> Iterator[None]:
-    with subprocess.Popen([sys.executable, str(EXAMPLES / name), *args], stdout=subprocess.DEVNULL) as program:
+    with subprocess.Popen([sys.executable, str(EXAMPLES / name), *args], stdout=subprocess.DEVNULL) as child:
         try:
             yield
         finally:
-            assert program.poll() is None, f"{name} ended"
-            program.kill()
+            assert child.poll() is None, f"{name} ended"
+            child.kill()
 
 
 def has_joined(db: framedb.FrameDB, group: str) -> bool:
@@ -64,6 +64,23 @@ def test_motion_is_found_and_put_back(db: framedb.FrameDB, sources: Callable[[in
                 blue, green, red = frame.numpy()[y + height // 2, x]
                 assert green > blue + 50
                 assert green > red + 50
+
+
+def test_video_is_annotated(agent: Agent, sources: Callable[[int], list[str]], group: str, tmp_path: Path) -> None:
+    clip, boxes = sources(2)
+    for n in range(80):
+        cv2.imwrite(str(tmp_path / f"{n}.bmp"), hall(300 if n == 70 else None)[::2, ::2])
+    video = str(tmp_path / "hall.mkv")
+    subprocess.run(["ffmpeg", "-v", "error", "-i", str(tmp_path / "%d.bmp"), "-c:v", "ffv1", video], check=True)
+    detector = [sys.executable, str(EXAMPLES / "annotate_video.py"), clip, boxes]
+    with (
+        framedb.consume(boxes, group=group, until_end=True) as found,
+        subprocess.Popen(detector, stdout=subprocess.DEVNULL) as detecting,
+        subprocess.Popen([program(), "--addr", agent.addr, "ingest", "--source", clip, video]) as writing,
+    ):
+        got = [(frame.meta["index"], len(frame.meta["boxes"])) for frame in found]
+    assert (detecting.returncode, writing.returncode) == (0, 0)
+    assert got == [(n, int(n == 70)) for n in range(80)]
 
 
 def test_every_frame_is_recorded(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:

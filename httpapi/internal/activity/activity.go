@@ -48,6 +48,7 @@ type entry struct {
 
 // Sample is an immutable sample of one cluster.
 type Sample struct {
+	Runs    frames.RunEnds
 	at      time.Time
 	took    time.Duration
 	Sources map[wire.SourceID]Frame

@@ -115,7 +115,7 @@ func (a *Sample) silentSources(v *state.View, cluster wire.ClusterName, now time
 	var list []wire.Finding
 	for _, m := range v.MappingsTo(cluster) {
 		newest, found := a.Sources[m.Source]
-		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter {
+		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter && !a.Runs.Ended(m.Source, newest.Stored) {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Source: m.Source, Cluster: cluster, Age: age.Milliseconds(),
 				What:    fmt.Sprintf("source %s has sent nothing for %s", m.Source, rounded(age)),
 				Remedy:  fmt.Sprintf("Look at the camera, its network and the program that writes its frames. Cluster %s answers.", cluster),

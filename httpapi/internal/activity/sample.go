@@ -36,6 +36,9 @@ func (a *Cache) query(ctx context.Context, v *state.View, name wire.ClusterName,
 	if next.ends, next.groups, err = groupsOf(ctx, to); err != nil {
 		return Sample{}, err
 	}
+	if next.Runs, err = to.RunEnds(ctx); err != nil {
+		return Sample{}, err
+	}
 	rdb, err := to.Redis(ctx)
 	if err != nil {
 		return Sample{}, err

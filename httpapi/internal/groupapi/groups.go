@@ -78,21 +78,26 @@ func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
 	if err == nil {
 		ends, err = to.Groups(ctx)
 	}
+	var runs frames.RunEnds
+	if err == nil {
+		runs, err = to.RunEnds(ctx)
+	}
 	read := map[wire.SourceID]bool{}
 	for _, g := range ends {
 		var s frames.GroupState
 		if s, err = to.GroupState(ctx, g.Group); err != nil {
 			break
 		}
-		l.mu.Lock()
-		l.list.Groups = append(l.list.Groups, activity.DescribeGroup(cluster, g, s, time.Now()))
-		l.mu.Unlock()
-		for _, source := range s.Sources {
-			read[source.Source] = true
+		described := activity.DescribeGroup(cluster, g, s, time.Now())
+		for i, source := range s.Sources {
+			read[source.Source], described.Sources[i].Ended = true, runs.Ended(source.Source, source.Newest)
 		}
+		l.mu.Lock()
+		l.list.Groups = append(l.list.Groups, described)
+		l.mu.Unlock()
 	}
 	if err == nil {
-		err = l.askRest(ctx, cluster, to, read)
+		err = l.askRest(ctx, cluster, to, read, runs)
 	}
 	if err != nil {
 		l.mu.Lock()
@@ -105,7 +110,7 @@ func (l *groupLister) ask(ctx context.Context, cluster *wire.Cluster) {
 }
 
 // askRest adds a cluster's events, and its sources that no group reads.
-func (l *groupLister) askRest(ctx context.Context, cluster *wire.Cluster, to *frames.Cluster, read map[wire.SourceID]bool) error {
+func (l *groupLister) askRest(ctx context.Context, cluster *wire.Cluster, to *frames.Cluster, read map[wire.SourceID]bool, runs frames.RunEnds) error {
 	sources, err := to.SourceStates(ctx)
 	if err != nil {
 		return err
@@ -116,7 +121,8 @@ func (l *groupLister) askRest(ctx context.Context, cluster *wire.Cluster, to *fr
 	l.list.Events = append(l.list.Events, events...)
 	for _, s := range sources {
 		if !read[s.Source] && !s.Newest.IsZero() {
-			l.list.Unread = append(l.list.Unread, wire.UnreadSource{Source: s.Source, Cluster: cluster.Name, NodeTag: cluster.NodeTag, NewestMS: activity.Age(time.Now(), s.Newest)})
+			l.list.Unread = append(l.list.Unread, wire.UnreadSource{Source: s.Source, Cluster: cluster.Name, NodeTag: cluster.NodeTag, NewestMS: activity.Age(time.Now(), s.Newest),
+				Ended: runs.Ended(s.Source, s.Newest)})
 		}
 	}
 	return err

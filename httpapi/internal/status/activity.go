@@ -66,6 +66,8 @@ type newestReport struct {
 	Meta json.RawMessage `json:"meta,omitempty"`
 	// Total grows by one with each frame of the source; see activity.Frame.
 	Total int64 `json:"frames_total,omitempty"`
+	// Ended is set if the end of a run has followed the frame.
+	Ended bool `json:"ended,omitempty"`
 	// Unreachable is why the query failed. The other fields then hold the last known values.
 	Unreachable string `json:"unreachable,omitempty"`
 }
@@ -131,6 +133,7 @@ func newestIn(a *activity.Sample, m *wire.Mapping, now time.Time) newestReport {
 	}
 	r.Frame, r.Sizes, r.Format = newest.Frame.String(), newest.Sizes, newest.Format
 	r.Meta, r.Total = newest.Meta, newest.Total
+	r.Ended = a.Runs.Ended(m.Source, newest.Stored)
 	if !newest.At.IsZero() {
 		age := max(0, now.Sub(newest.Stored).Milliseconds())
 		r.At, r.Stored, r.Age = &newest.At, &newest.Stored, &age

@@ -17,11 +17,13 @@ from ._errors import (
     NotFoundError,
     OutcomeUnknownError,
     PermissionDeniedError,
+    RunFailedError,
     TooLargeError,
     UnavailableError,
 )
 from ._frame import Frame, FrameData
 from ._objects import ObjectInfo, Objects
+from ._run import Run
 
 __all__ = [
     "Cluster",
@@ -39,6 +41,8 @@ __all__ = [
     "Objects",
     "OutcomeUnknownError",
     "PermissionDeniedError",
+    "Run",
+    "RunFailedError",
     "StoredFrame",
     "TooLargeError",
     "UnavailableError",

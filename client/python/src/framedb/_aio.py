@@ -52,7 +52,7 @@ class AsyncConsumer:
     def _take(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
         while True:
             frames = self._member.take(n, LONGEST_WAIT if timeout is None else timeout, linger)
-            if frames or timeout is not None or self._abandoned:
+            if frames or timeout is not None or self._abandoned or self._member.ended:
                 return frames
 
     async def _frames(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
@@ -70,7 +70,7 @@ class AsyncConsumer:
             self._jobs.put((partial(self._take, n, timeout, linger), self._waiting))
             await asyncio.wait([self._waiting])  # which leaves it running when this call is cancelled
             self._collect()
-            if timeout is not None or self._closed:
+            if timeout is not None or self._closed or self._member.ended:
                 break
         frames, self._rest = self._rest[:n], self._rest[n:]
         return frames
@@ -102,6 +102,11 @@ class AsyncConsumer:
             self._member.leave_loop()
             self._member.end_loop(False)
 
+    @property
+    def ended(self) -> bool:
+        """Whether `until_end` was given, and each source has ended."""
+        return self._member.ended
+
     def __aiter__(self) -> AsyncIterator[Frame]:
         """Yield frames. Leaving the loop returns the current frame, and offers the sources to other consumers."""
         return _Loop(self, 1, 0.0, itemgetter(0), self._member.end_loop)
@@ -115,7 +120,7 @@ class AsyncConsumer:
         return _Loop(self, n, linger, list, self._member.end_loop)
 
     async def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
-        """Return 1 to `n` frames, or [] when `timeout` seconds are over."""
+        """Return 1 to `n` frames, or [] when `timeout` seconds are over or the sources have ended."""
         return await self._frames(n, timeout, 0.0)
 
     async def ack(self, frame: Frame) -> None:
@@ -180,7 +185,10 @@ class _Loop(AsyncIterator[Any]):
 
 async def _next(consumer: AsyncConsumer, n: int, linger: float, pick: Callable[[list[Frame]], Any]) -> Any:
     """Return the next item of a loop. This is no method of the loop, which a traceback would keep alive."""
-    return pick(await consumer._frames(n, None, linger))
+    frames = await consumer._frames(n, None, linger)
+    if not frames and consumer.ended:
+        raise StopAsyncIteration
+    return pick(frames)
 
 
 def _nothing(orderly: bool) -> None:

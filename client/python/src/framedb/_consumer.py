@@ -35,8 +35,8 @@ class Consumer:
     fork, the child needs its own consumer.
     """
 
-    def __init__(self, client: Client, spec: dict[str, Any], auto_ack: bool) -> None:
-        self._member = Member(Link(client, spec), auto_ack)
+    def __init__(self, client: Client, spec: dict[str, Any], auto_ack: bool, until_end: bool = False) -> None:
+        self._member = Member(Link(client, spec), auto_ack, until_end)
         for note in self.notes:
             _log.warning("%s", note)
 
@@ -44,6 +44,11 @@ class Consumer:
     def notes(self) -> list[str]:
         """Warnings from the agent, such as a pattern that matches no source yet."""
         return self._member.link.notes
+
+    @property
+    def ended(self) -> bool:
+        """Whether `until_end` was given, and each source has ended."""
+        return self._member.ended
 
     def __iter__(self) -> Iterator[Frame]:
         """Yield frames. Leaving the loop returns the current frame, and offers the sources to other consumers."""
@@ -59,8 +64,11 @@ class Consumer:
 
     def _loop(self, n: int, linger: float, pick: Callable[[list[Frame]], T]) -> Iterator[T]:
         try:
-            while True:
-                yield pick(self._member.take(n, None, linger))
+            while frames := self._member.take(n, None, linger):
+                last = [pick(frames)]
+                del frames  # the program decides how long they live
+                yield last.pop()
+            self._member.offer_sources()
         except BaseException as e:
             self._member.leave_loop()
             if isinstance(e, GeneratorExit):
@@ -70,7 +78,7 @@ class Consumer:
             raise
 
     def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
-        """Return up to `n` waiting frames, or wait for the next one. Return [] after `timeout` seconds."""
+        """Return up to `n` waiting frames, or wait for the next one. Return [] after `timeout` seconds, or the end."""
         return self._member.take(n, timeout, 0.0)
 
     def close(self) -> None:

@@ -15,6 +15,7 @@ from ._data import Data
 from ._errors import Error, NotFoundError, invalid
 from ._frame import FrameData, count_key, split_key
 from ._objects import Objects
+from ._run import Run
 from ._settings import Settings
 from ._tls import HAS_TLS
 from ._values import Announcement
@@ -102,6 +103,20 @@ class FrameDB:
         sizes, format = _encoder()(images, format, quality)
         return self._data.put(source, sizes, Announcement(time, format, meta), share)
 
+    def run(self, source: str, *, wait_for: str | Sequence[str] = ()) -> Run:
+        """Return a run: a finite sequence of frames, of which the groups in `wait_for` lose none.
+
+            with db.run("people", wait_for=["counter"]) as run:
+                run.put(picture)
+
+        The default is the source's permanent groups and its named groups with consumers, or else the first named
+        group that appears. Entering `with` or `async with` waits until each has a consumer. Leaving it waits until
+        they have finished, and gives their consumers the end; after an exception, that end has an error.
+
+        Entering raises NotFoundError, and ConflictError (the source has no groups, or has another run).
+        """
+        return Run(self._client, source, [wait_for] if isinstance(wait_for, str) else wait_for, _encoder())
+
     def get(self, key: str, size: str = "") -> FrameData:
         """Return a frame that is in memory, in its largest size or in the one given.
 
@@ -149,6 +164,7 @@ class FrameDB:
         ack_within: float | None = None,
         tag: str | None = None,
         transient: bool = False,
+        until_end: bool = False,
     ) -> Consumer:
         """Return a consumer, which gets every frame of the sources that is written from now on.
 
@@ -162,6 +178,9 @@ class FrameDB:
         `auto_ack=False` leaves acknowledging to `Frame.ack`. A consumer that does not acknowledge a frame
         within `ack_within` seconds loses its frames and sources to others, until it asks again. `tag` chooses
         among the node tags that a source is written on. A `transient` group ends with its last consumer.
+
+        With `until_end`, loops return when each source has had the end of a run, such as the last frame of a video
+        file. They raise RunFailedError instead if frames are missing. A run ends when its frames are acknowledged.
 
         Raises NotFoundError and ConflictError, whose messages say how to prepare a source.
         """
@@ -183,7 +202,7 @@ class FrameDB:
         }
         spec = {k: v for k, v in spec.items() if v}
         try:
-            return Consumer(self._client, spec, auto_ack)
+            return Consumer(self._client, spec, auto_ack, until_end)
         except NotFoundError as e:
             e.remedy = "in Python: framedb.connect().map(source)"
             raise
@@ -401,6 +420,7 @@ def consume(
     ack_within: float | None = None,
     tag: str | None = None,
     transient: bool = False,
+    until_end: bool = False,
 ) -> Consumer:
     """Connect to the agent of this machine and consume; see `FrameDB.consume`."""
     return connect().consume(
@@ -414,4 +434,5 @@ def consume(
         ack_within=ack_within,
         tag=tag,
         transient=transient,
+        until_end=until_end,
     )

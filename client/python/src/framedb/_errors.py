@@ -84,6 +84,12 @@ class OutcomeUnknownError(UnavailableError):
     code = "outcome_unknown"
 
 
+class RunFailedError(Error):
+    """A group that a run waits for did not get and acknowledge all frames."""
+
+    code = "run_failed"
+
+
 _CLASSES: dict[str, type[Error]] = {
     "invalid_argument": InvalidArgumentError,
     "missing_field": InvalidArgumentError,

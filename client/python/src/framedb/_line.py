@@ -14,6 +14,7 @@ import time
 from typing import Any, BinaryIO, TypeAlias, cast
 
 from ._answer import decode_answer
+from ._ends import Ends
 from ._errors import UnavailableError, error_of
 from ._http import Agent, NoAnswerError
 from ._memory import Memory
@@ -43,9 +44,9 @@ class NoGroupsError(UnavailableError):
 class Line:
     """One connection. Several threads may ask; each reads its own answer when its turn comes."""
 
-    def __init__(self, agent: Agent, hello: Request) -> None:
+    def __init__(self, agent: Agent, hello: Request, ends: Ends) -> None:
         """Connect. Raises Error for a refusal, NoGroupsError and NoAnswerError."""
-        self.agent = agent
+        self.agent, self._ends = agent, ends
         self.broken = False
         self.heard = time.monotonic()  # when the agent last gave a sign of life
         self._writing = threading.Lock()
@@ -106,7 +107,10 @@ class Line:
         if not line.endswith(b"\n"):
             raise ConnectionResetError("the agent closed the connection")
         self.heard = time.monotonic()
-        return decode_answer(line)
+        answer = decode_answer(line)
+        if "ended" in answer or "all_ended" in answer:
+            self._ends.note(answer)
+        return answer
 
     def ask(self, request: Request) -> Delivered:
         """Send a request, and return the frames of its answer.

@@ -10,6 +10,7 @@ import time
 import weakref
 
 from ._client import Client, Pauses, final
+from ._ends import Ends
 from ._errors import Error, UnavailableError
 from ._fork import register
 from ._http import Agent, NoAnswerError
@@ -40,6 +41,7 @@ class Link:
         self._idle = False  # whether the program has stopped asking for frames
         self.held: set[str] = set()  # frames that are neither acknowledged nor returned
         self.notes: list[str] = []
+        self.ends = Ends()
         self._local: Agent | None = None  # this machine's agent, when it is ready and the line leads elsewhere
         self._trouble: Error | None = None  # why there is no connection
         register(self)
@@ -142,7 +144,7 @@ class Link:
     def _dial(self, agent: Agent) -> Line:
         with self._state:
             self._line, hello = None, {**self._spec, "held": sorted(self.held)}
-        line = Line(agent, hello)
+        line = Line(agent, hello, self.ends)
         with self._state:
             if self._closed or hello["consumer"] != self._spec["consumer"]:  # let go by another thread meanwhile
                 line.close()

@@ -20,8 +20,8 @@ MOST_FRAMES = 1000
 class Member:
     """A member of a group, behind `Consumer` and `AsyncConsumer`. It is closed when nobody refers to it."""
 
-    def __init__(self, link: Link, auto_ack: bool) -> None:
-        self.link, self._auto_ack = link, auto_ack
+    def __init__(self, link: Link, auto_ack: bool, until_end: bool = False) -> None:
+        self.link, self._auto_ack, self._until_end = link, auto_ack, until_end
         self._end_frame = partial(_end, weakref.ref(self))
         self._current: list[str] = []  # the frames of the last answer
         self._done: list[str] = []  # those that the request under way acknowledges
@@ -29,6 +29,11 @@ class Member:
         self._asking = True  # False from the end of a loop until the next request for frames
         self._stopping = False  # whether that loop ended in an orderly way
         _members.add(self)
+
+    @property
+    def ended(self) -> bool:
+        """Whether the consumer takes no more frames, because its sources have ended."""
+        return self._until_end and self.link.ends.all
 
     def take(self, n: int, timeout: float | None, linger: float) -> list[Frame]:
         """Acknowledge the frames of the last answer, and return the next ones."""
@@ -53,12 +58,17 @@ class Member:
         while True:
             wait = LONGEST_WAIT if until is None else min(LONGEST_WAIT, max(0.0, until - time.monotonic()))
             ack = self._done = [i for i in self._done if i in self.link.held]
+            if self.ended:
+                if ack:
+                    self.link.ask({"ack": ack}, until)
+                self.link.ends.check()
+                return []
             request = {"ack": ack, "take": n, "wait_ms": round(wait * 1000), "linger_ms": round(linger * 1000)}
             if delivered := self.link.take(request, until):
                 frames = [Frame(told, data, self._end_frame) for told, data in delivered]
                 self._done, self._current = [], [frame.id for frame in frames]
                 return frames
-            if until is not None and time.monotonic() >= until:
+            if until is not None and time.monotonic() >= until and not self.ended:
                 return []
 
     def acknowledge(self, ids: list[str]) -> None:

@@ -11,16 +11,17 @@ from ._errors import NotFoundError, error_of
 from ._values import Announcement
 
 
-def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview], told: Announcement) -> str:
-    """Store a frame, and return the key that the agent gave it."""
+def ingest(client: Client, source: str, sizes: dict[str, bytes | memoryview], told: Announcement, run: str = "") -> str:
+    """Store a frame, and return the key that the agent gave it. `run` is the ID of a frame that must not be spooled."""
     parts = [{"size": size, "bytes": len(data)} for size, data in sizes.items()]
-    fields = {"id": os.urandom(16).hex(), "sizes": parts, "time": _time(told), "format": told.format}
+    fields = {"id": run or os.urandom(16).hex(), "sizes": parts, "time": _time(told), "format": told.format}
     text = json.dumps({name: value for name, value in fields.items() if value})  # older agents refuse unknown fields
     head = (f'{text[:-1]}, "meta": {told.meta}}}' if told.meta else text).encode()
     total = sum(len(data) for data in sizes.values())
     body = b"".join([len(head).to_bytes(4, "big"), total.to_bytes(4, "big"), head, *sizes.values()])
     headers = {"Content-Type": "application/x-framedb-frames"}
-    answer = client.ask("POST", path("ingest", source), body=body, headers=headers, own_ids=True)
+    query = {"spool": "false" if run else ""}
+    answer = client.ask("POST", path("ingest", source), query=query, body=body, headers=headers, own_ids=True)
     for line in answer.body.splitlines():
         result = json.loads(line)
         failure = result.get("error") or (result.get("end") or {}).get("error")

@@ -1,0 +1,173 @@
+package groups
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// drainEvery is how often a consumer asks whether its group has finished a run that is over.
+const drainEvery = 100 * time.Millisecond
+
+// ends is what a consumer knows about the ends of runs.
+type ends struct {
+	due chan struct{} // signals that changed has entries
+
+	mu sync.Mutex
+	// changed holds the sources to ask about, by cluster. The empty name stands for all.
+	changed map[*frames.Cluster]map[wire.SourceID]bool // guarded by mu
+	seen    map[wire.SourceID]string                   // guarded by mu: the last run that has ended
+	unsent  []wire.RunEnd                              // guarded by mu
+}
+
+func newEnds() *ends {
+	return &ends{due: make(chan struct{}, 1), changed: map[*frames.Cluster]map[wire.SourceID]bool{}, seen: map[wire.SourceID]string{}}
+}
+
+// suspect notes that the runs of sources may have changed on a cluster.
+func (e *ends) suspect(to *frames.Cluster, sources ...wire.SourceID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.changed[to] == nil {
+		e.changed[to] = map[wire.SourceID]bool{}
+	}
+	for _, source := range sources {
+		e.changed[to][source] = true
+	}
+}
+
+func (e *ends) takeChanged() map[*frames.Cluster]map[wire.SourceID]bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	changed := e.changed
+	e.changed = map[*frames.Cluster]map[wire.SourceID]bool{}
+	return changed
+}
+
+// add queues the last of a source's ends for the consumer, and the earlier ones that are new.
+func (e *ends) add(list []wire.RunEnd) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, end := range list[slices.IndexFunc(list, func(end wire.RunEnd) bool { return e.seen[end.Source] == end.Run })+1:] {
+		e.seen[end.Source], e.unsent = end.Run, append(e.unsent, end)
+	}
+}
+
+func (e *ends) hasUnsent() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.unsent) > 0
+}
+
+// take returns the new ends, and whether each of the sources has had one. To save time, it
+// reports the latter with frames only if there are new ends.
+func (e *ends) take(sources targets, withFrames bool) (list []wire.RunEnd, all bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.seen) == 0 || withFrames && len(e.unsent) == 0 {
+		return nil, false
+	}
+	list, e.unsent = e.unsent, nil
+	for source := range sources {
+		if e.seen[source] == "" {
+			return list, false
+		}
+	}
+	return list, true
+}
+
+// openRun is a run whose end the consumer waits for.
+type openRun struct {
+	frames.WitnessedRun
+	on *frames.Cluster
+}
+
+// followRuns learns the ends of runs. It polls while a run is open, because no message tells
+// that Redis has lost a run.
+func (c *Consumer) followRuns() {
+	open := map[wire.SourceID]openRun{}
+	var poll <-chan time.Time
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-c.ends.due:
+		case <-poll:
+			poll = nil
+			for source, run := range open {
+				c.ends.suspect(run.on, source)
+			}
+		}
+		failed := false
+		for to, sources := range c.ends.takeChanged() {
+			if err := c.witness(to, sources, open); err != nil {
+				c.ends.suspect(to, slices.Collect(maps.Keys(sources))...)
+				failed = true
+			}
+		}
+		if slices.ContainsFunc(slices.Collect(maps.Values(open)), func(r openRun) bool { return r.Phase == frames.RunDraining }) && !failed {
+			poll = time.After(drainEvery)
+		} else if poll == nil && (failed || len(open) > 0) {
+			poll = time.After(pollEvery)
+		}
+	}
+}
+
+// witness asks a cluster about the runs of sources, and updates open.
+func (c *Consumer) witness(to *frames.Cluster, sources map[wire.SourceID]bool, open map[wire.SourceID]openRun) error {
+	runs, err := c.askRuns(to, sources)
+	if err != nil {
+		return err
+	}
+	bySource, reading := map[wire.SourceID][]frames.WitnessedRun{}, c.reading.Load().targets
+	for _, run := range runs {
+		t := reading[run.Source]
+		if matches(c.spec.Sources, run.Source) && (t == nil || t.Cluster == to.Name() || open[run.Source].on == to) {
+			bySource[run.Source] = append(bySource[run.Source], run)
+		}
+	}
+	for source, run := range open {
+		if run.on == to && (sources[""] || sources[source]) && bySource[source] == nil {
+			run.Phase, run.Error = frames.RunEnded, "its cluster was emptied or removed, or the source has left it"
+			bySource[source] = []frames.WitnessedRun{run.WitnessedRun}
+		}
+	}
+	for source, runs := range bySource {
+		delete(open, source)
+		var ended []wire.RunEnd
+		for _, run := range runs {
+			if run.Phase != frames.RunEnded {
+				open[source] = openRun{run, to}
+				break
+			}
+			ended = append(ended, run.RunEnd)
+		}
+		c.ends.add(ended)
+	}
+	if c.ends.hasUnsent() {
+		signal(c.ready)
+	}
+	return nil
+}
+
+// askRuns returns no runs for a cluster that was removed.
+func (c *Consumer) askRuns(to *frames.Cluster, sources map[wire.SourceID]bool) ([]frames.WitnessedRun, error) {
+	v := c.hub.cfg.View()
+	if !isOpen(v, to.Name()) {
+		return nil, nil
+	}
+	if now, err := c.hub.cfg.Path(v, to.Name()); now != to || err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
+	defer cancel()
+	if sources[""] {
+		return to.WitnessRuns(ctx, c.me)
+	}
+	return to.WitnessRuns(ctx, c.me, slices.Collect(maps.Keys(sources))...)
+}

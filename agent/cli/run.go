@@ -1,0 +1,155 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/video"
+)
+
+// runFlags are the flags of the commands that write videos as runs.
+type runFlags struct {
+	waitFor []string
+	fps     float64
+	sizes   []string
+	pixels  string
+	level   ingest.Level // has no flag here
+}
+
+func (o *runFlags) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringSliceVar(&o.waitFor, "wait-for", nil, "the groups that must get every frame (default for videos: permanent groups and named groups with consumers)")
+	f.Float64Var(&o.fps, "fps", 0, "keep at most this many frames of each second of video (default: all)")
+	f.StringSliceVar(&o.sizes, "sizes", nil, "the sizes of a video's frames, such as 1920x1080,640x360 (default: the mapping's, else the video's)")
+	f.StringVar(&o.pixels, "pixels", string(wire.PixelsJPEG), "the format of a video's frames: jpeg or bgr24")
+}
+
+func (o *runFlags) check(cmd *cobra.Command) error {
+	if err := wire.CheckDecoding(o.fps, wire.Pixels(o.pixels), o.sizes); err != nil {
+		return usagef(cmd, "--%v", err)
+	}
+	if cmd.Flags().Changed("wait-for") && len(o.waitFor) == 0 {
+		return usagef(cmd, "--wait-for: give the names of groups")
+	}
+	for _, g := range o.groups() {
+		if err := g.Validate(); err != nil {
+			return usagef(cmd, "--wait-for: %v", err)
+		}
+	}
+	return nil
+}
+
+func (o *runFlags) groups() (names []wire.GroupName) {
+	for _, name := range o.waitFor {
+		names = append(names, wire.GroupName(name))
+	}
+	return names
+}
+
+// videoOptions checks the flags. The default sizes are those that ingestion stores for the source.
+func (s *session) videoOptions(ctx context.Context, source wire.SourceID, o runFlags) (video.Options, error) {
+	opts := video.Options{FPS: o.fps, Sizes: o.sizes, Pixels: wire.Pixels(o.pixels)}
+	if err := o.check(s.cmd); err != nil || len(opts.Sizes) > 0 {
+		return opts, err
+	}
+	in, err := s.client.Ingestion(ctx, source)
+	if opts.Sizes = in.Sizes; len(opts.Sizes) == 0 && (err == nil || errors.Is(err, wire.ErrNotFound)) {
+		var routes wire.SourceRoutes
+		routes, err = s.client.Source(ctx, source)
+		for _, r := range routes.Routes {
+			opts.Sizes = append(opts.Sizes, metadata.Parse(r.Metadata).Sizes...)
+		}
+	}
+	if err != nil && !errors.Is(err, wire.ErrNotFound) && !errors.Is(err, wire.ErrForbidden) { // the run's start reports those
+		return opts, err
+	}
+	slices.Sort(opts.Sizes)
+	opts.Sizes = slices.Compact(opts.Sizes)
+	return opts, wire.CheckDecoding(0, "", opts.Sizes)
+}
+
+// runWriter writes the frames of a run, and counts them.
+type runWriter struct {
+	*ingestMeter // for begin and bad
+	run          *client.Run
+	format       string // of pictures; empty if it can be detected
+}
+
+// send blocks while the groups are behind. An error ends the run.
+func (w *runWriter) send(f ingest.Frame) error {
+	w.sent()
+	return w.run.Put(f)
+}
+
+// picture sends a decoded frame.
+func (w *runWriter) picture(f video.Frame, at time.Time, meta string) error {
+	frame := ingest.Frame{Time: at, Format: w.format, Meta: meta}
+	for _, p := range f.Pictures {
+		frame.Sizes = append(frame.Sizes, ingest.Size{Name: p.Size, Data: p.Data})
+	}
+	return w.send(frame)
+}
+
+// writeRun makes one run of the frames that feed writes, and prints its progress and its result.
+// feed must call begin before its first frame. It is left behind if ctx ends, because a read of
+// stdin cannot be canceled.
+func (s *session) writeRun(ctx context.Context, source wire.SourceID, o runFlags, feed func(*runWriter) error) error {
+	w := &runWriter{ingestMeter: s.newIngestMeter(ctx, source, o.level)}
+	if wire.Pixels(o.pixels) == wire.PixelsBGR24 {
+		w.format = o.pixels
+	}
+	var err error
+	w.run, err = s.client.Run(ctx, source, client.RunOptions{
+		WaitFor: o.groups(), Level: o.level, Each: w.result,
+		Waiting: func(missing []wire.GroupName) { w.say(waitingFor(source, missing)) },
+		Stalled: func(err error) { w.say(fmt.Sprintf("the run pauses, because frames cannot be stored: %v", err)) },
+	})
+	if err != nil {
+		w.finish()
+		return err
+	}
+	w.say("every frame goes to " + namedGroups(w.run.Awaited()))
+	fed := make(chan error, 1)
+	go func() { fed <- feed(w) }()
+	select {
+	case err = <-fed:
+	case <-w.run.Done():
+		err = context.Canceled // Abort returns the real cause
+	}
+	if err == nil {
+		err = w.run.Finish(w.damage())
+	} else {
+		err = w.run.Abort(err)
+	}
+	sum, _ := w.finish()
+	return cmp.Or(err, s.print(&sum, func() { s.ingestedTable(source, &sum) }))
+}
+
+func waitingFor(source wire.SourceID, missing []wire.GroupName) string {
+	if len(missing) == 0 {
+		return fmt.Sprintf("waiting for a consumer of %s in a named group, such as: framedb consume %[1]s --group NAME --until-end", source)
+	}
+	return "waiting for a consumer of " + namedGroups(missing)
+}
+
+func namedGroups(groups []wire.GroupName) string {
+	names := make([]string, len(groups))
+	for i, g := range groups {
+		names[i] = string(g)
+	}
+	if len(names) == 1 {
+		return "group " + names[0]
+	}
+	return "groups " + strings.Join(names, ", ")
+}

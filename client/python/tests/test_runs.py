@@ -1,0 +1,62 @@
+"""Runs lose no frame, and their ends reach consumers."""
+
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import framedb
+
+
+def test_run_reaches_a_group_with_keep_last_1(
+    db: framedb.FrameDB, remote: framedb.FrameDB, source: str, group: str
+) -> None:
+    def write() -> None:
+        with remote.run(source, wait_for=[group]) as run:
+            for n in range(150):
+                run.put(b"%d" % n, time=n + 1, meta={"n": n})
+
+    with ThreadPoolExecutor() as pool, db.consume(source, group=group, until_end=True) as frames:
+        writing = pool.submit(write)
+        got = [(bytes(f.data), f.meta, f.time, f.dropped) for f in frames]
+        writing.result()
+        assert got == [(b"%d" % n, {"n": n}, n + 1, 0) for n in range(150)]
+        assert (frames.ended, frames.take()) == (True, [])
+
+
+def test_exception_fails_the_run(db: framedb.FrameDB, source: str, group: str) -> None:
+    def write() -> None:
+        with run:
+            assert run.awaited == [group]
+            with pytest.raises(framedb.ConflictError, match="another run"):
+                db.run(source).start()
+            run.put(b"%d" % (1 // 0))
+
+    run = db.run(source)
+    with db.consume(source, group=group, until_end=True) as frames:
+        with pytest.raises(ZeroDivisionError):
+            write()
+        with pytest.raises(framedb.RunFailedError, match="ZeroDivisionError"):
+            list(frames)
+        with pytest.raises(framedb.RunFailedError):
+            run.put(b"late")
+    with pytest.raises(framedb.NotFoundError, match="--groups"):
+        db.run("unmapped").start()
+
+
+def test_run_with_asyncio(db: framedb.FrameDB, source: str, group: str) -> None:
+    async def write() -> None:
+        async with db.run(source, wait_for=group) as run:
+            for n in range(70):
+                await run.put(b"%d" % n)
+
+    async def read() -> list[int]:
+        async with db.consume(source, group=group, until_end=True) as frames:
+            return [int(bytes(f.data)) async for f in frames]
+
+    async def both() -> list[int]:
+        return (await asyncio.gather(read(), write()))[0]
+
+    assert asyncio.run(both()) == list(range(70))

@@ -1,0 +1,348 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const runsPath = "/v1/runs"
+
+const (
+	runHeartbeat = time.Second
+	// runWait is how long an agent waits for the groups before it reports their progress.
+	runWait = 250 * time.Millisecond
+	// runUnreachable is how long a run outlasts the loss of all agents, or of its cluster.
+	runUnreachable = time.Minute
+	// runRefused is how long a run retries a frame for which there is no memory.
+	runRefused = 10 * time.Minute
+)
+
+// ErrRunFailed is returned to a run's writer, and to consumers with UntilEnd, if an awaited
+// group did not get and acknowledge all frames.
+var ErrRunFailed = errors.New("the run failed")
+
+func runFailure(source wire.SourceID, why string) error {
+	return fmt.Errorf("source %s: %w: %s", source, ErrRunFailed, why)
+}
+
+// RunOptions holds the options of [Client.Run]. Its callbacks are optional and must not block.
+type RunOptions struct {
+	// WaitFor names the groups that must get every frame. The default is the source's permanent
+	// groups and its named groups with consumers, or else the first named group that appears.
+	WaitFor []wire.GroupName
+	// Level selects when a frame counts as stored. The default is the source's setting.
+	Level ingest.Level
+	// Waiting is called when the awaited groups that lack a consumer change, with those groups.
+	// It is called with none only while the run waits for the first group to appear.
+	Waiting func(missing []wire.GroupName)
+	// Stalled is called when frames were refused for a while, and are retried.
+	Stalled func(error)
+	// Each is called with the result of each stored frame, in order.
+	Each func(ingest.Result)
+}
+
+// Run writes a finite sequence of frames at the pace of the groups that must get them all.
+// Only one goroutine at a time may call Put or Finish.
+type Run struct {
+	client *Client
+	source wire.SourceID
+	opts   RunOptions
+	stream *IngestStream
+
+	ctx     context.Context // ends with the run; its cause is the run's error
+	stop    context.CancelCauseFunc
+	beating sync.WaitGroup
+	stored  chan struct{} // signals that frames were stored
+
+	// Used only by Put:
+	sent  int64
+	sizes []int64 // of the last frames sent, which are not done
+	bytes int64   // the sum of sizes
+
+	mu      sync.Mutex
+	request wire.UpdateRun // guarded by mu
+	state   wire.Run       // guarded by mu: the latest answer, with the highest Done
+	skipped int64          // guarded by mu: frames that were stored before the run
+}
+
+// Run starts a run of a source, and blocks until each awaited group has a consumer. The
+// caller must call Finish or Abort. The run is aborted when ctx ends.
+//
+// Errors: ErrNotFound (the source has no mapping), ErrConflict (the source has no groups or
+// another run, or agents must be upgraded first), ErrRunFailed (no consumer came for ten
+// minutes), ErrInvalidArgument, ErrUnavailable.
+func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions) (*Run, error) {
+	opts.Level.NoSpool = true
+	r := &Run{client: c, source: source, opts: opts, stored: make(chan struct{}, 1), request: wire.UpdateRun{Run: rand.Text(), WaitFor: opts.WaitFor}}
+	if err := r.request.Validate(); err != nil {
+		return nil, err
+	}
+	if err := opts.Level.Validate(); err != nil {
+		return nil, wire.InField("level", err)
+	}
+	r.ctx, r.stop = context.WithCancelCause(ctx)
+	for wait := time.Duration(0); r.state.State != wire.RunRunning; wait = runWait {
+		if err := r.update(wait, nil); err != nil {
+			if r.stop(err); r.state.State != "" || ctx.Err() != nil {
+				r.abort()
+			}
+			return nil, err
+		}
+	}
+	r.stream = newIngestStream(r.ctx, r.store, nil)
+	r.beating.Go(r.beat)
+	return r, nil
+}
+
+// Run calls [Client.Run].
+func (db *FrameDB) Run(ctx context.Context, source wire.SourceID, opts RunOptions) (*Run, error) {
+	if err := db.live(); err != nil {
+		return nil, err
+	}
+	return db.client.Run(ctx, source, opts)
+}
+
+// Awaited returns the groups that get every frame.
+func (r *Run) Awaited() []wire.GroupName {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.Awaited
+}
+
+// Done returns a channel that is closed when the run has ended. Abort then returns the reason.
+func (r *Run) Done() <-chan struct{} { return r.ctx.Done() }
+
+// Put queues a frame. It blocks while an awaited group has [wire.RunWindow] unacknowledged
+// frames, or a quarter of the cluster's memory. Do not modify the frame's data until
+// RunOptions.Each has its result, or the run has ended.
+//
+// Errors: those of [ingest.Frame.Check], which do not affect the run. All others have ended it:
+// ErrRunFailed, ErrUnavailable, the refusal of an earlier frame, or the context's error.
+func (r *Run) Put(f ingest.Frame) error {
+	if f.Key == (wire.FrameKey{}) && f.ID == "" {
+		f.ID = r.framePrefix() + wire.RequestID(strconv.FormatInt(r.sent, 10))
+	}
+	if err := f.Check(r.source); err != nil {
+		return err
+	}
+	size := int64(f.Bytes())
+	err := r.awaitRoom(size)
+	if err == nil {
+		err = r.stream.Send(f)
+	}
+	if err != nil {
+		return cmp.Or(r.Abort(err), error(errRunComplete))
+	}
+	r.sent, r.sizes, r.bytes = r.sent+1, append(r.sizes, size), r.bytes+size
+	return nil
+}
+
+func (r *Run) framePrefix() wire.RequestID { return wire.RequestID(r.request.Run + "/") }
+
+// awaitRoom returns when the groups have room for a frame. Without any other frame, there is
+// always room.
+func (r *Run) awaitRoom(size int64) error {
+	for r.ctx.Err() == nil {
+		r.mu.Lock()
+		done, maxBytes, stored := r.state.Done, r.state.MaxBytes, r.request.Frames
+		open := r.sent - r.skipped - done
+		r.mu.Unlock()
+		for int64(len(r.sizes)) > max(open, 0) {
+			r.bytes, r.sizes = r.bytes-r.sizes[0], r.sizes[1:]
+		}
+		if open <= 0 || open < wire.RunWindow && (maxBytes == 0 || r.bytes+size <= maxBytes) {
+			return nil
+		}
+		if done >= stored { // the rest is on its way to the agent
+			select {
+			case <-r.stored:
+			case <-r.ctx.Done():
+			}
+		} else if err := r.update(runWait, new(min(stored, done+1+open/4))); err != nil { // room for several saves requests
+			return err
+		}
+	}
+	return r.ctx.Err()
+}
+
+// Finish ends the run, and waits until the awaited groups have finished its frames. If problem
+// is not nil, such as for damaged input, the end has that error.
+//
+// Errors: those of Put. It returns nil only if every frame was acknowledged and problem is nil.
+func (r *Run) Finish(problem error) error {
+	err := r.stream.Close()
+	if err == nil && r.ctx.Err() == nil {
+		r.mu.Lock()
+		r.request.End, r.request.Error = true, reason(problem)
+		r.mu.Unlock()
+	}
+	for err == nil {
+		err = r.update(runWait, nil)
+	}
+	return r.Abort(err)
+}
+
+// errRunComplete ends the context of a run whose frames were all acknowledged.
+var errRunComplete = wire.Errorf(wire.CodeConflict, "the run has ended")
+
+// Abort ends the run at once, unless it has ended. Consumers get an end with the cause as its
+// error. Abort returns why the run has ended, which is nil after a successful Finish.
+func (r *Run) Abort(cause error) error {
+	r.stop(cause)
+	r.beating.Wait()
+	r.stream.Close()
+	if err := context.Cause(r.ctx); err != error(errRunComplete) {
+		return err
+	}
+	return nil
+}
+
+// beat sends heartbeats until the run ends.
+func (r *Run) beat() {
+	for retry.Sleep(r.ctx, runHeartbeat) {
+		if err := r.update(0, nil); err != nil {
+			r.stop(err)
+		}
+	}
+	r.abort()
+}
+
+// abort tells an agent why the run's context has ended. If none answers, the run fails when its
+// heartbeat is missed.
+func (r *Run) abort() {
+	r.mu.Lock()
+	in, ended := r.request, r.state.State == wire.RunEnded
+	r.mu.Unlock()
+	if ended {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), closeTimeout)
+	defer cancel()
+	in.Abort, in.Error = true, "its writer was stopped"
+	if !stopped(r.ctx) {
+		in.Error = reason(context.Cause(r.ctx))
+	}
+	r.client.updateRun(ctx, r.source, in, 0)
+}
+
+// reason returns an error as the text of an end.
+func reason(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := strings.ToValidUTF8(err.Error(), "?")
+	if text == "" {
+		return "its writer has failed"
+	}
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxRunError)], "")
+}
+
+// update sends the run's state and notes the answer. It returns an error if the run has ended,
+// which is errRunComplete after a success.
+func (r *Run) update(wait time.Duration, untilDone *int64) error {
+	r.mu.Lock()
+	in := r.request
+	r.mu.Unlock()
+	in.UntilDone = untilDone
+	now, err := r.client.updateRun(r.ctx, r.source, in, wait)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before := r.state
+	if before.State == wire.RunRunning {
+		now.Done = max(now.Done, before.Done)
+	}
+	if before.State != wire.RunEnded {
+		r.state, r.request.Clusters = now, now.Clusters
+	}
+	switch {
+	case r.state.Error != "":
+		return runFailure(r.source, r.state.Error)
+	case r.state.State == wire.RunEnded:
+		return errRunComplete
+	}
+	changed := before.State == "" || !slices.Equal(now.Missing, before.Missing)
+	if changed && r.opts.Waiting != nil && (now.State == wire.RunWaiting || len(now.Missing) > 0) {
+		r.opts.Waiting(now.Missing)
+	}
+	return nil
+}
+
+func (c *Client) updateRun(ctx context.Context, source wire.SourceID, in wire.UpdateRun, wait time.Duration) (run wire.Run, err error) {
+	r, limit := newRequest(http.MethodPut, runsPath).at(source).waiting(wait).json(in), runUnreachable
+	if r.ownIDs = true; len(in.Clusters) == 0 && wait == 0 {
+		limit = c.cfg.RetryFor
+	}
+	body, err := c.sendFor(ctx, r, limit)
+	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" {
+		return run, wire.Errorf(wire.CodeConflict, "every agent must support runs: first upgrade the agent that answered: %v", err)
+	}
+	if err == nil && json.Unmarshal(body, &run) != nil {
+		err = wire.Errorf(wire.CodeInternal, "cannot read the answer to %s %s", r.method, r.path)
+	}
+	return run, err
+}
+
+// store stores a batch in order, and ends the run if that fails.
+func (r *Run) store(ctx context.Context, batch []ingest.Frame) ([]ingest.Result, error) {
+	pauses := newPauses(runRefused, maxPause)
+	for {
+		results, err := r.client.Ingest(ctx, r.source, batch, IngestOptions{Level: r.opts.Level})
+		for _, result := range results {
+			if result.Error != nil && err == nil {
+				err = result.Error
+			}
+			if result.Error != nil || result.Frame == "" {
+				break
+			}
+			r.count(batch[0], result)
+			batch = batch[1:]
+		}
+		if len(batch) == 0 {
+			return nil, nil
+		}
+		if r.opts.Stalled != nil && temporary(err) && ctx.Err() == nil {
+			r.opts.Stalled(err)
+		}
+		if !temporary(err) || !pauses.next(ctx, 1, 0) {
+			err = fmt.Errorf("cannot store a frame: %w", err)
+			r.stop(err)
+			return nil, err
+		}
+	}
+}
+
+// count notes a stored frame. A duplicate with an ID of the run is one that a retry has found.
+func (r *Run) count(f ingest.Frame, result ingest.Result) {
+	result.Duplicate = result.Duplicate && !strings.HasPrefix(string(f.ID), string(r.framePrefix()))
+	r.mu.Lock()
+	if result.Duplicate {
+		r.skipped++
+	} else {
+		r.request.Frames++
+	}
+	r.mu.Unlock()
+	select {
+	case r.stored <- struct{}{}:
+	default:
+	}
+	if r.opts.Each != nil {
+		r.opts.Each(result)
+	}
+}

@@ -1,0 +1,106 @@
+package wire
+
+// A run is a finite sequence of frames of one source, such as those of a video file. Its
+// awaited groups get every frame, and consumers learn of its end. The writer sends the frames
+// to /v1/ingest with spool=false, and repeats PUT /v1/runs/{source} with an [UpdateRun] at
+// least every two seconds.
+
+// Limits of a run.
+const (
+	// RunWindow is the number of unacknowledged frames at which a run's writer pauses.
+	RunWindow = 64
+	// MaxAwaited bounds UpdateRun.WaitFor.
+	MaxAwaited = 100
+	// MaxRunError bounds UpdateRun.Error, in bytes.
+	MaxRunError = 1024
+)
+
+// RunState is the phase of a run.
+type RunState string
+
+// The phases of a run, in order.
+const (
+	RunWaiting RunState = "waiting" // for consumers
+	RunRunning RunState = "running"
+	RunEnded   RunState = "ended"
+)
+
+// UpdateRun is the body of PUT /v1/runs/{source}. It is the writer's whole state, so it may be
+// sent repeatedly and to any agent.
+type UpdateRun struct {
+	// Run is an ID chosen by the writer: 16 to 64 letters and digits.
+	Run string `json:"run"`
+	// WaitFor names the groups that must get every frame. The default is the source's permanent
+	// groups and its named groups with consumers, or else the first named group that appears.
+	WaitFor []GroupName `json:"wait_for,omitempty"`
+	// Clusters repeats Run.Clusters. It is empty until the run has started.
+	Clusters []ClusterName `json:"clusters,omitempty"`
+	// Frames counts the frames that are stored.
+	Frames int64 `json:"frames,omitempty"`
+	// UntilDone lets the agent wait until Run.Done has this value.
+	UntilDone *int64 `json:"until_done,omitempty"`
+	// End means that no frame follows. The run ends when the awaited groups have finished.
+	End bool `json:"end,omitempty"`
+	// Abort ends the run at once. It needs Error.
+	Abort bool `json:"abort,omitempty"`
+	// Error tells consumers why the run is incomplete. It needs End or Abort.
+	Error string `json:"error,omitempty"`
+}
+
+// Validate returns an ErrInvalidArgument that names the first invalid field.
+func (u *UpdateRun) Validate() error {
+	switch {
+	case len(u.Run) < 16 || len(u.Run) > 64 || !consists(u.Run, isAlphanumeric, ""):
+		return InField("run", Errorf(CodeInvalidArgument, "give 16 to 64 letters and digits"))
+	case len(u.WaitFor) > MaxAwaited:
+		return InField("wait_for", Errorf(CodeInvalidArgument, "%d groups are too many: give at most %d", len(u.WaitFor), MaxAwaited))
+	case u.Frames < 0 || u.Frames > 1<<40:
+		return InField("frames", Errorf(CodeInvalidArgument, "%d is out of range: give the number of stored frames", u.Frames))
+	case len(u.Error) > MaxRunError:
+		return InField("error", Errorf(CodeInvalidArgument, "%d bytes are too many: give at most %d", len(u.Error), MaxRunError))
+	case u.Abort && u.Error == "":
+		return InField("error", Errorf(CodeInvalidArgument, "give the reason for abort"))
+	case u.Error != "" && !u.End && !u.Abort:
+		return InField("error", Errorf(CodeInvalidArgument, "give end or abort as well"))
+	case len(u.Clusters) == 0 && (u.End || u.Frames > 0):
+		return InField("clusters", Errorf(CodeInvalidArgument, "repeat the clusters of the answer that started the run"))
+	}
+	for _, g := range u.WaitFor {
+		if err := g.Validate(); err != nil {
+			return InField("wait_for", err)
+		}
+	}
+	for _, c := range u.Clusters {
+		if err := c.Validate(); err != nil {
+			return InField("clusters", err)
+		}
+	}
+	return nil
+}
+
+// Run is the response to an [UpdateRun].
+type Run struct {
+	State RunState `json:"state"`
+	// Awaited lists the groups that get every frame. Missing lists those without a consumer.
+	Awaited []GroupName `json:"awaited,omitempty"`
+	Missing []GroupName `json:"missing,omitempty"`
+	// Clusters lists the clusters of a run that has started.
+	Clusters []ClusterName `json:"clusters,omitempty"`
+	// Done counts the frames that all awaited groups have finished. It is negative while they
+	// work on earlier frames. The writer pauses while it has sent RunWindow more frames than
+	// that, or MaxBytes more bytes.
+	Done int64 `json:"done"`
+	// MaxBytes is 0 for no limit.
+	MaxBytes int64 `json:"max_bytes,omitempty"`
+	// Error is empty if the run has ended and the awaited groups have acknowledged every frame.
+	Error string `json:"error,omitempty"`
+}
+
+// RunEnd tells a consumer that its group has finished the frames of a run. It is repeated
+// after a reconnect.
+type RunEnd struct {
+	Source SourceID `json:"source"`
+	Run    string   `json:"run"`
+	// Error says why the group did not get or acknowledge all frames.
+	Error string `json:"error,omitempty"`
+}

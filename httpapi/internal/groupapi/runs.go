@@ -1,0 +1,211 @@
+package groupapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/gin-gonic/gin"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// A request that waits asks Redis at intervals from firstRunPoll to lastRunPoll.
+const firstRunPoll, lastRunPoll = time.Millisecond, 40 * time.Millisecond
+
+// PutRun starts, paces and ends a run. It keeps no state: that is in Redis and in the request.
+func (s *Service) PutRun(c *gin.Context, in *wire.UpdateRun) (web.Reply, error) {
+	source, err1 := web.PathName[wire.SourceID](c, "source")
+	q, err2 := web.QueryOf(c)
+	wait, err3 := web.ParseWait(q, 0)
+	if err := web.FirstError(err1, err2, err3, in.Validate()); err != nil {
+		return web.Reply{}, err
+	}
+	if len(in.Clusters) == 0 && !in.Abort {
+		if err := s.cfg.Control.RequireUpgraded("run"); err != nil {
+			return web.Reply{}, err
+		}
+	}
+	in.Error = strings.Map(printable, in.Error)
+	ctx, until := c.Request.Context(), time.Now().Add(wait)
+	for pause := retry.NewBackoff(firstRunPoll, lastRunPoll); ; {
+		v := s.cfg.Control.ViewWith(ctx, func(v *state.View) bool { return hasCopies(v, source, in.Clusters) })
+		run, err := s.updateRun(ctx, v, source, in)
+		if err != nil || isAwaited(in, run) || time.Now().After(until) || s.cfg.Stopping.Err() != nil || !retry.Sleep(ctx, pause.NextBackOff()) {
+			return web.Reply{Body: run}, err
+		}
+	}
+}
+
+// printable keeps a writer's text from controlling the terminals of consumers.
+func printable(c rune) rune {
+	if unicode.IsControl(c) {
+		return ' '
+	}
+	return c
+}
+
+// isAwaited reports whether a run is in the state that a request waits for.
+func isAwaited(in *wire.UpdateRun, run wire.Run) bool {
+	if run.State != wire.RunRunning {
+		return run.State == wire.RunEnded
+	}
+	return !in.End && (in.UntilDone == nil || run.Done >= *in.UntilDone)
+}
+
+// copiesOf returns the clusters on which a source has groups.
+func copiesOf(v *state.View, source wire.SourceID) (clusters []wire.ClusterName) {
+	for _, m := range v.GroupedMappings(source) {
+		clusters = append(clusters, m.Cluster)
+	}
+	return clusters
+}
+
+// hasCopies reports whether a source has groups, and has them on all of the given clusters.
+func hasCopies(v *state.View, source wire.SourceID, clusters []wire.ClusterName) bool {
+	copies := copiesOf(v, source)
+	return len(copies) > 0 && !slices.ContainsFunc(clusters, func(c wire.ClusterName) bool { return !slices.Contains(copies, c) })
+}
+
+// checkRun returns an error if groups cannot get the frames of a source.
+func checkRun(v *state.View, source wire.SourceID) error {
+	if _, err := control.MappingsOf(v, source); err != nil {
+		return wire.InField("source", wire.Errorf(wire.CodeNotFound, "source %q has no mapping: framedb source map %s --groups", source, source))
+	}
+	if len(v.GroupedMappings(source)) == 0 {
+		return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups, which a run needs: framedb source metadata %s --groups", source, source)
+	}
+	if in, found := v.Ingestion(source); found && in.Target != "" {
+		return wire.Errorf(wire.CodeConflict, "the frames of source %q go to the target %s and not to its groups: framedb ingestion delete %s", source, in.Target, source)
+	}
+	return nil
+}
+
+// updateRun applies an update on each cluster of a run.
+func (s *Service) updateRun(ctx context.Context, v *state.View, source wire.SourceID, in *wire.UpdateRun) (wire.Run, error) {
+	u := frames.RunUpdate{ID: in.Run, Resumed: len(in.Clusters) > 0, Frames: in.Frames, Close: in.End, Abort: in.Abort, Error: in.Error}
+	r := runCopies{service: s, view: v, source: source, clusters: copiesOf(v, source)}
+	if !u.Resumed {
+		if err := checkRun(v, source); err != nil {
+			return wire.Run{}, err
+		}
+	} else {
+		if !u.Abort && !hasCopies(v, source, in.Clusters) {
+			u.Abort, u.Error = true, "the source was moved or unmapped, or has lost its groups"
+		}
+		r.clusters = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(in.Clusters))), func(c wire.ClusterName) bool {
+			_, exists := v.Cluster(c)
+			return !exists
+		})
+	}
+	reports, err := r.update(ctx, u, nil)
+	if failed := slices.IndexFunc(reports, func(r frames.RunReport) bool { return r.Failed }); failed >= 0 && !u.Abort && !u.Close {
+		u.Abort, u.Error = true, reports[failed].Error
+		r.update(ctx, u, nil) // a cluster that does not answer misses the heartbeat instead
+	}
+	if u.Abort {
+		return wire.Run{State: wire.RunEnded, Error: u.Error}, nil
+	}
+	if err != nil {
+		return wire.Run{}, err
+	}
+	if !slices.ContainsFunc(reports, func(r frames.RunReport) bool { return !r.Begun && !r.Over }) {
+		return r.describe(reports, in.Frames), nil
+	}
+	awaited, missing := chooseGroups(reports, in.WaitFor)
+	if len(awaited) == 0 || len(missing) > 0 {
+		return wire.Run{State: wire.RunWaiting, Awaited: awaited, Missing: missing}, nil
+	}
+	u.Begin = true
+	reports, err = r.update(ctx, u, func(i int) []wire.GroupName {
+		return slices.DeleteFunc(slices.Clone(awaited), func(g wire.GroupName) bool { return !reports[i].Groups[g].Consumed })
+	})
+	return r.describe(reports, in.Frames), err
+}
+
+// chooseGroups returns the groups that a run waits for, and those of them that lack a consumer.
+func chooseGroups(reports []frames.RunReport, named []wire.GroupName) (awaited, missing []wire.GroupName) {
+	consumed := map[wire.GroupName]bool{}
+	awaited = slices.Clone(named)
+	for _, r := range reports {
+		for name, g := range r.Groups {
+			consumed[name] = consumed[name] || g.Consumed
+			if len(named) == 0 && !name.Anonymous() && (g.Consumed || g.Permanent) {
+				awaited = append(awaited, name)
+			}
+		}
+	}
+	slices.Sort(awaited)
+	awaited = slices.Compact(awaited)
+	return awaited, slices.DeleteFunc(slices.Clone(awaited), func(g wire.GroupName) bool { return consumed[g] })
+}
+
+// runCopies is a run on the clusters of its source.
+type runCopies struct {
+	service  *Service
+	view     *state.View
+	source   wire.SourceID
+	clusters []wire.ClusterName
+}
+
+// update calls all clusters at once, so that one that is down costs the others no heartbeat.
+// await returns the groups to wait for on a cluster, and may be nil.
+func (r *runCopies) update(ctx context.Context, u frames.RunUpdate, await func(cluster int) []wire.GroupName) ([]frames.RunReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, askGroupsFor)
+	defer cancel()
+	reports := make([]frames.RunReport, len(r.clusters))
+	var calls errgroup.Group
+	for i, name := range r.clusters {
+		u := u
+		if await != nil {
+			u.Await = await(i)
+		}
+		calls.Go(func() error {
+			to, err := r.service.cfg.Clusters.Get(r.view, name)
+			if err == nil {
+				reports[i], err = to.UpdateRun(ctx, r.source, u)
+			}
+			if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrOutcomeUnknown) {
+				return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
+			}
+			return err
+		})
+	}
+	return reports, calls.Wait()
+}
+
+// describe sums up the reports of a run that has begun, or has ended before that.
+func (r *runCopies) describe(reports []frames.RunReport, stored int64) wire.Run {
+	run := wire.Run{State: wire.RunEnded, Clusters: r.clusters, Done: stored}
+	for i, report := range reports {
+		if run.Error = cmp.Or(run.Error, report.Error); !report.Over {
+			run.State = wire.RunRunning
+		}
+		for name, g := range report.Groups {
+			run.Awaited, run.Done = append(run.Awaited, name), min(run.Done, stored-g.Unacknowledged)
+			if !g.Consumed {
+				run.Missing = append(run.Missing, name)
+			}
+		}
+		if cluster, found := r.view.Cluster(r.clusters[i]); found && cluster.MaxMemory > 0 {
+			run.MaxBytes = min(cmp.Or(run.MaxBytes, cluster.MaxMemory), cluster.MaxMemory/4)
+		}
+	}
+	if run.State != wire.RunEnded {
+		run.Error = ""
+	}
+	slices.Sort(run.Awaited)
+	slices.Sort(run.Missing)
+	run.Awaited, run.Missing = slices.Compact(run.Awaited), slices.Compact(run.Missing)
+	return run
+}
