@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/instance"
+	"github.com/framedb/framedb/actors/internal/spread"
 	"github.com/framedb/framedb/actors/routing"
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
@@ -46,6 +47,8 @@ type Config struct {
 	Driver    deploy.Driver
 	// Authority verifies the servers of clusters with TLS. It may be nil.
 	Authority *redisdial.Authority
+	// Network is needed for clusters across nodes that run as processes.
+	Network Network
 
 	// Storage manages persistent instances.
 	Storage Storage
@@ -113,6 +116,8 @@ type Actors struct {
 	lease     *lease
 	crashes   *crashes
 	metrics   *metrics
+	spread    spread.Config
+	runner    *spread.Runner // nil if the driver runs no members for other nodes
 	// jobs counts every goroutine that the tree started and that is not an
 	// actor.
 	jobs    sync.WaitGroup
@@ -158,6 +163,7 @@ func New(cfg Config) (*Actors, error) {
 		stopped:   make(chan struct{}),
 	}
 	a.metrics = newMetrics(a.records, cfg.Store)
+	a.hostMembers()
 	return a, nil
 }
 
@@ -191,6 +197,9 @@ func (a *Actors) Run(ctx context.Context) error {
 	a.jobs.Go(func() { _ = routing.Dispatch(ctx, a.cfg.Store, a.records) })
 	a.jobs.Go(func() { (&assigner{Actors: a}).run(ctx) })
 	a.jobs.Go(func() { a.cleanUp(ctx) })
+	if a.runner != nil {
+		a.jobs.Go(func() { a.runner.Run(ctx) })
+	}
 
 	<-ctx.Done()
 	return errors.Join(ctx.Err(), a.stop(system, node, supervisor))

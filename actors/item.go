@@ -30,6 +30,7 @@ type item struct {
 	created    uint64 // distinguishes items that reuse a name
 	generation uint64
 	binding    binding
+	across     bool // a cluster across nodes
 }
 
 // bindings records which drivers are node-bound.
@@ -38,9 +39,10 @@ type bindings struct{ clusters, storage bool }
 func (b bindings) cluster(c *wire.Cluster) item {
 	i := item{
 		Item: state.Item{Cluster: c.Name}, tag: c.NodeTag, phase: c.Status.Phase, reason: c.Status.Reason,
-		owner: c.Status.Owner, epoch: c.Status.OwnerEpoch, created: c.CreateIndex, generation: c.Generation,
+		owner: c.Status.Owner, epoch: c.Status.OwnerEpoch, created: c.CreateIndex, generation: c.Generation, across: c.AcrossNodes,
 	}
 	switch {
+	case c.AcrossNodes:
 	case b.clusters && c.Backup:
 		i.binding = pinned
 	case b.clusters:

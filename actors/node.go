@@ -131,8 +131,8 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Context: n.ctx, Jobs: &n.a.jobs,
 		Cluster: kid.Cluster, Namespace: n.a.cfg.Namespace,
 		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayBegin(kid.epoch), Lease: n.a.lease,
-		Store: n.a.cfg.Store, Driver: n.a.cfg.Driver, Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
-		AllKeepAddress: n.a.cfg.AllKeepAddress, SettleSocket: n.a.settleSocket,
+		Store: n.a.cfg.Store, Driver: n.a.driverOf(&kid.item), Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
+		AllKeepAddress: n.a.cfg.AllKeepAddress, AllKeepLoss: n.a.allKeepLoss, SettleSocket: n.a.settleSocket,
 		Tags: n.a.tags, Record: record, Observer: observer, RestrictFailover: n.a.cfg.RestrictFailover,
 		Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}
@@ -173,9 +173,14 @@ func (n *node) end(c actor.Context, name state.Item) {
 
 // assignTags decides which cluster serves each tag, and triggers the socket updates.
 func (n *node) assignTags(view *state.View, items map[state.Item]item, carried []wire.NodeTag) {
-	begun, bare := n.a.tags.assign(serving(view, items, carried))
+	begun, bare := n.a.tags.assign(serving(view, n.a.cfg.Node, items, carried))
 	for _, name := range begun {
-		n.children[state.Item{Cluster: name}].poke()
+		if kid, owns := n.children[state.Item{Cluster: name}]; owns {
+			kid.poke()
+		}
+		if n.a.runner != nil {
+			n.a.runner.Poke()
+		}
 	}
 	for _, tag := range bare {
 		n.a.jobs.Go(func() { n.a.clearTag(n.ctx, tag) })

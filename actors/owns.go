@@ -31,10 +31,10 @@ func ownedBy(v *state.View, name wire.NodeName) (map[state.Item]item, []wire.Nod
 
 // serving chooses the cluster behind each tag's socket. Programs use that socket for all
 // sources on the tag, regardless of their mappings. A tag therefore has a socket only if
-// exactly one cluster is in use and this node manages it. Otherwise the name is empty, and
-// programs follow the mapping. A degraded cluster keeps the socket, so that a failover
-// never redirects programs to other data.
-func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[wire.NodeTag]wire.ClusterName {
+// exactly one cluster is in use and this node manages it or, across nodes, has its master.
+// Otherwise the name is empty, and programs follow the mapping. A degraded cluster keeps the
+// socket, so that a failover never redirects programs to other data.
+func serving(v *state.View, self wire.NodeName, items map[state.Item]item, tags []wire.NodeTag) map[wire.NodeTag]wire.ClusterName {
 	chosen := map[wire.NodeTag]wire.ClusterName{}
 	for _, tag := range tags {
 		chosen[tag] = ""
@@ -43,7 +43,12 @@ func serving(v *state.View, items map[state.Item]item, tags []wire.NodeTag) map[
 			continue
 		}
 		name := used[0]
-		if i := items[state.Item{Cluster: name}]; i.phase == wire.PhaseReady || i.phase == wire.PhaseDegraded {
+		row, _ := v.Cluster(name)
+		_, here := items[state.Item{Cluster: name}]
+		if len(row.Placement) > 0 {
+			here = hasMaster(row, self)
+		}
+		if phase := row.Status.Phase; here && (phase == wire.PhaseReady || phase == wire.PhaseDegraded) {
 			chosen[tag] = name
 		}
 	}
@@ -71,7 +76,7 @@ func (a *Actors) watch(ctx context.Context, changed chan<- struct{}) {
 	for {
 		view := a.cfg.Store.View()
 		items, tags := ownedBy(view, a.cfg.Node) // these queries set up the watches
-		serving(view, items, tags)
+		serving(view, a.cfg.Node, items, tags)
 		select {
 		case changed <- struct{}{}:
 		case <-ctx.Done():

@@ -102,7 +102,7 @@ func TestServing(t *testing.T) {
 		// A persistent instance serves no tag, whatever its name.
 		items[state.Item{Storage: "a"}] = item{Item: state.Item{Storage: "a"}, tag: "a", phase: wire.PhaseReady}
 		want := map[wire.NodeTag]wire.ClusterName{"a": c.want, "b": ""}
-		if got := serving(v, items, []wire.NodeTag{"a", "b"}); !maps.Equal(got, want) {
+		if got := serving(v, "me", items, []wire.NodeTag{"a", "b"}); !maps.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", c.name, got, want)
 		}
 	}

@@ -108,6 +108,9 @@ func (p *ownersPlanner) overdue(i *item) bool {
 		since = p.now
 	}
 	p.plan.unfit[t] = since
+	if i.across {
+		return p.now.Sub(since) >= p.grace/3 // a takeover loses nothing, and the cluster may need a repair
+	}
 	return p.now.Sub(since) >= p.grace
 }
 

@@ -162,6 +162,12 @@ func (a *Actors) DataLosses() map[wire.ClusterName]instance.DataLoss {
 	return all
 }
 
+// allKeepLoss reports whether all agents know wire.ClusterStatus.DataLoss, which has the same
+// version as across_nodes.
+func (a *Actors) allKeepLoss() bool {
+	return a.cfg.Store.View().CheckSpecVersion(&wire.ClusterSpec{AcrossNodes: true}, a.cfg.SpecVersions()) == nil
+}
+
 // SkippedSettings returns, for each cluster of this node, the settings that its servers lack.
 func (a *Actors) SkippedSettings() map[wire.ClusterName][]string {
 	all := map[wire.ClusterName][]string{}

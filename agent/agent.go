@@ -328,7 +328,7 @@ func (a *agent) startActors(context.Context) error {
 		namespace = a.cfg.Namespace
 	}
 	a.actors, err = actors.New(actors.Config{
-		Node: a.node, Namespace: namespace, Store: a.store, Driver: a.driver, Authority: a.authority,
+		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor,
 		Leader: a.leads, Alive: a.alive, Answers: a.answers, AllKeepAddress: a.allKeepAddress, RestrictFailover: a.allHaveFailoverUser,
@@ -338,6 +338,7 @@ func (a *agent) startActors(context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.store.HandleCalls(a.actors.Handle)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("actors", func() error {
 		if a.store.WaitReady(ctx) != nil {

@@ -103,6 +103,9 @@ func (l *lab) agents() []*proc {
 	for i := 1; i <= l.size; i++ {
 		all[i] = newProc(l.t)
 		all[i].within = []string{"ip", "netns", "exec", l.netns(i)}
+		if err := os.WriteFile(all[i].dir+"/"+passwordFile, []byte("the-password-of-the-lab"), 0o600); err != nil {
+			l.t.Fatal(err)
+		}
 		l.start(all[i], i)
 	}
 	for i := 1; i <= l.size; i++ {

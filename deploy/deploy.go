@@ -110,7 +110,7 @@ type Process struct {
 	// start, such as its socket. See Driver.Restart.
 	NeedsRestart bool
 	// Ending reports that the running process is about to be stopped, because its pod is being
-	// deleted. A master waits a limited time for a hand-over.
+	// deleted or, as Reason then says, its node is drained. A master hands over first.
 	Ending bool
 	// Reason explains in one sentence why the process is stopped, held back, kept although it
 	// is surplus, or in need of a restart. Otherwise it is empty.

@@ -84,3 +84,14 @@ func TestStoragePodsNeedEveryAgentAndTheDriver(t *testing.T) {
 		t.Errorf("the settings remain: %+v", p)
 	}
 }
+
+func TestAcrossNodesNeedsThreeNodes(t *testing.T) {
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = specVersions{"n1": wire.SpecVersion, "n2": wire.SpecVersion} })
+	create := func(members string) answer {
+		return a.do("POST", "/v1/clusters", `{"name":"wide","node_tag":"node-1","across_nodes":true,`+members+`}`)
+	}
+	create(`"replicas":2,"quorum":1`).refused(t, wire.CodeInvalidArgument, "replicas")
+	create(`"replicas":3,"quorum":2`).refused(t, wire.CodeNoLiveNode, "across_nodes")
+	a.do("POST", "/v1/clusters", `{"name":"old","node_tag":"node-1","replicas":3,"quorum":2}`).want(t, 201)
+	a.do("PATCH", "/v1/clusters/old", `{"across_nodes":true}`).refused(t, wire.CodeInvalidArgument, "across_nodes")
+}

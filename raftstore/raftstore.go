@@ -142,6 +142,7 @@ type Store struct {
 	// caughtUp is the last term in which this node, as leader, applied all entries of earlier
 	// terms.
 	caughtUp atomic.Uint64
+	handler  atomic.Pointer[Handler]
 
 	slots   chan struct{} // one for each proposal that Raft has not answered
 	closing chan struct{} // closed when Close begins

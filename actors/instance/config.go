@@ -75,6 +75,8 @@ type Config struct {
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress.
 	AllKeepAddress func() bool
+	// AllKeepLoss reports the same of wire.ClusterStatus.DataLoss. Nil means false.
+	AllKeepLoss func() bool
 	// SettleSocket is passed to the publisher as routing.Config.BeforeChanges.
 	SettleSocket func(context.Context, wire.ClusterName)
 

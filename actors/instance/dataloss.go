@@ -17,15 +17,7 @@ type Origin struct {
 }
 
 // DataLoss records that a cluster is empty: it restarted without backup, or was recreated.
-type DataLoss struct {
-	At time.Time
-	// Keys is the master's last observed key count, or -1 if unknown.
-	Keys int64
-	// Recreated is true if the cluster had neither processes nor files on this node. From is the
-	// node that had them before a takeover, or else empty.
-	Recreated bool
-	From      wire.NodeName
-}
+type DataLoss = wire.DataLoss
 
 // lossDetector compares successive observations of a cluster. It only reports; no
 // action depends on it.
@@ -72,7 +64,7 @@ func (d *lossDetector) observeAbsence(in *Input, self wire.NodeName) bool {
 	}
 	d.absent, d.last = true, DataLoss{At: in.Seen.At, Keys: -1, Recreated: true}
 	for _, member := range in.Stored {
-		if member.Node != self {
+		if member.Node != self && !in.Cluster.AcrossNodes {
 			d.last.From = member.Node
 		}
 	}
@@ -96,11 +88,23 @@ func (r *Record) DataLoss() (DataLoss, bool) {
 	return r.loss.last, !r.loss.last.At.IsZero()
 }
 
+// reportLoss adds the latest loss to a status, unless an agent of an older version would drop
+// the field.
+func (w *worker) reportLoss(s *wire.ClusterStatus) {
+	if loss, ok := w.cfg.Record.DataLoss(); ok && w.cfg.AllKeepLoss != nil && w.cfg.AllKeepLoss() {
+		loss.At = loss.At.UTC().Truncate(time.Second) // equal to its stored form
+		s.DataLoss = loss
+	}
+}
+
 func (w *worker) detectDataLoss(in *Input) {
 	r := w.cfg.Record
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if w.cfg.Driver.NodeBound() && r.loss.observeAbsence(in, w.cfg.Node) {
+	if r.loss.last.At.IsZero() {
+		r.loss.last = in.Cluster.Status.DataLoss // seen before this agent started, or by another owner
+	}
+	if (w.cfg.Driver.NodeBound() || len(in.Cluster.Placement) > 0) && r.loss.observeAbsence(in, w.cfg.Node) {
 		w.cfg.Logger.Warn("the cluster is recreated empty, because its data is not on this node", "cluster", w.cfg.Cluster, "former_node", r.loss.last.From)
 	}
 	if r.loss.observe(&in.Cluster, &in.Seen) {

@@ -44,7 +44,7 @@ func (p *planner) memberProblems() []string {
 		case m.Info.Unsaved != "":
 			all = append(all, fmt.Sprintf("member %s cannot write its backup to disk and may refuse writes (%s:err): free some space for its directory, or see its log", m.ID, m.Info.Unsaved))
 		case m.Redis.Ending:
-			all = append(all, fmt.Sprintf("the pod of member %s is being deleted", m.ID))
+			all = append(all, orElse(m.Redis.Reason, fmt.Sprintf("the pod of member %s is being deleted", m.ID)))
 		case m.Redis.NeedsRestart:
 			all = append(all, fmt.Sprintf("member %s needs a restart: %s", m.ID, orElse(m.Redis.Reason, "no reason is known"))+p.surgeNote())
 		}

@@ -81,6 +81,7 @@ func (w *worker) round(ctx context.Context) result {
 	}
 	res.Ready = res.Ready && plan.Report.Status.Phase == wire.PhaseReady && asks == nil
 	w.reportAddress(&plan.Report.Status)
+	w.reportLoss(&plan.Report.Status)
 	res.Untold = w.store(ctx, &in, &plan.Report)
 	res.Err = errors.Join(in.Seen.Err, res.Untold)
 	return res

@@ -77,6 +77,9 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 		t.row("Reason", c.Status.Reason)
 	}
 	t.row("Members", fmt.Sprintf("%d of %d ready, quorum %d", c.Status.ReadyMembers, c.Replicas, c.Quorum))
+	if c.AcrossNodes {
+		t.row("Across nodes", "on")
+	}
 	t.row("Memory", memoryLine(c))
 	t.row("Backup", onOff(c.Backup))
 	t.row("Metrics", onOff(c.EnableMetrics))

@@ -16,6 +16,7 @@ type createOptions struct {
 	updateOptions
 	nodeTag          wire.NodeTag
 	replicas, quorum int
+	acrossNodes      bool
 }
 
 func (a *app) clusterCreate() *cobra.Command {
@@ -37,6 +38,7 @@ the creation continues and the exit code is 5.`,
 	f.StringVar((*string)(&o.nodeTag), "node-tag", "", "run it on the node with this tag")
 	f.IntVar(&o.replicas, "replicas", 1, "number of Redis members, including the master")
 	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
+	f.BoolVar(&o.acrossNodes, "across-nodes", false, "put each member on a different node of the tag, so that the cluster survives the loss of one (3 members and --down-after 5s by default)")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
@@ -56,6 +58,12 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 	u, err := o.update(s.cmd)
 	if err != nil {
 		return err
+	}
+	if s.cmd.Flags().Changed("across-nodes") {
+		u.AcrossNodes = &o.acrossNodes
+	}
+	if u.AcrossNodes != nil && *u.AcrossNodes && !s.cmd.Flags().Changed("replicas") {
+		o.replicas = wire.MinAcrossNodes
 	}
 	if s.cmd.Flags().Changed("replicas") || u.Replicas == nil {
 		u.Replicas = &o.replicas

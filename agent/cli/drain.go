@@ -23,8 +23,9 @@ func (a *app) nodeDrain() *cobra.Command {
 		Use:   "drain NODE",
 		Short: "Stop assigning work to a node and move its work elsewhere",
 		Long: `Stop assigning work to a node, and wait until it has no vote in Raft and owns
-nothing that another agent could manage. Frames do not move: those that stay on the
-node are listed. To move a source, framedb source reassign it first.
+nothing that another agent could manage. Members of clusters across nodes move to
+a spare node, or else only give up the master role. Other frames do not move: those
+that stay on the node are listed. To move a source, framedb source reassign it first.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
@@ -99,6 +100,18 @@ func leftOn(st *wire.Status, name wire.NodeName) string {
 	}
 	if movable > 0 {
 		has = append(has, plural(movable, "cluster")+" that another agent can manage")
+	}
+	for _, c := range st.Clusters {
+		spare := others(func(m *wire.Member) bool {
+			return slices.Contains(m.Tags, c.NodeTag) && !slices.Contains(c.Placement, m.Name)
+		})
+		heir := others(func(m *wire.Member) bool { return slices.Contains(c.Placement, m.Name) })
+		switch ordinal := slices.Index(c.Placement, name); {
+		case ordinal >= 0 && spare:
+			has = append(has, "a member of cluster "+string(c.Name))
+		case ordinal >= 0 && heir && c.Status.Master == c.Name.Member(ordinal):
+			has = append(has, "the master of cluster "+string(c.Name))
+		}
 	}
 	return strings.Join(has, " and ")
 }

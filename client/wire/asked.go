@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -48,6 +49,26 @@ func (u *UpdateCluster) CheckFixed(s *ClusterSpec) error {
 		return InField("across_nodes", Errorf(CodeInvalidArgument, "it is chosen at creation: create another cluster, and reassign the sources to it"))
 	}
 	return nil
+}
+
+// CheckNodes rejects a cluster across nodes that has more members than usable nodes, which are
+// the live nodes of its tag that are not draining.
+func (s *ClusterSpec) CheckNodes(usable int) error {
+	if s.AcrossNodes && usable < s.Replicas {
+		return InField("across_nodes", Errorf(CodeNoLiveNode,
+			"%d members need as many live nodes that carry %q and are not draining, and there are %d: give the tag to more nodes", s.Replicas, s.NodeTag, usable))
+	}
+	return nil
+}
+
+// UsableNodes counts the live nodes that carry the tag and are not draining.
+func UsableNodes(members []Member, tag NodeTag) (n int) {
+	for _, m := range members {
+		if m.Alive && !m.Draining && slices.Contains(m.Tags, tag) {
+			n++
+		}
+	}
+	return n
 }
 
 // Doubt returns the line of Status.Degraded for a cluster that CheckNew would reject, and

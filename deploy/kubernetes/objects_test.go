@@ -158,3 +158,16 @@ func TestNamesOfTheFirstFrameDB(t *testing.T) {
 		t.Errorf("node selector %v", got)
 	}
 }
+
+func TestAcrossNodesForbidsSharingANode(t *testing.T) {
+	pod := design(t, func(d *Design) { d.Spec.AcrossNodes = true }).Objects().Set.Spec.Template
+	terms := pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	if len(terms) != 1 || terms[0].TopologyKey != "kubernetes.io/hostname" || len(terms[0].LabelSelector.MatchLabels) == 0 {
+		t.Fatalf("the terms are %+v", terms)
+	}
+	for name, value := range terms[0].LabelSelector.MatchLabels {
+		if pod.Labels[name] != value {
+			t.Errorf("the cluster's pods lack the label %s=%s", name, value)
+		}
+	}
+}

@@ -98,6 +98,13 @@ func (d *Design) pod() corev1.PodSpec {
 	if d.overrides.affinity != nil {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity}
 	}
+	if d.Spec.AcrossNodes {
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity, PodAntiAffinity: &corev1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
+				TopologyKey: corev1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: d.selector()},
+			}},
+		}}
+	}
 	if d.Spec.EnableMetrics {
 		pod.Containers = append(pod.Containers, d.metricsContainer())
 	}

@@ -41,6 +41,9 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	if err != nil {
 		return err
 	}
+	if a.c.acrossNodes() {
+		return d.occupied(name)
+	}
 	a.spec = spec
 	return a.run(ctx)
 }

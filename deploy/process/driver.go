@@ -155,7 +155,7 @@ func (d *Driver) List(context.Context) ([]deploy.Found, error) {
 		if err := c.readSpec(); err != nil {
 			return nil, err
 		}
-		if c.hasSpec {
+		if c.hasSpec && !c.acrossNodes() {
 			found = append(found, deploy.Found{Name: name, Spec: c.spec})
 		}
 	}
@@ -173,21 +173,31 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	if err != nil || !c.exists() {
 		return deploy.Deployment{}, err
 	}
-	deployment := deploy.Deployment{Exists: true, FilesLost: !c.complete() || !stamped(c.dir, d.accepted()) || d.stranded(c)}
+	if c.acrossNodes() {
+		return deploy.Deployment{}, d.occupied(name)
+	}
+	deployment := deploy.Deployment{Exists: true, FilesLost: d.filesLost(c)}
 	for _, m := range c.members {
-		redis, err := d.observe(t, c, m.redis(d))
+		seen, err := d.observeMember(t, c, m)
 		if err != nil {
 			return deploy.Deployment{}, err
 		}
-		beside, err := d.observe(t, c, m.sentinel())
-		if err != nil {
-			return deploy.Deployment{}, err
-		}
-		deployment.Members = append(deployment.Members, deploy.Member{
-			ID: m.id, Ordinal: m.ordinal, Node: d.cfg.Node, Redis: redis, Sentinel: beside, TLS: d.memberTLS(&c.spec),
-		})
+		deployment.Members = append(deployment.Members, seen)
 	}
 	return deployment, nil
+}
+
+func (d *Driver) filesLost(c *cluster) bool {
+	return !c.complete() || !stamped(c.dir, d.accepted()) || d.stranded(c)
+}
+
+func (d *Driver) observeMember(t *turn, c *cluster, m *member) (seen deploy.Member, err error) {
+	seen = deploy.Member{ID: m.id, Ordinal: m.ordinal, Node: d.cfg.Node, TLS: d.memberTLS(&c.spec)}
+	if seen.Redis, err = d.observe(t, c, m.redis(d)); err != nil {
+		return seen, err
+	}
+	seen.Sentinel, err = d.observe(t, c, m.sentinel())
+	return seen, err
 }
 
 // see loads a cluster. It scans the process table only if files are missing.

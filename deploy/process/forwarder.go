@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/forward"
 	"github.com/framedb/framedb/deploy/sockets"
 )
@@ -41,12 +42,14 @@ func (d *Driver) ServeMaster(ctx context.Context, master wire.FrameDBID) (wire.E
 	var at wire.Endpoint
 	linkErr := d.linkCluster(name, master)
 	if d.cfg.Forwarder != "" {
-		at, err = d.ensureForwarder(ctx, t, name)
+		at, err = d.ensureForwarder(ctx, t, name, nil, true)
 	}
 	return at, errors.Join(err, linkErr)
 }
 
-func (d *Driver) ensureForwarder(ctx context.Context, t *turn, name wire.ClusterName) (wire.Endpoint, error) {
+// ensureForwarder runs the forwarder for the cluster's members here and for others. probe is
+// true if the master answers.
+func (d *Driver) ensureForwarder(ctx context.Context, t *turn, name wire.ClusterName, others []deploy.Address, probe bool) (wire.Endpoint, error) {
 	c, running, err := d.seeForwarder(name)
 	if err != nil {
 		return wire.Endpoint{}, err
@@ -54,7 +57,8 @@ func (d *Driver) ensureForwarder(ctx context.Context, t *turn, name wire.Cluster
 	if len(c.members) == 0 {
 		return wire.Endpoint{}, wire.Errorf(wire.CodeNotFound, "cluster %s has no members on this node", name)
 	}
-	if running && t.frozen(ctx, d.cfg.localDialer(), c.forwarder.Endpoint) {
+	c.others = others
+	if running && probe && t.frozen(ctx, d.cfg.localDialer(), c.forwarder.Endpoint) {
 		d.log.Warn("a forwarder does not answer and is replaced", "cluster", name, "log", c.forwarder.log())
 		if err := d.end(ctx, c.forwarder, 0); err != nil {
 			return wire.Endpoint{}, fmt.Errorf("forwarder: %w", err)
@@ -144,6 +148,9 @@ func (d *Driver) forwarderConf(c *cluster, members []*member) []byte {
 	for _, m := range members {
 		f.Members = append(f.Members, m.redis(d).Endpoint)
 		f.Sentinels = append(f.Sentinels, m.sentinel().Endpoint)
+	}
+	for _, m := range c.others {
+		f.Members, f.Sentinels = append(f.Members, m.Redis), append(f.Sentinels, m.Sentinel)
 	}
 	text, _ := json.Marshal(f) // strings and numbers always marshal
 	return append(text, '\n')

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/sockets"
 	"github.com/framedb/framedb/internal/atomicfile"
 )
@@ -21,6 +22,7 @@ import (
 //
 //	<cluster>/spec.json            the spec of the last Apply
 //	<cluster>/born                 present once a Redis of the cluster may have been started
+//	<cluster>/part.json            deploy.Part, in a cluster across nodes
 //	<cluster>/passwords.stamp      see stampName
 //	<cluster>/forwarder.conf       forwarderFile, with forwarder.log and forwarder.pid
 //	<cluster>/<ordinal>/ports.json memberFile
@@ -53,6 +55,11 @@ type cluster struct {
 	marked  bool      // the file "born" is there
 	members []*member // by ordinal
 
+	// In a cluster across nodes, part identifies the only member here. others are the members
+	// elsewhere, if the caller knows them.
+	part   *deploy.Part
+	others []deploy.Address
+
 	forwarder server // its port is 0 if the cluster never had a forwarder
 }
 
@@ -70,6 +77,9 @@ func (c *cluster) born() bool {
 // the servers.
 func (c *cluster) complete() bool {
 	whole := func(ordinal int) bool { m := c.member(ordinal); return m != nil && m.whole() }
+	if c.acrossNodes() {
+		return c.hasSpec && c.part != nil && whole(c.part.Ordinal)
+	}
 	for ordinal := range c.spec.Replicas {
 		if !whole(ordinal) {
 			return false
@@ -83,6 +93,7 @@ type member struct {
 	ordinal int
 	dir     string
 	file    memberFile
+	peer    string          // see peerUser
 	lost    bool            // ports.json was missing, so file is reconstructed
 	found   map[kind][]proc // its processes, if the process table was scanned
 }
@@ -106,7 +117,7 @@ func (m *member) server(kind kind) server {
 	if kind == sentinelServer {
 		port = m.file.SentinelPort
 	}
-	return server{kind: kind, dir: m.dir, Endpoint: wire.Endpoint{Host: m.file.Host, Port: port}, found: m.found[kind]}
+	return server{kind: kind, dir: m.dir, Endpoint: wire.Endpoint{Host: m.file.Host, Port: port}, found: m.found[kind], peer: m.peer}
 }
 
 func (d *Driver) clusterDir(name wire.ClusterName) string {
@@ -158,7 +169,7 @@ func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 		return nil, err
 	}
 	for _, ordinal := range ordinals {
-		m := &member{id: name.Member(ordinal), ordinal: ordinal, dir: c.memberDir(ordinal)}
+		m := &member{id: name.Member(ordinal), ordinal: ordinal, dir: c.memberDir(ordinal), peer: peerUser(c.part)}
 		known, err := m.read(procs)
 		if err != nil {
 			return nil, err
@@ -170,7 +181,7 @@ func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 	return c, nil
 }
 
-// readSpec reads the spec and the "born" mark. A damaged spec counts as missing, and the
+// readSpec reads the spec, the part and the "born" mark. A damaged spec counts as missing, and the
 // next Apply rewrites it.
 func (c *cluster) readSpec() error {
 	switch err := readJSON(filepath.Join(c.dir, specName), &c.spec); {
@@ -186,7 +197,7 @@ func (c *cluster) readSpec() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("inspect cluster %s: %w", c.name, err)
 	}
-	return nil
+	return c.readPart()
 }
 
 // ordinals returns the ordinals that have a directory or a process.

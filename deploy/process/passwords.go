@@ -109,7 +109,7 @@ func (a *clusterApply) addLogins(ctx context.Context, rdb *redis.Client, s serve
 	if err != nil {
 		return err
 	}
-	return a.passwords.Logins().With(have).Apply(ctx, rdb, s.appRules())
+	return s.accept(ctx, rdb, a.passwords.Logins().With(have))
 }
 
 // useOwnPassword makes a server log in to the others with this agent's password.
@@ -129,7 +129,17 @@ func (a *clusterApply) useOwnPassword(ctx context.Context, rdb *redis.Client, s 
 }
 
 func (a *clusterApply) dropOtherLogins(ctx context.Context, rdb *redis.Client, s server) error {
-	return a.passwords.Logins().Apply(ctx, rdb, s.appRules())
+	return s.accept(ctx, rdb, a.passwords.Logins())
+}
+
+// accept makes a running server accept exactly these logins.
+func (s server) accept(ctx context.Context, rdb *redis.Client, logins redisacl.Logins) error {
+	if s.peer != "" {
+		if err := rdb.Do(ctx, append([]any{"ACL", "SETUSER"}, logins.Alias(s.peer)...)...).Err(); err != nil {
+			return err
+		}
+	}
+	return logins.Apply(ctx, rdb, s.appRules())
 }
 
 func (s server) appRules() redisacl.Rules {

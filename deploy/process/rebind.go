@@ -31,10 +31,9 @@ func (d *Driver) stranded(c *cluster) bool {
 // starts there. Every step may be repeated.
 func (a *clusterApply) rebind(ctx context.Context) error {
 	for _, m := range a.c.members {
-		if err := a.end(ctx, m.sentinel(), endGrace); err != nil {
+		if err := a.stop(ctx, m.sentinel()); err != nil {
 			return err
 		}
-		a.saw(m.sentinel(), false)
 	}
 	for _, m := range a.c.members {
 		if s := m.redis(a.Driver); a.runs[s.conf()] {
@@ -55,7 +54,7 @@ func (a *clusterApply) rebindRedis(ctx context.Context, s server) error {
 			return err
 		}
 		role, err := rdb.Do(ctx, "ROLE").Slice()
-		if err != nil || len(role) < 3 || role[0] != "slave" {
+		if err != nil || len(role) < 3 || role[0] != "slave" || a.c.acrossNodes() {
 			return err
 		}
 		return rdb.Do(ctx, "REPLICAOF", host, role[2]).Err()

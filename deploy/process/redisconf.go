@@ -7,6 +7,11 @@ import (
 	"github.com/framedb/framedb/deploy/redisconf"
 )
 
+// guardLag is how many seconds a master across nodes accepts writes without hearing from a
+// replica. It is below the default down-after, so an isolated master stops before it has a
+// successor.
+const guardLag = 4
+
 // commonConf begins a file with the directives that Redis and Sentinel share.
 func commonConf(cfg *Config, s server, p redisacl.Passwords, spec *wire.ClusterSpec) *redisconf.File {
 	f := new(redisconf.File)
@@ -16,6 +21,9 @@ func commonConf(cfg *Config, s server, p redisacl.Passwords, spec *wire.ClusterS
 	f.Set("requirepass", redisconf.Quoted(p.Admin[0]))
 	if !onlyOne(p) {
 		p.Logins().Configure(f, s.appRules())
+	}
+	if s.peer != "" {
+		f.Set("user", p.Logins().Alias(s.peer)...)
 	}
 	f.Set("daemonize", "no")
 	f.Set("supervised", "no")
@@ -35,6 +43,12 @@ func redisConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSp
 	f.Set("masterauth", redisconf.Quoted(cfg.Password))
 	f.Set("unixsocket", redisconf.Quoted(s.socket))
 	f.Set("unixsocketperm", 777)
+	if s.peer != "" {
+		f.Set("masteruser", s.peer)
+		f.Set("min-replicas-to-write", 1)
+		f.Set("min-replicas-max-lag", guardLag)
+		f.Set("replica-priority", 0) // Sentinel must not promote it until actors/instance sees that it has data
+	}
 	f.Frames(spec, redisconf.Buffers{Backlog: cfg.ReplBacklog, Replica: cfg.ReplicaBuffer})
 	f.Set("replica-announce-ip", s.Host)
 	f.Set("replica-announce-port", s.Port)

@@ -79,10 +79,9 @@ func (a *clusterApply) restart(ctx context.Context, m *member) error {
 	case !a.endpointRuns(newest.Master):
 		return wire.Errorf(wire.CodeUnavailable, "%s is not restarted: the master %s does not run", m.id, address(newest.Master))
 	}
-	if err := a.end(ctx, s, endGrace); err != nil {
+	if err := a.stop(ctx, s); err != nil {
 		return err
 	}
-	a.saw(s, false)
 	a.startMembers(ctx)
 	return a.result()
 }

@@ -90,6 +90,10 @@ func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.Cluste
 	f.Set("sentinel deny-scripts-reconfig", "yes")
 	f.Set("sentinel monitor", of, k.claim.Master.Host, k.claim.Master.Port, spec.Quorum)
 	f.Set("sentinel auth-pass", of, cfg.Password)
+	if s.peer != "" {
+		f.Set("sentinel auth-user", of, s.peer)
+		f.Set("sentinel sentinel-user", s.peer)
+	}
 	f.Set("sentinel down-after-milliseconds", of, spec.DownAfter)
 	f.Set("sentinel failover-timeout", of, spec.FailoverTimeout)
 	f.Set("sentinel parallel-syncs", of, spec.ParallelSyncs)

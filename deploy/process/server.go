@@ -51,6 +51,7 @@ type server struct {
 	wire.Endpoint
 	socket string
 	tls    bool   // it starts, or started, with TLS; see provideTLS
+	peer   string // see peerUser
 	found  []proc // its processes, if the process table was scanned
 	// program and answers are set for databases and forwarders. They are the executable and
 	// its readiness check.

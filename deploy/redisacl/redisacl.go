@@ -80,6 +80,11 @@ func (l Logins) app(r Rules) []any {
 	return user
 }
 
+// Alias returns the definition of a user with the administrative passwords and permissions.
+func (l Logins) Alias(name string) []any {
+	return slices.Concat([]any{name, "reset", "on"}, l.hashes(adminUser), []any{"~*", "&*", "+@all"})
+}
+
 // Configure appends the users to a server's configuration file.
 func (l Logins) Configure(f *redisconf.File, r Rules) {
 	f.Set("user", slices.Concat([]any{adminUser, "on"}, l.hashes(adminUser), []any{"~*", "&*", "+@all"})...)

@@ -13,7 +13,7 @@ import (
 // OfStatus applies the rules that need only a status. own lists the problems reported by
 // the responding agent's actors, which know its clusters better than the store does.
 func OfStatus(s *wire.Status, own []string) []wire.Finding {
-	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s), backups(s))
+	list := slices.Concat(leader(s), stored(s), deadAgents(s), versions(s), missingTags(s), settings(s), sharedServers(s), backups(s))
 	own = slices.DeleteFunc(slices.Clone(own), func(what string) bool {
 		return slices.ContainsFunc(list, func(f wire.Finding) bool { return f.What == what })
 	})
@@ -149,6 +149,27 @@ func settings(s *wire.Status) (list []wire.Finding) {
 		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: Memory, Notice: true,
 			What:   "without max_memory, frames that nobody reads take all memory of the node: " + strings.Join(unlimited, ", "),
 			Remedy: "Set a limit that the node can spare.", Command: fmt.Sprintf("framedb cluster update %s --set maxmemory=4gb", unlimited[0])})
+	}
+	return list
+}
+
+// sharedServers finds clusters whose members are all on one server although they could be on
+// several. Kubernetes spreads pods by itself.
+func sharedServers(s *wire.Status) (list []wire.Finding) {
+	usable := map[wire.NodeTag]int{}
+	for _, c := range s.Clusters {
+		if s.Driver != "process" || c.AcrossNodes || c.Replicas < 2 || c.Status.Owner == "" || c.Status.Phase == wire.PhaseRemoving {
+			continue
+		}
+		if _, counted := usable[c.NodeTag]; !counted {
+			usable[c.NodeTag] = wire.UsableNodes(s.Members, c.NodeTag)
+		}
+		if n := usable[c.NodeTag]; n >= wire.MinAcrossNodes {
+			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Notice: true, Cluster: c.Name,
+				What:    fmt.Sprintf("all %d members of cluster %s share the server %s and do not survive its loss, although %d servers carry %s", c.Replicas, c.Name, c.Status.Owner, n, c.NodeTag),
+				Remedy:  "Create a cluster across nodes, and reassign the sources to it.",
+				Command: fmt.Sprintf("framedb cluster create NAME --node-tag %s --across-nodes", c.NodeTag)})
+		}
 	}
 	return list
 }

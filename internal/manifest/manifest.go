@@ -117,6 +117,9 @@ func (f missingFile) Error() string { return fmt.Sprintf("%q is missing", string
 // spec returns the cluster's spec with its defaults, except that of max_memory.
 func (c cluster) spec() wire.ClusterSpec {
 	spec := wire.ClusterSpec{NodeTag: c.NodeTag, Replicas: 1}
+	if c.AcrossNodes != nil && *c.AcrossNodes {
+		spec.Replicas = wire.MinAcrossNodes
+	}
 	c.ApplyTo(&spec)
 	if c.Quorum == nil {
 		spec.Quorum = spec.Replicas/2 + 1
@@ -134,6 +137,9 @@ func clusterOf(name wire.ClusterName, s wire.ClusterSpec, metadata json.RawMessa
 	}
 	if s.TLS {
 		u.TLS = &s.TLS
+	}
+	if s.AcrossNodes {
+		u.AcrossNodes = &s.AcrossNodes
 	}
 	if !s.MaxMemoryDefault {
 		u.MaxMemory = &s.MaxMemory

@@ -25,9 +25,10 @@ func (p *planner) planClusters() {
 		}
 		old, exists := live[c.Name]
 		switch {
-		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), wanted.CheckFor(&old.ClusterSpec), p.checkKubernetes(&spec)):
+		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), wanted.CheckFor(&old.ClusterSpec),
+			(&wire.UpdateCluster{AcrossNodes: &spec.AcrossNodes}).CheckFixed(&old.ClusterSpec), p.checkKubernetes(&spec)):
 			p.updateCluster(e, old, wanted)
-		case !exists && p.check(e, p.checkNew(e, KindStorage, c.NodeTag), spec.CheckNew(), p.checkKubernetes(&spec)):
+		case !exists && p.check(e, p.checkNew(e, KindStorage, c.NodeTag), spec.CheckNew(), spec.CheckNodes(wire.UsableNodes(p.live.members, c.NodeTag)), p.checkKubernetes(&spec)):
 			p.create(e, wanted.create)
 		}
 	}

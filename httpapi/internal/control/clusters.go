@@ -30,7 +30,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec 
 	}
 	v := s.cfg.Store.View()
 	if !slices.ContainsFunc(names, func(n wire.ClusterName) bool { return taken(v, wire.FrameDBID(n)) }) {
-		if err := s.checkAlive(v, spec.NodeTag); err != nil {
+		if err := web.FirstError(s.checkAlive(v, spec.NodeTag), s.checkNodes(v, &spec)); err != nil {
 			return nil, err
 		}
 	}
@@ -80,6 +80,20 @@ func (s *Service) checkAlive(v *state.View, tag wire.NodeTag) error {
 	return wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode, "no live node carries %q: label one, or start an agent with that tag", tag))
 }
 
+// checkNodes rejects a cluster across nodes that has more members than its tag has nodes.
+func (s *Service) checkNodes(v *state.View, spec *wire.ClusterSpec) error {
+	if !spec.AcrossNodes {
+		return nil
+	}
+	usable := 0
+	for _, n := range v.NodesWithTag(spec.NodeTag) {
+		if s.Alive(n.Name) && !n.Draining {
+			usable++
+		}
+	}
+	return spec.CheckNodes(usable)
+}
+
 // Alive reports whether gossip considers a node alive.
 func (s *Service) Alive(name wire.NodeName) bool {
 	for _, m := range s.cfg.Members() {
@@ -107,7 +121,12 @@ func (s *Service) UpdateCluster(c *gin.Context, cmd state.UpdateCluster) (wire.C
 	}
 	var requested wire.ClusterSpec
 	cmd.ApplyTo(&requested)
-	cmd.ApplyTo(&now)
+	before := now.Replicas
+	if cmd.ApplyTo(&now); now.Replicas > before {
+		if err := s.checkNodes(s.cfg.Store.View(), &now); err != nil {
+			return wire.Cluster{}, err
+		}
+	}
 	if err := s.checkSupported(&requested, &now); err != nil {
 		return wire.Cluster{}, err
 	}

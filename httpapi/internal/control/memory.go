@@ -28,7 +28,9 @@ func withBound(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec {
 		least = min(least, n.Memory)
 	}
 	together := int64(spec.Replicas) // processes are all on the owner's node
-	if n := int64(len(nodes)); nodes[0].Driver == "kubernetes" {
+	if n := int64(len(nodes)); spec.AcrossNodes {
+		together = 1
+	} else if nodes[0].Driver == "kubernetes" {
 		together = (together + n - 1) / n // pods are spread
 	}
 	spec.MaxMemory, spec.MaxMemoryDefault = max(least/4/together, leastBound), true

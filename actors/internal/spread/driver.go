@@ -1,0 +1,268 @@
+package spread
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// maxSteps bounds the steps of one Apply: the Sentinels of a new cluster, its master, and the
+// replicas.
+const maxSteps = 3
+
+// Driver is the deploy.Driver with which the owner manages one cluster in one epoch. It ignores
+// the cluster names that it is given. Only the holder of the cluster's turn may call it.
+type Driver struct {
+	deploy.Driver // this node's, for the methods that do not concern the cluster
+
+	cfg   Config
+	name  wire.ClusterName
+	epoch uint64
+	seen  members        // the last observation
+	why   map[int]string // why the last Apply did not start a member
+}
+
+// NewDriver returns the driver of a cluster that this node owns in the given epoch.
+func NewDriver(cfg Config, name wire.ClusterName, epoch uint64) *Driver {
+	return &Driver{Driver: cfg.Local, cfg: cfg, name: name, epoch: epoch}
+}
+
+// NodeBound is false: any node can manage the cluster.
+func (d *Driver) NodeBound() bool { return false }
+
+func (d *Driver) row(view *state.View) (*wire.Cluster, error) {
+	row, ok := view.Cluster(d.name)
+	if !ok || row.Status.OwnerEpoch != d.epoch {
+		return nil, wire.Errorf(wire.CodeConflict, "this node does not own cluster %s in epoch %d", d.name, d.epoch)
+	}
+	return row, nil
+}
+
+// Observe implements deploy.Driver. It omits members that have no address yet, and those of
+// removed nodes. FilesLost is also set if the placement may have to change.
+func (d *Driver) Observe(ctx context.Context, _ wire.ClusterName) (found deploy.Deployment, err error) {
+	row, err := d.observe(ctx)
+	if err != nil {
+		return found, err
+	}
+	movable := d.seen.find(func(m *member) bool { return m.leaving }) != nil && len(d.spare(row)) > 0
+	found.FilesLost = movable || len(row.Placement) != row.Replicas
+	handsOver := d.seen.handsOver()
+	for i, m := range d.seen {
+		found.Exists = found.Exists || m.Exists || m.silent != nil
+		found.FilesLost = found.FilesLost || m.FilesLost
+		if !m.Exists {
+			continue
+		}
+		for _, p := range []*deploy.Process{&m.Member.Redis, &m.Member.Sentinel} {
+			if !p.Running && d.why[i] != "" {
+				p.Reason = d.why[i]
+			}
+		}
+		if handsOver && m.leaving && m.Member.Redis.Running {
+			m.Member.Redis.Ending, m.Member.Redis.Reason = true, fmt.Sprintf("member %s is leaving node %s", m.Member.ID, m.node)
+		}
+		found.Members = append(found.Members, m.Member)
+	}
+	return found, nil
+}
+
+// observe asks the nodes of all placed members, and updates d.seen.
+func (d *Driver) observe(ctx context.Context) (*wire.Cluster, error) {
+	view := d.cfg.Store.View()
+	row, err := d.row(view)
+	if err != nil {
+		return nil, err
+	}
+	d.seen = make(members, len(row.Placement))
+	for i, name := range row.Placement {
+		node, registered := view.Node(name)
+		d.seen[i] = member{ordinal: i, node: name, removed: !registered, leaving: registered && vacates(node, row.NodeTag)}
+	}
+	_ = d.send(ctx, row, func(*member) (request, bool) { return request{}, true }) // a failure makes a member silent
+	return row, ctx.Err()
+}
+
+// send sends the requests that choose selects to the nodes that have answered so far, in
+// parallel. It updates d.seen, and returns the first failure.
+func (d *Driver) send(ctx context.Context, row *wire.Cluster, choose func(*member) (request, bool)) error {
+	problems := make([]error, len(d.seen))
+	var calls job.Group
+	for i := range d.seen {
+		m := &d.seen[i]
+		req, chosen := choose(m)
+		if !chosen || !m.answers() {
+			continue
+		}
+		req.Epoch = d.epoch
+		req.Part = deploy.Part{Cluster: row.Name, Created: row.CreateIndex, Ordinal: i, Deployment: d.cfg.Network.Deployment()}
+		calls.Go(func() {
+			rep, err := call(ctx, d.cfg.Network, m.node, req)
+			if m.PartState, m.silent = rep.State, err; err != nil {
+				m.PartState = d.lastKnown(req.Part, m.node)
+			} else if rep.Failure != nil {
+				err = rep.Failure
+			}
+			if err != nil {
+				problems[i] = wire.Errorf(wire.AsError(err).Code, "%s on node %s: %s", req.Part.ID(), m.node, wire.AsError(err).Message)
+			}
+		})
+	}
+	calls.Wait()
+	return cmp.Or(problems...)
+}
+
+// lastKnown describes the member of a silent node by its row in the store. Only its agent may be
+// down, so its servers count as running.
+func (d *Driver) lastKnown(p deploy.Part, node wire.NodeName) deploy.PartState {
+	i, ok := d.cfg.Store.View().Instance(p.ID())
+	if !ok || i.Node != node {
+		return deploy.PartState{}
+	}
+	return deploy.PartState{Exists: true, Member: deploy.Member{
+		ID: i.ID, Ordinal: p.Ordinal, Node: node,
+		Redis:    deploy.Process{Running: true, Host: i.Host, Port: i.Port, Socket: i.Socket},
+		Sentinel: deploy.Process{Running: true, Host: i.Host, Port: i.SentinelPort},
+	}}
+}
+
+// spare returns the nodes that may take a member of the cluster, those with the fewest members
+// first. A hash breaks ties, so that the first masters of many clusters are on different nodes.
+func (d *Driver) spare(row *wire.Cluster) (spare []wire.NodeName) {
+	view, able := d.cfg.Store.View(), d.cfg.Able()
+	load := map[wire.NodeName]int{}
+	for _, n := range view.NodesWithTag(row.NodeTag) {
+		if able[n.Name] && !n.Draining && !slices.Contains(row.Placement, n.Name) {
+			spare, load[n.Name] = append(spare, n.Name), len(view.ClustersPlacedOn(n.Name))
+		}
+	}
+	hash := func(n wire.NodeName) uint32 { return crc32.ChecksumIEEE([]byte(string(n) + "/" + string(row.Name))) }
+	slices.SortFunc(spare, func(a, b wire.NodeName) int {
+		return cmp.Or(cmp.Compare(load[a], load[b]), cmp.Compare(hash(a), hash(b)))
+	})
+	return spare
+}
+
+// Apply implements deploy.Driver. It also places the members, and moves them off draining nodes.
+func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.ClusterSpec) error {
+	row, failed, err := d.prepare(ctx, &spec)
+	if err != nil {
+		return err
+	}
+	if nodes := d.seen.place(spec.Replicas, d.spare(row)); !slices.Equal(nodes, row.Placement) {
+		d.cfg.Logger.Info("placing the members", "cluster", d.name, "nodes", nodes)
+		if _, err := d.cfg.Store.Propose(ctx, "", state.PlaceMembers{Name: d.name, Epoch: d.epoch, Nodes: nodes}); err != nil {
+			return err
+		}
+		if err := d.cfg.Store.CatchUp(ctx); err != nil {
+			return err
+		}
+		if row, failed, err = d.prepare(ctx, &spec); err != nil {
+			return err
+		}
+	}
+	for step, err := 0, error(nil); step < maxSteps && err == nil; step++ {
+		plan := d.seen.start()
+		if d.why = plan.why; len(plan.orders) == 0 {
+			break
+		}
+		err = d.order(ctx, row, &spec, plan.orders)
+		failed = cmp.Or(err, failed)
+	}
+	return cmp.Or(failed, d.unplaced(row, spec.Replicas))
+}
+
+// prepare observes the members and has their nodes repair their files. failed is a failure on
+// one node, which must not keep the others from starting.
+func (d *Driver) prepare(ctx context.Context, spec *wire.ClusterSpec) (row *wire.Cluster, failed, err error) {
+	if row, err = d.observe(ctx); err != nil {
+		return nil, nil, err
+	}
+	return row, d.send(ctx, row, func(*member) (request, bool) { return request{Order: deploy.Order{Spec: spec}}, true }), nil
+}
+
+func (d *Driver) order(ctx context.Context, row *wire.Cluster, spec *wire.ClusterSpec, orders map[int]deploy.Order) error {
+	return d.send(ctx, row, func(m *member) (request, bool) {
+		o, ok := orders[m.ordinal]
+		o.Spec = spec
+		return request{Order: o}, ok
+	})
+}
+
+// unplaced returns why a member cannot be created, or nil.
+func (d *Driver) unplaced(row *wire.Cluster, size int) error {
+	for ordinal := range size {
+		switch id := d.name.Member(ordinal); {
+		case ordinal >= len(d.seen) || d.seen[ordinal].removed:
+			return wire.Errorf(wire.CodeNoLiveNode, "member %s has no node: give the tag %s to another live node", id, row.NodeTag)
+		case !d.seen[ordinal].Exists:
+			return wire.Errorf(wire.CodeUnavailable, "member %s waits for node %s, which does not answer", id, d.seen[ordinal].node)
+		}
+	}
+	return nil
+}
+
+// Restart implements deploy.Driver.
+func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
+	row, err := d.row(d.cfg.Store.View())
+	if err != nil {
+		return err
+	}
+	spec := row.ClusterSpec
+	if row, _, err = d.prepare(ctx, &spec); err != nil {
+		return err
+	}
+	m, master := d.seen.find(func(m *member) bool { return m.answers() && m.Member.ID == id }), d.seen.named()
+	switch {
+	case m == nil || master == nil || !d.seen.informed() || !master.saysMaster():
+		return wire.Errorf(wire.CodeUnavailable, "%s is not restarted: its node or the master does not answer", id)
+	case m == master:
+		return wire.Errorf(wire.CodeConflict, "%s is not restarted: it is the master, make another one master first", id)
+	}
+	return d.order(ctx, row, &spec, map[int]deploy.Order{m.ordinal: {StopRedis: true, Redis: &deploy.Boot{ReplicaOf: new(master.redis())}}})
+}
+
+// Remove implements deploy.Driver. A node that does not answer removes its member when it sees
+// that the cluster is gone.
+func (d *Driver) Remove(ctx context.Context, _ wire.ClusterName) error {
+	row, err := d.observe(ctx)
+	if err != nil {
+		return err
+	}
+	return d.send(ctx, row, func(m *member) (request, bool) { return request{Remove: true}, m.Exists })
+}
+
+// ServeMaster implements deploy.Driver. The Runners keep a forwarder on each member's node, so it
+// only chooses the one to publish: the same as before, as long as that one runs.
+func (d *Driver) ServeMaster(ctx context.Context, _ wire.FrameDBID) (wire.Endpoint, error) {
+	row, err := d.row(d.cfg.Store.View())
+	if err != nil {
+		return wire.Endpoint{}, err
+	}
+	before := row.Status.StableAddress
+	if m := d.seen.find(func(m *member) bool { return m.Exists && m.redis().Host == before.Host }); m != nil {
+		if m.Forwarder == before || m.silent != nil && accepts(ctx, before) {
+			return before, nil
+		}
+	}
+	if m := d.seen.find(func(m *member) bool { return m.Forwarder.Port != 0 }); m != nil {
+		return m.Forwarder, nil
+	}
+	return wire.Endpoint{}, nil
+}
+
+// accepts reports whether a TCP port accepts connections.
+func accepts(ctx context.Context, at wire.Endpoint) bool {
+	dialer := net.Dialer{Timeout: observeTimeout / 2}
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
+	return err == nil && conn.Close() == nil
+}

@@ -1,0 +1,243 @@
+package spread
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
+)
+
+// The functions in this file are pure.
+
+// member is one ordinal of a cluster as its owner sees it.
+type member struct {
+	deploy.PartState
+	ordinal int
+	node    wire.NodeName
+	// removed is true if the node was removed from the deployment, and leaving if it should
+	// give up the member.
+	removed, leaving bool
+	// silent is why the node did not answer. Its servers count as running, and their addresses
+	// are those in the store, if any.
+	silent error
+}
+
+// members holds a cluster's placed members by ordinal.
+type members []member
+
+func (m *member) redis() wire.Endpoint {
+	return wire.Endpoint{Host: m.Member.Redis.Host, Port: m.Member.Redis.Port}
+}
+
+func (m *member) answers() bool { return !m.removed && m.silent == nil }
+
+func (m *member) saysMaster() bool { return m.Follows.Port != 0 && m.Follows == m.redis() }
+
+// mayHoldFrames reports whether the member may have frames in memory.
+func (m *member) mayHoldFrames() bool { return m.silent != nil || m.Member.Redis.Running && !m.Empty }
+
+// find returns the first member that satisfies is, or nil.
+func (ms members) find(is func(*member) bool) *member {
+	for i := range ms {
+		if is(&ms[i]) {
+			return &ms[i]
+		}
+	}
+	return nil
+}
+
+func (ms members) count(is func(*member) bool) (n int) {
+	for i := range ms {
+		if is(&ms[i]) {
+			n++
+		}
+	}
+	return n
+}
+
+func (ms members) claims() (claims []deploy.Claim) {
+	for _, m := range ms {
+		if m.Claim != nil {
+			claims = append(claims, *m.Claim)
+		}
+	}
+	return claims
+}
+
+// named returns the member that the newest claim names, or nil.
+func (ms members) named() *member {
+	newest, ok := deploy.NewestMaster(ms.claims())
+	return ms.find(func(m *member) bool { return ok && m.redis() == newest.Master })
+}
+
+// informed reports whether more than half of the members answer. Each failover involves a
+// majority of the Sentinels, so one of those members knows of it.
+func (ms members) informed() bool {
+	return 2*ms.count((*member).answers) > ms.count(func(m *member) bool { return !m.removed })
+}
+
+// place returns the placement for a cluster of the given size. spare lists the nodes that may
+// take a member, best first. New members and those of removed nodes get a node at once. Other
+// changes give up a copy of the data, so they need a master that stays.
+func (ms members) place(size int, spare []wire.NodeName) []wire.NodeName {
+	var nodes []wire.NodeName
+	for _, m := range ms {
+		nodes = append(nodes, m.node)
+	}
+	if master := ms.named(); len(nodes) > size && master != nil && master.ordinal < size && master.saysMaster() {
+		nodes = nodes[:size]
+	}
+	for ordinal := 0; ordinal < size && len(spare) > 0; ordinal++ {
+		switch {
+		case ordinal == len(nodes):
+			nodes = append(nodes, spare[0])
+		case ms[ordinal].removed:
+			nodes[ordinal] = spare[0]
+		default:
+			continue
+		}
+		spare = spare[1:]
+	}
+	if m := ms.find(ms.mayMove); m != nil && len(ms) == size && len(spare) > 0 {
+		nodes[m.ordinal] = spare[0]
+	}
+	return nodes
+}
+
+// mayMove reports whether a member should leave its node now. All others must have the data, so
+// members move one at a time.
+func (ms members) mayMove(m *member) bool {
+	master := ms.named()
+	if !m.leaving || master == nil || master == m || !master.saysMaster() || m.saysMaster() {
+		return false
+	}
+	return ms.find(func(other *member) bool {
+		follows := other == master || other.Synced && other.Follows == master.redis()
+		return other != m && !(follows && other.Member.Sentinel.Running && other.Claim != nil && other.Claim.Master == master.redis())
+	}) == nil
+}
+
+// handsOver reports whether the master's node is leaving and another member can take over.
+func (ms members) handsOver() bool {
+	master := ms.named()
+	return master != nil && master.leaving &&
+		ms.find(func(m *member) bool { return m.answers() && !m.leaving && m.Member.Redis.Running }) != nil
+}
+
+// starts holds the next orders by ordinal, and why other members stay stopped.
+type starts struct {
+	orders map[int]deploy.Order
+	why    map[int]string
+}
+
+// start plans the start of the stopped servers. It starts a replica only after its master, so
+// the caller repeats it until there are no orders.
+func (ms members) start() starts {
+	s := starts{map[int]deploy.Order{}, map[int]string{}}
+	claim, known := deploy.NewestMaster(ms.claims())
+	seed := ms.seed()
+	if seed != nil {
+		claim, known = deploy.Claim{Master: seed.redis()}, true
+		for _, c := range ms.claims() {
+			claim.Epoch = max(claim.Epoch, c.Epoch+1)
+		}
+	}
+	for i := range ms {
+		m := &ms[i]
+		var o deploy.Order
+		switch {
+		case !m.answers() || !m.Exists:
+		case !known || !ms.informed():
+			s.why[i] = "it is not known which member is the master" + ms.waitingFor()
+		case seed != nil:
+			o = deploy.Order{StopSentinel: true, StopRedis: m.Empty, Sentinel: &claim}
+		default:
+			o, s.why[i] = ms.startOne(m, claim)
+		}
+		if o.Sentinel != nil {
+			o.Members = ms.addresses()
+		}
+		if o.Sentinel != nil || o.Redis != nil {
+			s.orders[i] = o
+		}
+	}
+	return s
+}
+
+func (ms members) startOne(m *member, claim deploy.Claim) (o deploy.Order, why string) {
+	master := ms.named()
+	if m != master && m.saysMaster() && !m.Member.Sentinel.Running {
+		// The Sentinels know this former master under another address, so they cannot demote it.
+		if master == nil || !master.saysMaster() {
+			return o, "waits for Sentinel to promote another member"
+		}
+		return deploy.Order{StopRedis: true, Sentinel: &claim, Redis: &deploy.Boot{ReplicaOf: &claim.Master}}, ""
+	}
+	if !m.Member.Sentinel.Running {
+		o.Sentinel = &claim
+	}
+	if m.Member.Redis.Running {
+		return o, ""
+	}
+	var peers []deploy.Peer
+	for i := range ms {
+		if other := &ms[i]; other != m {
+			peers = append(peers, other.peer())
+		}
+	}
+	boot := deploy.DecideBoot(m.peer(), false, []deploy.Claim{claim}, peers)
+	if boot.Hold {
+		return o, boot.Reason + ms.waitingFor()
+	}
+	o.Redis = &boot
+	return o, ""
+}
+
+func (m *member) peer() deploy.Peer {
+	return deploy.Peer{Ordinal: m.ordinal, Endpoint: m.redis(), Running: m.silent != nil || m.Member.Redis.Running, Empty: m.Empty}
+}
+
+// seed returns the member that the Sentinels must be told to monitor, or nil if their own
+// state is usable or a member cannot be observed. It never chooses while Sentinel can.
+func (ms members) seed() *member {
+	named := ms.named()
+	if ms.find(func(m *member) bool { return m.silent != nil || m.answers() && !m.Exists }) != nil {
+		return nil
+	}
+	if ms.find((*member).mayHoldFrames) != nil {
+		// All Sentinels have lost their state, or all nodes their addresses.
+		if named != nil || ms.count((*member).saysMaster) != 1 || ms.find(func(m *member) bool { return m.Member.Sentinel.Running }) != nil {
+			return nil
+		}
+		return ms.find((*member).saysMaster)
+	}
+	// The cluster is new, or the master's disk is gone. The newest backup has the most frames.
+	var best *member
+	for i := range ms {
+		if m := &ms[i]; m.answers() && (best == nil || m.BackedUp.After(best.BackedUp)) {
+			best = m
+		}
+	}
+	if named != nil && (!named.BackedUp.IsZero() || best.BackedUp.IsZero()) {
+		return nil
+	}
+	return best
+}
+
+// waitingFor names a node whose silence keeps members from starting, with the remedy.
+func (ms members) waitingFor() string {
+	m := ms.find(func(m *member) bool { return m.silent != nil })
+	if m == nil {
+		return ""
+	}
+	return fmt.Sprintf("; node %s does not answer: if it will not return, `framedb node remove %[1]s` gives up its frames", m.node)
+}
+
+func (ms members) addresses() []deploy.Address {
+	var all []deploy.Address
+	for _, m := range slices.DeleteFunc(slices.Clone(ms), func(m member) bool { return !m.Exists }) {
+		all = append(all, deploy.Address{Ordinal: m.ordinal, Redis: m.redis(), Sentinel: wire.Endpoint{Host: m.Member.Sentinel.Host, Port: m.Member.Sentinel.Port}})
+	}
+	return all
+}

@@ -1,0 +1,170 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
+)
+
+// partName is the file that holds the deploy.Part of a cluster across nodes.
+const partName = "part.json"
+
+var _ deploy.Host = (*Driver)(nil)
+
+// readPart reads the cluster's part. A damaged file counts as missing.
+func (c *cluster) readPart() error {
+	var p deploy.Part
+	switch err := readJSON(filepath.Join(c.dir, partName), &p); {
+	case err == nil:
+		c.part = &p
+	case !isLost(err):
+		return err
+	}
+	return nil
+}
+
+// acrossNodes reports whether the cluster's other members are on other nodes.
+func (c *cluster) acrossNodes() bool { return c.part != nil || c.spec.AcrossNodes }
+
+// holds reports whether the cluster's files and processes, if any, belong to p.
+func (c *cluster) holds(p deploy.Part) bool {
+	if c.part != nil {
+		return c.part.Is(p)
+	}
+	return (!c.hasSpec || c.spec.AcrossNodes) && !slices.ContainsFunc(c.members, func(m *member) bool { return m.ordinal != p.Ordinal })
+}
+
+func (d *Driver) occupied(name wire.ClusterName) error {
+	return wire.Errorf(wire.CodeConflict, "node %s still has an earlier member of a cluster named %s in %s", d.cfg.Node, name, d.clusterDir(name))
+}
+
+// Parts implements deploy.Host.
+func (d *Driver) Parts(context.Context) (parts []deploy.Part, err error) {
+	names, err := d.names(nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		c := &cluster{name: name, dir: d.clusterDir(name)}
+		if err := c.readPart(); err != nil {
+			return nil, err
+		}
+		if c.part != nil && c.part.Cluster == name {
+			parts = append(parts, *c.part)
+		}
+	}
+	return parts, nil
+}
+
+// Execute implements deploy.Host.
+func (d *Driver) Execute(ctx context.Context, p deploy.Part, o deploy.Order) (deploy.PartState, error) {
+	t, err := d.take(ctx, p.Cluster)
+	if err != nil {
+		return deploy.PartState{}, err
+	}
+	defer d.give(t)
+	if o.Spec == nil {
+		c, err := d.see(p.Cluster)
+		if err != nil {
+			return deploy.PartState{}, err
+		}
+		return d.partState(t, c, p)
+	}
+	a, err := d.begin(t, p.Cluster)
+	if err != nil {
+		return deploy.PartState{}, err
+	}
+	a.spec = *o.Spec
+	failed := a.execute(ctx, p, o)
+	state, err := d.partState(t, a.c, p)
+	if err == nil && state.Exists {
+		a.inspect(ctx, &state)
+	}
+	return state, cmp.Or(failed, err)
+}
+
+func (d *Driver) partState(t *turn, c *cluster, p deploy.Part) (state deploy.PartState, err error) {
+	m := c.member(p.Ordinal)
+	if m == nil || !c.holds(p) {
+		return state, nil
+	}
+	state.Exists, state.FilesLost = true, d.filesLost(c)
+	if state.Member, err = d.observeMember(t, c, m); err != nil {
+		return deploy.PartState{}, err
+	}
+	k, knows, err := readSentinelState(m.sentinel().conf())
+	if err != nil {
+		return deploy.PartState{}, err
+	}
+	if knows {
+		state.Claim = &k.claim
+	}
+	if _, running, _, _ := d.find(c.forwarder); running {
+		state.Forwarder = c.forwarder.Endpoint
+	}
+	return state, nil
+}
+
+// inspect adds what the owner needs to decide which member may start or move.
+func (a *clusterApply) inspect(ctx context.Context, state *deploy.PartState) {
+	m := a.c.member(state.Member.Ordinal)
+	if a.spec.Backup {
+		state.BackedUp = lastChange(filepath.Join(m.dir, "appendonlydir"))
+	}
+	if !state.Member.Redis.Running {
+		return
+	}
+	at := m.redis(a.Driver).Endpoint
+	var info string
+	err := a.ask(ctx, at, func(ctx context.Context, rdb *redis.Client) (err error) {
+		info, err = rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
+		return err
+	})
+	if err != nil {
+		return
+	}
+	if master, err := a.askMaster(ctx, at); err == nil {
+		state.Follows, state.Empty = master, deploy.NeverSynced(info)
+		state.Synced = strings.Contains(info, "\nmaster_link_status:up\r\n")
+	}
+}
+
+// lastChange returns the time of the newest file in dir, or zero.
+func lastChange(dir string) (last time.Time) {
+	entries, _ := fs.ReadDir(os.DirFS(dir), ".") // a missing directory has no files
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+	}
+	return last
+}
+
+// ServePart implements deploy.Host.
+func (d *Driver) ServePart(ctx context.Context, p deploy.Part, r deploy.Routes) error {
+	t, err := d.take(ctx, p.Cluster)
+	if err != nil {
+		return err
+	}
+	defer d.give(t)
+	if r.Master != p.ID() {
+		r.Master = ""
+	}
+	linkErr := d.linkCluster(p.Cluster, r.Master)
+	if d.cfg.Forwarder != "" {
+		others := slices.DeleteFunc(slices.Clone(r.Members), func(m deploy.Address) bool { return m.Ordinal == p.Ordinal })
+		_, err = d.ensureForwarder(ctx, t, p.Cluster, others, r.Healthy)
+	}
+	return errors.Join(err, linkErr)
+}
