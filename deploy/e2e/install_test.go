@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
@@ -300,6 +301,7 @@ func production(t *testing.T) {
 	if _, err := status(nodeIPs()[0]); err != nil {
 		t.Errorf("while TLS is optional an agent does not answer without: %v", err)
 	}
+	t.Run("redis-tls", func(t *testing.T) { redisTLS(t, byTLS, dir) })
 	inProduction(t, &http.Client{Timeout: byTLS.Timeout, Transport: bearer{byTLS.Transport, token}}, "overlays/production+tokens")
 	doctor(t)
 	for _, ip := range nodeIPs() {
@@ -416,6 +418,7 @@ func makeCertificates(t *testing.T, dir string) *http.Client {
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 1, 0),
+		Subject:  pkix.Name{CommonName: "framedb-agent"},
 		DNSNames: []string{"framedb-agent"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
 	}

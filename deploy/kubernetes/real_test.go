@@ -38,6 +38,11 @@ func startMember(t *testing.T, name wire.ClusterName) *realMember {
 
 func startMemberAt(t *testing.T, name wire.ClusterName, ip, peer string) *realMember {
 	t.Helper()
+	return startMemberWith(t, name, ip, peer, bundle{})
+}
+
+func startMemberWith(t *testing.T, name wire.ClusterName, ip, peer string, b bundle) *realMember {
+	t.Helper()
 	m := &realMember{t: t, ip: ip, dir: t.TempDir()}
 	data := filepath.Join(m.dir, "data")
 	if err := os.Mkdir(data, 0o700); err != nil {
@@ -47,8 +52,9 @@ func startMemberAt(t *testing.T, name wire.ClusterName, ip, peer string) *realMe
 	s := spec(2)
 	start := startSentinel(sentinelID("ns", name), "invalid")
 	for file, content := range map[string]string{
-		redisConfKey: redisConf(&s, bundle{}), sentinelConfKey: sentinelConf(bundle{}), startSentinelKey: start, readyKey: ready(),
+		redisConfKey: redisConf(&s, b), sentinelConfKey: sentinelConf(b), startSentinelKey: start, readyKey: ready(),
 		redisAuthKey: redisAuth(p), sentinelAuthKey: sentinelAuth(p), monitorAuthKey: monitorAuth(p), peerKey: peer,
+		b.key(): string(b.pem),
 	} {
 		content = strings.NewReplacer(
 			confDir+"/", m.dir+"/", "dir "+dataDir, "dir "+data, "file="+dataDir, "file="+data,

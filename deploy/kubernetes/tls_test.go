@@ -1,9 +1,19 @@
 package kubernetes
 
 import (
+	"context"
+	"log/slog"
+	"os/exec"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/client/redisdial"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/certstest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // TLS changes only the mounted files, so that a switch or a renewal replaces no pod.
@@ -24,6 +34,36 @@ func TestTLSObjects(t *testing.T) {
 			if uses := strings.Contains(conf, "\nport 0\ntls-port "+port+"\n") && strings.Contains(conf, b.path()); uses != b.served {
 				t.Errorf("%s for %+v:\n%s", key, b, conf)
 			}
+		}
+	}
+}
+
+// Real servers start from the files of a pod with TLS, and the driver and the probes reach them.
+func TestTLSProbes(t *testing.T) {
+	signer := certstest.New(t)
+	own, err := certs.Open(signer.Agent(t.TempDir()), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := signer.Redis(t.TempDir())
+	certificate, err := own.OpenRedis(files.Cert, files.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := startMemberWith(t, "alpha", proctest.Loopback(), peer, bundle{pem: certificate.Bundle(), served: true})
+	authority := redisdial.NewAuthority(0, func(context.Context) (string, error) { return own.Authority(), nil })
+	servers, s := realServers{}.using(redisdial.Dialer{TLS: wire.TLSOn, Authority: authority}), spec(2)
+	m.start("sh", filepath.Join(m.dir, startSentinelKey))
+	m.seen("redis", servers.redis)
+	m.seen("sentinel", servers.sentinel)
+	if err := servers.tell(t.Context(), m.ip, peer, order{promotes: true}, &s); err != nil {
+		t.Fatal(err)
+	}
+	m.eventually("the master is ready", m.isReady)
+	for _, script := range []string{redisAlive, sentinelAlive} {
+		script = strings.NewReplacer("redis-cli ", "redis-cli -h "+m.ip+" ", dataDir, filepath.Join(m.dir, "data")).Replace(script)
+		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
+			t.Errorf("%s: %v, %s", script, err, out)
 		}
 	}
 }

@@ -31,6 +31,10 @@ func TestRender(t *testing.T) {
 	if strings.Contains(base, "PodMonitor") || !strings.Contains(render(t, kustomize.Options{Components: []string{"podmonitor"}}), "PodMonitor") {
 		t.Error("the component is not what it is asked for")
 	}
+	if tls := render(t, kustomize.Options{Overlay: "production", Components: []string{"redis-tls"}}); !strings.Contains(tls, "FRAMEDB_REDIS_TLS_KEY_FILE") ||
+		!strings.Contains(tls, "secretName: framedb-redis-tls") {
+		t.Errorf("production with redis-tls:\n%s", tls)
+	}
 	if tokens := render(t, kustomize.Options{Overlay: "production", Components: []string{"tokens"}}); !strings.Contains(tokens, "FRAMEDB_API_TOKENS_FILE") ||
 		!strings.Contains(tokens, "secretName: framedb-tokens") || !strings.Contains(tokens, "secretName: framedb-tls") {
 		t.Errorf("production with tokens:\n%s", tokens)

@@ -25,7 +25,7 @@ def test_tls_switch_keeps_frames(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     try:
         with framedb.connect(agent.start().addr, retry_for=120) as db:
             db.create_cluster("alpha")
-            db.map("cam")
+            db.map("cam", history=10)
             frames: dict[str, bytes] = {}
             for tls in ("false", "true", "false"):
                 agent.run("cluster", "update", "alpha", f"--tls={tls}")
