@@ -15,7 +15,7 @@ import (
 type cell struct {
 	language     string // python or go
 	size, groups int
-	way          string // direct or ingestion
+	way          string // direct, ingestion or local, which is direct to a local source
 }
 
 // String returns the name that -cells matches, such as python/300KiB/2/direct.
@@ -42,6 +42,7 @@ var deliveryGoals = map[string][3]float64{
 	"python/300KiB/8/direct":    {1, 1, 1},
 	"python/6MiB/2/direct":      {2.5, 2.5, 3.3},
 	"python/6MiB/2/ingestion":   {2.2, 2, 2.4},
+	"python/6MiB/2/local":       {4, 4, 7},
 }
 
 // selectCells returns the cells that match one of the patterns. "goals" matches those with a goal.
@@ -50,7 +51,7 @@ func selectCells(patterns []string) (cells []cell, err error) {
 	for _, language := range []string{"python", "go"} {
 		for _, size := range []int{1 << 10, 300 << 10, 6 << 20} {
 			for _, groups := range []int{1, 2, 8} {
-				for _, way := range []string{"direct", "ingestion"} {
+				for _, way := range []string{"direct", "ingestion", "local"} {
 					all = append(all, cell{language, size, groups, way})
 				}
 			}

@@ -56,7 +56,11 @@ func (b *bench) startFrameDB(c cell) *pipeline {
 	a := b.newAgent()
 	b.start(a)
 	b.createCluster(a, 1)
-	b.mapSource(a.api, benchSource, json.RawMessage(`{"groups":true,"ref_count":1}`))
+	metadata := `{"groups":true,"ref_count":1}`
+	if c.way == "local" {
+		metadata = `{"groups":true,"ref_count":1,"local_source":true}`
+	}
+	b.mapSource(a.api, benchSource, json.RawMessage(metadata))
 	return b.startPipeline(c, role{System: "FrameDB", Address: a.socket}, append([]int{a.Pid}, a.serverPIDs("redis")...)...)
 }
 
