@@ -4,9 +4,9 @@ SHELL       := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION     ?= $(or $(shell deploy/version.sh),$(error no version))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
-NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.47.0
+ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 IMAGE       ?= localhost/framedb:$(VERSION)
 PREFIX      ?= /usr
 BENCH_ARGS  ?=
@@ -49,12 +49,14 @@ install: build ## Install the agent as a service of systemd (root; PREFIX=/usr, 
 	[ -e $(DESTDIR)/etc/framedb/agent.yaml ] || install -D -m 644 deploy/package/agent.yaml $(DESTDIR)/etc/framedb/agent.yaml
 	[ -n "$(DESTDIR)" ] || deploy/package/postinstall.sh
 
-# Without a tag, the commit's time orders the package versions. A hash alone would not.
-COMMIT_TIME = $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
-
 .PHONY: deb
 deb: build ## Build bin/framedb_VERSION_ARCH.deb
-	ARCH=$$(go env GOARCH) DEB_VERSION=$$(sed -E 's/^v([0-9])/\1/; t; s/^/0~$(COMMIT_TIME)./' <<< '$(VERSION)') go run $(NFPM) package -f deploy/package/nfpm.yaml -p deb -t bin/
+	deploy/package/deb.sh $(VERSION) $$(go env GOARCH) bin/framedb bin
+
+.PHONY: release
+release: setup ## Build bin/release: binaries, packages and an image for amd64 and arm64, the wheel, SBOMs, checksums
+	rm -rf bin/release
+	deploy/release.sh bin/release
 
 .PHONY: image
 image: ## Build the container image bin/image/framedb.tar, without Docker (IMAGE=HOST/NAME:TAG)
@@ -93,7 +95,7 @@ e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (root,
 	@deploy/dev/summarize.sh deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint
-lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and macOS; ruff and mypy for Python; shell, Lua and JavaScript
+lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and macOS; ruff and mypy for Python; shell, Lua, JavaScript, workflows
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "not gofmt'ed: $$unformatted"; exit 1; }
 	go mod tidy -diff
 	go vet ./...
@@ -102,7 +104,12 @@ lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and m
 	go vet -tags e2e ./deploy/e2e
 	go run $(STATICCHECK) ./...
 	@deploy/dev/lint-scripts.sh
+	go run $(ACTIONLINT)
 	@python3 client/python/check.py lint
+
+.PHONY: docs
+docs: ## Generate docs/commands.md and docs/routes.md
+	go test ./agent/cmd/framedb ./httpapi -run 'Test(Command|Route)Reference' -update
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

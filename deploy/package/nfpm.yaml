@@ -1,4 +1,4 @@
-# make deb
+# deploy/package/deb.sh sets the variables.
 name: framedb
 arch: ${ARCH}
 platform: linux
@@ -10,12 +10,14 @@ description: |
 section: database
 priority: optional
 depends:
-  - redis-server
-  - redis-sentinel
+  - redis-server (>= 5:7.0)
+  - redis-sentinel (>= 5:7.0)
+  - passwd
 recommends:
+  - ffmpeg (>= 7:5.1)
   - mariadb-server-core
 contents:
-  - {src: bin/framedb, dst: /usr/bin/framedb}
+  - {src: "${BINARY}", dst: /usr/bin/framedb, expand: true, file_info: {mode: 0755}}
   - {src: deploy/package/framedb.service, dst: /lib/systemd/system/framedb.service}
   - {src: deploy/package/agent.yaml, dst: /etc/framedb/agent.yaml, type: "config|noreplace"}
   - {src: LICENSE, dst: /usr/share/doc/framedb/copyright}

@@ -1,0 +1,24 @@
+name: gate
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      E2E_SKIP: "1" # the Kubernetes lab needs cgroup v1, and hosted runners have v2
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        fetch-depth: 0 # the upgrade tests build the latest release from the history
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version-file: go.mod
+    - run: make test
+    - run: make lint
+    - run: make e2e
