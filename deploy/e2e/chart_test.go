@@ -43,6 +43,7 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m,resources.requests.memory=64Mi"},
 		{namespace, "--component podmonitor", "--set podMonitor=true"},
 		{namespace, "--overlay production", production},
+		{namespace, "--overlay production --component redis-tls", production + " --set redisTLSSecret=framedb-redis-tls"},
 		{"elsewhere", "--overlay production --component tokens --component podmonitor-tls", production + " --set tokensSecret=framedb-tokens,podMonitor=true"},
 	} {
 		want := objectsOf(t, output(t, os.Getenv("E2E_BINARY"), strings.Fields("deploy render --namespace "+c.namespace+" "+c.kustomize)...))

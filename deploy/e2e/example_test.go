@@ -62,7 +62,7 @@ func TestExampleConsumesThroughRolloutAndFailover(t *testing.T) {
 	eventually(t, time.Minute, "each acknowledged frame has arrived", func() error {
 		log := received()
 		for _, key := range written {
-			if !strings.Contains(log, key+`"`) {
+			if !strings.Contains(log, key+"__") {
 				return fmt.Errorf("%s of %d frames is missing", key, len(written))
 			}
 		}

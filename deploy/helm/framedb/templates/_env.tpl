@@ -14,6 +14,10 @@
 {{- $_ := set $env "FRAMEDB_TLS_CA_FILE" "/etc/framedb/tls/ca.crt" }}
 {{- $_ := set $env "FRAMEDB_CACERT" "/etc/framedb/tls/ca.crt" }}
 {{- end }}
+{{- if .Values.redisTLSSecret }}
+{{- $_ := set $env "FRAMEDB_REDIS_TLS_CERT_FILE" "/etc/framedb/redis-tls/tls.crt" }}
+{{- $_ := set $env "FRAMEDB_REDIS_TLS_KEY_FILE" "/etc/framedb/redis-tls/tls.key" }}
+{{- end }}
 {{- if .Values.gossipSecret }}
 {{- $_ := set $env "FRAMEDB_GOSSIP_KEY_FILE" "/etc/framedb/gossip/keys" }}
 {{- end }}
