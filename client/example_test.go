@@ -18,7 +18,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The examples need a local agent, so go test only compiles them. To prepare one:
+// The examples need a local agent. TestClientExamplesRun in internal/soak/consumers runs them,
+// after it has prepared one with these commands:
 //
 //	framedb cluster create cameras
 //	framedb source map camera-001 --groups --ref-count 1

@@ -7,9 +7,12 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from agents import Agent
+from agents import Agent, eventually
 
 import framedb
+from framedb_api.aios_logger import AIOSLogger
+from framedb_api.env import Env
+from framedb_api.framedb import FrameDB
 
 
 @pytest.fixture
@@ -54,6 +57,24 @@ def test_writers_and_consumers_follow_a_failover(
             assert batch
             got += [f.key for f in batch]
     assert set(written) <= set(got)
+    db.unmap(source)
+
+
+def test_framedb_api_follows_failover_over_tcp(
+    agent: Agent, db: framedb.FrameDB, beta: framedb.Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = db.map("old-follows", cluster="beta", groups=False).source
+    monkeypatch.setattr("framedb._cluster.is_local_socket", lambda _: False)
+    old = FrameDB(svc_params={}, env=Env(), logger=AIOSLogger())
+    _, connection = old._FrameDB__handle_new_connection(source)
+    keys = [f"{source}?0?0__{n}" for n in (1, 2)]
+    assert old.push_sync(connection, {f"{keys[0]}__1x1": b"before", f"ref__{keys[0]}": 1})[0]
+
+    agent.run("cluster", "failover", "beta")
+    assert old.push_sync(connection, {f"{keys[1]}__1x1": b"after", f"ref__{keys[1]}": 1})[0]
+    assert old.get_frames_from(source, [f"{key}__1x1" for key in keys]) == (True, [b"before", b"after"])
+    assert old.decr_batch_keys(source, {f"ref__{key}": (1, ["1x1"]) for key in keys})[0]
+    eventually(lambda: not list(db.frames(source)), "the frames were not counted down")
     db.unmap(source)
 
 
