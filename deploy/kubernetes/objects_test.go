@@ -2,15 +2,12 @@ package kubernetes
 
 import (
 	"encoding/json"
-	"flag"
-	"os"
 	"reflect"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
-
-var update = flag.Bool("update", false, "write the golden files anew")
 
 func design(t *testing.T, change func(*Design)) *Design {
 	t.Helper()
@@ -50,21 +47,7 @@ func TestObjectsAreTheseAndNoOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = append(got, '\n')
-		if *update {
-			if err := os.MkdirAll("testdata", 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(file, got, 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if string(got) != string(want) {
-			t.Errorf("the objects differ from %s (go test -update writes it):\n%s", file, got)
-		}
+		goldentest.Check(t, file, string(got))
 	}
 }
 

@@ -3,11 +3,11 @@ package kubernetes
 import (
 	"encoding/json"
 	"errors"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
 
 func tidbDesign(t *testing.T, change func(*TiDBDesign)) *TiDBDesign {
@@ -46,18 +46,7 @@ func TestPersistentObjectsAreTheseAndNoOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = append(got, '\n')
-		if *update {
-			if err := os.WriteFile(file, got, 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if string(got) != string(want) {
-			t.Errorf("the objects differ from %s (go test -update writes it):\n%s", file, got)
-		}
+		goldentest.Check(t, file, string(got))
 		if strings.Contains(string(got), `"secret"`) {
 			t.Error("the password stands in them as it is")
 		}
