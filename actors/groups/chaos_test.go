@@ -137,7 +137,7 @@ func TestSoakFramesOutliveTheMaster(t *testing.T) {
 		working.Go(func() {
 			for done := []string(nil); ctx.Err() == nil; { // errors pass with the failover
 				done, _ = c.next(ctx, done, func(f wire.ConsumedFrame, data []byte) error {
-					got.Store(b.check(Frame{f, data}), true)
+					got.Store(b.check(Frame{ConsumedFrame: f, Data: data}), true)
 					delay(time.Since(f.Time))
 					return nil
 				})
