@@ -23,6 +23,7 @@ type consumer struct {
 	conn  net.Conn
 	in    *bufio.Reader
 	held  []*delivery
+	ends  []wire.RunEnd
 }
 
 func (c *consumer) String() string { return fmt.Sprintf("%s/%.4s", c.group.name, c.hello.Consumer) }
@@ -110,6 +111,7 @@ func (c *consumer) ask(r wire.ConsumeRequest) (got []received, err error) {
 		}
 		return answer.Error
 	})
+	c.ends = append(c.ends, answer.Ended...)
 	for _, f := range answer.Frames {
 		data := make([]byte, f.Length)
 		if _, err := io.ReadFull(c.in, data); err != nil {

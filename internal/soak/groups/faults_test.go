@@ -31,6 +31,7 @@ var faults = []fault{
 	{"ClusterIsRemoved", (*scenario).removeCluster},
 	{"ReplicaStalls", (*scenario).stallReplica},
 	{"MemoryIsFull", (*scenario).fillMemory},
+	{"DuringRun", (*scenario).runWithFault},
 	{"GroupExpires", (*scenario).expireGroup},
 }
 

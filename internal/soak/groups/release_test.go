@@ -41,6 +41,7 @@ func TestUpgradeDeliversOrCounts(t *testing.T) {
 			next.Binary != release && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(s.nodes[i].name))) {
 			t.Fatalf("creating a group while %s is not upgraded: got %v, want a conflict that names it", s.nodes[i].name, err)
 		}
+		s.checkRunIsRefused(s.nodes[(i+1)%len(s.nodes)], s.nodes[i])
 		s.stopAgent(s.nodes[i], false)
 		s.nodes[i].Binary = agenttest.Binary()
 		s.startAgents()
