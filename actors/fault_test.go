@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestACrashHarmsNobodyElse(t *testing.T) {
+func TestClusterActorCrashIsIsolated(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -65,7 +65,7 @@ func TestACrashHarmsNobodyElse(t *testing.T) {
 	})
 }
 
-func TestAHangingDriverStopsOnlyItsCluster(t *testing.T) {
+func TestHangingDriverBlocksOnlyItsCluster(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -85,7 +85,7 @@ func TestAHangingDriverStopsOnlyItsCluster(t *testing.T) {
 	b.stop() // within a minute, or the test fails
 }
 
-func TestATimedOutRoundIsReported(t *testing.T) {
+func TestRoundTimeoutIsReported(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -101,7 +101,7 @@ func TestATimedOutRoundIsReported(t *testing.T) {
 	})
 }
 
-func TestAFailedLookIsToldAndActsNot(t *testing.T) {
+func TestFailedObservationIsReportedWithoutActing(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -120,7 +120,7 @@ func TestAFailedLookIsToldAndActsNot(t *testing.T) {
 	}
 }
 
-func TestOneJobAtATime(t *testing.T) {
+func TestClusterJobsRunSerially(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -159,7 +159,7 @@ func TestOneJobAtATime(t *testing.T) {
 	}
 }
 
-func TestOnlyOwnClustersAreTouched(t *testing.T) {
+func TestActorsTouchOnlyOwnedClusters(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d).start()
@@ -194,7 +194,7 @@ func TestOnlyOwnClustersAreTouched(t *testing.T) {
 	}
 }
 
-func TestSynchronizeForgivesAClusterThatGoes(t *testing.T) {
+func TestSynchronizeToleratesRemovedCluster(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d)
@@ -236,7 +236,7 @@ func (late) List(context.Context) ([]deploy.Found, error) {
 	return []deploy.Found{{Name: "ghost", Spec: spec(1)}}, nil
 }
 
-func TestSynchronizeDoesNotBringBackWhatIsGone(t *testing.T) {
+func TestSynchronizeDoesNotRestoreRemovedCluster(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, late{newFaulty()}).start()
 	if _, err := b.Synchronize(t.Context(), true); err != nil {
@@ -265,7 +265,7 @@ func TestSynchronizeEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestSilentStoreIsTriedAgain(t *testing.T) {
+func TestUnavailableStoreIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, newFaulty())
 		b.store.fail(errors.New("no leader"))

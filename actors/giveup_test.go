@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestClusterWithBackupWaitsUntilItsNodeIsGivenUp(t *testing.T) {
+func TestClusterWithBackupWaitsForNodeRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, d2 := pair(t)
 		withBackup := spec(1)

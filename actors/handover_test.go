@@ -44,7 +44,7 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 
 // While a Sentinel is silent the agent does not demote the old master, so the
 // pause of its writes expires. The same happens when the agent dies.
-func TestAReplacedMasterTakesNoWriteAfterItsPause(t *testing.T) {
+func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(3))
@@ -149,7 +149,7 @@ func (b *bed) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *redis
 	return chosen
 }
 
-func TestAHandOverLosesNoWrite(t *testing.T) {
+func TestHandoverLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(3))
@@ -184,7 +184,7 @@ func TestAHandOverLosesNoWrite(t *testing.T) {
 	})
 }
 
-func TestAHandOverIsRefused(t *testing.T) {
+func TestHandoverRefusals(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(1))

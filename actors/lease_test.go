@@ -41,7 +41,7 @@ func (h *heard) asked() int {
 	return h.asks
 }
 
-func TestALeaseIsRenewedWhileItIsHeld(t *testing.T) {
+func TestLeaseIsRenewedWhileHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &heard{}
 		l := newLease(h.catchUp, 5*time.Second)
@@ -67,7 +67,7 @@ func TestALeaseIsRenewedWhileItIsHeld(t *testing.T) {
 	})
 }
 
-func TestALeaseLapses(t *testing.T) {
+func TestLeaseExpires(t *testing.T) {
 	for name, fails := range map[string]func(context.Context) error{
 		"without a leader":    func(context.Context) error { return wire.ErrNoLeader },
 		"with one that hangs": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
@@ -105,7 +105,7 @@ func TestALeaseLapses(t *testing.T) {
 
 // A lease starts when CatchUp is called, because ownership may change while the reply is
 // in flight.
-func TestALeaseCountsFromTheQuestion(t *testing.T) {
+func TestLeaseStartsAtCatchUpCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLease(func(context.Context) error { <-time.After(3 * time.Second); return nil }, 5*time.Second)
 		if err := l.renew(t.Context()); err != nil {
@@ -117,7 +117,7 @@ func TestALeaseCountsFromTheQuestion(t *testing.T) {
 	})
 }
 
-func TestManyHoldOneLease(t *testing.T) {
+func TestLeaseIsSharedByHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &heard{}
 		l := newLease(h.catchUp, 5*time.Second)

@@ -42,7 +42,7 @@ func TestMayWork(t *testing.T) {
 }
 
 // If ownership moves away and back between two reconciliations, the old actor is stale.
-func TestAChildIsOfOneEpoch(t *testing.T) {
+func TestChildActorIsBoundToEpoch(t *testing.T) {
 	t.Parallel()
 	k := &child{item: item{created: 3, epoch: 1}}
 	for _, c := range []struct {

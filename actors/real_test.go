@@ -286,7 +286,7 @@ func TestSynchronizeImportsWhatRuns(t *testing.T) {
 }
 
 // Programs use a tag's socket for all sources on the tag.
-func TestTheTagLeadsToWhatItsSourcesUse(t *testing.T) {
+func TestTagSocketFollowsSources(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	b := newBed(t, m).start()
@@ -354,7 +354,7 @@ func TestRedisGauges(t *testing.T) {
 }
 
 // Every member restarts, the master after a handover, while a client keeps writing.
-func TestDeletedSocketsAreMadeAnew(t *testing.T) {
+func TestDeletedSocketsAreRecreated(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	b := newBed(t, m).start()

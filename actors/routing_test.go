@@ -52,7 +52,7 @@ func (b *bed) entry(name wire.ClusterName, metadata string) string {
 		m.Host, m.SentinelPort, name, m.Port, m.Host, name, metadata)
 }
 
-func TestWritersHearOfEveryChange(t *testing.T) {
+func TestWritersAreNotifiedOfEveryChange(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
@@ -82,7 +82,7 @@ func TestWritersHearOfEveryChange(t *testing.T) {
 	hear(t, onAlpha, `{"command":"remove","payload":["node-1"]}`)
 }
 
-func TestTheLastClusterTellsOfTheEnd(t *testing.T) {
+func TestLastClusterPublishesRemoval(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
@@ -103,7 +103,7 @@ func TestTheLastClusterTellsOfTheEnd(t *testing.T) {
 	}
 }
 
-func TestARestartedAgentRepeatsWhatIs(t *testing.T) {
+func TestRestartedAgentRepublishesMappings(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	b := newBed(t, m).start()

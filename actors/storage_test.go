@@ -68,7 +68,7 @@ func (s *store) disk(id wire.FrameDBID) wire.PersistentInstance {
 
 // A pinned instance is taken over only for removal. Its node deletes the files when it
 // returns.
-func TestADiskStaysOnItsNode(t *testing.T) {
+func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
 		b1.start()
@@ -118,7 +118,7 @@ func TestADiskStaysOnItsNode(t *testing.T) {
 }
 
 // A draining node keeps pinned instances and hands over external ones.
-func TestADrainingNodeKeepsItsDisk(t *testing.T) {
+func TestDrainingNodeKeepsPinnedInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
 		b1.store.must(t,
@@ -144,7 +144,7 @@ func TestADrainingNodeKeepsItsDisk(t *testing.T) {
 	})
 }
 
-func TestADiskThatCannotBeRemovedSaysWhy(t *testing.T) {
+func TestStorageRemovalFailureIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaulty()
 		b := newBed(t, d).start()
@@ -166,7 +166,7 @@ func TestADiskThatCannotBeRemovedSaysWhy(t *testing.T) {
 }
 
 // A crashing storage actor is reported and does not affect others.
-func TestACrashOfADiskHarmsNobodyElse(t *testing.T) {
+func TestStorageActorCrashIsIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaulty()
 		d.onObserve(disk("corpus"), func() error { panic("a fault of ours") })

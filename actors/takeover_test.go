@@ -26,8 +26,8 @@ func pair(t *testing.T) (b1, b2 *bed, d1, d2 *faulty) {
 	return r.join(t, s, node, d1), r.join(t, s, second, d2), d1, d2
 }
 
-// TestAnOwnerIsNamedAtOnce: no tick has to pass.
-func TestAnOwnerIsNamedAtOnce(t *testing.T) {
+// TestOwnerIsAssignedImmediately: no tick has to pass.
+func TestOwnerIsAssignedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBed(t, newFaulty()).start()
 		synctest.Wait()
@@ -68,7 +68,7 @@ func TestSynchronizeWaitsForAnOwner(t *testing.T) {
 }
 
 // A node-bound cluster is imported only if this node carries its tag.
-func TestOnlyWhatCanStayIsImported(t *testing.T) {
+func TestImportRequiresMatchingTag(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
 	b := newBed(t, d).start()
@@ -87,9 +87,9 @@ func TestOnlyWhatCanStayIsImported(t *testing.T) {
 	}
 }
 
-// TestTwoNodesNeverActAtOnce cuts the owner off from the leader: it does not
+// TestOwnersNeverActConcurrently cuts the owner off from the leader: it does not
 // know that another takes over, and goes on running.
-func TestTwoNodesNeverActAtOnce(t *testing.T) {
+func TestOwnersNeverActConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
 		b1.start()
@@ -142,9 +142,9 @@ func TestTwoNodesNeverActAtOnce(t *testing.T) {
 	})
 }
 
-// TestAnOwnerThatAnswersKeepsItsClusters: gossip is split, as while agents have
+// TestReachableOwnerKeepsItsClusters: gossip is split, as while agents have
 // different keys, and the owner is well.
-func TestAnOwnerThatAnswersKeepsItsClusters(t *testing.T) {
+func TestReachableOwnerKeepsItsClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, d2 := pair(t)
 		b1.start()
@@ -171,7 +171,7 @@ func TestAnOwnerThatAnswersKeepsItsClusters(t *testing.T) {
 	})
 }
 
-func TestANewLeaderMeasuresGraceAnew(t *testing.T) {
+func TestNewLeaderRestartsGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, _ := pair(t)
 		b1.create("alpha", spec(1))
@@ -191,7 +191,7 @@ func TestANewLeaderMeasuresGraceAnew(t *testing.T) {
 	})
 }
 
-func TestAClusterThatNobodyCanTakeSaysWhy(t *testing.T) {
+func TestUnassignableClusterReportsReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, _ := pair(t)
 		b1.store.must(t, state.DrainNode{Name: second, Draining: true})
@@ -218,7 +218,7 @@ func TestAClusterThatNobodyCanTakeSaysWhy(t *testing.T) {
 
 // Only recorded leftovers are removed. An unknown cluster may hold the only copy of some
 // frames.
-func TestOnlyWhatIsCertainlyNotOursIsEnded(t *testing.T) {
+func TestCleanupRemovesOnlyRecordedLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, d1, _ := pair(t)
 		for _, name := range []wire.ClusterName{"alpha", "gone", "theirs", "unknown"} {
@@ -251,7 +251,7 @@ func TestOnlyWhatIsCertainlyNotOursIsEnded(t *testing.T) {
 }
 
 // A returning owner first removes its stale copy of the cluster.
-func TestAnOwnerAnewCleansUpFirst(t *testing.T) {
+func TestReturningOwnerCleansUpFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, _, d1, _ := pair(t)
 		b1.create("alpha", spec(1))
@@ -277,7 +277,7 @@ func TestAnOwnerAnewCleansUpFirst(t *testing.T) {
 }
 
 // Two nodes run real Redis servers. The owner's agent stops while its Redis keeps running.
-func TestAnotherNodeTakesOver(t *testing.T) {
+func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
 	t.Parallel()
 	s, r := newStore(), newRing()
 	m1, m2 := newMachine(t), newMachineOf(t, second)
