@@ -100,9 +100,9 @@ func TestBlocksNeverOverlap(t *testing.T) {
 	})
 }
 
-// TestMemoryIsWellUsed: with an eighth to spare there is always room for frames of
+// TestArenaLimitsFragmentation: with an eighth to spare there is always room for frames of
 // several sizes, in whatever order they end.
-func TestMemoryIsWellUsed(t *testing.T) {
+func TestArenaLimitsFragmentation(t *testing.T) {
 	const limit = 8 * SegmentSize
 	a := New(limit)
 	for size := a.Plan(); size > 0; size = a.Plan() {
