@@ -63,7 +63,7 @@ func exchange(t *testing.T, socket string, packets ...[]byte) []byte {
 	return answer[:n]
 }
 
-func TestProgramsThatSayTheWrongThing(t *testing.T) {
+func TestServerHandlesInvalidRequests(t *testing.T) {
 	socket := filepath.Join(proctest.TempDir(t), "a")
 	server, err := Listen(socket, newStore(t), nil)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestProgramsThatSayTheWrongThing(t *testing.T) {
 }
 
 // Unneeded segments are closed, unless they hold a frame.
-func TestMemoryThatIsNotNeededGoesBack(t *testing.T) {
+func TestUnneededSegmentsAreClosed(t *testing.T) {
 	s := newStore(t)
 	grow := func() {
 		t.Helper()
