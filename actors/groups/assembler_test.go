@@ -10,7 +10,7 @@ import (
 
 // A new source is delayed only briefly and does not delay others, however many keys are
 // set meanwhile.
-func TestANewSourceHoldsNobodyUp(t *testing.T) {
+func TestNewSourceDelaysNoOtherSource(t *testing.T) {
 	h := newAssembler(func() Sources { return Sources{"old": {}, "new": {}} })
 	now := time.UnixMilli(1_700_000_000_000)
 	set := func(source wire.SourceID, n int) (ready int) {
@@ -41,7 +41,7 @@ func TestANewSourceHoldsNobodyUp(t *testing.T) {
 }
 
 // Frames that were written while notifications were disabled are still found.
-func TestMessagesThatWereSwitchedOff(t *testing.T) {
+func TestAssemblerFindsFramesAfterDisabledNotifications(t *testing.T) {
 	b := newBed(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 10})
@@ -58,7 +58,7 @@ func TestMessagesThatWereSwitchedOff(t *testing.T) {
 }
 
 // Each frame has a new size, and its count is named first.
-func TestSizesThatKeepChanging(t *testing.T) {
+func TestAssemblerHandlesChangingSizes(t *testing.T) {
 	h := newAssembler(func() Sources { return Sources{"crops": {}} })
 	h.sizes["crops"] = []string{"0x0"}
 	for n := range 1000 {

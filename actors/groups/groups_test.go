@@ -69,7 +69,7 @@ func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeConsumedIsRefused(t *testing.T) {
+func TestInvalidConsumersAreRefused(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.mapSource("plain", `{}`)
@@ -150,7 +150,7 @@ func TestSourcesAreSharedAndMoveOnlyWhenTheyMust(t *testing.T) {
 	}
 }
 
-func TestAConsumerGoesOnAfterItsAgent(t *testing.T) {
+func TestConsumerResumesAfterAgentLoss(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -180,7 +180,7 @@ func TestAConsumerGoesOnAfterItsAgent(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNewestFrameWaits(t *testing.T) {
+func TestGroupKeepsOnlyNewestFrame(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -200,7 +200,7 @@ func TestOnlyTheNewestFrameWaits(t *testing.T) {
 }
 
 // As after a failover to a replica that had not heard of the acknowledgement.
-func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
+func TestLostAcknowledgementIsUndone(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -223,7 +223,7 @@ func TestAnAcknowledgementThatWasLostIsUndone(t *testing.T) {
 	}
 }
 
-func TestAnAnswerIsBoundedInBytes(t *testing.T) {
+func TestResponseSizeIsBounded(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()

@@ -52,7 +52,7 @@ func (s *served) add(into any) {
 
 const hello = `{"consumer":"ABCDEFGHIJKLMNOP","sources":["cam-1"],"keep_last":10}`
 
-func TestAConsumerThatDiesWhileItWaitsIsNoticed(t *testing.T) {
+func TestConsumerDeathDuringWaitIsDetected(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	s := b.connect()
@@ -67,7 +67,7 @@ func TestAConsumerThatDiesWhileItWaitsIsNoticed(t *testing.T) {
 	}
 }
 
-func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
+func TestRequestEndsPreviousWait(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -95,7 +95,7 @@ func TestARequestEndsTheWaitOfTheOneBefore(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoRequestIsRefused(t *testing.T) {
+func TestMalformedRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	for line, field := range map[string]string{

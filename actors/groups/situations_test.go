@@ -73,7 +73,7 @@ func TestGroupGetsFramesSpooledForEmptiedCluster(t *testing.T) {
 	b.clean(b.want(c, span(2, 20)...))
 }
 
-func TestSubscriptionThatNobodyAsksForEnds(t *testing.T) {
+func TestUnusedSubscriptionEnds(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1", "cam-2")
 	b.join(recorder("cam-1", "cam-2")).Close(false)

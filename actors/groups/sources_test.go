@@ -41,7 +41,7 @@ func TestGroupsMoveWithTheirSource(t *testing.T) {
 	b.want(back, span(1, 30)...)
 }
 
-func TestAMoveThatWouldChangeAGroupIsRefused(t *testing.T) {
+func TestMoveThatChangesGroupIsRefused(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.another("c2", "t1", 1).mapSource("cam-2", withGroups)
@@ -52,7 +52,7 @@ func TestAMoveThatWouldChangeAGroupIsRefused(t *testing.T) {
 	}
 }
 
-func TestAConsumerStaysWithOneCopy(t *testing.T) {
+func TestConsumerStaysWithOneCopy(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t2"}}})
@@ -68,7 +68,7 @@ func TestAConsumerStaysWithOneCopy(t *testing.T) {
 }
 
 // A source writes before the consumer has learnt of it, and another one is unmapped.
-func TestTheFirstFramesOfANewSourceAreAccountedFor(t *testing.T) {
+func TestNewSourceFirstFramesAreAccountedFor(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "gone")
 	c := b.join(wire.Consume{Sources: []string{"gone", "cam-*"}, KeepLast: 100})
@@ -92,7 +92,7 @@ func TestGroupsEndAfterTheLastSourceIsUnmapped(t *testing.T) {
 	b.awaitKeys("framedb:group:*", 0)
 }
 
-func TestAnUnmappedSourceLeavesItsGroupsWhenDrained(t *testing.T) {
+func TestUnmappedSourceLeavesGroupsWhenDrained(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 100})
@@ -111,7 +111,7 @@ func TestAnUnmappedSourceLeavesItsGroupsWhenDrained(t *testing.T) {
 	b.awaitKeys("*cam-1*", 0)
 }
 
-func TestAHistoryOfSeveralFrames(t *testing.T) {
+func TestGroupHistoryHoldsSeveralFrames(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.mapSource("cam-1", `{"groups":true,"ref_count":1,"history":5}`)

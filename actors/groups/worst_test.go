@@ -14,7 +14,7 @@ import (
 
 // A decoder always crashes on the fourth of eight frames. That frame fails without
 // blocking the others.
-func TestOneFrameThatKillsItsReaders(t *testing.T) {
+func TestFrameThatCrashesConsumersFailsAlone(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -82,7 +82,7 @@ func TestOneFrameThatKillsItsReaders(t *testing.T) {
 
 // A consumer that exceeds AckWithin loses its frames and sources, and rejoins with its
 // next request.
-func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
+func TestConsumerLosesFramesAfterAckTimeout(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	b.keep()
@@ -111,7 +111,7 @@ func TestAConsumerThatDoesNotAcknowledgeInTime(t *testing.T) {
 }
 
 // A recorder misses five minutes at 25 frames a second, and later more than ten.
-func TestARecorderThatIsAway(t *testing.T) {
+func TestGroupBacklogDuringRecorderOutage(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 3000}
@@ -145,7 +145,7 @@ func TestARecorderThatIsAway(t *testing.T) {
 
 // A model takes 100 ms for a batch of eight cameras at 25 frames a second. After a second
 // one camera slows down to a frame a second, and one is unplugged. The clock is simulated.
-func TestBatchesWaitForNoCamera(t *testing.T) {
+func TestBatchesDoNotWaitForSlowCamera(t *testing.T) {
 	t.Parallel()
 	cameras := []wire.SourceID{"slow", "unplugged", "a", "b", "c", "d", "e", "f"}
 	b := newBed(t, cameras...)
@@ -179,7 +179,7 @@ func TestBatchesWaitForNoCamera(t *testing.T) {
 
 // A tracker that always has pending frames still hands a camera to a new consumer. When
 // that one is killed, the tracker gets the camera back, with its frames in order.
-func TestABusyConsumerHandsSourcesOver(t *testing.T) {
+func TestBusyConsumerHandsOverSources(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1", "cam-2")
 	in := wire.Consume{Sources: []string{"cam-*"}, Group: "trackers", KeepLast: 100}
@@ -199,7 +199,7 @@ func TestABusyConsumerHandsSourcesOver(t *testing.T) {
 	b.want(busy, 2, 3)
 }
 
-func TestPendingTimeIsThatOfTheOldestFrame(t *testing.T) {
+func TestPendingTimeFollowsOldestFrame(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 100})
@@ -215,7 +215,7 @@ func TestPendingTimeIsThatOfTheOldestFrame(t *testing.T) {
 }
 
 // Redis comes back empty, and refuses the first attempts to join again.
-func TestAConsumerKeepsTryingToJoin(t *testing.T) {
+func TestConsumerRetriesJoin(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
@@ -240,7 +240,7 @@ func TestAConsumerKeepsTryingToJoin(t *testing.T) {
 	}
 }
 
-func TestADeadClusterHoldsUpNoOther(t *testing.T) {
+func TestDeadClusterBlocksNoOther(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, "cam-1")
 	far := b.another("c2", "t1", 1)
@@ -269,7 +269,7 @@ func TestADeadClusterHoldsUpNoOther(t *testing.T) {
 }
 
 // Dropped frames are reported even if the frame that carried their count lacks the size.
-func TestNoDropIsSilent(t *testing.T) {
+func TestDropsAreAlwaysReported(t *testing.T) {
 	t.Parallel()
 	const source = "pread" // with the letter of a counter before it, this is "spread"
 	b := newBed(t, source)
