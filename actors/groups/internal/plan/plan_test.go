@@ -127,7 +127,7 @@ func TestTrackerMatchesWholePlans(t *testing.T) {
 	})
 }
 
-func TestTrackerWorkIsThatOfTheChange(t *testing.T) {
+func TestTrackerCostIsProportionalToChange(t *testing.T) {
 	const groups = 50
 	allocations := func(sources int) float64 {
 		l, tracker := newLog(), plan.NewTracker("a1")
