@@ -54,7 +54,7 @@ func heapAllocated() uint64 {
 
 // All entrances and the spool carry more than the limit at once (issue 16.12). The test
 // is not parallel because it measures the heap.
-func TestAllEntrancesShareOneBound(t *testing.T) {
+func TestIngestPathsShareMemoryLimit(t *testing.T) {
 	const bound, one, each = 24 << 20, 5_000_000, 5
 	b := newBed(t, func(c *Config) { c.MemoryBytes = bound })
 	b.service.memory.patience = time.Hour
@@ -124,7 +124,7 @@ func asError(e *wire.Error) error {
 }
 
 // Partly read pictures must not deadlock when together they hold all memory.
-func TestPicturesThatGrowDoNotWaitForEachOther(t *testing.T) {
+func TestGrowingPicturesDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.MemoryBytes = 1 << 20 })
 	var work sync.WaitGroup
@@ -139,7 +139,7 @@ func TestPicturesThatGrowDoNotWaitForEachOther(t *testing.T) {
 	b.memoryIsReleased()
 }
 
-func TestAnOversizedFrameOfAStreamNeedsNoMemory(t *testing.T) {
+func TestOversizedStreamFrameNeedsNoMemory(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	huge := ingest.Frame{Sizes: []ingest.Size{{Name: "1x1", Data: make([]byte, wire.MaxFrame+1)}}}

@@ -11,7 +11,7 @@ import (
 
 // Frames, growing pictures and drains compete at random. All must finish, and frames up
 // to a quarter of the limit must never exceed it.
-func TestTheBudgetHoldsAndNeverDeadlocks(t *testing.T) {
+func TestBudgetHoldsWithoutDeadlock(t *testing.T) {
 	const limit = 1000
 	for largest, bound := range map[int64]int64{limit / 4: limit, 2 * limit: limit*3/4 + 3*2*limit} {
 		synctest.Test(t, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestTheBudgetHoldsAndNeverDeadlocks(t *testing.T) {
 }
 
 // Frames in memory may wait for room in the spool, so they must not block a drain forever.
-func TestADrainProceedsWhenMemoryStaysFull(t *testing.T) {
+func TestDrainProceedsWhenMemoryStaysFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBudget(1000)
 		b.try(750)
@@ -57,7 +57,7 @@ func TestADrainProceedsWhenMemoryStaysFull(t *testing.T) {
 	})
 }
 
-func TestAFrameThatFitsIsNotRefusedBehindALargeOne(t *testing.T) {
+func TestSmallFrameIsNotRefusedBehindLargeOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBudget(1000)
 		b.try(500)
@@ -72,7 +72,7 @@ func TestAFrameThatFitsIsNotRefusedBehindALargeOne(t *testing.T) {
 }
 
 // A camera that pauses inside a picture keeps the share from ever being unused.
-func TestALargeFrameDoesNotWaitForAStalledSender(t *testing.T) {
+func TestLargeFrameDoesNotWaitForStalledSender(t *testing.T) {
 	for _, size := range []int64{745, 800, 2000} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBudget(1000)

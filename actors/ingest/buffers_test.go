@@ -18,7 +18,7 @@ func TestCapacity(t *testing.T) {
 	}
 }
 
-func TestThePoolReusesAndUnmapsBuffers(t *testing.T) {
+func TestPoolReusesAndUnmapsBuffers(t *testing.T) {
 	p := bufferPool{limit: 8 << 20}
 	b := p.get(5)
 	copy(b.data, "frame")
@@ -42,9 +42,9 @@ func TestThePoolReusesAndUnmapsBuffers(t *testing.T) {
 	}
 }
 
-// TestBuffersOfFramesThatWaitAreNotUsed acknowledges frames long before they are
+// TestPendingFrameBuffersAreNotReused acknowledges frames long before they are
 // written, from memory and by way of the spool.
-func TestBuffersOfFramesThatWaitAreNotUsed(t *testing.T) {
+func TestPendingFrameBuffersAreNotReused(t *testing.T) {
 	t.Parallel()
 	const frames = 60
 	for name, spill := range map[string]time.Duration{"memory": time.Minute, "spool": time.Millisecond} {
@@ -87,7 +87,7 @@ func TestBuffersOfFramesThatWaitAreNotUsed(t *testing.T) {
 }
 
 // A slow write can succeed, and release its frames, while they wait for room in the spool.
-func TestAReleasedFrameIsNotQueuedAgain(t *testing.T) {
+func TestReleasedFrameIsNotRequeued(t *testing.T) {
 	waiting := &entry{}
 	l := partition{spooling: true, full: wire.ErrDiskFull, spill: []*entry{{finished: true}, waiting}}
 	if l.drainsLocked(false); len(l.queue) != 1 || l.queue[0] != waiting {

@@ -33,7 +33,7 @@ type plainFile struct{ *os.File }
 func (f plainFile) Datasync() error { return f.Sync() }
 
 // Producers get ErrDiskFull, unless their frames do not need the disk.
-func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
+func TestDiskFullErrorIsTypedAndClears(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	b := newBed(t, func(c *Config) {
@@ -90,7 +90,7 @@ func TestAFullDiskIsTypedAndEndsByItself(t *testing.T) {
 }
 
 // A spool that cannot be opened does not block writes to a healthy instance.
-func TestASpoolThatCannotBeOpened(t *testing.T) {
+func TestSpoolOpenFailureDoesNotBlockWrites(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	blocked := filepath.Dir(spoolOf(b.cfg.SpoolDir, partitionKey{source, OfTag("rack-1")}))

@@ -8,9 +8,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestAQueueDrainsWhenRedisIsFull: its elements may be what fills it. Frames go to
+// TestQueueDrainsWhenRedisIsFull: its elements may be what fills it. Frames go to
 // the agent's disk then, and producers can push again.
-func TestAQueueDrainsWhenRedisIsFull(t *testing.T) {
+func TestQueueDrainsWhenRedisIsFull(t *testing.T) {
 	t.Parallel()
 	for kind, add := range queueKinds(t) {
 		t.Run(string(kind), func(t *testing.T) {

@@ -35,7 +35,7 @@ func TestFramesAreWrittenWhole(t *testing.T) {
 	}
 }
 
-func TestSettingsSayWhatIsKept(t *testing.T) {
+func TestSettingsSelectStoredData(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	seven, two, none := int64(7), int64(2), int64(0)
@@ -70,7 +70,7 @@ func TestSettingsSayWhatIsKept(t *testing.T) {
 	}
 }
 
-func TestOneBadFrameIsNamedAndTheOthersAreStored(t *testing.T) {
+func TestInvalidFrameFailsAlone(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	less := int64(-1)
@@ -117,7 +117,7 @@ func TestOneBadFrameIsNamedAndTheOthersAreStored(t *testing.T) {
 	b.memoryIsReleased()
 }
 
-func TestARetryStoresOneFrameAndOneCount(t *testing.T) {
+func TestRetryStoresFrameAndCountOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	f := frame(source, 1)
@@ -168,7 +168,7 @@ func TestFramesWithoutAKeyAreNumbered(t *testing.T) {
 	}
 }
 
-func TestManyProducersOfManySources(t *testing.T) {
+func TestConcurrentProducersKeepSourceOrder(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	g := &gate{Destination: b.memory}
@@ -208,7 +208,7 @@ func TestManyProducersOfManySources(t *testing.T) {
 	b.nothingDropped()
 }
 
-func TestWhatReceivedPromises(t *testing.T) {
+func TestReceivedLevelGuarantees(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
@@ -225,7 +225,7 @@ func TestWhatReceivedPromises(t *testing.T) {
 	b.eventually("it is written", func() error { return b.has(frame(source, 1), "1") })
 }
 
-func TestACallThatEndsEarly(t *testing.T) {
+func TestCallEndsEarly(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.SpillAfter = time.Hour })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
@@ -245,7 +245,7 @@ func TestACallThatEndsEarly(t *testing.T) {
 	}
 }
 
-func TestLifeInTheSpool(t *testing.T) {
+func TestFramesExpireInSpool(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	b.redis.Servers[0].Kill()
@@ -269,7 +269,7 @@ func TestLifeInTheSpool(t *testing.T) {
 	}
 }
 
-func TestARefusedFrameDoesNotHoldUpOthers(t *testing.T) {
+func TestRefusedFrameDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	picky := pickyDestination{b.memory, frame(source, 3).Key.String()}

@@ -68,7 +68,7 @@ func (w *watched) names(dir string) []string {
 }
 
 // A file is ingested only after its recorder closes it, and then completely.
-func TestARecorderIsNotCutOff(t *testing.T) {
+func TestDirInputWaitsForRecorderToClose(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{}, nil)
 	f, err := os.Create(filepath.Join(w.path, "cam.mjpeg"))
@@ -94,7 +94,7 @@ func TestARecorderIsNotCutOff(t *testing.T) {
 }
 
 // An upload may close its file and resume later.
-func TestAnUploadMayGoOn(t *testing.T) {
+func TestDirInputAllowsResumedUpload(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{After: AfterMove}, nil)
 	img := picture()
@@ -135,7 +135,7 @@ func (m *meanwhile) Store(ctx context.Context, partition frames.Lane, opts frame
 }
 
 // Frames appended during ingestion are stored next, and earlier ones are not stored twice.
-func TestWhatIsAddedComesNext(t *testing.T) {
+func TestDirInputStoresAppendedFramesOnce(t *testing.T) {
 	t.Parallel()
 	for name, memory := range map[string]int64{"whole": 0, "in pieces": 1 << 10} {
 		t.Run(name, func(t *testing.T) {
@@ -158,7 +158,7 @@ func TestWhatIsAddedComesNext(t *testing.T) {
 }
 
 // Moving preserves subfolders and never replaces a file of the same name.
-func TestOriginalsAreKept(t *testing.T) {
+func TestDirInputKeepsOriginals(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{After: AfterMove, Subfolders: true}, nil)
 	for n := range 3 {
@@ -175,7 +175,7 @@ func TestOriginalsAreKept(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreLeftAloneAreTold(t *testing.T) {
+func TestDirInputReportsSkippedFiles(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{Glob: "*.png"}, nil)
 	w.write("a.png.part", nil, 0)
@@ -206,7 +206,7 @@ func (w *watched) duringStore(f func()) {
 }
 
 // rsync --inplace and FTP clients set a file's time after they close it.
-func TestSettingTheTimeDoesNotMakeAFileBad(t *testing.T) {
+func TestDirInputToleratesChangedFileTime(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{}, nil)
 	w.duringStore(func() { os.Chtimes(filepath.Join(w.path, "a.png"), time.Time{}, time.Unix(1e9, 0)) })
@@ -215,7 +215,7 @@ func TestSettingTheTimeDoesNotMakeAFileBad(t *testing.T) {
 	w.fetched(1)
 }
 
-func TestAReopenedFileIsNotDeleted(t *testing.T) {
+func TestDirInputKeepsReopenedFile(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{}, nil)
 	var recorder *os.File
@@ -229,7 +229,7 @@ func TestAReopenedFileIsNotDeleted(t *testing.T) {
 	w.fetched(2)
 }
 
-func TestAFileReplacedAtTheLastMomentStays(t *testing.T) {
+func TestDirInputKeepsReplacedFile(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, Input{}, nil)
 	w.write("a.png", picture(), 0)

@@ -4,9 +4,9 @@ import (
 	"testing"
 )
 
-// TestTheAgentsOwnFilesAreNoFrames: they would be moved away, or replaced by what
+// TestDirInputIgnoresAgentFiles: they would be moved away, or replaced by what
 // is moved there.
-func TestTheAgentsOwnFilesAreNoFrames(t *testing.T) {
+func TestDirInputIgnoresAgentFiles(t *testing.T) {
 	t.Parallel()
 	own, other := t.TempDir(), t.TempDir()
 	service := &Service{cfg: Config{Keeps: func(dir string) bool { return dir == own }}}

@@ -17,7 +17,7 @@ import (
 )
 
 // The next owner reclaims a dead agent's elements, but only after claimIdle.
-func TestWhatADeadAgentTookIsTakenOver(t *testing.T) {
+func TestQueueInputReclaimsFromDeadAgent(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	ctx, rdb := t.Context(), b.rdb()
@@ -70,7 +70,7 @@ func TestWhatADeadAgentTookIsTakenOver(t *testing.T) {
 
 // An element without a key is stored once after a crash, and two equal elements are two
 // frames.
-func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
+func TestQueueInputStoresKeylessElementOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	ctx, rdb := t.Context(), b.rdb()
@@ -107,7 +107,7 @@ func TestAnElementWithoutAKeyIsTakenOnce(t *testing.T) {
 
 // A file that cannot be moved is not stored again, even after its tokens expire, and does
 // not block other files.
-func TestAFileThatStaysIsTakenOnce(t *testing.T) {
+func TestDirInputStoresUnmovableFileOnce(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	dir := t.TempDir()
@@ -159,7 +159,7 @@ func (c *clock) now() time.Time      { return c.time }
 func (c *clock) add(d time.Duration) { c.time = c.time.Add(d) }
 
 // An unreadable file does not block others, and is ingested once it is readable.
-func TestAFileThatCannotBeRead(t *testing.T) {
+func TestDirInputRetriesUnreadableFile(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	dir := t.TempDir()

@@ -75,7 +75,7 @@ func (b *bed) length(key string, want int64) {
 	})
 }
 
-func TestAFetcherTellsHowItGetsOn(t *testing.T) {
+func TestFetcherReportsStatus(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	dir := filepath.Join(t.TempDir(), "in")
@@ -105,7 +105,7 @@ func TestAFetcherTellsHowItGetsOn(t *testing.T) {
 	})
 }
 
-func TestAListIsAQueue(t *testing.T) {
+func TestQueueInputReadsList(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	rdb := b.rdb()
@@ -146,9 +146,9 @@ func queueKinds(t *testing.T) map[InputKind]func(*redis.Client, string) error {
 	}
 }
 
-// TestAQueueIsReadAgainAfterItsServerWasDown: Redis comes back as another
+// TestQueueInputResumesAfterServerRestart: Redis comes back as another
 // process at the same address, while the fetcher has a connection to the first.
-func TestAQueueIsReadAgainAfterItsServerWasDown(t *testing.T) {
+func TestQueueInputResumesAfterServerRestart(t *testing.T) {
 	t.Parallel()
 	for kind, add := range queueKinds(t) {
 		t.Run(string(kind), func(t *testing.T) {
@@ -167,7 +167,7 @@ func TestAQueueIsReadAgainAfterItsServerWasDown(t *testing.T) {
 	}
 }
 
-func TestAStreamIsAQueue(t *testing.T) {
+func TestQueueInputReadsStream(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	rdb := b.rdb()
@@ -216,7 +216,7 @@ func TestAStreamIsAQueue(t *testing.T) {
 	}
 }
 
-func TestADirectoryIsWatched(t *testing.T) {
+func TestDirInputWatchesDirectory(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	dir := t.TempDir()
@@ -348,7 +348,7 @@ func TestFromImages(t *testing.T) {
 	}
 }
 
-func TestAStreamWaitsForMemory(t *testing.T) {
+func TestStreamWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.MemoryBytes = 20_000; c.SpoolDir = "" })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}

@@ -113,9 +113,9 @@ func (r *reader) readAll() {
 	}
 }
 
-// TestKilledAtAnyPoint kills the process in the middle of spool writes, drains
+// TestIngestSurvivesKillAtAnyPoint kills the process in the middle of spool writes, drains
 // and batches: what was acknowledged as durable or master is read once.
-func TestKilledAtAnyPoint(t *testing.T) {
+func TestIngestSurvivesKillAtAnyPoint(t *testing.T) {
 	t.Parallel()
 	const lives = 100
 	dir := t.TempDir()

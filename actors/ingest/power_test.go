@@ -49,7 +49,7 @@ func (d *slowDisk) left() map[string][]byte {
 }
 
 // Durable frames survive a power cut, which discards all unsynced data.
-func TestAPowerCut(t *testing.T) {
+func TestDurableFramesSurvivePowerCut(t *testing.T) {
 	t.Parallel()
 	disk := &slowDisk{synced: map[string][]byte{}}
 	b := newBed(t, func(c *Config) { c.open = disk.open })

@@ -14,7 +14,7 @@ type interruptiblePipe struct{ *io.PipeReader }
 func (p interruptiblePipe) Interrupt() { p.Close() }
 
 // A sender may wait for each result before it sends the next frame.
-func TestAFailedStreamDoesNotWaitForItsSender(t *testing.T) {
+func TestFailedStreamDoesNotWaitForSender(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	r, w := io.Pipe()

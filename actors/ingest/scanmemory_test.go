@@ -15,7 +15,7 @@ import (
 )
 
 // The cut picture borrows memory beyond the budget, and the whole ones lie in its buffer.
-func TestAStreamRecoversWhileMemoryIsFull(t *testing.T) {
+func TestStreamRecoversWhileMemoryIsFull(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.MemoryBytes = 64 << 10 })
 	stream := slices.Concat([]byte("P5 1000 1000 255\n"), make([]byte, 200_000), bytes.Repeat(picture(), 3))

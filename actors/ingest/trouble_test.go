@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-func TestADestinationThatIsDown(t *testing.T) {
+func TestIngestWithDestinationDown(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	g := &gate{Destination: b.memory}
@@ -73,7 +73,7 @@ func TestADestinationThatIsDown(t *testing.T) {
 	b.nothingDropped()
 }
 
-func TestADestinationThatIsSlow(t *testing.T) {
+func TestIngestWithSlowDestination(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.SpillAfter = 100 * time.Millisecond })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
@@ -138,7 +138,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestWithoutASpool(t *testing.T) {
+func TestIngestWithoutSpool(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.SpoolDir = "" })
 	r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, 1)}, Options{Level: durable})
@@ -154,7 +154,7 @@ func TestWithoutASpool(t *testing.T) {
 	b.take(master, frame(source, 1))
 }
 
-func TestAFullSpoolRefusesAndEndsByItself(t *testing.T) {
+func TestFullSpoolRefusesAndRecovers(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.SpoolBytes = 50_000 })
 	b.redis.Servers[0].Kill()
@@ -193,7 +193,7 @@ func TestAFullSpoolRefusesAndEndsByItself(t *testing.T) {
 	b.nothingDropped()
 }
 
-func TestWhatIsInMemoryAtTheEnd(t *testing.T) {
+func TestShutdownHandlesFramesInMemory(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.FlushFor = 50 * time.Millisecond; c.SpillAfter = time.Hour })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
@@ -235,7 +235,7 @@ func (r *late) Route(s wire.SourceID) (Route, error) {
 }
 
 // A call admitted before shutdown gets a result, whether or not its partition already existed.
-func TestAnEndInTheMiddleOfACall(t *testing.T) {
+func TestShutdownAnswersAdmittedCalls(t *testing.T) {
 	t.Parallel()
 	for _, s := range []wire.SourceID{source, "cam-2"} {
 		t.Run(string(s), func(t *testing.T) {
@@ -309,7 +309,7 @@ func TestAnEndInTheMiddleOfACall(t *testing.T) {
 	}
 }
 
-func TestASourceThatMovesTakesItsSpoolAlong(t *testing.T) {
+func TestSpoolFollowsMovedSource(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, nil)
 	b.redis.Servers[0].Kill()
@@ -326,7 +326,7 @@ func TestASourceThatMovesTakesItsSpoolAlong(t *testing.T) {
 	}
 }
 
-func TestTwoTagsAreIndependent(t *testing.T) {
+func TestTagsAreIndependent(t *testing.T) {
 	t.Parallel()
 	b, other := newBed(t, nil), newBed(t, nil)
 	b.routes.set(source, Settings{}, b.target("rack-1"), other.target("rack-2"))
@@ -384,7 +384,7 @@ func TestReplicated(t *testing.T) {
 
 // A call that asks for too many replicas is refused. Frames spooled before a scale-down
 // still drain.
-func TestMoreReplicasThanThereAre(t *testing.T) {
+func TestReplicaRequirementExceedsCluster(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.ReplicaTimeout = 10 * time.Millisecond })
 	target := b.target("rack-1")
