@@ -98,7 +98,7 @@ func TestRouteFollowsTheStore(t *testing.T) {
 	}
 }
 
-func TestInputsAreThoseOfThisNode(t *testing.T) {
+func TestInputsBelongToLocalNode(t *testing.T) {
 	b := newBed(t)
 	b.do(state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{
 		Queue:     &wire.IngestQueue{Kind: wire.QueueStream, Cluster: "c1", Key: "q", Group: "g"},
@@ -117,7 +117,7 @@ func TestInputsAreThoseOfThisNode(t *testing.T) {
 }
 
 // A source that writes nowhere is in trouble before its first frame comes.
-func TestInputsTellOfTrouble(t *testing.T) {
+func TestInputsReportProblems(t *testing.T) {
 	b := newBed(t)
 	for _, f := range []*ingest.Fetcher{
 		{Source: "nobody", Input: ingest.Input{Kind: ingest.InputDirectory, Path: "/in"}},
