@@ -18,7 +18,7 @@ func crashed(t testing.TB, dir string) string {
 	return to
 }
 
-func TestATornRecordIsCutAtEveryByte(t *testing.T) {
+func TestTornRecordIsTruncatedAtAnyByte(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := open(t, dir, Config{})
@@ -101,7 +101,7 @@ func TestDamageCostsOneRecordAndIsReported(t *testing.T) {
 	closeIt(t, l)
 }
 
-func TestRecordsInsideOfPayloadsAreNotBelieved(t *testing.T) {
+func TestRecordsInsidePayloadsAreIgnored(t *testing.T) {
 	t.Parallel()
 	other := t.TempDir()
 	o := open(t, other, Config{})
@@ -127,7 +127,7 @@ func TestRecordsInsideOfPayloadsAreNotBelieved(t *testing.T) {
 	closeIt(t, l)
 }
 
-func TestAMissingSegmentIsReported(t *testing.T) {
+func TestMissingSegmentIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := open(t, dir, Config{SegmentBytes: 1})
@@ -147,7 +147,7 @@ func TestAMissingSegmentIsReported(t *testing.T) {
 	closeIt(t, l)
 }
 
-func TestALostDoneFileRepeatsAndLosesNothing(t *testing.T) {
+func TestLostDoneFileRepeatsRecordsWithoutLoss(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := open(t, dir, Config{SegmentBytes: 1})

@@ -44,7 +44,7 @@ func (f faultyFile) Datasync() error {
 	return f.File.Datasync()
 }
 
-func TestAFullDiskTakesNothingAndEndsByItself(t *testing.T) {
+func TestAppendFailsOnFullDiskAndRecovers(t *testing.T) {
 	t.Parallel()
 	for left := int64(0); left < 300; left += 7 {
 		var d disk
@@ -69,10 +69,10 @@ func TestAFullDiskTakesNothingAndEndsByItself(t *testing.T) {
 }
 
 // The test is not parallel: a process forked by another test briefly keeps removed files open.
-func TestARealFullDisk(t *testing.T) {
+func TestSpoolOnRealFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("a small disk cannot be mounted here (%v): TestAFullDiskTakesNothingAndEndsByItself shows the same with a file that fails", err)
+		t.Skipf("a small disk cannot be mounted here (%v): TestAppendFailsOnFullDiskAndRecovers shows the same with a file that fails", err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	l := open(t, filepath.Join(dir, "l"), Config{MinFree: -1, SegmentBytes: 100 << 10})
@@ -93,7 +93,7 @@ func TestARealFullDisk(t *testing.T) {
 	closeIt(t, l)
 }
 
-func TestWhatCannotBeSyncedIsNotTaken(t *testing.T) {
+func TestAppendFailsWhenSyncFails(t *testing.T) {
 	t.Parallel()
 	var d disk
 	d.left.Store(1 << 20)

@@ -61,10 +61,10 @@ func child(dir string) {
 	}
 }
 
-// TestKilledAtAnyPoint kills a process that appends and drains, again and
+// TestSpoolSurvivesKillAtAnyPoint kills a process that appends and drains, again and
 // again: what it said was appended is drained by it or by the next one, in
 // order, and at most the one batch again that was drained when it died.
-func TestKilledAtAnyPoint(t *testing.T) {
+func TestSpoolSurvivesKillAtAnyPoint(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	appended, drained, again := 0, 0, 0 // both count from 0: the next number

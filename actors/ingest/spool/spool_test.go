@@ -133,7 +133,7 @@ func TestRecordsComeInOrderUntilTheyAreDone(t *testing.T) {
 	}
 }
 
-func TestIndexesGoOnOverRestarts(t *testing.T) {
+func TestIndexesContinueAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for i := range uint64(5) {
@@ -150,7 +150,7 @@ func TestIndexesGoOnOverRestarts(t *testing.T) {
 	}
 }
 
-func TestSpaceComesBack(t *testing.T) {
+func TestSpaceIsReclaimed(t *testing.T) {
 	t.Parallel()
 	q := NewQuota(1 << 20)
 	dir := t.TempDir()
@@ -176,7 +176,7 @@ func TestSpaceComesBack(t *testing.T) {
 }
 
 // Acknowledged records in many small logs must not exhaust the shared quota.
-func TestManyLogsShareTheirRoom(t *testing.T) {
+func TestLogsShareQuota(t *testing.T) {
 	t.Parallel()
 	q := NewQuota(10_000)
 	for range 200 {
@@ -241,7 +241,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-func TestOneAppendsWhileAnotherDrains(t *testing.T) {
+func TestAppendAndDrainRunConcurrently(t *testing.T) {
 	t.Parallel()
 	const n = 2000
 	l := open(t, t.TempDir(), Config{SegmentBytes: 2000, OnDamage: func(d Damage) { t.Error(d) }})
