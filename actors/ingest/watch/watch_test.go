@@ -94,7 +94,7 @@ func (f *folder) skips() string {
 
 // An open file is incomplete however long its writer pauses. Its close event is noticed
 // without the clock advancing.
-func TestAFileThatSomebodyWritesIsNotComplete(t *testing.T) {
+func TestOpenFileIsIncomplete(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{})
 	before := f.create("before")
@@ -119,7 +119,7 @@ func TestAFileThatSomebodyWritesIsNotComplete(t *testing.T) {
 }
 
 // On network file systems, a file must stay unchanged for Quiet.
-func TestWhereNobodyTellsAFileHasToBeQuiet(t *testing.T) {
+func TestFileMustBeQuietWithoutEvents(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{remote: true})
 	f.write("a", "half")
@@ -135,7 +135,7 @@ func TestWhereNobodyTellsAFileHasToBeQuiet(t *testing.T) {
 	f.next("a")
 }
 
-func TestWhichFilesAreTold(t *testing.T) {
+func TestWatcherSelectsFiles(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{Pattern: "*.JPG", Subfolders: true, Except: []string{"done"}})
 	at := time.Now().Add(-time.Hour)
@@ -169,7 +169,7 @@ func TestWhichFilesAreTold(t *testing.T) {
 	}
 }
 
-func TestFilesThatWait(t *testing.T) {
+func TestWatcherTracksWaitingFiles(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{})
 	f.write("a", "x")
@@ -229,7 +229,7 @@ func BenchmarkFiles(b *testing.B) {
 }
 
 // The agent gets no lease on another user's file, so only events show that it is open.
-func TestAnotherUsersRecorderMayPause(t *testing.T) {
+func TestOpenFileOfOtherUserIsIncomplete(t *testing.T) {
 	t.Parallel()
 	f := open(t, Config{NoLeases: true})
 	f.next()
