@@ -6,7 +6,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestTheStableAddressWaitsForOlderAgents(t *testing.T) {
+func TestStableAddressWaitsForOlderAgents(t *testing.T) {
 	t.Parallel()
 	none, former, current := wire.Endpoint{}, redisAt(8), redisAt(9)
 	for _, c := range []struct {

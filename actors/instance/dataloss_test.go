@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestWhichMasterHasLostTheData(t *testing.T) {
+func TestMasterDataLossIsDetected(t *testing.T) {
 	now := time.Now()
 	seen := lossDetector{master: Info{Origin: Origin{RunID: "a", ReplID: "1"}}, holders: []string{"a", "b"}}
 	rebooted := lossDetector{downSince: now.Add(-time.Second)}

@@ -112,7 +112,7 @@ func TestPlanDemotes(t *testing.T) {
 	})
 }
 
-func TestReignLastsUntilTheOldMasterFollows(t *testing.T) {
+func TestMasterTenureLastsUntilOldMasterFollows(t *testing.T) {
 	t.Parallel()
 	in := well(3)
 	if got := MakePlan(*in).Reign; got != (Reign{redisAt(0), 3}) {

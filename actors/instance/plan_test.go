@@ -224,7 +224,7 @@ func TestPlanDeploys(t *testing.T) {
 	})
 }
 
-func TestPlanHealsNothingUnseen(t *testing.T) {
+func TestPlanRepairsNothingUnobserved(t *testing.T) {
 	t.Parallel()
 	run(t, []planCase{
 		{"the driver cannot see", 3, func(in *Input) {
@@ -359,7 +359,7 @@ func lostSocket(in *Input, ordinals ...int) {
 	}
 }
 
-func TestPlanMendsWhatRuns(t *testing.T) {
+func TestPlanRepairsRunningMembers(t *testing.T) {
 	t.Parallel()
 	const why = "member x-redis-node-%d needs a restart: its socket was deleted"
 	replica, master := fmt.Sprintf(why, 2), fmt.Sprintf(why, 0)
@@ -404,7 +404,7 @@ func TestPlanMendsWhatRuns(t *testing.T) {
 	})
 }
 
-func TestAMemberThatCannotSaveIsDegraded(t *testing.T) {
+func TestMemberThatCannotSaveIsDegraded(t *testing.T) {
 	t.Parallel()
 	run(t, []planCase{
 		{"its file", 2, func(in *Input) { in.Seen.Members[0].Info.Unsaved = "aof_last_write_status" },

@@ -73,7 +73,7 @@ func TestReportOfMembers(t *testing.T) {
 	}
 }
 
-func TestReportThatSaysNothingNewDiffersNot(t *testing.T) {
+func TestUnchangedReportDoesNotDiffer(t *testing.T) {
 	t.Parallel()
 	in := well(3)
 	r := MakePlan(*in).Report
@@ -93,7 +93,7 @@ func TestReportThatSaysNothingNewDiffersNot(t *testing.T) {
 	}
 }
 
-func TestUnseenKeepsWhatWasSeen(t *testing.T) {
+func TestFailedObservationKeepsReport(t *testing.T) {
 	t.Parallel()
 	in := well(2)
 	in.Stored = MakePlan(*in).Report.Instances
@@ -128,7 +128,7 @@ func TestObservedGeneration(t *testing.T) {
 	}
 }
 
-func TestBlame(t *testing.T) {
+func TestDegradedReason(t *testing.T) {
 	t.Parallel()
 	failure := wire.Errorf(wire.CodeUnavailable, "redis-server is not installed")
 	r := MakePlan(*well(3)).Report

@@ -12,7 +12,7 @@ import (
 )
 
 // A cached ruleBook returns the same rules as a new one.
-func TestRuleBookForgetsWhatChanged(t *testing.T) {
+func TestRuleCacheDropsChangedEntries(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		h, _ := atWork(t)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTheOnlyMemberRestartsWithTheHelpOfASecond(t *testing.T) {
+func TestSingleMemberRestartsWithSurgeMember(t *testing.T) {
 	t.Parallel()
 	outdated := func(in *Input) { lostSocket(in, 0) }
 	handedOver := func(in *Input) { promote(in, 1) }

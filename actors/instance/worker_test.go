@@ -81,7 +81,7 @@ func atWork(t *testing.T) (*hands, *worker) {
 }
 
 // A process that is suspended during a round may resume before any of its timers fires.
-func TestEachStepIsAskedFor(t *testing.T) {
+func TestRoundChecksOwnershipBeforeEachStep(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -112,7 +112,7 @@ func TestEachStepIsAskedFor(t *testing.T) {
 }
 
 // A round that loses ownership while it observes neither acts nor reports.
-func TestARoundEndsWithItsEpoch(t *testing.T) {
+func TestRoundEndsWithItsEpoch(t *testing.T) {
 	t.Parallel()
 	h, w := atWork(t)
 	ctx, cancel := context.WithCancel(t.Context())
