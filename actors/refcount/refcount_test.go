@@ -129,7 +129,7 @@ func sources() map[wire.SourceID]frames.SourceRule {
 	return map[wire.SourceID]frames.SourceRule{"cam-1": {Sizes: []string{"8x8"}}}
 }
 
-func TestTheServiceDoesAllThatWaits(t *testing.T) {
+func TestServiceProcessesAllPendingWork(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 1), t}
 	rdb, old := b.Master().Client(), b.old()
@@ -196,7 +196,7 @@ func differs(got, want map[string]float64) error {
 	return nil
 }
 
-func TestRetentionIsThatOfTheSource(t *testing.T) {
+func TestRetentionFollowsSource(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 1), t}
 	for n := range 20 {
@@ -216,7 +216,7 @@ func TestRetentionIsThatOfTheSource(t *testing.T) {
 
 // Two agents both act as the owner while producers push, and one of them restarts
 // repeatedly.
-func TestTwoAgentsAtOnceCountOnce(t *testing.T) {
+func TestConcurrentOwnersCountOnce(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 1), t}
 	rdb, old := b.Master().Client(), b.old()
@@ -248,7 +248,7 @@ func TestTwoAgentsAtOnceCountOnce(t *testing.T) {
 	b.wants("one use of each is left", map[int]string{0: "1", 1: "1", 2: "1", 3: "1"})
 }
 
-func TestTheServiceFollowsAFailover(t *testing.T) {
+func TestServiceFollowsFailover(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 3), t}
 	reg := prometheus.NewRegistry()
@@ -282,7 +282,7 @@ func TestTheServiceFollowsAFailover(t *testing.T) {
 	b.wants("another one is gone", map[int]string{1: "7"})
 }
 
-func TestMetricsThatAreTakenAreToldAtOnce(t *testing.T) {
+func TestMetricsConflictIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	b := bed{redistest.StartCluster(t, 1), t}
 	reg := prometheus.NewRegistry()

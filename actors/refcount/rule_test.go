@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 )
 
-func TestSizesAreThoseOfUse(t *testing.T) {
+func TestRuleSelectsUsableSizes(t *testing.T) {
 	t.Parallel()
 	for metadata, want := range map[string]string{
 		``:                "[]",
