@@ -73,7 +73,7 @@ func (r *rounds) end(o Outcome) { r.ends <- func() Outcome { return o } }
 
 // Any number of pokes during a round cause one more round. Round reports on a round that
 // started after the call.
-func TestPokesInARoundAreOneMore(t *testing.T) {
+func TestPokesDuringRoundCoalesce(t *testing.T) {
 	t.Parallel()
 	r := start(t)
 	<-r.began
@@ -104,7 +104,7 @@ func TestPokesInARoundAreOneMore(t *testing.T) {
 }
 
 // A panic is reported to waiting callers, and the supervisor restarts the actor.
-func TestACrashIsAnsweredAndTriedAgain(t *testing.T) {
+func TestRoundPanicIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
 	r := start(t)
 	<-r.began
@@ -127,7 +127,7 @@ func TestACrashIsAnsweredAndTriedAgain(t *testing.T) {
 }
 
 // The loss of ownership is reported and stops the loop.
-func TestGoneEndsTheRounds(t *testing.T) {
+func TestOwnershipLossEndsRounds(t *testing.T) {
 	t.Parallel()
 	r := start(t)
 	<-r.began
@@ -149,7 +149,7 @@ func TestGoneEndsTheRounds(t *testing.T) {
 }
 
 // The pause grows while there is always something to do, and not beyond Unready.
-func TestPausesGrowWhileThereIsSomethingToDo(t *testing.T) {
+func TestPausesGrowWhileWorkRemains(t *testing.T) {
 	t.Parallel()
 	l := New(Config[int]{Pauses: Pauses{Ready: time.Hour, Unready: time.Minute, Acted: 20 * time.Second}})
 	acted := Outcome{Acted: true}
