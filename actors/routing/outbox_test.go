@@ -46,7 +46,7 @@ func TestOutboxKeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestOutboxSendsAgainWhatWasMergedMeanwhile(t *testing.T) {
+func TestOutboxResendsMergedChanges(t *testing.T) {
 	t.Parallel()
 	o := NewOutbox()
 	o.Add(change("a", wire.CommandAdd))
