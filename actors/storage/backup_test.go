@@ -27,7 +27,7 @@ func (e ending) Run(context.Context, wire.FrameDBID, wire.BackupPlan) (string, t
 
 // A completed backup is recorded and causes no retry delay, even if pruning fails. A
 // failed backup is not recorded and delays the next.
-func TestBackupThatWasMade(t *testing.T) {
+func TestCompletedBackupIsRecorded(t *testing.T) {
 	t.Parallel()
 	stays := errors.New("b1 was made, but b0 could not be deleted")
 	for _, c := range []struct {

@@ -157,7 +157,7 @@ func TestReport(t *testing.T) {
 }
 
 // A reserved port is not reported before the server listens on it.
-func TestNoURLBeforeItRan(t *testing.T) {
+func TestURLIsNotReportedBeforeServerListens(t *testing.T) {
 	t.Parallel()
 	got := MakePlan(with(fresh(), func(in *Input) {
 		in.Seen.Storage = deploy.Storage{Exists: true, Host: "127.0.0.1", Port: 4000, NeedsApply: true}
