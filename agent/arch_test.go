@@ -146,7 +146,7 @@ func checkKeeper(t *testing.T, file, folder, path string) {
 
 func below(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
 
-func TestEachFolderHasOnePackageComment(t *testing.T) {
+func TestPackagesHaveOneComment(t *testing.T) {
 	comments := map[string]int{}
 	for file, tree := range sources(t, parser.PackageClauseOnly|parser.ParseComments) {
 		folder := filepath.Dir(file)

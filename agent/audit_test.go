@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestTheAuditLogSaysWhoChangedWhat(t *testing.T) {
+func TestAuditLogRecordsCallerAndChange(t *testing.T) {
 	t.Parallel()
 	const admin, reader = "secret-of-the-admin", "secret-of-the-reader"
 	p := newProc(t)

@@ -84,7 +84,7 @@ func targetAt(s3 *s3test.Server, endpoint string) backup.Target {
 
 // Two agents that both believe they own an instance make only one backup per scheduled
 // time, and apply the retention limit.
-func TestOneBackupOfEachInstant(t *testing.T) {
+func TestScheduledBackupRunsOncePerInstant(t *testing.T) {
 	t.Parallel()
 	s3 := s3test.Start(t)
 	s3.MakeBucket("backups")
@@ -182,7 +182,7 @@ func (p *proc) lastLine(path, body string, heard func(map[string]any)) (map[stri
 
 // A backup that is interrupted by killing the agent can be completed and restored into
 // another instance. A scheduled backup runs exactly once.
-func TestAgentKilledInABackup(t *testing.T) {
+func TestBackupSurvivesAgentKill(t *testing.T) {
 	t.Parallel()
 	s3 := s3test.Start(t)
 	s3.MakeBucket("backups")

@@ -23,7 +23,7 @@ func issued(dir, host string) certs.Files {
 	return certs.Files{Cert: filepath.Join(dir, host+".crt"), Key: filepath.Join(dir, host+".key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
-func TestAnAgentRunsWithIssuedCertificates(t *testing.T) {
+func TestAgentRunsWithIssuedCertificates(t *testing.T) {
 	t.Parallel()
 	p, dir := newProc(t), t.TempDir()
 	// The second run has to keep the authority.

@@ -229,7 +229,7 @@ func TestClientsWithOneAddressKeepWriting(t *testing.T) {
 	allWrite("after shrinking, for which the master handed over", 1)
 }
 
-func TestTheStableAddressOutlivesAgentAndForwarder(t *testing.T) {
+func TestStableAddressOutlivesAgentAndForwarder(t *testing.T) {
 	t.Parallel()
 	p := withForwarders(t)
 	env := p.env
@@ -307,7 +307,7 @@ func (p *proc) routingUpdates(addr string) func(func(wire.NodeEntry) bool) wire.
 	}
 }
 
-func TestASecondClusterOnTheTagAndAMove(t *testing.T) {
+func TestCompatClientsWithSecondClusterAndMove(t *testing.T) {
 	t.Parallel()
 	p := withForwarders(t)
 	p.up()

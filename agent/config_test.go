@@ -33,7 +33,7 @@ func load(t *testing.T, args, environ []string, file string) (Config, error) {
 	return Load(flags, environ)
 }
 
-func TestAFlagWinsOverTheEnvironmentWhichWinsOverTheFile(t *testing.T) {
+func TestConfigPrefersFlagThenEnvironmentThenFile(t *testing.T) {
 	c, err := load(t,
 		[]string{"--listen", "127.0.0.1:1", "--node-tag", "a", "--node-tag", "b"},
 		[]string{"FRAMEDB_LISTEN=127.0.0.1:2", "FRAMEDB_NODE_NAME=env", "FRAMEDB_REDIS_PORT=7000", "FRAMEDB_JOIN=h1:1,h2:2"},
@@ -127,7 +127,7 @@ func TestForeignVariablesAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestTheEffectiveConfigurationGivesItselfAgain(t *testing.T) {
+func TestEffectiveConfigRoundTrips(t *testing.T) {
 	c, err := load(t, []string{"--data-dir", "/x", "--node-tag", "n"}, []string{"FRAMEDB_LOG_FORMAT=json"}, "")
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestTheEffectiveConfigurationGivesItselfAgain(t *testing.T) {
 	}
 }
 
-func TestAllWrongValuesAreToldAtOnce(t *testing.T) {
+func TestConfigReportsAllInvalidValues(t *testing.T) {
 	_, err := load(t, []string{"--listen", "x"}, []string{"FRAMEDB_REDIS_PORT=70000", "FRAMEDB_LOG_LEVEL=loud"}, "")
 	for _, key := range []string{"listen: ", "\nredis_port: ", "\nlog_level: "} {
 		if err == nil || !strings.Contains("\n"+err.Error(), key) {
@@ -150,7 +150,7 @@ func TestAllWrongValuesAreToldAtOnce(t *testing.T) {
 	}
 }
 
-func TestCheckPrintsWhatAStartWouldChoose(t *testing.T) {
+func TestCheckPrintsEffectiveConfig(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{"redis-server": "#!/bin/sh\necho Redis server v=7.0.15\n", "redis-sentinel": "#!/bin/sh\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o700); err != nil {
@@ -191,7 +191,7 @@ func TestCheckPrintsWhatAStartWouldChoose(t *testing.T) {
 }
 
 // A standalone agent listens on loopback, regardless of the address it advertises.
-func TestWhatIsAnnounced(t *testing.T) {
+func TestListenAndAdvertiseAddresses(t *testing.T) {
 	for bind, want := range map[string]string{"127.0.0.1:0": "127.0.0.1:0", "10.0.0.7:5001": "10.0.0.7:0", ":5001": "10.0.0.7:0", "0.0.0.0:5001": "10.0.0.7:0"} {
 		if c := (Config{Advertise: "10.0.0.7"}); c.announced(bind) != want {
 			t.Errorf("on %s: %s, want %s", bind, c.announced(bind), want)
@@ -199,8 +199,8 @@ func TestWhatIsAnnounced(t *testing.T) {
 	}
 }
 
-// TestThePackagesConfiguration loads the configuration file that the package installs.
-func TestThePackagesConfiguration(t *testing.T) {
+// TestPackagedConfigLoads loads the configuration file that the package installs.
+func TestPackagedConfigLoads(t *testing.T) {
 	file, err := os.ReadFile("../deploy/package/agent.yaml")
 	if err != nil {
 		t.Fatal(err)

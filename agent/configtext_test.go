@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestTextOfTheFileStaysAsTyped(t *testing.T) {
+func TestConfigKeepsTextAsTyped(t *testing.T) {
 	c, err := load(t, nil, nil, "\ufeffdata_dir: /x\r\nnode_name: 010\r\nnode_tag: [1.10, 010, \"8\", 1e3, yes]\r\nnamespace: 0123\r\nredis_port: 07000\r\ningest_spool_bytes: 1e9\r\ningest_sync_every: 0\r\nstorage_port: # none\r\n")
 	if err != nil {
 		t.Fatal(err)
@@ -30,8 +30,8 @@ func TestTextOfTheFileStaysAsTyped(t *testing.T) {
 	}
 }
 
-// TestANameOfADataDirectoryStays: an earlier version read 010 as the number 8.
-func TestANameOfADataDirectoryStays(t *testing.T) {
+// TestDataDirectoryKeepsNodeName: an earlier version read 010 as the number 8.
+func TestDataDirectoryKeepsNodeName(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, nameFile), []byte("8\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestANameOfADataDirectoryStays(t *testing.T) {
 	}
 }
 
-func TestHomeIsWhereAShellHasIt(t *testing.T) {
+func TestConfigExpandsTilde(t *testing.T) {
 	home, here := t.TempDir(), t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(here)
@@ -64,7 +64,7 @@ func TestHomeIsWhereAShellHasIt(t *testing.T) {
 }
 
 // An upgrade does not change a node tag that clusters use.
-func TestATagThatClustersGoByStays(t *testing.T) {
+func TestUpgradeKeepsNodeTagInUse(t *testing.T) {
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_NODE_TAG=8"}
 	p.up()
@@ -88,7 +88,7 @@ func TestATagThatClustersGoByStays(t *testing.T) {
 	}
 }
 
-func TestAnOldDataDirectoryKeepsFormerValues(t *testing.T) {
+func TestOldDataDirectoryKeepsFormerValues(t *testing.T) {
 	dir := &dataDir{path: t.TempDir()}
 	if _, err := dir.nodeName("n"); err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func (p *pipeline) consumeByLink(in client.Consume) (c *client.Consumer, link st
 // The agent is killed while a consumer holds eight frames, and the consumer expires before
 // it can reconnect. Another consumer gets the frames. Their bytes do not change, and no
 // count is decremented twice.
-func TestSoakAConsumerLosesItsAgentForLong(t *testing.T) {
+func TestSoakConsumerExpiresDuringAgentOutage(t *testing.T) {
 	t.Parallel()
 	delay := soaktest.Times(t, "agent back to frames at another consumer")
 	soaktest.Repeat(t, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestSoakAConsumerLosesItsAgentForLong(t *testing.T) {
 	})
 }
 
-func TestAConsumerWithoutAnAgentTimesOutAndCloses(t *testing.T) {
+func TestConsumerWithoutAgentTimesOutAndCloses(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
 	c := p.consume(t.Context(), client.Consume{})

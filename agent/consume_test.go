@@ -137,7 +137,7 @@ func consumersOutliveTheirAgent(t *testing.T) {
 }
 
 // Breaking out of the loop releases the current frame to another consumer.
-func TestABrokenLoopGivesItsFrameBack(t *testing.T) {
+func TestLoopBreakReleasesFrame(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
 	one := p.consume(t.Context(), client.Consume{Group: "g", KeepLast: 10})

@@ -7,7 +7,7 @@ import (
 )
 
 // The agent recognizes its own files, even through symbolic links, and no others.
-func TestWhatTheAgentKeeps(t *testing.T) {
+func TestAgentRecognizesItsOwnFiles(t *testing.T) {
 	t.Parallel()
 	d := &dataDir{path: t.TempDir()}
 	link := filepath.Join(t.TempDir(), "link")

@@ -68,8 +68,8 @@ type entrance struct {
 	settled func(source wire.SourceID, s sample) (done bool, err error)
 }
 
-// TestEveryEntranceGivesTheSame ingests each sample in every supported way.
-func TestEveryEntranceGivesTheSame(t *testing.T) {
+// TestIngestPathsStoreSameFrames ingests each sample in every supported way.
+func TestIngestPathsStoreSameFrames(t *testing.T) {
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_INGEST_MEMORY_BYTES=16777216"}
 	p.up()

@@ -20,7 +20,7 @@ import (
 
 const createC = `{"clusterName": "c", "nodeTag": "node-1", "replicas": 3, "quorum": 2, "enableMetrics": false}`
 
-func TestASecondStartFindsEverythingAgain(t *testing.T) {
+func TestRestartRecoversState(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -62,9 +62,9 @@ func (p *proc) phase(cluster, want string) error {
 	return nil
 }
 
-// TestKillingTheAgentInTheMiddle kills it at many points of a create and of a
+// TestAgentKillDuringCreateAndRemove kills it at many points of a create and of a
 // remove; afterwards the store and the processes must agree.
-func TestKillingTheAgentInTheMiddle(t *testing.T) {
+func TestAgentKillDuringCreateAndRemove(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -125,9 +125,9 @@ func (p *proc) agree(t *testing.T, during string, after time.Duration) {
 	})
 }
 
-// TestKillingTheMasterUnderLoad writes with WAIT 1 while the master is killed.
+// TestMasterKillKeepsAcknowledgedWrites writes with WAIT 1 while the master is killed.
 // Acknowledged writes survive, and the mapping and the socket move to the new master.
-func TestKillingTheMasterUnderLoad(t *testing.T) {
+func TestMasterKillKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -207,7 +207,7 @@ func serverPID(t *testing.T, c *redis.Client) int {
 	return pid
 }
 
-func TestErrorsOfStartingNameTheRemedy(t *testing.T) {
+func TestStartupErrorsNameRemedy(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -275,7 +275,7 @@ func (p *proc) parts(msg string) []string {
 	return parts
 }
 
-func TestADevAgentThatOthersReachWarns(t *testing.T) {
+func TestDevAgentWarnsWhenExposed(t *testing.T) {
 	t.Parallel()
 	for listen, warns := range map[string]bool{"0.0.0.0:0": true, "127.0.0.2:0": false} {
 		p := newProc(t)
@@ -287,8 +287,8 @@ func TestADevAgentThatOthersReachWarns(t *testing.T) {
 	}
 }
 
-// TestATemporaryAgentLeavesNothing runs `framedb agent --dev` without a data directory.
-func TestATemporaryAgentLeavesNothing(t *testing.T) {
+// TestTemporaryAgentLeavesNothing runs `framedb agent --dev` without a data directory.
+func TestTemporaryAgentLeavesNothing(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.env = []string{"TMPDIR=" + p.dir}

@@ -50,7 +50,7 @@ func giveAway(t *testing.T, dir string) (uid int) {
 	return uid
 }
 
-func TestAFirstStartAsRootLeavesNoFiles(t *testing.T) {
+func TestFirstStartAsRootLeavesNoFiles(t *testing.T) {
 	dir := newProc(t).dir
 	uid := giveAway(t, dir)
 	if err := containsAll(fmt.Sprint(checkRoot(dir, false)), "sudo -u "+userName(uid)); err != nil {
@@ -61,7 +61,7 @@ func TestAFirstStartAsRootLeavesNoFiles(t *testing.T) {
 	}
 }
 
-func TestAContainerRunsOnAVolumeOfAnotherOwner(t *testing.T) {
+func TestContainerRunsOnVolumeOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	giveAway(t, p.dir)

@@ -103,7 +103,7 @@ func TestStatusAndDoctorSeeAllNodes(t *testing.T) {
 	}
 }
 
-func TestAnOpenAPIIsANotice(t *testing.T) {
+func TestOpenAPIAccessRaisesNotice(t *testing.T) {
 	for listen, want := range map[string]int{"[::]:5000": 1, "192.0.2.1:5000": 1, "127.0.0.1:5000": 0, "[::1]:5000": 0} {
 		got := (&agent{cfg: Config{Listen: listen}}).securityFindings()
 		if len(got) != want || want > 0 && !got[0].Notice {
@@ -125,7 +125,7 @@ func TestCertificateFindings(t *testing.T) {
 	}
 }
 
-func TestARemovedNodeDisappears(t *testing.T) {
+func TestRemovedNodeDisappears(t *testing.T) {
 	t.Parallel()
 	s := newThree(t)
 	s.up(0, 1, 2)
@@ -137,7 +137,7 @@ func TestARemovedNodeDisappears(t *testing.T) {
 	})
 }
 
-func TestTheAgentSaysWhichPasswordFileCounts(t *testing.T) {
+func TestAgentReportsEffectivePasswordFile(t *testing.T) {
 	configured, exported := secretFile(t, "one"), secretFile(t, "two")
 	cfg, err := Load(Command().Flags(), []string{"FRAMEDB_CONFIG=" + secretFile(t, "password_file: "+configured), "FRAMEDB_PASSWORD_FILE=" + exported})
 	if missing := containsAll(fmt.Sprint(cfg.notes), "uses "+exported, "ignores "+configured); err != nil || missing != nil {

@@ -125,7 +125,7 @@ func (p *proc) redis() *redis.Client {
 }
 
 // Frames from every input can be read back, and are deleted when their count reaches zero.
-func TestFramesComeInByEveryWay(t *testing.T) {
+func TestIngestAcceptsEveryInput(t *testing.T) {
 	t.Parallel()
 	p := withCamera(t)
 	in := filepath.Join(p.dir, "in")
@@ -268,7 +268,7 @@ var lateMetrics = map[string]bool{
 }
 
 // Frames that were acknowledged as durable are stored exactly once after a crash.
-func TestKilledWhileFramesComeIn(t *testing.T) {
+func TestDurableFramesSurviveAgentKill(t *testing.T) {
 	t.Parallel()
 	p := withCamera(t)
 	const frames = 400

@@ -19,7 +19,7 @@ import (
 
 // Each overlay sets only environment variables that the agent knows, and they form a valid
 // configuration.
-func TestTheManifestsConfigureAnAgent(t *testing.T) {
+func TestManifestsConfigureAgent(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func environOf(t *testing.T, overlay string, fields map[string]string) (environ 
 	return environ
 }
 
-func TestTheSharedPasswordOutlivesTheAPIServer(t *testing.T) {
+func TestSharedPasswordSurvivesAPIServerOutage(t *testing.T) {
 	dir := t.TempDir()
 	start := func(ask func(context.Context, string) (string, error)) (string, error) {
 		d, err := openDataDir(dir)

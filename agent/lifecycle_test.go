@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestPartsStopInTheOppositeOrder(t *testing.T) {
+func TestPartsStopInReverseOrder(t *testing.T) {
 	var stopped []string
 	l := lifecycle{log: slog.New(slog.DiscardHandler)}
 	broken := errors.New("broken")
@@ -31,7 +31,7 @@ func TestPartsStopInTheOppositeOrder(t *testing.T) {
 	}
 }
 
-func TestAHangingPartDoesNotHoldUpTheEnd(t *testing.T) {
+func TestHangingPartDoesNotBlockShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)

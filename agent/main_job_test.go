@@ -13,9 +13,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestTheSeedsCalls sends the request bodies of the first FrameDB's curl examples
+// TestCompatCurlExamples sends the request bodies of the first FrameDB's curl examples
 // verbatim.
-func TestTheSeedsCalls(t *testing.T) {
+func TestCompatCurlExamples(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -103,7 +103,7 @@ func connect(t *testing.T, p *proc, source, tag, password string) *oldClient {
 	return c
 }
 
-func TestAProgramOfTheFirstFrameDB(t *testing.T) {
+func TestCompatProgram(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()

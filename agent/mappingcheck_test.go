@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-func TestMetadataMeanTheSameAtEveryEntrance(t *testing.T) {
+func TestMetadataIsConsistentAcrossWritePaths(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t)
 	api, data := p.db.Client(), []byte("data")

@@ -36,7 +36,7 @@ func TestSharedMemoryFitsBesideTheHeap(t *testing.T) {
 	}
 }
 
-func TestTheMemoryLimitOfTheCgroup(t *testing.T) {
+func TestCgroupMemoryLimit(t *testing.T) {
 	const v1Unlimited = "9223372036854771712\n"
 	for _, c := range []struct {
 		name, groups string
@@ -66,7 +66,7 @@ func TestTheMemoryLimitOfTheCgroup(t *testing.T) {
 	}
 }
 
-func TestTheManifestsLeaveRoomBesideTheHeap(t *testing.T) {
+func TestManifestsLeaveRoomBesideHeap(t *testing.T) {
 	limits := regexp.MustCompile(`(?s)name: GOMEMLIMIT\s+value: (\d+)MiB.*limits:\s+memory: (\d+)Gi`)
 	for _, file := range []string{"base/agent/daemonset.yaml", "overlays/production/agent.yaml"} {
 		text, err := os.ReadFile("../deploy/kustomize/" + file)

@@ -23,7 +23,7 @@ func (p *proc) stopRedis() {
 	})
 }
 
-func TestANodeWithRedisMovesToAnotherAddress(t *testing.T) {
+func TestNodeWithRedisChangesAddress(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()

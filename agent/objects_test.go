@@ -22,9 +22,9 @@ import (
 // and copy.
 const agentKills = 8
 
-// TestAgentKilledUnderObjects kills the agent during puts, deletes and copies over REST.
+// TestObjectsSurviveAgentKill kills the agent during puts, deletes and copies over REST.
 // Acknowledged changes survive, and no partial objects or orphaned parts remain.
-func TestAgentKilledUnderObjects(t *testing.T) {
+func TestObjectsSurviveAgentKill(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()

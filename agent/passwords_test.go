@@ -123,7 +123,7 @@ func TestApplicationsHaveARestrictedUser(t *testing.T) {
 	p.awaitLogin(wire.AppUser, "first", "PONG")
 }
 
-func TestThePasswordChangesWhileFramesAreWritten(t *testing.T) {
+func TestPasswordChangesDuringWrites(t *testing.T) {
 	t.Parallel()
 	current, former := secretFile(t, "old"), filepath.Join(t.TempDir(), "former")
 	p := newPipeline(t, "FRAMEDB_PASSWORD_FILE="+current, "FRAMEDB_FORMER_PASSWORD_FILE="+former)

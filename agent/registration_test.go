@@ -12,7 +12,7 @@ import (
 
 // A new field is used only when all registered agents support it, including those that are
 // down.
-func TestAllKeep(t *testing.T) {
+func TestNewFieldsRequireAllAgents(t *testing.T) {
 	member := func(name wire.NodeName, fields int) cluster.Member {
 		return cluster.Member{Name: name, Meta: cluster.Meta{Fields: fields}}
 	}
@@ -60,7 +60,7 @@ func TestMemoryIsRegistered(t *testing.T) {
 
 // All agents register their memory, including those that started before they saw the
 // others.
-func TestAllRegisterTheirMemory(t *testing.T) {
+func TestMemoryIsRegisteredByAllAgents(t *testing.T) {
 	s := newThree(t)
 	s.up(0, 1, 2)
 	c, err := client.New(client.Config{Addrs: []string{"http://" + s.procs[0].addr}})

@@ -185,7 +185,7 @@ func checkPlaintextIsRefused(t *testing.T, addr string) {
 	}
 }
 
-func TestS3WithoutTokensIsANotice(t *testing.T) {
+func TestS3WithoutTokensRaisesNotice(t *testing.T) {
 	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
 		if got := (&agent{cfg: Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).securityFindings(); len(got) != want {
 			t.Errorf("%s: %+v", listen, got)

@@ -58,7 +58,7 @@ func TestFramesInSharedMemory(t *testing.T) {
 }
 
 // Without shared memory, an agent still starts and responds like an older version.
-func TestAnAgentWithoutSharedMemory(t *testing.T) {
+func TestAgentRunsWithoutSharedMemory(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_SHARED_MEMORY_BYTES=0"}

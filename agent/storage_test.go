@@ -111,7 +111,7 @@ func (p *proc) diskGone(id string) {
 }
 
 // Stored objects survive crashes of the agent and the database, and a password change.
-func TestPersistentFrameDB(t *testing.T) {
+func TestPersistentInstanceSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -159,7 +159,7 @@ func TestPersistentFrameDB(t *testing.T) {
 }
 
 // An external server keeps running when its instance is removed.
-func TestExternalFrameDBIsLeftAlone(t *testing.T) {
+func TestExternalServerSurvivesInstanceRemoval(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -199,7 +199,7 @@ func TestExternalFrameDBIsLeftAlone(t *testing.T) {
 
 // The agent is killed during a create and during a remove. The deployed state eventually
 // matches the store.
-func TestAgentKilledInTheMiddle(t *testing.T) {
+func TestStorageConvergesAfterAgentKill(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up()
@@ -222,7 +222,7 @@ func TestAgentKilledInTheMiddle(t *testing.T) {
 }
 
 // A persistent instance on a full disk reports the problem and can be removed.
-func TestPersistentFrameDBOnAFullDisk(t *testing.T) {
+func TestPersistentInstanceOnFullDisk(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.attr = isolated()

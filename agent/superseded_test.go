@@ -26,8 +26,8 @@ func (p *proc) says(addr string, words ...string) {
 	})
 }
 
-// TestTwoMachinesOfOneName: the second one never becomes ready, and both say why.
-func TestTwoMachinesOfOneName(t *testing.T) {
+// TestDuplicateNodeNameIsRejected: the second one never becomes ready, and both say why.
+func TestDuplicateNodeNameIsRejected(t *testing.T) {
 	t.Parallel()
 	first, second := newProc(t), newProc(t)
 	first.env = []string{"FRAMEDB_RAFT_BIND=" + net.JoinHostPort(first.host, "5001"), "FRAMEDB_GOSSIP_BIND=" + net.JoinHostPort(first.host, "5002")}
@@ -42,9 +42,9 @@ func TestTwoMachinesOfOneName(t *testing.T) {
 	}
 }
 
-// TestTheLostComeBack: two of three are declared lost, and return with their old
+// TestRecoverRejectsReturningVoters: two of three are declared lost, and return with their old
 // directories.
-func TestTheLostComeBack(t *testing.T) {
+func TestRecoverRejectsReturningVoters(t *testing.T) {
 	t.Parallel()
 	s := newThree(t)
 	s.up(0, 1, 2)

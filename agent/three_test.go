@@ -103,9 +103,9 @@ func (s *three) has(label string, which ...int) {
 	}
 }
 
-// TestAllMoveAndMostAreLost covers two recovery scenarios: all agents restart at new
+// TestRecoverAfterAddressChangeAndMajorityLoss covers two recovery scenarios: all agents restart at new
 // addresses, and then two of three lose their disks.
-func TestAllMoveAndMostAreLost(t *testing.T) {
+func TestRecoverAfterAddressChangeAndMajorityLoss(t *testing.T) {
 	t.Parallel()
 	s := newThree(t)
 	s.up(0, 1, 2)

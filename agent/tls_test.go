@@ -39,7 +39,7 @@ func (s secured) takes(addr, ca, label string) {
 
 // The deployment stays connected and accepts changes while its agents migrate to TLS.
 // Afterwards they refuse plaintext.
-func TestAgentsGetTLSOneAfterTheOther(t *testing.T) {
+func TestAgentsMigrateToTLS(t *testing.T) {
 	t.Parallel()
 	authority := certstest.New(t)
 	s := secured{newThree(t)}

@@ -13,7 +13,7 @@ func tlsEnv(f certs.Files) []string {
 	return []string{"FRAMEDB_TLS_CERT_FILE=" + f.Cert, "FRAMEDB_TLS_KEY_FILE=" + f.Key, "FRAMEDB_TLS_CA_FILE=" + f.CA}
 }
 
-func TestAWaitingAgentSaysWhy(t *testing.T) {
+func TestWaitingAgentReportsReason(t *testing.T) {
 	t.Parallel()
 	key := func(letter string) []string {
 		return []string{"FRAMEDB_GOSSIP_KEY_FILE=" + secretFile(t, base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))}
