@@ -149,7 +149,7 @@ func TestExitCodesFollowTheFailure(t *testing.T) {
 	}
 }
 
-func TestAnUnreachableAgentIsReportedWithTheRemedy(t *testing.T) {
+func TestUnreachableAgentErrorNamesRemedy(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.Close()
@@ -287,7 +287,7 @@ func TestByteSizes(t *testing.T) {
 	}
 }
 
-func TestTheStatusScreenKeepsWhatNeedsALook(t *testing.T) {
+func TestStatusScreenKeepsProblemsVisible(t *testing.T) {
 	t.Parallel()
 	var many []wire.Cluster
 	for i := range 100 {
@@ -300,7 +300,7 @@ func TestTheStatusScreenKeepsWhatNeedsALook(t *testing.T) {
 	}
 }
 
-func TestAnotherServerIsNoAgent(t *testing.T) {
+func TestNonAgentServerIsDetected(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	for name, answer := range map[string]http.HandlerFunc{

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestCreateSendsWhatWasAskedFor(t *testing.T) {
+func TestCreateSendsRequestedSpec(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("POST /v1/clusters", cluster("cameras", wire.PhaseReady))
@@ -45,7 +45,7 @@ func TestCreateFollowsTheClusterUntilItIsReady(t *testing.T) {
 	}
 }
 
-func TestCreateSaysWhenItIsNotReadyInTime(t *testing.T) {
+func TestCreateReportsReadinessTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("POST /v1/clusters", cluster("cameras", wire.PhaseCreating))
@@ -69,7 +69,7 @@ func TestCreateSaysWhenItIsNotReadyInTime(t *testing.T) {
 	}
 }
 
-func TestOneFailedRemovalDoesNotStopTheRest(t *testing.T) {
+func TestRemoveContinuesAfterFailure(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("DELETE /v1/clusters/b", wire.RemovedCluster{})
@@ -79,7 +79,7 @@ func TestOneFailedRemovalDoesNotStopTheRest(t *testing.T) {
 	}
 }
 
-func TestAClusterThatIsStillBeingRemovedIsNotRemoved(t *testing.T) {
+func TestPendingRemovalIsNotReportedAsDone(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("DELETE /v1/clusters/cameras", wire.RemovedCluster{Moved: []wire.Mapping{{Source: "cam-1", NodeTag: "node-1", Cluster: "scans"}}})

@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestFramesGoThroughTheAgentFromElsewhere(t *testing.T) {
+func TestRemoteFramesGoThroughAgent(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	dir := t.TempDir()
@@ -75,7 +75,7 @@ func TestPutNotesOtherSizes(t *testing.T) {
 	}
 }
 
-func TestAFrameIsNotWrittenToATerminal(t *testing.T) {
+func TestFrameIsNotWrittenToTerminal(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.on("GET /v1/frames/cam-1/k", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte{0xff, 0xd8}) })
@@ -115,7 +115,7 @@ func TestListingPagesAndSorts(t *testing.T) {
 	}
 }
 
-func TestCountingDownTakesTheSizesAlong(t *testing.T) {
+func TestDecrementIncludesSizes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		mapping, flags string
@@ -150,7 +150,7 @@ func (f fewKeys) remove(_ context.Context, key string) (bool, error) {
 	return f.has[key], nil
 }
 
-func TestRemovingKeysTellsThoseThatWereNotThere(t *testing.T) {
+func TestRemoveReportsMissingKeys(t *testing.T) {
 	t.Parallel()
 	store := fewKeys{has: map[string]bool{"a": true, "c": true}}
 	gone, missing, err := removeKeys(t.Context(), store, []string{"a", "b", "c", "broken", "d"})

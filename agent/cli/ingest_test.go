@@ -102,7 +102,7 @@ func TestIngestRaw(t *testing.T) {
 	}
 }
 
-func TestIngestTellsOfFramesThatWereNotTaken(t *testing.T) {
+func TestIngestReportsRejectedFrames(t *testing.T) {
 	f := newFakeAPI(t)
 	f.takes(`{"error":{"code":"invalid_argument","message":"no such size","field":"sizes"}}`)
 	o := stage{api: f, stdin: string(gray(2, 2))}.run(t, "ingest", "--source", "cam-1", "-")
@@ -112,7 +112,7 @@ func TestIngestTellsOfFramesThatWereNotTaken(t *testing.T) {
 }
 
 // A camera's stream never ends, so the report cannot wait for the end.
-func TestIngestTellsOfTheFirstFailureAtOnce(t *testing.T) {
+func TestIngestReportsFirstFailureImmediately(t *testing.T) {
 	var stderr bytes.Buffer
 	cmd := &cobra.Command{}
 	cmd.SetErr(&stderr)
@@ -133,7 +133,7 @@ func TestIngestTellsOfTheFirstFailureAtOnce(t *testing.T) {
 }
 
 // Valid pictures after a damaged one are still sent.
-func TestIngestPassesOverWhatIsBad(t *testing.T) {
+func TestIngestSkipsDamagedPictures(t *testing.T) {
 	f := newFakeAPI(t)
 	f.takes()
 	var stream bytes.Buffer
@@ -191,7 +191,7 @@ func TestIngestRates(t *testing.T) {
 	}
 }
 
-func TestIngestStatusShowsLanes(t *testing.T) {
+func TestIngestStatusShowsPartitions(t *testing.T) {
 	f := newFakeAPI(t)
 	f.answer("GET /v1/ingest", wire.IngestStatus{Node: "node1", SpoolFrames: 5, LagMS: 2500,
 		Lanes: []wire.IngestLane{{Source: "cam-1", Target: "tag:node-1", SpoolFrames: 5, LagMS: 2500, Trouble: "no master"}},

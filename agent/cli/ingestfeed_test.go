@@ -19,7 +19,7 @@ func files(t *testing.T, all map[string][]byte) string {
 	return dir
 }
 
-func TestIngestTakesFilesAsPeopleNumberThem(t *testing.T) {
+func TestIngestSortsFilesNaturally(t *testing.T) {
 	f := newFakeAPI(t)
 	f.takes()
 	dir := files(t, map[string][]byte{"shot10.png": gray(10, 1), "shot2.png": gray(2, 1), "Shot1.png": gray(1, 1), "shot3.png.part": gray(3, 1)})
@@ -53,14 +53,14 @@ func TestIngestNamesEachFileThatFails(t *testing.T) {
 	}
 }
 
-func TestAPipeWithoutFramesIsAnError(t *testing.T) {
+func TestIngestFailsOnPipeWithoutFrames(t *testing.T) {
 	f := newFakeAPI(t)
 	if o := (stage{api: f}).run(t, "ingest", "--source", "cam-1", "-"); o.code == 0 || !strings.Contains(o.stderr, "the input contains no frame") {
 		t.Errorf("exit %d: %s", o.code, o.stderr)
 	}
 }
 
-func TestFramePutTakesWhatIngestTakes(t *testing.T) {
+func TestFramePutAcceptsIngestInputs(t *testing.T) {
 	dir := files(t, map[string][]byte{"half.png": gray(9, 9)[:40], "two.png": append(gray(2, 2), gray(2, 2)...), "whole.png": gray(7, 5), "x.gif": []byte("GIF89a")})
 	for name, want := range map[string]string{"half.png": "the stream ends in the middle of it", "two.png": "it has 2 pictures", "x.gif": "is broken", "whole.png": ""} {
 		p, err := readPicture(nil, filepath.Join(dir, name), "")

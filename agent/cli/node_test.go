@@ -38,7 +38,7 @@ func TestDrainingWaitsForVoteAndWork(t *testing.T) {
 	}
 }
 
-func TestDrainingSaysWhatIsLeft(t *testing.T) {
+func TestDrainReportsRemainingWork(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("PUT /v1/nodes/node1/drain", wire.Node{Name: "node1", Draining: true})
@@ -55,7 +55,7 @@ func TestDrainingSaysWhatIsLeft(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatAnotherNodeCanTakeIsWaitedFor(t *testing.T) {
+func TestDrainWaitsOnlyForMovableWork(t *testing.T) {
 	t.Parallel()
 	st := status()
 	st.Members[0].Leader = true
@@ -102,7 +102,7 @@ func TestNodesAreJoinedWithMembers(t *testing.T) {
 	}
 }
 
-func TestRemovingANodeAsksAPerson(t *testing.T) {
+func TestNodeRemoveAsksForConfirmation(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("DELETE /v1/nodes/node2", wire.Node{Name: "node2"})
@@ -115,7 +115,7 @@ func TestRemovingANodeAsksAPerson(t *testing.T) {
 	}
 }
 
-func TestRaftWithoutALeaderSaysSo(t *testing.T) {
+func TestRaftReportsMissingLeader(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	st := raftStatus()
@@ -126,7 +126,7 @@ func TestRaftWithoutALeaderSaysSo(t *testing.T) {
 	}
 }
 
-func TestTheStatusScreenHasRoomForManyNodes(t *testing.T) {
+func TestStatusScreenFitsManyNodes(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	st := status()

@@ -120,7 +120,7 @@ func noise(seed byte, n int) []byte {
 	return data
 }
 
-func TestOneObject(t *testing.T) {
+func TestObjectCommandsOnSingleObject(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectStage) {
 		dir := t.TempDir()
@@ -187,7 +187,7 @@ func TestOneObject(t *testing.T) {
 	})
 }
 
-func TestDirectoriesOfObjects(t *testing.T) {
+func TestObjectCommandsOnDirectories(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectStage) {
 		dir, back := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "out")
@@ -250,7 +250,7 @@ func TestDirectoriesOfObjects(t *testing.T) {
 }
 
 // Long transfers show their progress.
-func TestBarsOfObjects(t *testing.T) {
+func TestObjectTransfersShowProgress(t *testing.T) {
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectStage) {
 		s.bars = true
@@ -270,7 +270,7 @@ func TestBarsOfObjects(t *testing.T) {
 }
 
 // An interrupted get resumes, but only if the object is unchanged.
-func TestGetGoesOn(t *testing.T) {
+func TestObjectGetResumes(t *testing.T) {
 	t.Parallel()
 	a := apitest.StartFar(t)
 	a.Persistent("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
@@ -361,7 +361,7 @@ func (c *cut) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestWrongObjectCommands(t *testing.T) {
+func TestObjectCommandsRejectBadInput(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.refuse("GET /v1/storage/corpus", wire.CodeNotFound)

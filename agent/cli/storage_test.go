@@ -28,7 +28,7 @@ func sent(t *testing.T, f *fakeAPI, stdin string, args ...string) (string, outco
 	return changes[0], o
 }
 
-func TestStorageSendsWhatWasAskedFor(t *testing.T) {
+func TestStorageSendsRequestedSpec(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
 	f.answer("POST /v1/storage", stored("archive", wire.PhaseReady))
