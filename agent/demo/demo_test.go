@@ -41,7 +41,7 @@ func TestQuantiles(t *testing.T) {
 	}
 }
 
-func TestFramesThatComeAgain(t *testing.T) {
+func TestRedeliveredFrames(t *testing.T) {
 	t.Parallel()
 	tally, at := newTally(), time.Now()
 	for n := range uint64(2) {
@@ -61,7 +61,7 @@ func TestFramesThatComeAgain(t *testing.T) {
 	}
 }
 
-func TestTheSummarySaysWhatMatters(t *testing.T) {
+func TestSummaryReportsResults(t *testing.T) {
 	t.Parallel()
 	r := Report{Frames: 2, FramesPerSec: 25, BytesChecked: 10, LeftOver: 1,
 		Groups:  []Group{{Name: "a", Received: 2, Redelivered: 1}, {Name: "b", Received: 1, Lost: 1}},

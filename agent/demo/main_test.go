@@ -62,7 +62,7 @@ func startAgent(t *testing.T) string {
 }
 
 // Real processes on a real agent: one consumer is killed, and its group misses nothing.
-func TestTheRealThing(t *testing.T) {
+func TestDemoSurvivesConsumerKill(t *testing.T) {
 	t.Parallel()
 	addr := startAgent(t)
 	o := demo.Defaults()

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestTheLoopIsRealJPEG(t *testing.T) {
+func TestLoopIsValidJPEG(t *testing.T) {
 	t.Parallel()
 	l, err := loadMaterial("", 2)
 	if err != nil {
@@ -47,7 +47,7 @@ func TestTheLoopIsRealJPEG(t *testing.T) {
 	}
 }
 
-func TestThePictureMoves(t *testing.T) {
+func TestPictureMoves(t *testing.T) {
 	t.Parallel()
 	a, b := paint(image.Pt(160, 90), 0), paint(image.Pt(160, 90), 0.5)
 	if bytes.Equal(a.Y, b.Y) {

@@ -49,7 +49,7 @@ func act(t *testing.T, fault string, s *fakeStore) (Report, error) {
 	return r.do(t.Context(), s)
 }
 
-func TestAGoodRun(t *testing.T) {
+func TestRunSucceeds(t *testing.T) {
 	t.Parallel()
 	sizes := map[string]int64{"8x8": 1}
 	s := &fakeStore{left: []wire.FrameInfo{
@@ -87,7 +87,7 @@ func TestFaultsAreFound(t *testing.T) {
 	}
 }
 
-func TestAProgramThatFailsEndsTheRun(t *testing.T) {
+func TestRunEndsWhenProgramFails(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[string]string{
 		"crash":  "consumer 2 of group demo-recorder: exit status 3: it hurts",
@@ -104,7 +104,7 @@ func TestAProgramThatFailsEndsTheRun(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftOverIsCountedAndRemoved(t *testing.T) {
+func TestLeftoversAreCountedAndRemoved(t *testing.T) {
 	t.Parallel()
 	s := &fakeStore{left: []wire.FrameInfo{{Frame: "demo-cam?0?7__19", Count: 2, Sizes: map[string]int64{"8x8": 1, "4x4": 1}}}}
 	r, err := act(t, "none", s)

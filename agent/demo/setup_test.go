@@ -70,7 +70,7 @@ func (s *scene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestOnlyWhatWasMadeIsTakenAway(t *testing.T) {
+func TestCleanupRemovesOnlyCreatedResources(t *testing.T) {
 	t.Parallel()
 	cluster := func(phase wire.Phase) *wire.Cluster {
 		c := &wire.Cluster{Name: "demo", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1}}
@@ -138,7 +138,7 @@ func TestOnlyWhatWasMadeIsTakenAway(t *testing.T) {
 	}
 }
 
-func TestTheNoteOfWhatStaysCanBeRun(t *testing.T) {
+func TestCleanupNoteIsRunnable(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		cluster, mapping bool
