@@ -57,7 +57,7 @@ func (f *facts) forks(overcommit int, maxMemory int64) {
 	f.status.Clusters[0].Backup, f.status.Clusters[0].MaxMemory = true, maxMemory
 }
 
-func TestNothingIsWrong(t *testing.T) {
+func TestJudgePassesHealthyDeployment(t *testing.T) {
 	checks := map[Check]bool{}
 	for _, finding := range judge(well()) {
 		checks[finding.Check] = true
@@ -169,7 +169,7 @@ func TestJudge(t *testing.T) {
 }
 
 // A refused connection means a stopped agent, not a firewall.
-func TestARefusedPortIsNotClosed(t *testing.T) {
+func TestRefusedPortIsNotBlamedOnFirewall(t *testing.T) {
 	for err, remedy := range map[error]string{syscall.ECONNREFUSED: "Start the agent", context.DeadlineExceeded: "open the port"} {
 		f := well()
 		f.set("n2", func(m *member) { m.raft = fmt.Errorf("dial: %w", err) })
@@ -181,7 +181,7 @@ func TestARefusedPortIsNotClosed(t *testing.T) {
 	}
 }
 
-func TestMostVotersAreGone(t *testing.T) {
+func TestJudgeReportsLostMajority(t *testing.T) {
 	f := well()
 	f.die("n2", "n3")
 	f.status.Leader = ""
@@ -198,7 +198,7 @@ func TestMostVotersAreGone(t *testing.T) {
 }
 
 // A check that could not query the API server is not reported as wrong.
-func TestWithoutTheAPIServer(t *testing.T) {
+func TestJudgeWithoutAPIServer(t *testing.T) {
 	f := well()
 	f.kube = &kubeFacts{err: errors.New("no cluster")}
 	for _, finding := range judge(f) {
@@ -208,7 +208,7 @@ func TestWithoutTheAPIServer(t *testing.T) {
 	}
 }
 
-func TestWithoutAnAgent(t *testing.T) {
+func TestJudgeWithoutAgent(t *testing.T) {
 	f := &facts{unreached: errors.New("nobody answers"), programs: errors.New("redis-server is not in PATH"),
 		kube: &kubeFacts{refused: []string{"may not list pods (x)"}}}
 	got := judge(f)
@@ -217,7 +217,7 @@ func TestWithoutAnAgent(t *testing.T) {
 	}
 }
 
-func TestAnAgentThatAsksForATokenIsUnseen(t *testing.T) {
+func TestAgentThatRequiresTokenIsUnknown(t *testing.T) {
 	f := &facts{unreached: fmt.Errorf("status: %w", wire.ErrUnauthorized), programs: errors.New("redis-server is not in PATH")}
 	if got := judge(f); len(got) != 1 || got[0].Verdict != Unseen || got[0].Remedy == "" {
 		t.Errorf("%+v", got)
