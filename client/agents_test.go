@@ -39,7 +39,7 @@ func (f *fakeAgent) listenToo(t *testing.T) (socket string, stop func()) {
 	return socket, s.Close
 }
 
-func TestALoopbackAddressLeadsToTheAgentsSocket(t *testing.T) {
+func TestLoopbackAddressUsesAgentSocket(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, refuse(wire.CodeForbidden, 0))
 	socket, stop := f.listenToo(t)
@@ -56,7 +56,7 @@ func TestALoopbackAddressLeadsToTheAgentsSocket(t *testing.T) {
 	}
 }
 
-func TestAnotherAgentsSocketIsNotTaken(t *testing.T) {
+func TestSocketOfAnotherAgentIsIgnored(t *testing.T) {
 	t.Parallel()
 	other := newFakeAgent(t, ok(nil))
 	other.status.Node = "node2"
@@ -68,7 +68,7 @@ func TestAnotherAgentsSocketIsNotTaken(t *testing.T) {
 	}
 }
 
-func TestTheSocketIsFoundAfterTheAgentsStart(t *testing.T) {
+func TestSocketIsFoundAfterAgentStart(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, refuse(wire.CodeForbidden, 0))
 	f.listenToo(t)
@@ -88,7 +88,7 @@ func TestTheSocketIsFoundAfterTheAgentsStart(t *testing.T) {
 	}
 }
 
-func TestTheSocketOfTheEnvironmentIsFound(t *testing.T) {
+func TestSocketIsFoundFromEnvironment(t *testing.T) {
 	f := newFakeAgent(t, ok(nil))
 	socket, _ := f.listenToo(t)
 	t.Setenv(client.EnvAddr, "")
@@ -104,7 +104,7 @@ func TestTheSocketOfTheEnvironmentIsFound(t *testing.T) {
 	}
 }
 
-func TestEveryPlaceWithoutAnAgentIsNamed(t *testing.T) {
+func TestDiscoveryErrorListsAllLocations(t *testing.T) {
 	t.Parallel()
 	addrs := []string{deadAddr(t), deadAddr(t), "unix://" + t.TempDir() + "/agent.sock"}
 	err := newClient(t, client.Config{Addrs: addrs, RetryFor: -1}).Ping(t.Context())
@@ -115,7 +115,7 @@ func TestEveryPlaceWithoutAnAgentIsNamed(t *testing.T) {
 	}
 }
 
-func TestWaitingForTheSearchEndsWithTheContext(t *testing.T) {
+func TestDiscoveryWaitEndsWithContext(t *testing.T) {
 	t.Parallel()
 	asked, release := make(chan struct{}), make(chan struct{})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -142,7 +142,7 @@ func TestWaitingForTheSearchEndsWithTheContext(t *testing.T) {
 }
 
 // Another deployment may have taken over an agent's address.
-func TestAnotherDeploymentIsNotAsked(t *testing.T) {
+func TestClientSkipsOtherDeployment(t *testing.T) {
 	t.Parallel()
 	for now, answer := range map[string]http.HandlerFunc{
 		"ours": ok([]wire.Cluster{}), "another": ok([]wire.Cluster{}), "": page(http.StatusNotFound, "no agent"),

@@ -21,7 +21,7 @@ func saying(text string) http.HandlerFunc {
 }
 
 // A truncated response is retried with the same backup name.
-func TestWorkGoesOn(t *testing.T) {
+func TestBackupRetriesUnderSameName(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	f := newFakeAgent(t, saying(halfway), saying(halfway+`{"resu`), drop, refuse(wire.CodeOverloaded, 0), saying(halfway+complete))

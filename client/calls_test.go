@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestEachCallAsksItsRoute(t *testing.T) {
+func TestCallsUseTheirRoutes(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	frame := wire.NewFrameKey("cam:1", 0, 2, 7)
@@ -218,7 +218,7 @@ func TestEachCallAsksItsRoute(t *testing.T) {
 	}
 }
 
-func TestPingKnowsAnAgentFromOtherServers(t *testing.T) {
+func TestPingDetectsNonAgentServers(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]http.HandlerFunc{
 		"no such page":   page(http.StatusNotFound, "<html>"),
@@ -246,7 +246,7 @@ func expect(err error, good bool) error {
 	return err
 }
 
-func TestAChangeKeepsItsRequestIDThroughEveryFailure(t *testing.T) {
+func TestRequestIDSurvivesRetries(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, drop, cut, refuse(wire.CodeNoLeader, 0), refuse(wire.CodeOutcomeUnknown, 0),
 		refuse(wire.CodeOverloaded, 0), page(http.StatusBadGateway, "<html>"), refuse(wire.CodeUnavailable, 1), ok(wire.Cluster{Name: "a"}))
@@ -272,7 +272,7 @@ func TestAChangeKeepsItsRequestIDThroughEveryFailure(t *testing.T) {
 	}
 }
 
-func TestTheCallersRequestIDIsSent(t *testing.T) {
+func TestRequestIDOfCallerIsSent(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, ok(wire.Cluster{}))
 	c := newClient(t, client.Config{}, f)
@@ -287,7 +287,7 @@ func TestTheCallersRequestIDIsSent(t *testing.T) {
 	}
 }
 
-func TestErrorsSayWhatBecameOfTheCall(t *testing.T) {
+func TestErrorsReportCallOutcome(t *testing.T) {
 	t.Parallel()
 	read := func(ctx context.Context, c *client.Client) error { _, err := c.Cluster(ctx, "a"); return err }
 	change := func(ctx context.Context, c *client.Client) error { _, err := c.SyncCluster(ctx, "a"); return err }
@@ -343,7 +343,7 @@ func codeOf(e *wire.Error) wire.Code {
 	return e.Code
 }
 
-func TestTheFieldAtFaultComesThrough(t *testing.T) {
+func TestErrorKeepsInvalidField(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
@@ -368,7 +368,7 @@ func TestRetryAfterIsKept(t *testing.T) {
 }
 
 // A frame's error keeps its code and retry delay.
-func TestAFullDiskOfTheAgentIsToldOfTheFrame(t *testing.T) {
+func TestFrameErrorKeepsDiskFullCode(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, saying(`{"error":{"code":"disk_full","message":"m"},"retry_after_ms":5000}`+"\n"+`{"end":{"frames":1,"failed":1}}`+"\n"))
 	results, err := newClient(t, client.Config{RetryFor: time.Second}, f).Ingest(t.Context(), "cam-1",
@@ -384,7 +384,7 @@ func TestAFullDiskOfTheAgentIsToldOfTheFrame(t *testing.T) {
 	}
 }
 
-func TestADeadFirstAddressCostsNothing(t *testing.T) {
+func TestDeadFirstAddressIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		n.add(addrA, hang).become(refused)
@@ -403,7 +403,7 @@ func TestADeadFirstAddressCostsNothing(t *testing.T) {
 	})
 }
 
-func TestAnotherAgentIsAskedWhenOneHasNoLeader(t *testing.T) {
+func TestCallFailsOverWhenAgentHasNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		cutOff, good := n.add(addrA, refuse(wire.CodeNoLeader, 0)), n.add(addrB, ok(wire.Cluster{}))
@@ -416,7 +416,7 @@ func TestAnotherAgentIsAskedWhenOneHasNoLeader(t *testing.T) {
 	})
 }
 
-func TestASlowAgentIsLeft(t *testing.T) {
+func TestCallLeavesSlowAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		slow, quick := n.add(addrA, hang), n.add(addrB, ok(wire.Cluster{}))
@@ -430,7 +430,7 @@ func TestASlowAgentIsLeft(t *testing.T) {
 	})
 }
 
-func TestTheAgentMayTakeAsLongAsItWasAskedTo(t *testing.T) {
+func TestCallAllowsRequestedWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		waited := func(w http.ResponseWriter, r *http.Request) {
@@ -448,7 +448,7 @@ func TestTheAgentMayTakeAsLongAsItWasAskedTo(t *testing.T) {
 	})
 }
 
-func TestTheCallersContextEndsACall(t *testing.T) {
+func TestCallEndsWithContext(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, client.Config{}, newFakeAgent(t, hang))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -464,7 +464,7 @@ func TestTheCallersContextEndsACall(t *testing.T) {
 	}
 }
 
-func TestNamesThatLeadElsewhereAreNotSent(t *testing.T) {
+func TestPathEscapingNamesAreNotSent(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, ok(nil))
 	c := newClient(t, client.Config{}, f)

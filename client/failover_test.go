@@ -25,7 +25,7 @@ const (
 	addrC = "203.0.113.3:5000"
 )
 
-func TestOneAddressLeadsToAllAgents(t *testing.T) {
+func TestClientDiscoversAgentsFromOneAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB, addrC)
@@ -77,7 +77,7 @@ func TestRealDeadAddressesAreSkipped(t *testing.T) {
 	mustAnswer(t, c)
 }
 
-func TestACallLeavesAnAgentThatFreezes(t *testing.T) {
+func TestCallLeavesFrozenAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB, addrC)
@@ -107,7 +107,7 @@ func TestACallLeavesAnAgentThatFreezes(t *testing.T) {
 	})
 }
 
-func TestAChangeIsTakenElsewhereUnderItsID(t *testing.T) {
+func TestChangeFailsOverWithSameRequestID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -123,7 +123,7 @@ func TestAChangeIsTakenElsewhereUnderItsID(t *testing.T) {
 	})
 }
 
-func TestAWaitOnPurposeEndsOnlyWithItsAgent(t *testing.T) {
+func TestBlockingCallEndsOnlyWithItsAgent(t *testing.T) {
 	for _, freezes := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNetwork(t)
@@ -153,7 +153,7 @@ func TestAWaitOnPurposeEndsOnlyWithItsAgent(t *testing.T) {
 	}
 }
 
-func TestAFrameIsNotGivenUpOnceSent(t *testing.T) {
+func TestSentFrameIsNotAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -170,7 +170,7 @@ func TestAFrameIsNotGivenUpOnceSent(t *testing.T) {
 	})
 }
 
-func TestAnAgentWithoutLeaderSendsToTheLeader(t *testing.T) {
+func TestLeaderlessAgentRedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB, addrC)
@@ -188,7 +188,7 @@ func TestAnAgentWithoutLeaderSendsToTheLeader(t *testing.T) {
 	})
 }
 
-func TestEveryAgentGetsThePatienceItAskedFor(t *testing.T) {
+func TestRetryAfterIsHonoredPerAgent(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeOverloaded} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNetwork(t)
@@ -228,7 +228,7 @@ func TestEveryAgentGetsThePatienceItAskedFor(t *testing.T) {
 	}
 }
 
-func TestTwoWaysToOneAgentAreNoTwoAgents(t *testing.T) {
+func TestAgentWithTwoAddressesCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		for _, h := range n.ring(addrA, addrB) {
@@ -264,7 +264,7 @@ func TestDeadMembersAreNotWaitedFor(t *testing.T) {
 	})
 }
 
-func TestASlowAgentIsKeptWhenNobodyElseIsThere(t *testing.T) {
+func TestSlowAgentIsKeptWithoutAlternative(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -278,7 +278,7 @@ func TestASlowAgentIsKeptWhenNobodyElseIsThere(t *testing.T) {
 	})
 }
 
-func TestALateAnswerIsNoFailure(t *testing.T) {
+func TestLateResponseIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		var addrs []string
@@ -297,7 +297,7 @@ func TestALateAnswerIsNoFailure(t *testing.T) {
 	})
 }
 
-func TestCallsThatWaitShareTheirProbes(t *testing.T) {
+func TestWaitingCallsShareProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a := n.ring(addrA, addrB)[0]
@@ -323,7 +323,7 @@ func TestCallsThatWaitShareTheirProbes(t *testing.T) {
 	})
 }
 
-func TestAWatchThatIsCutOffStaysWithItsAgent(t *testing.T) {
+func TestInterruptedWatchStaysWithItsAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		whole := stream(4)
@@ -339,7 +339,7 @@ func TestAWatchThatIsCutOffStaysWithItsAgent(t *testing.T) {
 	})
 }
 
-func TestTheListIsKeptFresh(t *testing.T) {
+func TestAgentListIsRefreshed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -360,7 +360,7 @@ func TestTheListIsKeptFresh(t *testing.T) {
 	})
 }
 
-func TestAnAgentThatHasJustStartedMakesNobodyForgotten(t *testing.T) {
+func TestAgentListSurvivesNewlyStartedAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -377,7 +377,7 @@ func TestAnAgentThatHasJustStartedMakesNobodyForgotten(t *testing.T) {
 	})
 }
 
-func TestTheAgentOfThisMachineIsPreferred(t *testing.T) {
+func TestLocalAgentIsPreferred(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, "127.0.0.1:5000", addrC)
@@ -395,7 +395,7 @@ func TestTheAgentOfThisMachineIsPreferred(t *testing.T) {
 	})
 }
 
-func TestNobodyButTheGivenAgentsIsAsked(t *testing.T) {
+func TestClientUsesOnlyGivenAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, "127.0.0.1:5000")
@@ -408,7 +408,7 @@ func TestNobodyButTheGivenAgentsIsAsked(t *testing.T) {
 	})
 }
 
-func TestAnAgentThatIsNotReadyIsTheLastChoice(t *testing.T) {
+func TestUnreadyAgentIsLastChoice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		starting := n.add(addrA, refuse(wire.CodeUnavailable, 1), ok([]wire.Cluster{}))
@@ -424,7 +424,7 @@ func TestAnAgentThatIsNotReadyIsTheLastChoice(t *testing.T) {
 	})
 }
 
-func TestReadsDemandWhatWasWritten(t *testing.T) {
+func TestReadsRequireLastWrittenIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -447,7 +447,7 @@ func TestReadsDemandWhatWasWritten(t *testing.T) {
 	})
 }
 
-func TestAWatchGoesOnAtAnotherAgent(t *testing.T) {
+func TestWatchResumesAtAnotherAgent(t *testing.T) {
 	whole := stream(4)
 	half := whole[:bytes.Index(whole, []byte(`"key":"c"`))]
 	for name, fault := range map[string]reach{"killed": refused, "frozen": frozen, "lost": lost} {
@@ -478,7 +478,7 @@ func TestAWatchGoesOnAtAnotherAgent(t *testing.T) {
 	}
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestClientWithAllAgentsUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB)
@@ -508,7 +508,7 @@ func TestNobodyAnswers(t *testing.T) {
 	})
 }
 
-func TestNotAllAgentsAreAskedForTheLeader(t *testing.T) {
+func TestLeaderSearchIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		var addrs []string
@@ -534,7 +534,7 @@ func TestNotAllAgentsAreAskedForTheLeader(t *testing.T) {
 }
 
 // On the client's network, a member's address leads to an unrelated server.
-func TestWhoIsNoAgentAtAMembersAddressIsNotAsked(t *testing.T) {
+func TestNonAgentAtMemberAddressIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		hosts := n.ring(addrA, addrB, addrC)

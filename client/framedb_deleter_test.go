@@ -62,7 +62,7 @@ func deleter(t *testing.T, metadata string) (*client.FrameDB, *plane, *redis.Cli
 	return db, p, rdb
 }
 
-func TestDropsThatHaveTooManySizesTogetherAreApplied(t *testing.T) {
+func TestDecrementsWithManySizesAreApplied(t *testing.T) {
 	t.Parallel()
 	db, _, rdb := deleter(t, "")
 	queueDrops(t, db, drop1(0, append(manySizes(1, 39), "8x8")...), drop1(1, "8x8"))
@@ -74,7 +74,7 @@ func TestDropsThatHaveTooManySizesTogetherAreApplied(t *testing.T) {
 }
 
 // Invalid default sizes drop only the decrements that need them.
-func TestUsualSizesOfNoUseHoldUpNothingElse(t *testing.T) {
+func TestInvalidDefaultSizesBlockNothingElse(t *testing.T) {
 	t.Parallel()
 	tooMany := `{"sizes":["` + strings.Join(manySizes(1, 65), `","`) + `"]}`
 	for _, metadata := range []string{`{"sizes":[""]}`, `{"sizes":["8x8","a__b"]}`, `{"sizes":"8x8"}`, tooMany} {
@@ -95,7 +95,7 @@ func TestUsualSizesOfNoUseHoldUpNothingElse(t *testing.T) {
 	}
 }
 
-func TestRequiredSizesOfNoUseAreRefused(t *testing.T) {
+func TestInvalidRequiredSizesAreRefused(t *testing.T) {
 	t.Parallel()
 	db, _, rdb := deleter(t, "")
 	db.SetRequiredSizes("")
@@ -114,7 +114,7 @@ func TestRequiredSizesOfNoUseAreRefused(t *testing.T) {
 }
 
 // The required sizes become invalid while a decrement waits for its route.
-func TestRequiredSizesThatTurnBadHoldUpNothingElse(t *testing.T) {
+func TestInvalidatedRequiredSizesBlockNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, rdb := deleter(t, "")
 	p.setDown(true)
@@ -127,7 +127,7 @@ func TestRequiredSizesThatTurnBadHoldUpNothingElse(t *testing.T) {
 }
 
 // An invalid count on a former cluster neither blocks nor repeats the other decrements.
-func TestABadCountThatWasLeftBehindHoldsUpNothingElse(t *testing.T) {
+func TestInvalidCountOnFormerClusterBlocksNothingElse(t *testing.T) {
 	t.Parallel()
 	db, p, old := deleter(t, "")
 	next := p.addCluster(t, "next", 1).Servers[0].Client()
@@ -151,7 +151,7 @@ func TestABadCountThatWasLeftBehindHoldsUpNothingElse(t *testing.T) {
 }
 
 // A retry is recognized even if the default sizes have changed.
-func TestARepeatedCallCountsOnceWhateverChanges(t *testing.T) {
+func TestDecrementRetryCountsOnceAfterSizeChange(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "c1", 1)
@@ -183,7 +183,7 @@ func TestARepeatedCallCountsOnceWhateverChanges(t *testing.T) {
 	want(t, "the count after one with a size", drop(drop1(1, "8x8")), 6)
 }
 
-func TestPutFrameRefusesWhatCouldNotBeCountedDown(t *testing.T) {
+func TestPutFrameRefusesFramesThatCannotBeDecremented(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	c := p.addCluster(t, "c1", 1)

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-func TestAMovedSourceLosesNothing(t *testing.T) {
+func TestMovedSourceLosesNothing(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "old", 1)
@@ -51,7 +51,7 @@ func TestAMovedSourceLosesNothing(t *testing.T) {
 	countDownTwice(t, db, many)
 }
 
-func TestAMoveIsHeardOfThroughAnotherAgent(t *testing.T) {
+func TestMoveIsLearnedFromAnotherAgent(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.second(t)
@@ -129,7 +129,7 @@ func (a *asyncReads) wantOnceEach(t *testing.T, many int) {
 	want(t, "the number of reads without their frame", a.bad, 0)
 }
 
-func TestARemovedClusterIsLeftAtOnce(t *testing.T) {
+func TestRemovedClusterIsLeftImmediately(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	gone := p.addCluster(t, "gone", 1)
