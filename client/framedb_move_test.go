@@ -158,7 +158,7 @@ func TestRemovedClusterIsLeftImmediately(t *testing.T) {
 	want(t, "the frame", read(t, db, frame(2).Data("8x8")), []string{"x"})
 }
 
-func TestKnownRoutesServeOnWithoutAnAgent(t *testing.T) {
+func TestCachedRoutesWorkWithoutAgent(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "c1", 1)

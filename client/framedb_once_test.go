@@ -16,7 +16,7 @@ func once(n int, count int64) ingest.Frame {
 	return ingest.Frame{Key: frame(n), Count: &count, Sizes: []ingest.Size{{Name: "8x8", Data: []byte("large")}, {Name: "4x4", Data: []byte("small")}}}
 }
 
-func TestAProducerThatRepeatsStoresOnce(t *testing.T) {
+func TestProducerRetryStoresOnce(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	near, far := p.addCluster(t, "near", 1), p.addCluster(t, "far", 1)
@@ -65,7 +65,7 @@ func TestAProducerThatRepeatsStoresOnce(t *testing.T) {
 	}
 }
 
-func TestStoreOnceTellsWhichTagFailed(t *testing.T) {
+func TestStoreOnceReportsFailedTag(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "good", 1)

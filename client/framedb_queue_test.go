@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-func TestADeleteChannelAppliesAllAndCloseWaits(t *testing.T) {
+func TestDeleteChannelAppliesAllBeforeClose(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	c := p.addCluster(t, "c1", 1)
@@ -63,7 +63,7 @@ func TestADeleteChannelAppliesAllAndCloseWaits(t *testing.T) {
 	}
 }
 
-func TestCloseSaysWhatItCouldNotCountDown(t *testing.T) {
+func TestCloseReportsFailedDecrements(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	c := p.addCluster(t, "c1", 1)
@@ -130,7 +130,7 @@ func TestAsyncReadsCallBackOnceInOrder(t *testing.T) {
 	}
 }
 
-func TestAFullChannelWaitsAndCloseCallsBackTheRest(t *testing.T) {
+func TestFullChannelBlocksAndCloseRunsCallbacks(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "c1", 1)

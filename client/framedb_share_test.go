@@ -78,7 +78,7 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 	}
 }
 
-func TestRedisStaysTheTruthForSharedFrames(t *testing.T) {
+func TestRedisStaysAuthoritativeForSharedFrames(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	db, n := s.open(), uint64(0)
@@ -118,7 +118,7 @@ func TestRedisStaysTheTruthForSharedFrames(t *testing.T) {
 	})
 }
 
-func TestOffersThatReadersNeverSee(t *testing.T) {
+func TestInvalidOffersStayInvisible(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	db, key, master := s.open(), frame(1).Data("8x8"), s.servers.Servers[0].Endpoint

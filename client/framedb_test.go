@@ -61,7 +61,7 @@ func want[T any](t *testing.T, what string, got, want T) {
 	}
 }
 
-func TestAFrameGoesThroughItsLife(t *testing.T) {
+func TestFrameLifecycle(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	near, far := p.addCluster(t, "near", 1), p.addCluster(t, "far", 1)
@@ -96,7 +96,7 @@ func TestAFrameGoesThroughItsLife(t *testing.T) {
 	want(t, "how often the agent was asked", p.askedFor(), 1)
 }
 
-func TestWithoutATagOfItsOwnAProgramTakesTheFirst(t *testing.T) {
+func TestClientWithoutTagUsesFirstMapping(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "c1", 1)
@@ -115,7 +115,7 @@ func TestWithoutATagOfItsOwnAProgramTakesTheFirst(t *testing.T) {
 	}
 }
 
-func TestPutFrameRefusesWhatTheMetadataForbid(t *testing.T) {
+func TestPutFrameEnforcesMetadata(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	c := p.addCluster(t, "c1", 1)
@@ -142,7 +142,7 @@ func TestPutFrameRefusesWhatTheMetadataForbid(t *testing.T) {
 	}
 }
 
-func TestPutFrameTellsWhichTagFailed(t *testing.T) {
+func TestPutFrameReportsFailedTag(t *testing.T) {
 	t.Parallel()
 	p := newPlane(t)
 	p.addCluster(t, "good", 1)
@@ -205,7 +205,7 @@ func TestLargeDecrementsGoInSteps(t *testing.T) {
 	}
 }
 
-func TestThePasswordComesFromAFile(t *testing.T) {
+func TestPasswordIsReadFromFile(t *testing.T) {
 	p := newPlane(t)
 	p.addCluster(t, "c1", 1)
 	p.write(cam, "tag-a", "c1", "")

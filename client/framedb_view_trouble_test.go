@@ -58,7 +58,7 @@ func TestViewsAfterAFailover(t *testing.T) {
 
 // The agent does not serve cached frames of an unresponsive master, because they may be
 // stale.
-func TestASilentMasterIsNotAnsweredFor(t *testing.T) {
+func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -78,7 +78,7 @@ func TestASilentMasterIsNotAnsweredFor(t *testing.T) {
 }
 
 // Redis stops tracking the keys of a connection that it closes.
-func TestConnectionsThatRedisCloses(t *testing.T) {
+func TestViewsAfterRedisClosesConnections(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -100,7 +100,7 @@ func TestConnectionsThatRedisCloses(t *testing.T) {
 
 // The client ignores an agent that follows a different master, for example after a
 // partition.
-func TestAnAgentThatFollowsAnotherMaster(t *testing.T) {
+func TestViewsIgnoreAgentWithDifferentMaster(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	db, key, other := s.open(), frame(1).Data("8x8"), redistest.Start(t)
@@ -129,7 +129,7 @@ func TestAnAgentThatFollowsAnotherMaster(t *testing.T) {
 }
 
 // Expired frames disappear for readers even before Redis removes them.
-func TestFramesThatExpire(t *testing.T) {
+func TestViewsHideExpiredFrames(t *testing.T) {
 	t.Parallel()
 	const life = 50 * time.Millisecond
 	s := newSharing(t, 64<<20)
@@ -159,7 +159,7 @@ func TestFramesThatExpire(t *testing.T) {
 }
 
 // A refused client reads from Redis and tries shared memory again later.
-func TestWhoIsRefusedReadsFromRedis(t *testing.T) {
+func TestRefusedClientReadsFromRedis(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 64<<20)
 	s.refused.Store(true)
@@ -175,7 +175,7 @@ func TestWhoIsRefusedReadsFromRedis(t *testing.T) {
 }
 
 // Held views do not change while frames are overwritten and shared memory is scarce.
-func TestViewsStayAsTheyWere(t *testing.T) {
+func TestHeldViewsDoNotChange(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 4<<20)
 	const keys = 8

@@ -78,7 +78,7 @@ func TestObjectsAreReachedDirectly(t *testing.T) {
 	}
 }
 
-func TestObjectsOfNobody(t *testing.T) {
+func TestObjectsRejectBadInstanceOrPassword(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -116,7 +116,7 @@ func TestObjectsOfNobody(t *testing.T) {
 }
 
 // A store follows its instance to a new master or server.
-func TestObjectsFollow(t *testing.T) {
+func TestObjectsFollowInstance(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
 	rc := redistest.StartCluster(t, 2)

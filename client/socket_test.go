@@ -21,7 +21,7 @@ func (w *watched) sendTo(c *net.UnixConn) (int64, error) {
 }
 
 // net/http lets the connection write an in-memory body directly.
-func TestABodyInMemoryIsSentAsItIs(t *testing.T) {
+func TestInMemoryBodyIsSentDirectly(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", path)
 	if err != nil {

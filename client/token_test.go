@@ -13,7 +13,7 @@ import (
 )
 
 // Authorization errors are returned immediately, without trying another agent.
-func TestWhoMayNotIsToldSo(t *testing.T) {
+func TestAuthErrorsAreNotRetried(t *testing.T) {
 	t.Parallel()
 	for _, want := range []*wire.Error{wire.ErrUnauthorized, wire.ErrForbidden} {
 		first, other := newFakeAgent(t, refuse(want.Code, 0)), newFakeAgent(t, refuse(want.Code, 0))
@@ -28,7 +28,7 @@ func TestWhoMayNotIsToldSo(t *testing.T) {
 }
 
 // Replacing the token while a program runs fails no call, including uploads.
-func TestATokenIsReadAgain(t *testing.T) {
+func TestTokenReplacementFailsNoCall(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "token")
 	token := "first"

@@ -88,7 +88,7 @@ func collectFor(t *testing.T, c *client.Client, index uint64, n int, limit time.
 
 const allEvents = "5 put a, 5 put b, 5 delete c, 6 put a, 9 put x, 9 put y"
 
-func TestAWatchGoesOnWhereverTheStreamBroke(t *testing.T) {
+func TestWatchResumesAfterAnyBreak(t *testing.T) {
 	t.Parallel()
 	whole := stream(4)
 	var wg sync.WaitGroup
@@ -104,7 +104,7 @@ func TestAWatchGoesOnWhereverTheStreamBroke(t *testing.T) {
 	wg.Wait()
 }
 
-func TestAWatchBreaksTwiceInOneIndex(t *testing.T) {
+func TestWatchResumesTwiceInOneIndex(t *testing.T) {
 	t.Parallel()
 	whole := stream(4)
 	second := bytes.Index(whole, []byte(`"key":"c"`))
@@ -114,7 +114,7 @@ func TestAWatchBreaksTwiceInOneIndex(t *testing.T) {
 	}
 }
 
-func TestAResetMayComeAtAnyTime(t *testing.T) {
+func TestWatchHandlesResetAtAnyTime(t *testing.T) {
 	t.Parallel()
 	reset := []byte("event: reset\ndata: {\"index\":3,\"op\":\"reset\"}\n\n" +
 		"event: put\ndata: {\"index\":3,\"op\":\"put\",\"key\":\"q\"}\n\n")
@@ -136,7 +136,7 @@ func TestAResetMayComeAtAnyTime(t *testing.T) {
 	}
 }
 
-func TestAWatchRidesOutFailures(t *testing.T) {
+func TestWatchSurvivesFailures(t *testing.T) {
 	t.Parallel()
 	f := newFakeAgent(t, drop, refuse(wire.CodeNoLeader, 0), refuse(wire.CodeUnavailable, 1), page(http.StatusBadGateway, ""), resume)
 	c := newClient(t, client.Config{Addrs: []string{deadAddr(t)}, RetryFor: -1}, f)
@@ -145,7 +145,7 @@ func TestAWatchRidesOutFailures(t *testing.T) {
 	}
 }
 
-func TestASilentStreamIsLeftOnceItShowedLife(t *testing.T) {
+func TestWatchLeavesStreamThatFallsSilent(t *testing.T) {
 	t.Parallel()
 	whole := stream(4)
 	first := whole[:bytes.Index(whole, []byte("id: 6"))]
@@ -157,7 +157,7 @@ func TestASilentStreamIsLeftOnceItShowedLife(t *testing.T) {
 	}
 }
 
-func TestAWatchEndsWithWhatCannotBeHelped(t *testing.T) {
+func TestWatchEndsOnPermanentError(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, client.Config{}, newFakeAgent(t, refuse(wire.CodeInvalidArgument, 0)))
 	n := 0
@@ -171,7 +171,7 @@ func TestAWatchEndsWithWhatCannotBeHelped(t *testing.T) {
 	}
 }
 
-func TestAWatchEndsWithItsContext(t *testing.T) {
+func TestWatchEndsWithContext(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, client.Config{}, newFakeAgent(t, resume))
 	ctx, cancel := context.WithCancel(t.Context())
