@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestSizesThatAKeyCanHold(t *testing.T) {
+func TestSizeNamesRoundTripThroughKeys(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("9", maxSizeBytes)
 	for _, good := range []string{"1920x1080", "8x8", "a", "raw.v2", "a_b-c", "8x8_", long} {

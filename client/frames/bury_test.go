@@ -9,7 +9,7 @@ import (
 )
 
 // Keys that changed between the scan and the deletion are kept.
-func TestWhatChangedInTheLastMomentIsNotBuried(t *testing.T) {
+func TestDeleteKeepsKeysChangedSinceScan(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	rdb := cluster.Servers[0].Client()

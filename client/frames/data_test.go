@@ -21,7 +21,7 @@ import (
 
 // A call must allocate little. The test is not parallel because it counts the allocations
 // of the whole process.
-func TestASmallFrameCostsFewAllocations(t *testing.T) {
+func TestSmallFrameAllocatesLittle(t *testing.T) {
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
 	pairs := []frames.Pair{{Key: "k", Value: make([]byte, 1<<10)}}
@@ -42,7 +42,7 @@ func TestASmallFrameCostsFewAllocations(t *testing.T) {
 	}
 }
 
-func TestWhatWasPutIsReadAndMissingIsTold(t *testing.T) {
+func TestGetReturnsStoredDataAndReportsMissing(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -84,7 +84,7 @@ func TestWhatWasPutIsReadAndMissingIsTold(t *testing.T) {
 	}
 }
 
-func TestCallsAtOnceDoNotMixAnswers(t *testing.T) {
+func TestConcurrentCallsDoNotMixReplies(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{PoolSize: 3}, cluster.Members("c1"))
@@ -118,7 +118,7 @@ func TestCallsAtOnceDoNotMixAnswers(t *testing.T) {
 	}
 }
 
-func TestTooLargeIsRefused(t *testing.T) {
+func TestOversizedFramesAreRefused(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -147,7 +147,7 @@ func TestTooLargeIsRefused(t *testing.T) {
 	}
 }
 
-func TestFullMemoryIsOverloadAndCanBeCountedDown(t *testing.T) {
+func TestFullRedisReportsOverloadAndAllowsDecrements(t *testing.T) {
 	t.Parallel()
 	for _, loaded := range []bool{true, false} {
 		cluster := redistest.StartCluster(t, 1, "--maxmemory", "8mb")
@@ -185,7 +185,7 @@ func TestFullMemoryIsOverloadAndCanBeCountedDown(t *testing.T) {
 	}
 }
 
-func TestTooFewReplicasAreToldAndTheWriteIsThere(t *testing.T) {
+func TestWriteIsKeptWhenReplicasAreMissing(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -239,7 +239,7 @@ func TestStaleSocketIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestARestartedServerIsFoundAgain(t *testing.T) {
+func TestClientReconnectsToRestartedServer(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -253,7 +253,7 @@ func TestARestartedServerIsFoundAgain(t *testing.T) {
 	put(t, c, "k", "v")
 }
 
-func TestALostAnswerToAWriteIsUnknownAndNotRepeated(t *testing.T) {
+func TestLostWriteReplyIsUnknownAndNotRetried(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -277,7 +277,7 @@ func TestALostAnswerToAWriteIsUnknownAndNotRepeated(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatBrokeWhileIdleIsNotUsedForAWrite(t *testing.T) {
+func TestBrokenIdleConnectionIsNotUsedForWrite(t *testing.T) {
 	t.Parallel()
 	_, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -287,7 +287,7 @@ func TestAConnectionThatBrokeWhileIdleIsNotUsedForAWrite(t *testing.T) {
 	}
 }
 
-func TestWithoutAMasterCallsEndInTime(t *testing.T) {
+func TestCallsTimeOutWithoutMaster(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{RetryFor: 300 * time.Millisecond}, cluster.Members("c1"))
@@ -317,7 +317,7 @@ func TestWithoutAMasterCallsEndInTime(t *testing.T) {
 	}
 }
 
-func TestAHungMasterDoesNotOutliveTheCallersContext(t *testing.T) {
+func TestCallToHungMasterEndsWithContext(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -343,7 +343,7 @@ func TestAHungMasterDoesNotOutliveTheCallersContext(t *testing.T) {
 	}
 }
 
-func TestAWrongPasswordIsForbiddenAtOnce(t *testing.T) {
+func TestWrongPasswordFailsImmediately(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := frames.New(frames.Config{Password: "guessed", RetryFor: time.Minute}, "c1", cluster.Members("c1"))

@@ -14,9 +14,9 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// TestDecrementIsAsTheModelSays runs random batches, retries and old clients'
+// TestDecrementMatchesModel runs random batches, retries and old clients'
 // decrements against a model.
-func TestDecrementIsAsTheModelSays(t *testing.T) {
+func TestDecrementMatchesModel(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -97,7 +97,7 @@ func TestDecrementKeepsAnExpiryAndLargeCounts(t *testing.T) {
 }
 
 // Redis includes an expired key in DBSIZE until it is accessed.
-func TestAnExpiredCountIsMissing(t *testing.T) {
+func TestExpiredCountIsMissing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	if err := rdb.Do(t.Context(), "DEBUG", "SET-ACTIVE-EXPIRE", "0").Err(); err != nil {
@@ -124,7 +124,7 @@ func TestAnExpiredCountIsMissing(t *testing.T) {
 	wantKeys(t, rdb, 3, key(0).Data("8x8"), key(2).Data("8x8"), key(3).Data("8x8"))
 }
 
-func TestATokenAnswersAgainForTenMinutesAndChangesNothing(t *testing.T) {
+func TestTokenReplaysResultForTenMinutes(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "5", "8x8")
@@ -172,7 +172,7 @@ func tokenKeys(t testing.TB, rdb *redis.Client) []string {
 }
 
 // Unrelated programs may choose the same token, or one may reuse it by mistake.
-func TestAnotherBatchUnderTheSameTokenCountsToo(t *testing.T) {
+func TestTokenReuseWithDifferentBatchCounts(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	other := wire.NewFrameKey("cam-2", 1, 2, 1).Count()
@@ -210,7 +210,7 @@ func TestAnotherBatchUnderTheSameTokenCountsToo(t *testing.T) {
 	}
 }
 
-func TestARetryMayComeWithOtherUsualSizes(t *testing.T) {
+func TestRetryToleratesChangedDefaultSizes(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "2", "8x8", "4x4")
@@ -236,7 +236,7 @@ func TestARetryMayComeWithOtherUsualSizes(t *testing.T) {
 
 // Counts are exact above 2^53, and when a small count contains the byte that marks a large
 // one.
-func TestCountsAreToldExactly(t *testing.T) {
+func TestCountsAreReportedExactly(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -267,7 +267,7 @@ func errIf(bad bool, text string) error {
 	return nil
 }
 
-func TestACountThatIsNoIntegerChangesNothing(t *testing.T) {
+func TestNonIntegerCountChangesNothing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	for i, bad := range []string{"abc", "", "1.5", "1e3", " 1", "1 ", "0x10", "007", "-0", "nan", "99999999999999999999", "-9223372036854775808"} {
@@ -341,7 +341,7 @@ func TestBadBatchesAreRefused(t *testing.T) {
 	}
 }
 
-func TestALostAnswerCountsOnce(t *testing.T) {
+func TestDecrementCountsOnceAfterLostReply(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -367,7 +367,7 @@ func TestALostAnswerCountsOnce(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatStaysLostIsUnknown(t *testing.T) {
+func TestDecrementIsUnknownWhenRepliesStayLost(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	c := open(t, frames.Config{RetryFor: 200 * time.Millisecond}, members)
@@ -425,7 +425,7 @@ func TestCountsAreExactNextToOldClients(t *testing.T) {
 	}
 }
 
-func TestTheFunctionIsLoadedAgainWhenItIsGone(t *testing.T) {
+func TestMissingFunctionIsReloaded(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -438,7 +438,7 @@ func TestTheFunctionIsLoadedAgainWhenItIsGone(t *testing.T) {
 	}
 }
 
-func TestALargeBatchIsOneStep(t *testing.T) {
+func TestLargeBatchIsAtomic(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -467,7 +467,7 @@ func TestALargeBatchIsOneStep(t *testing.T) {
 	wantResults(t, mustDecrement(t, c, "t", batch...), first...)
 }
 
-func TestABatchIsOfOneSource(t *testing.T) {
+func TestBatchHasOneSource(t *testing.T) {
 	t.Parallel()
 	good := []wire.Decrement{drop(1, 1, "8x8"), drop(7, 2)}
 	if err := frames.CheckDecrements(source, good); err != nil {

@@ -165,7 +165,7 @@ func (l *load) check(t *testing.T) {
 	t.Logf("%d acknowledged, %d unknown, %d batches counted down", len(l.acked), l.unknown, l.dropped)
 }
 
-func TestAPlannedFailoverIsFollowed(t *testing.T) {
+func TestPlannedFailoverIsFollowed(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -188,7 +188,7 @@ func TestAPlannedFailoverIsFollowed(t *testing.T) {
 }
 
 // The master stops responding, but its connections stay open.
-func TestAHungMasterIsLeftWhenSentinelSaysSo(t *testing.T) {
+func TestHungMasterIsLeftAfterFailover(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -224,7 +224,7 @@ func TestMembersThatMoveAreFound(t *testing.T) {
 }
 
 // A failover interrupts a WAIT that could last a minute.
-func TestAHungMasterBreaksOffWhatWaitsForIt(t *testing.T) {
+func TestFailoverInterruptsWaitOnHungMaster(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -237,8 +237,8 @@ func TestAHungMasterBreaksOffWhatWaitsForIt(t *testing.T) {
 	}
 }
 
-// TestADemotedMasterIsLeft: its connections stay open, it only refuses writes.
-func TestADemotedMasterIsLeft(t *testing.T) {
+// TestDemotedMasterIsLeft: its connections stay open, it only refuses writes.
+func TestDemotedMasterIsLeft(t *testing.T) {
 	t.Parallel()
 	a, b := redistest.Start(t), redistest.Start(t)
 	member := func(s *redistest.Server) []wire.Instance {
@@ -259,7 +259,7 @@ func TestADemotedMasterIsLeft(t *testing.T) {
 }
 
 // The socket path switches to another master while the client reconnects.
-func TestASocketThatChangesHandsIsLeft(t *testing.T) {
+func TestReassignedSocketIsLeft(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	other := redistest.Start(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-func TestFootprintIsWhatABufferTakes(t *testing.T) {
+func TestFootprintMatchesBufferSize(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

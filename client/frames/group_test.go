@@ -77,7 +77,7 @@ func acknowledge(t testing.TB, c *frames.Cluster, m frames.Consumer, marks []fra
 	}
 }
 
-func TestEachGroupGetsEachFrameAndTheLastOneEndsIt(t *testing.T) {
+func TestGroupsGetEveryFrameAndLastAckDeletesIt(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	a, b := join(t, c, "a", "A", 100), join(t, c, "b", "B", 100)
@@ -98,7 +98,7 @@ func TestEachGroupGetsEachFrameAndTheLastOneEndsIt(t *testing.T) {
 	wantKeys(t, rdb, 0, key(1).Count(), key(2).Count(), key(1).Data("8x8"), key(2).Data("4x4"))
 }
 
-func TestTheOldestFramesAreDroppedAndTold(t *testing.T) {
+func TestGroupDropsOldestFramesAndReportsThem(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "a", "A", 2)
@@ -113,7 +113,7 @@ func TestTheOldestFramesAreDroppedAndTold(t *testing.T) {
 	}
 }
 
-func TestFramesThatNobodyReadsTakeNoMemoryButTheLast(t *testing.T) {
+func TestUnreadGroupKeepsOnlyLastFrames(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	announce(t, c, 0, 1, 2, 3)
@@ -127,7 +127,7 @@ func TestFramesThatNobodyReadsTakeNoMemoryButTheLast(t *testing.T) {
 	wantCount(t, rdb, 3, "1")
 }
 
-func TestWhatADeadConsumerHeldGoesToAnother(t *testing.T) {
+func TestDeadConsumerFramesAreRedelivered(t *testing.T) {
 	t.Parallel()
 	_, c := single(t)
 	a := join(t, c, "g", "A", 100)
@@ -150,7 +150,7 @@ func TestWhatADeadConsumerHeldGoesToAnother(t *testing.T) {
 	}
 }
 
-func TestAFrameFailsAfterThreeDeliveries(t *testing.T) {
+func TestFrameFailsAfterThreeDeliveries(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "g", "A", 100)
@@ -171,7 +171,7 @@ func TestAFrameFailsAfterThreeDeliveries(t *testing.T) {
 	}
 }
 
-func TestAFrameThatWasWrittenAnewIsAnotherOne(t *testing.T) {
+func TestRewrittenFrameCountsAsNew(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "g", "A", 100)
@@ -186,7 +186,7 @@ func TestAFrameThatWasWrittenAnewIsAnotherOne(t *testing.T) {
 	}
 }
 
-func TestAGroupEndsAfterItsConsumers(t *testing.T) {
+func TestGroupEndsAfterItsConsumers(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	a, own := join(t, c, "g", "A", 100), join(t, c, "~x", "X", 100)
@@ -226,7 +226,7 @@ func TestConsumersOfAGroupAgree(t *testing.T) {
 	}
 }
 
-func TestAFrameIsStoredAndAnnouncedInOneStep(t *testing.T) {
+func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "g", "A", 100)
@@ -259,7 +259,7 @@ func TestAFrameIsStoredAndAnnouncedInOneStep(t *testing.T) {
 	}
 }
 
-func TestAFullRedisIsRelievedOfWhatWaits(t *testing.T) {
+func TestFullRedisDropsWaitingFrames(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	join(t, c, "recorder", "A", 1000)
@@ -284,7 +284,7 @@ func TestAFullRedisIsRelievedOfWhatWaits(t *testing.T) {
 	}
 }
 
-func TestAForgottenSourceLeavesNothing(t *testing.T) {
+func TestForgottenSourceLeavesNothing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	announce(t, c, 0, 1)

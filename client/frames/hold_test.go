@@ -58,7 +58,7 @@ func TestRetainAddsToLivingCountsOnly(t *testing.T) {
 	}
 }
 
-func TestUsesThatCannotBeAddedChangeNothing(t *testing.T) {
+func TestFailedRetainChangesNothing(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "2", "8x8")
@@ -99,7 +99,7 @@ func TestUsesThatCannotBeAddedChangeNothing(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-func TestALeaseGivesBackOnceWhatItHolds(t *testing.T) {
+func TestLeaseReleasesReferencesOnce(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	if err := c.Learn(t.Context(), map[wire.SourceID][]string{source: {"8x8", "4x4"}}); err != nil {
@@ -152,7 +152,7 @@ func TestALeaseGivesBackOnceWhatItHolds(t *testing.T) {
 	}
 }
 
-func TestALargeLeaseIsGivenBackInPieces(t *testing.T) {
+func TestLargeLeaseIsReleasedInSteps(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	var uses []frames.Use
@@ -185,7 +185,7 @@ func TestALargeLeaseIsGivenBackInPieces(t *testing.T) {
 	wantKeys(t, rdb, 0, "framedb:leases", "framedb:lease:l")
 }
 
-func TestAFullRedisTakesNoUsesAndGivesThemBack(t *testing.T) {
+func TestFullRedisRefusesRetainAndAllowsRelease(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "5", "8x8")

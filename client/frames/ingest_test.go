@@ -63,7 +63,7 @@ func keys(t testing.TB, rdb *redis.Client) int {
 	return len(all) + len(counts)
 }
 
-func TestAFrameIsStoredOnce(t *testing.T) {
+func TestStoreOnceDeduplicates(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -102,7 +102,7 @@ func TestAFrameIsStoredOnce(t *testing.T) {
 }
 
 // Without a lane ID, only tokens identify duplicates.
-func TestFramesOfNoLane(t *testing.T) {
+func TestStoreOnceWithoutPartitionUsesTokens(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -133,7 +133,7 @@ func TestFramesOfNoLane(t *testing.T) {
 	cluster.Servers[1].Resume()
 }
 
-func TestTheFirstKeyIsTold(t *testing.T) {
+func TestStoreOnceReportsFirstKey(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -146,7 +146,7 @@ func TestTheFirstKeyIsTold(t *testing.T) {
 	}
 }
 
-func TestTheLaneRemembersLongerThanTokens(t *testing.T) {
+func TestPartitionDeduplicatesLongerThanTokens(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -168,7 +168,7 @@ func TestTheLaneRemembersLongerThanTokens(t *testing.T) {
 	}
 }
 
-func TestALostReplyStoresOnce(t *testing.T) {
+func TestStoreOnceSurvivesLostReply(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -185,7 +185,7 @@ func TestALostReplyStoresOnce(t *testing.T) {
 	}
 }
 
-func TestManyStoreTheSameFrames(t *testing.T) {
+func TestStoreOnceWithConcurrentWriters(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -217,7 +217,7 @@ func TestManyStoreTheSameFrames(t *testing.T) {
 	}
 }
 
-func TestAFullFrameDBStoresNothingOfABatch(t *testing.T) {
+func TestStoreOnceOnFullRedisStoresNothing(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1, "--maxmemory", "5mb")
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -266,7 +266,7 @@ func TestStoreOnceWaitsForReplicas(t *testing.T) {
 	}
 }
 
-func TestAFrameWithALife(t *testing.T) {
+func TestStoreOnceSetsTTL(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

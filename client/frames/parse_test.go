@@ -94,7 +94,7 @@ func TestGlobCharactersAreEscaped(t *testing.T) {
 	}
 }
 
-func TestTheScriptIsWhatItsVersionSays(t *testing.T) {
+func TestScriptMatchesItsVersion(t *testing.T) {
 	// Clients of two versions share a server: a change needs a new version.
 	if !strings.Contains(countLibrary.code(), "name=framedb_7\n") || !strings.Contains(countLibrary.code(), "'framedb_decrement_7'") {
 		t.Error("the names of the library and the function have no version")

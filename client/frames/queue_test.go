@@ -53,7 +53,7 @@ func TestBatchesAreReadAsClientsWriteThem(t *testing.T) {
 }
 
 // Decrements must work on a full Redis, because they free memory.
-func TestAFullRedisSettlesItsQueues(t *testing.T) {
+func TestQueuesAreProcessedOnFullRedis(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "2", "8x8")
@@ -79,7 +79,7 @@ func TestAFullRedisSettlesItsQueues(t *testing.T) {
 	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"))
 }
 
-func TestWhatIsOfNoUseInAQueueIsSetAside(t *testing.T) {
+func TestInvalidQueueEntriesAreDeadLettered(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "5", "8x8")
@@ -120,7 +120,7 @@ func TestWhatIsOfNoUseInAQueueIsSetAside(t *testing.T) {
 }
 
 // An agent reads an entry and dies before or after applying it.
-func TestAnEntryOfADeadAgentIsSettledByAnother(t *testing.T) {
+func TestQueueEntryOfDeadAgentIsReclaimed(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "5", "8x8")
@@ -193,7 +193,7 @@ func TestNamesInTheOldDeleteQueueAreUnlinked(t *testing.T) {
 	}
 }
 
-func TestUnnamedSizesAreThoseThatAreKnown(t *testing.T) {
+func TestUnnamedSizesDefaultToKnownSizes(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	other := wire.NewFrameKey("cam-2", 1, 2, 7)

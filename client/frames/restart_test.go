@@ -8,7 +8,7 @@ import (
 )
 
 // Redis restarts at the same address, so the Sentinels report no change of master.
-func TestThePlainClientFollowsARestart(t *testing.T) {
+func TestPlainClientFollowsRestart(t *testing.T) {
 	t.Parallel()
 	for name, socket := range map[string]bool{"unix socket": true, "TCP": false} {
 		t.Run(name, func(t *testing.T) {

@@ -40,7 +40,7 @@ func mustSweep(t testing.TB, s *frames.Sweeper, rules map[wire.SourceID]frames.S
 	return swept
 }
 
-func TestASweepEndsWhatIsLeftOverAfterTheGraceTime(t *testing.T) {
+func TestSweepDeletesOrphansAfterGracePeriod(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "1", "8x8", "4x4")  // alive
@@ -81,7 +81,7 @@ func TestASweepEndsWhatIsLeftOverAfterTheGraceTime(t *testing.T) {
 	wantResults(t, mustDecrement(t, c, "t", drop(1, 1)), wire.Decremented{Key: key(1).Count(), Deleted: 2})
 }
 
-func TestADryRoundOnlyReports(t *testing.T) {
+func TestSweepDryRunOnlyReports(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	putFrame(t, c, 1, "0", "8x8")
@@ -98,7 +98,7 @@ func TestADryRoundOnlyReports(t *testing.T) {
 	wantKeys(t, rdb, 6, key(1).Count(), key(1).Data("8x8"), key(2).Count(), key(2).Data("8x8"), key(3).Count(), key(3).Data("8x8"))
 }
 
-func TestWhatWasSeenOnceIsNotSweptHoweverShortTheGrace(t *testing.T) {
+func TestSweepKeepsKeysSeenOnlyOnce(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -113,7 +113,7 @@ func TestWhatWasSeenOnceIsNotSweptHoweverShortTheGrace(t *testing.T) {
 
 // The sweep keeps a frame that was rewritten, has an unknown size, or whose key changed
 // type.
-func TestWhatCameBackIsNotSwept(t *testing.T) {
+func TestSweepKeepsRewrittenFrames(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	put(t, c, key(1).Data("8x8"), "data")
@@ -133,7 +133,7 @@ func TestWhatCameBackIsNotSwept(t *testing.T) {
 }
 
 // A scan may reach a count before the data key that reveals its size.
-func TestACountIsNotLeftOverForASizeThatNobodyKnew(t *testing.T) {
+func TestSweepKeepsCountOfUnknownSize(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -162,7 +162,7 @@ func TestACountIsNotLeftOverForASizeThatNobodyKnew(t *testing.T) {
 }
 
 // The first round knows no sizes, and may reach a frame's data after its count.
-func TestTheFirstRoundSuspectsNobodyWhoseDataComeLater(t *testing.T) {
+func TestSweepFirstRoundWaitsForLaterData(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	var all []any
@@ -179,7 +179,7 @@ func TestTheFirstRoundSuspectsNobodyWhoseDataComeLater(t *testing.T) {
 	}
 }
 
-func TestTwoSweepersAndAWriterAtOnce(t *testing.T) {
+func TestSweepWithConcurrentSweeperAndWriter(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	for n := range 3000 {
@@ -224,7 +224,7 @@ func TestTwoSweepersAndAWriterAtOnce(t *testing.T) {
 	}
 }
 
-func TestRetentionEndsTheOldestFrames(t *testing.T) {
+func TestRetentionDeletesOldestFrames(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	sized := func(source wire.SourceID, restarts, n uint64, bytes int) {
@@ -277,7 +277,7 @@ func TestRetentionEndsTheOldestFrames(t *testing.T) {
 }
 
 // A sweep that loses its master restarts or fails, but deletes no live frame.
-func TestASweepThatLosesItsMasterLeavesTheLivingAlone(t *testing.T) {
+func TestSweepKeepsLiveFramesAfterMasterLoss(t *testing.T) {
 	t.Parallel()
 	_, proxy, members := proxied(t)
 	c := open(t, frames.Config{}, members)
@@ -298,7 +298,7 @@ func TestASweepThatLosesItsMasterLeavesTheLivingAlone(t *testing.T) {
 }
 
 // The master dies after a replica has received only the earlier changes to a lease.
-func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
+func TestFailoverKeepsLeaseAndCountsConsistent(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -348,7 +348,7 @@ func TestAFailoverTakesALeaseAndItsCountsTogether(t *testing.T) {
 	}
 }
 
-func TestASweepWorksWhenRedisIsFull(t *testing.T) {
+func TestSweepWorksOnFullRedis(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
 	orphan := key(1).Data("8x8")

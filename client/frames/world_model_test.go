@@ -26,7 +26,7 @@ const modelSteps = 110
 
 // This test runs random operations of clients, old clients and agents, with lost replies
 // and retries, and compares Redis with a model.
-func TestCountsLeasesQueuesAndSweepsAreAsTheModelSays(t *testing.T) {
+func TestCountsLeasesQueuesAndSweepsMatchModel(t *testing.T) {
 	t.Parallel()
 	server, proxy, members := proxied(t)
 	m := &machine{t: t, c: open(t, frames.Config{}, members), proxy: proxy, rdb: server.Client()}
