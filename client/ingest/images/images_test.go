@@ -67,7 +67,7 @@ func scan(r io.Reader, max int) (list []images.Image, err error) {
 	}
 }
 
-func TestImagesComeOutAsTheyWere(t *testing.T) {
+func TestImagesComeOutUnchanged(t *testing.T) {
 	t.Parallel()
 	var stream []byte
 	var want [][]byte
@@ -90,7 +90,7 @@ func TestImagesComeOutAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestAThumbnailDoesNotEndAJPEG(t *testing.T) {
+func TestThumbnailDoesNotEndJPEG(t *testing.T) {
 	t.Parallel()
 	inner, outer := encode(t, images.JPEG, 8, 8), encode(t, images.JPEG, 40, 30)
 	n := len(inner) + 2
@@ -102,7 +102,7 @@ func TestAThumbnailDoesNotEndAJPEG(t *testing.T) {
 	}
 }
 
-func TestPartHeadersArePassedOver(t *testing.T) {
+func TestPartHeadersAreSkipped(t *testing.T) {
 	t.Parallel()
 	img := encode(t, images.JPEG, 20, 20)
 	var b bytes.Buffer
@@ -118,7 +118,7 @@ func TestPartHeadersArePassedOver(t *testing.T) {
 	}
 }
 
-func TestAStreamThatIsCut(t *testing.T) {
+func TestTruncatedStreamIsReported(t *testing.T) {
 	t.Parallel()
 	for _, f := range formats {
 		one := encode(t, f, 9, 9)
@@ -143,7 +143,7 @@ func TestAStreamThatIsCut(t *testing.T) {
 	}
 }
 
-func TestAnImageThatIsTooLargeIsPassedOver(t *testing.T) {
+func TestOversizedImageIsSkipped(t *testing.T) {
 	t.Parallel()
 	for _, f := range formats {
 		large, small := encode(t, f, 200, 200), encode(t, f, 5, 5)
@@ -157,7 +157,7 @@ func TestAnImageThatIsTooLargeIsPassedOver(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoImage(t *testing.T) {
+func TestNonImageDataIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{"GIF89a", "hello", "P6 0 5 255 ", "P6 99999999 5 255 ", "P5 1 1 70000 x", "P6 x", "\xff\xd8\x00\x00",
 		"\xff\xd8\xff\xe1\x00\x00", "\x89PNG\r\n\x1a\r12345678", "\x89PNG\r\n\x1a\n\x00\x00\x00\x0dIDAT", "\xff\xd8\xff\xd9",
@@ -204,7 +204,7 @@ func BenchmarkScan(b *testing.B) {
 }
 
 // The limit may fall on any byte of a picture, including its header.
-func TestAnOversizedPictureIsSkippedAtEveryLimit(t *testing.T) {
+func TestOversizedPictureIsSkippedAtEveryLimit(t *testing.T) {
 	const next = "P5 1 1 255 x"
 	for _, format := range []images.Format{images.JPEG, images.PNG, images.PNM, images.BMP} {
 		data := encode(t, format, 8, 8)

@@ -57,7 +57,7 @@ func (f onRead) Read([]byte) (int, error) {
 
 const emptyVideo = "\x00\x00\x00\x10ftypisom0000"
 
-func TestAnIdleStreamHoldsNoMemory(t *testing.T) {
+func TestIdleStreamHoldsNoMemory(t *testing.T) {
 	photo := encode(t, images.JPEG, 40, 30)
 	for _, trailer := range []string{"", "\r\n--x\r\n", emptyVideo + emptyVideo, emptyVideo + emptyVideo + "\r\n", emptyVideo + "\r\n--a-boundary-as-long-as-those-of-browsers\r\n"} {
 		m := &strictMemory{limit: 1 << 20}
@@ -83,7 +83,7 @@ func TestFillBytesCountTowardsTheSizeLimit(t *testing.T) {
 	}
 }
 
-func TestAMemoryErrorDoesNotCutOffAGainMap(t *testing.T) {
+func TestMemoryErrorDoesNotTruncateGainMap(t *testing.T) {
 	photo := picturetest.HDR(8, 8)
 	photo = slices.Concat(photo[:2], []byte("\xff\xfe\x80\x02"), make([]byte, 0x8000), photo[2:]) // a long comment
 	m := &strictMemory{limit: len(photo) - 1}

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 )
 
-func TestOnePhotoIsOnePicture(t *testing.T) {
+func TestPhotoYieldsOnePicture(t *testing.T) {
 	t.Parallel()
 	jpeg := encode(t, images.JPEG, 40, 30)
 	add := func(b []byte, more string) []byte { return append(bytes.Clone(b), more...) }
@@ -55,7 +55,7 @@ func TestOnePhotoIsOnePicture(t *testing.T) {
 	}
 }
 
-func TestNoPictureIsSkippedSilently(t *testing.T) {
+func TestSkippedPicturesAreReported(t *testing.T) {
 	t.Parallel()
 	jpeg := string(encode(t, images.JPEG, 40, 30))
 	const part = "\r\n--b\r\nContent-type : image/jpeg\r\n\r\n"
@@ -84,7 +84,7 @@ func TestNoPictureIsSkippedSilently(t *testing.T) {
 }
 
 // The test is not parallel because it counts the allocations of the process.
-func TestALongRecordingIsNotCopied(t *testing.T) {
+func TestLongRecordingIsNotCopied(t *testing.T) {
 	data := bytes.Repeat(encode(t, images.JPEG, 8, 8), 200)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
