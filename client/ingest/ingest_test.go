@@ -116,7 +116,7 @@ func flat(f ingest.Frame) any {
 	return []any{f, count}
 }
 
-func TestAStreamThatIsCutNamesTheFrame(t *testing.T) {
+func TestTruncatedStreamErrorNamesFrame(t *testing.T) {
 	t.Parallel()
 	one := stream(t, frame(1, "1x1", "abc", "2x2", "defg"))
 	whole := append(bytes.Clone(one), stream(t, frame(2, "1x1", "xyz"))...)
@@ -138,7 +138,7 @@ func TestAStreamThatIsCutNamesTheFrame(t *testing.T) {
 	}
 }
 
-func TestABadFrameIsRefusedByItself(t *testing.T) {
+func TestInvalidFrameFailsAlone(t *testing.T) {
 	t.Parallel()
 	good := stream(t, frame(1, "1x1", "abc"))
 	for head, want := range map[string]wire.Code{
