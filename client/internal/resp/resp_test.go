@@ -63,7 +63,7 @@ func TestBrokenRepliesAreRefused(t *testing.T) {
 	}
 }
 
-func TestValuesAreReadIntoTheirPlace(t *testing.T) {
+func TestValuesAreReadInPlace(t *testing.T) {
 	var stream bytes.Buffer
 	sizes := []int{0, 1, 100, 16 << 10, 16<<10 - 1, 70_000, 5, 1 << 20, 3, 64 << 10}
 	for i, n := range sizes {
@@ -93,7 +93,7 @@ func TestValuesAreReadIntoTheirPlace(t *testing.T) {
 	}
 }
 
-func TestCommandsAreWhatTheReaderReads(t *testing.T) {
+func TestCommandsRoundTrip(t *testing.T) {
 	client, server := pair(t)
 	values := [][]byte{[]byte("small"), bytes.Repeat([]byte("x"), 100_000), {}, bytes.Repeat([]byte("y"), 8<<10)}
 	got := make(chan any, 1)
@@ -132,7 +132,7 @@ func TestCommandsAreWhatTheReaderReads(t *testing.T) {
 	}
 }
 
-func TestAPartOfACommandIsNotSent(t *testing.T) {
+func TestPartialCommandIsNotSent(t *testing.T) {
 	client, server := pair(t)
 	go func() {
 		io.ReadFull(server, make([]byte, 1000))
@@ -164,7 +164,7 @@ func TestWithinEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestAliveSeesTheOtherSideClose(t *testing.T) {
+func TestAliveDetectsPeerClose(t *testing.T) {
 	client, server := pair(t)
 	if !client.Alive() {
 		t.Error("an open connection is not alive")
