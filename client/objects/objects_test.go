@@ -85,7 +85,7 @@ func (f *fake) Next(context.Context) ([]byte, error) {
 }
 
 // A Reader never returns io.EOF after a wrong, missing or extra byte from the backend.
-func TestReaderNeverEndsWell(t *testing.T) {
+func TestReaderDetectsCorruption(t *testing.T) {
 	good := []byte("0123456789")
 	for what, blocks := range map[string][]string{
 		"right": {"01234", "56789"}, "right in one": {"0123456789"}, "empty ones between": {"", "01234", "", "56789", ""},
