@@ -84,7 +84,7 @@ func closed(p *Pool, o *opened) func() bool {
 	}
 }
 
-func TestIdleOnesClose(t *testing.T) {
+func TestPoolClosesIdleInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Config{Locator: &fixed{}, IdleFor: time.Minute})
 		defer p.Close()
@@ -114,7 +114,7 @@ func TestIdleOnesClose(t *testing.T) {
 	})
 }
 
-func TestAtMostSoManyAreOpen(t *testing.T) {
+func TestPoolLimitsOpenInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Config{Locator: &fixed{}, MaxOpen: 2})
 		defer p.Close()
@@ -134,7 +134,7 @@ func TestAtMostSoManyAreOpen(t *testing.T) {
 }
 
 // After a place changes, the old connections serve only their current users.
-func TestAChangedPlaceIsOpenedAnew(t *testing.T) {
+func TestPoolReopensMovedInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Config{Locator: &fixed{}})
 		defer p.Close()
@@ -231,7 +231,7 @@ func TestStoresOfAnyKind(t *testing.T) {
 
 // Concurrent callers share one attempt to open an instance, and its error. The next call
 // retries.
-func TestOneOpensForAll(t *testing.T) {
+func TestPoolSharesOneOpenAttempt(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	f := &fixed{places: map[wire.FrameDBID]Place{}}
 	nowhere := storageAt(s)
@@ -278,7 +278,7 @@ func TestOneOpensForAll(t *testing.T) {
 }
 
 // A reader keeps its instance open until it is closed. Closing twice is harmless.
-func TestReadersKeepItOpen(t *testing.T) {
+func TestReadersKeepInstanceOpen(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	f := &fixed{places: map[wire.FrameDBID]Place{}}
 	f.set("disk", storageAt(s))
@@ -307,9 +307,9 @@ type discard struct{}
 
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
-// TestStorageThatStarts: a call waits for a database that is not there yet, and
+// TestPoolWaitsForStartingDatabase: a call waits for a database that is not there yet, and
 // for one that has moved meanwhile.
-func TestStorageThatStarts(t *testing.T) {
+func TestPoolWaitsForStartingDatabase(t *testing.T) {
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	nowhere := storageAt(s)
 	nowhere.Address, nowhere.Socket = proctest.Unreachable(t), ""
