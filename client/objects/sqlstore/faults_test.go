@@ -67,7 +67,7 @@ func newFaulty(t testing.TB, dsn string) *faulty {
 }
 
 // A persistent error at any step of a put yields the right code and keeps the old object.
-func TestErrorsThatStay(t *testing.T) {
+func TestPutKeepsOldObjectAfterPersistentError(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	dsn := s.Database()

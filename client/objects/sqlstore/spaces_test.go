@@ -114,9 +114,9 @@ func listAll(t *testing.T, store *objects.Store, prefix string, limit int) (keys
 	return nil
 }
 
-// TestObjectInAnothersRow: the version before stored "a" in the row "a " of
+// TestObjectInForeignRow: the version before stored "a" in the row "a " of
 // another program. That object is served until somebody changes the row.
-func TestObjectInAnothersRow(t *testing.T) {
+func TestObjectInForeignRow(t *testing.T) {
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
 	store, old := objects.New(open(t, dsn, sqlstore.Config{})), under{DB: plain(t, dsn)}
