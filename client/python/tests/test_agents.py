@@ -86,7 +86,7 @@ def test_tls_and_tokens(guarded: tuple[Agent, Path], monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.usefixtures("patient")
-def test_an_agent_of_another_authority_is_refused(guarded: tuple[Agent, Path], tmp_path: Path) -> None:
+def test_agent_with_untrusted_certificate_is_refused(guarded: tuple[Agent, Path], tmp_path: Path) -> None:
     agent, _ = guarded
     trustme.CA().cert_pem.write_to_path(str(tmp_path / "ca"))
     stranger = str(tmp_path / "ca")
@@ -95,7 +95,7 @@ def test_an_agent_of_another_authority_is_refused(guarded: tuple[Agent, Path], t
     assert "certificate" in str(e.value)
 
 
-def test_the_next_agent_is_asked(agent: Agent) -> None:
+def test_client_fails_over_to_next_agent(agent: Agent) -> None:
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         silent.listen()  # and never answers
@@ -130,7 +130,7 @@ def serving(answers: dict[str, bytes]) -> Iterator[str]:
 
 
 @pytest.mark.usefixtures("patient")
-def test_agents_that_others_named_are_asked(agent: Agent) -> None:
+def test_client_uses_advertised_agents(agent: Agent) -> None:
     """A fake first agent advertises the real one and then disappears."""
     with framedb.connect(agent.addr) as db:
         status = db.status()
@@ -146,7 +146,7 @@ def test_agents_that_others_named_are_asked(agent: Agent) -> None:
                 db.clusters()
 
 
-def test_something_else_at_the_address() -> None:
+def test_non_agent_server_is_detected() -> None:
     with serving({}) as address, framedb.connect(address) as db:
         with pytest.raises(framedb.NotFoundError, match="is the address right"):
             db.clusters()
@@ -164,7 +164,7 @@ def test_addresses() -> None:
             Address.parse(text)
 
 
-def test_the_places_where_agents_listen(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_default_agent_locations(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("FRAMEDB_ADDR")
     monkeypatch.setenv("FRAMEDB_SOCKET", "/own/agent.sock")
     addresses = [str(a) for a in framedb.connect()._client.settings.addresses]
@@ -172,7 +172,7 @@ def test_the_places_where_agents_listen(monkeypatch: pytest.MonkeyPatch) -> None
     assert addresses == [*sockets, "http://127.0.0.1:5000"]
 
 
-def test_the_package_is_imported_quickly() -> None:
+def test_package_imports_quickly() -> None:
     """Array and image libraries are imported only when needed."""
     heavy = "import sys, framedb; print([m for m in ('numpy', 'cv2', 'PIL', 'asyncio', 'torch') if m in sys.modules])"
     done = subprocess.run([sys.executable, "-c", heavy], capture_output=True, text=True, check=True)

@@ -8,7 +8,7 @@ from agents import eventually
 import framedb
 
 
-def test_frames_while_the_event_loop_goes_on(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_frames_do_not_block_event_loop(db: framedb.FrameDB, source: str, group: str) -> None:
     async def main() -> None:
         async with framedb.consume(source, group=group, keep_last=10) as frames:
             ticks = 0
@@ -32,7 +32,7 @@ def test_frames_while_the_event_loop_goes_on(db: framedb.FrameDB, source: str, g
     asyncio.run(main())
 
 
-def test_a_cancelled_wait_loses_no_frame(db: framedb.FrameDB, source: str) -> None:
+def test_cancelled_wait_loses_no_frame(db: framedb.FrameDB, source: str) -> None:
     async def main() -> None:
         async with framedb.consume(source) as frames:
             with pytest.raises(asyncio.TimeoutError):
@@ -62,7 +62,7 @@ def test_acknowledging_and_errors(db: framedb.FrameDB, source: str, group: str) 
     asyncio.run(main())
 
 
-def test_a_loop_without_with_ends_its_consumer(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_loop_without_context_manager_closes_consumer(db: framedb.FrameDB, source: str, group: str) -> None:
     async def main() -> None:
         db.put(source, {"1x1": b"x"})
         async for frame in framedb.consume(source, group=group, last=1):

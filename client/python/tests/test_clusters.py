@@ -23,7 +23,7 @@ def beta(db: framedb.FrameDB) -> Iterator[framedb.Cluster]:
     assert [c.name for c in db.clusters()] == ["alpha"]
 
 
-def test_a_source_on_several_node_tags(db: framedb.FrameDB, source: str, beta: framedb.Cluster) -> None:
+def test_source_on_several_node_tags(db: framedb.FrameDB, source: str, beta: framedb.Cluster) -> None:
     assert (beta.node_tag, beta.replicas, beta.phase) == ("node-a", 2, "ready")
     assert db.map(source, node_tag="node-a", sizes=["1x1"]).cluster == "beta"
     assert {m.cluster for m in db.sources(source) if m.source == source} == {"alpha", "beta"}
@@ -78,7 +78,7 @@ def test_framedb_api_follows_failover_over_tcp(
     db.unmap(source)
 
 
-def test_a_group_moves_with_its_source(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
+def test_group_moves_with_its_source(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
     db.consume(source, group=group, keep_last=100).close()
     written = [db.put(source, {"1x1": b"x"}) for _ in range(5)]
     db.create_cluster("gamma")

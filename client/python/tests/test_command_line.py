@@ -34,7 +34,7 @@ def test_bad_input(db: framedb.FrameDB, source: str, group: str, tmp_path: Path)
     assert (said, ended) == (b"framedb: no source matches nothing-* yet\n", None)
 
 
-def test_a_full_disk_loses_no_frame(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
+def test_full_disk_loses_no_frame(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
     db.put(source, {"1x1": b"the frame"})
     assert "no space left" in failure(source, "--group", group, "--last", "1")
     assert agent.run("consume", source, "--group", group, "--count", "1") == "the frame"

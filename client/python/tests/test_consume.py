@@ -23,7 +23,7 @@ def keys(frames: list[framedb.Frame]) -> list[str]:
     return [f.key for f in frames]
 
 
-def test_a_frame_says_what_is_known_of_it(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_frame_exposes_its_fields(db: framedb.FrameDB, source: str, group: str) -> None:
     with framedb.consume(source, group=group) as frames:
         taken = datetime.datetime(2026, 1, 2, 3, 4, 5, 678000, datetime.timezone.utc)
         key = db.put(source, {"64x48": bytes(64 * 48 * 3)}, time=taken, format="bgr24", meta={"boxes": [[1, 2]]})
@@ -41,7 +41,7 @@ def test_a_frame_says_what_is_known_of_it(db: framedb.FrameDB, source: str, grou
         assert frame.age < time.time() - before + 0.1
 
 
-def test_the_newest_frame_unless_more_may_wait(db: framedb.FrameDB, source: str) -> None:
+def test_consumer_gets_newest_frame_by_default(db: framedb.FrameDB, source: str) -> None:
     newest, every = framedb.consume(source), framedb.consume(source, keep_last=100)
     with newest, every:
         written = put(db, source, 5)
@@ -50,7 +50,7 @@ def test_the_newest_frame_unless_more_may_wait(db: framedb.FrameDB, source: str)
         assert keys(every.take(10, timeout=60)) == written
 
 
-def test_asking_for_the_next_frame_acknowledges_the_last(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_next_frame_acknowledges_previous(db: framedb.FrameDB, source: str, group: str) -> None:
     with framedb.consume(source, group=group, keep_last=100) as frames:
         written = put(db, source, 4)
         for frame in frames:
@@ -66,7 +66,7 @@ def test_asking_for_the_next_frame_acknowledges_the_last(db: framedb.FrameDB, so
         assert frames.take(timeout=0) == []
 
 
-def test_an_error_in_the_loop_hands_the_frame_back(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_loop_error_returns_frame(db: framedb.FrameDB, source: str, group: str) -> None:
     def work(frames: framedb.Consumer) -> None:
         for _ in frames:
             raise RuntimeError
@@ -162,7 +162,7 @@ def test_consumers_of_a_group_share_sources(
         assert got[0] | got[1] == written
 
 
-def test_waiting_has_an_end(source: str) -> None:
+def test_wait_times_out(source: str) -> None:
     with framedb.consume(source) as frames:
         begin = time.monotonic()
         assert frames.take(timeout=0.2) == []
@@ -189,7 +189,7 @@ def test_workers_acknowledge_in_any_order(db: framedb.FrameDB, source: str, grou
         assert keys(left) == written[2:4]
 
 
-def test_frames_that_take_too_long_go_to_others(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_overdue_frames_are_redelivered(db: framedb.FrameDB, source: str, group: str) -> None:
     hangs = framedb.consume(source, group=group, ack_within=0.2)
     (written,) = put(db, source)
     assert keys(hangs.take(timeout=60)) == [written]
@@ -199,13 +199,13 @@ def test_frames_that_take_too_long_go_to_others(db: framedb.FrameDB, source: str
         assert hangs.take(timeout=0) == []  # it may come back
 
 
-def test_a_new_group_can_begin_with_the_last_frame(db: framedb.FrameDB, source: str) -> None:
+def test_new_group_can_start_with_last_frame(db: framedb.FrameDB, source: str) -> None:
     written = put(db, source, 2)
     with framedb.consume(source, last=1) as frames:
         assert keys(frames.take(timeout=60)) == written[-1:]
 
 
-def test_refusals_say_what_to_do(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_errors_name_remedy(db: framedb.FrameDB, source: str, group: str) -> None:
     with pytest.raises(framedb.NotFoundError, match="source map no-camera --groups"):
         framedb.consume("no-camera")
     with pytest.raises(framedb.NotFoundError, match=r"connect\(\).map"):
@@ -239,7 +239,7 @@ def test_refusals_say_what_to_do(db: framedb.FrameDB, source: str, group: str) -
         frames.take()
 
 
-def test_a_pattern_may_match_nothing_yet(db: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
+def test_pattern_may_match_nothing_yet(db: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
     with framedb.consume("later-*") as frames:
         assert frames.notes == caplog.messages == ["no source matches later-* yet"]
         db.map("later-1")

@@ -10,7 +10,7 @@ def demo(*args: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, "-m", "framedb", "demo", *args], capture_output=True, text=True)
 
 
-def test_the_demo_says_what_is_wrong(db: framedb.FrameDB, source: str) -> None:
+def test_demo_reports_problems(db: framedb.FrameDB, source: str) -> None:
     done = demo("--source", source)
     assert done.returncode == 1
     assert f"framedb source unmap {source}" in done.stderr

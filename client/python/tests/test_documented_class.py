@@ -29,7 +29,7 @@ def connection(old: FrameDB, source: str) -> object:
     return connection
 
 
-def test_the_pages_examples_run(db: framedb.FrameDB, old: FrameDB, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_documented_examples_run(db: framedb.FrameDB, old: FrameDB, monkeypatch: pytest.MonkeyPatch) -> None:
     db.map("camera-001")
     written = {f"frame:cam001:0000{n}": f"frame {n}" for n in (1, 2, 5, 6)}
     assert old.push_sync(connection(old, "camera-001"), written)[0]  # type: ignore[arg-type]
@@ -64,7 +64,7 @@ def test_failures_are_returned_and_logged(old: FrameDB, source: str, caplog: pyt
     assert not old.push_sync(connection(old, source), {"a": b"b"})[0]  # type: ignore[arg-type]
 
 
-def test_callbacks_get_what_was_given_along(old: FrameDB, source: str) -> None:
+def test_callbacks_receive_caller_arguments(old: FrameDB, source: str) -> None:
     got: list[tuple[object, ...]] = []
     done = threading.Event()
 

@@ -83,7 +83,7 @@ def test_video_is_annotated(agent: Agent, sources: Callable[[int], list[str]], g
     assert got == [(n, int(n == 70)) for n in range(80)]
 
 
-def test_every_frame_is_recorded(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:
+def test_recorder_records_every_frame(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:
     with running("recorder.py", source, str(tmp_path)):
         eventually(lambda: has_joined(db, "recorder"), "the program does not consume")
         for n in range(20):
@@ -94,7 +94,7 @@ def test_every_frame_is_recorded(db: framedb.FrameDB, source: str, tmp_path: Pat
     assert written == [f"frame {n}" for n in range(20)]
 
 
-def test_the_newest_frame_of_each_camera(
+def test_example_gets_newest_frame_per_camera(
     db: framedb.FrameDB, sources: Callable[[int], list[str]], tmp_path: Path
 ) -> None:
     halls = sources(3)

@@ -21,7 +21,7 @@ def close(a: np.ndarray, b: np.ndarray) -> bool:
     return a.shape == b.shape and float(np.abs(a.astype(int) - b).mean()) < 12
 
 
-def test_a_frame_comes_back_as_it_was_put(db: framedb.FrameDB, source: str) -> None:
+def test_frame_round_trips(db: framedb.FrameDB, source: str) -> None:
     key = db.put(source, {"64x48": PICTURE, "32x24": PICTURE[::2, ::2]})
     largest, small = db.get(key), db.get(key, "32x24")
     assert (largest.source, largest.key, largest.size, largest.format) == (source, key, "64x48", "jpeg")
@@ -56,7 +56,7 @@ def test_pictures_of_all_kinds_become_frames(db: framedb.FrameDB, source: str) -
         assert (frame.numpy() == want).all(), (type(given), format)
 
 
-def test_raw_pixels_can_be_looked_at_without_a_copy(db: framedb.FrameDB, source: str) -> None:
+def test_raw_pixels_are_viewed_without_copy(db: framedb.FrameDB, source: str) -> None:
     frame = db.get(db.put(source, PICTURE, format="bgr24"))
     own, view = frame.numpy(), frame.numpy(copy=False)
     own[:] = 0
@@ -65,7 +65,7 @@ def test_raw_pixels_can_be_looked_at_without_a_copy(db: framedb.FrameDB, source:
         view[:] = 0
 
 
-def test_programs_that_read_by_key_count_frames_down(db: framedb.FrameDB) -> None:
+def test_readers_by_key_decrement_frames(db: framedb.FrameDB) -> None:
     source = db.map("counted", groups=False, ref_count=2).source
     key = db.put(source, {"64x48": b"data", "32x24": b"less"})
     assert db.ack(key) == 1
@@ -79,7 +79,7 @@ def test_programs_that_read_by_key_count_frames_down(db: framedb.FrameDB) -> Non
 
 
 @pytest.mark.parametrize("groups", [False, True])
-def test_a_source_with_many_sizes_records_those_of_each_frame(db: framedb.FrameDB, groups: bool) -> None:
+def test_frame_sizes_are_recorded_for_source_with_many_sizes(db: framedb.FrameDB, groups: bool) -> None:
     source = db.map(f"crops-{groups:d}", groups=groups, ref_count=1).source
 
     def record(command: str, key: str) -> Any:
@@ -118,7 +118,7 @@ def test_bad_arguments_name_the_field(db: framedb.FrameDB, source: str) -> None:
         db.put(source, PICTURE, meta="x" * 5000)
 
 
-def test_a_source_must_be_mapped(db: framedb.FrameDB) -> None:
+def test_source_must_be_mapped(db: framedb.FrameDB) -> None:
     with pytest.raises(framedb.NotFoundError, match="no-camera") as e:
         db.put("no-camera", PICTURE)
     assert (e.value.code, "map" in e.value.remedy) == ("not_found", True)
@@ -128,7 +128,7 @@ def test_a_source_must_be_mapped(db: framedb.FrameDB) -> None:
     assert e2.value.field == "meta"
 
 
-def test_without_the_password_frames_go_through_the_agent(
+def test_frames_go_through_agent_without_password(
     agent: Agent, source: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Client, "_learn", lambda *_: None)  # as on another machine
@@ -170,14 +170,14 @@ def test_time_and_meta_pass_an_agent_whose_ingestion_refuses_them(
             db.put(source, {"1x1": b"bgr", "2x1": b"bgrbgr"}, time=1e9)
 
 
-def test_a_wrong_password_is_told_at_once(agent: Agent, source: str) -> None:
+def test_wrong_password_fails_immediately(agent: Agent, source: str) -> None:
     with framedb.connect(agent.addr, password="wrong") as db, pytest.raises(framedb.PermissionDeniedError) as e:
         db.put(source, PICTURE)
     assert "password" in str(e.value)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_a_password_file_from_any_editor(
+def test_password_file_from_any_editor(
     agent: Agent, source: str, encoding: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     password = (agent.dir / "d" / "password").read_text().strip()
@@ -187,7 +187,7 @@ def test_a_password_file_from_any_editor(
         assert db.get(db.put(source, {"1x1": b"abc"})).data == b"abc"
 
 
-def test_the_application_user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_application_user(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     login = tmp_path / "app-password"
     login.write_text("framedb-app new\nframedb-app old\n")
     monkeypatch.setenv("FRAMEDB_PASSWORD_FILE", str(login))

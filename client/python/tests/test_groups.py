@@ -52,7 +52,7 @@ def test_create_group_names_wrong_field(db: framedb.FrameDB, group: str) -> None
         assert e.value.field == field
 
 
-def test_call_that_the_agent_does_not_know(db: framedb.FrameDB) -> None:
+def test_call_unknown_to_agent(db: framedb.FrameDB) -> None:
     """An agent without permanent groups answers `create_group` as this one answers PUT."""
     with pytest.raises(framedb.Error, match="upgrade"):
         db._client.ask("PUT", "/v1/groups", json_body={})

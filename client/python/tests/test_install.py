@@ -16,7 +16,7 @@ PACKAGE = ROOT / "client" / "python"
 PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
 
 
-def test_all_ways_to_install(tmp_path: Path) -> None:
+def test_install_methods(tmp_path: Path) -> None:
     wheels = tmp_path / "wheels"
     subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)
     (wheel,) = wheels.iterdir()

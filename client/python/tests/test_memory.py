@@ -45,7 +45,7 @@ def is_shared(frame: framedb.FrameData) -> bool:
     return not isinstance(frame.data.obj, (bytes, bytearray))
 
 
-def test_large_frames_are_seen_and_not_copied(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
+def test_large_frames_are_not_copied(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
     frame = take_shared(db, frames, source, 7)
     assert frame.data.readonly
     assert (frame.data[0], len(frame.data)) == (7, WIDTH * HEIGHT * 3)
@@ -59,7 +59,7 @@ def test_large_frames_are_seen_and_not_copied(db: framedb.FrameDB, frames: frame
     assert (frame.key, bytes(frame.data)) == (small, b"small")
 
 
-def test_what_is_made_of_a_view_stays_right(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
+def test_slices_of_view_stay_valid(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
     """Slices refer to the underlying buffer, so they can outlive the view."""
     kept = []
     for n in range(40):
@@ -73,7 +73,7 @@ def test_what_is_made_of_a_view_stays_right(db: framedb.FrameDB, frames: framedb
         assert (np.asarray(part) == n).all(), n
 
 
-def test_a_consumer_that_keeps_everything_gets_copies(
+def test_consumer_that_keeps_frames_gets_copies(
     agent: Agent, db: framedb.FrameDB, frames: framedb.Consumer, source: str
 ) -> None:
     kept: list[framedb.Frame] = []
@@ -93,7 +93,7 @@ def test_a_consumer_that_keeps_everything_gets_copies(
     take_shared(db, frames, source, 1)
 
 
-def test_the_memory_of_a_consumer_does_not_grow(db: framedb.FrameDB, source: str) -> None:
+def test_consumer_memory_does_not_grow(db: framedb.FrameDB, source: str) -> None:
     def blocks_after(n: int) -> int:
         for i in range(n):
             db.put(source, {"1x1": bytes(300 << 10 if i % 2 else 100)}, meta=i)

@@ -46,7 +46,7 @@ def test_objects_from_all_kinds_of_content(objects: framedb.Objects, tmp_path: P
     assert objects.get("empty") == b""
 
 
-def test_what_is_known_of_an_object(objects: framedb.Objects) -> None:
+def test_object_info(objects: framedb.Objects) -> None:
     put = objects.put("known/1", b"text", content_type="text/plain", ttl=3600, meta={"camera": "1"})
     info = objects.stat("known/1")
     assert (info.size, info.content_type, info.meta, info.checksum) == (4, "text/plain", {"camera": "1"}, put.checksum)
@@ -88,7 +88,7 @@ def test_refusals(db: framedb.FrameDB, objects: framedb.Objects) -> None:
         assert e2.value.field == field
 
 
-def test_content_that_fails_leaves_nothing(objects: framedb.Objects) -> None:
+def test_failed_upload_leaves_nothing(objects: framedb.Objects) -> None:
     def fails() -> Iterator[bytes]:
         yield b"begin"
         raise RuntimeError
@@ -128,7 +128,7 @@ class RelayHandler(socketserver.BaseRequestHandler):
                     ends[end].sendall(data)
 
 
-def test_a_download_goes_on_where_it_was_cut(
+def test_download_resumes(
     agent: Agent, objects: framedb.Objects, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Client, "_learn", lambda *_: None)  # as on another machine

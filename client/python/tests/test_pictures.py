@@ -148,7 +148,7 @@ def test_format_goes_with_the_frame(db: framedb.FrameDB, groups: bool) -> None:
     assert redis("KEYS", f"*{source}[?]*") == []
 
 
-def test_format_that_is_not_known_is_not_taken_for_bgr24(db: framedb.FrameDB, source: str) -> None:
+def test_unknown_format_is_not_taken_for_bgr24(db: framedb.FrameDB, source: str) -> None:
     for format, recorded in {"gbrp": "gbrp", "yuv420p10le": "unknown"}.items():
         frame = db.get(db.put(source, {"48x32": BGR.tobytes()}, format=format))
         assert frame.format == recorded

@@ -33,7 +33,7 @@ def own() -> Iterator[Agent]:
         agent.remove()
 
 
-def test_a_consumer_keeps_its_frames_when_the_agent_is_killed(own: Agent) -> None:
+def test_consumer_keeps_frames_after_agent_kill(own: Agent) -> None:
     with framedb.connect(own.addr) as db, db.consume("camera", group="g", keep_last=10) as frames:
         written = [db.put("camera", {"1x1": b"x"}) for _ in range(3)]
         got = frames.take(2, timeout=60)
@@ -87,7 +87,7 @@ def _child(consumer: framedb.Consumer, db: framedb.FrameDB, source: str, group: 
 
 
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
-def test_a_forked_child_needs_a_consumer_of_its_own(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_forked_child_needs_own_consumer(db: framedb.FrameDB, source: str, group: str) -> None:
     consumer = framedb.consume(source, group=group)
     first = db.put(source, {"1x1": b"x"})
     assert [f.key for f in consumer.take(timeout=60)] == [first]
@@ -115,7 +115,7 @@ sys.stdin.read()
 """
 
 
-def test_a_child_does_not_keep_its_parents_frames(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_child_does_not_keep_parent_frames(db: framedb.FrameDB, source: str, group: str) -> None:
     """The agent notices a killed program only if no child keeps its connection open."""
     key = db.put(source, {"1x1": b"x"})
     command, pipe = [sys.executable, "-c", FORKS, source, group], subprocess.PIPE
@@ -138,7 +138,7 @@ for frame in frames:
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGINT])
-def test_frames_of_a_program_that_ends_go_to_others(
+def test_frames_of_exited_program_are_redelivered(
     db: framedb.FrameDB, source: str, group: str, how: signal.Signals
 ) -> None:
     command = [sys.executable, "-c", PROGRAM, source, group]
@@ -162,7 +162,7 @@ def test_frames_of_a_program_that_ends_go_to_others(
         assert [f.key for f in frames.take(9, timeout=60)] == [second]
 
 
-def test_ctrl_c_hands_everything_back_and_the_consumer_can_go_on(db: framedb.FrameDB, source: str, group: str) -> None:
+def test_ctrl_c_releases_frames_and_consumer_resumes(db: framedb.FrameDB, source: str, group: str) -> None:
     """In a notebook, the last traceback keeps the consumer of an interrupted cell alive."""
     frames = framedb.consume(source, group=group)
     main = threading.get_ident()
@@ -184,7 +184,7 @@ def test_ctrl_c_hands_everything_back_and_the_consumer_can_go_on(db: framedb.Fra
     frames.close()
 
 
-def test_a_notebook_cell_that_runs_again_leaves_nothing(db: framedb.FrameDB, source: str) -> None:
+def test_notebook_cell_rerun_leaks_nothing(db: framedb.FrameDB, source: str) -> None:
     cell = compile(f"frames = framedb.consume({source!r}, last=1)\nseen = frames.take(timeout=60)", "cell", "exec")
     db.put(source, {"1x1": b"x"})
     names = {"framedb": framedb}
@@ -202,7 +202,7 @@ def test_a_notebook_cell_that_runs_again_leaves_nothing(db: framedb.FrameDB, sou
     eventually(lambda: threading.active_count() <= threads, "threads are left")
 
 
-def test_what_nobody_uses_any_more_is_closed(source: str) -> None:
+def test_unreferenced_resources_are_closed(source: str) -> None:
     def descriptors() -> set[str]:
         found = set()
         for link in Path("/proc/self/fd").iterdir():
