@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestSilentSentinelsCostNoTime(t *testing.T) {
+func TestSilentSentinelsCauseNoDelay(t *testing.T) {
 	refused := Report{Err: wire.ErrUnavailable}
 	for name, c := range map[string]struct {
 		answers []Report

@@ -24,7 +24,7 @@ func newClient(t *testing.T) *sentinel.Client {
 	return c
 }
 
-func TestTopologyAndReportsTellTheTruth(t *testing.T) {
+func TestTopologyAndReportsAreAccurate(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := newClient(t)
@@ -48,7 +48,7 @@ func TestTopologyAndReportsTellTheTruth(t *testing.T) {
 	}
 }
 
-func TestTheMasterIsFoundDespiteSilentSentinels(t *testing.T) {
+func TestMasterIsFoundDespiteSilentSentinels(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := newClient(t)
@@ -67,7 +67,7 @@ func TestTheMasterIsFoundDespiteSilentSentinels(t *testing.T) {
 	}
 }
 
-func TestNoSentinelMeansUnavailable(t *testing.T) {
+func TestMissingSentinelsMeanUnavailable(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	for name, sentinels := range map[string][]wire.Endpoint{
@@ -87,7 +87,7 @@ func TestNoSentinelMeansUnavailable(t *testing.T) {
 	}
 }
 
-func TestASentinelThatNamesAReplicaIsNotBelieved(t *testing.T) {
+func TestSentinelThatNamesReplicaIsIgnored(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	// The wrong password keeps this Sentinel from correcting its view or spreading it.
@@ -130,7 +130,7 @@ func TestNewestEpochWinsOverAFormerMasterThatIsUp(t *testing.T) {
 	}
 }
 
-func TestWatchTellsOfFailoversAndReconnects(t *testing.T) {
+func TestWatchReportsFailoversAndReconnects(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := newClient(t)
@@ -165,7 +165,7 @@ func TestWatchTellsOfFailoversAndReconnects(t *testing.T) {
 	}
 }
 
-func TestWatchTellsWhoIsReplaced(t *testing.T) {
+func TestWatchReportsReplacedMaster(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := newClient(t)
@@ -316,7 +316,7 @@ func TestSetAndReset(t *testing.T) {
 	})
 }
 
-func TestNoPasswordInErrors(t *testing.T) {
+func TestErrorsOmitPassword(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := sentinel.New(sentinel.Config{Password: "not-the-right-one"})
