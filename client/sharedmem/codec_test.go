@@ -77,7 +77,7 @@ func packets() *rapid.Generator[packet] {
 }
 
 // Packets survive a round trip; truncated or extended ones are rejected.
-func TestPacketsArriveAsTheyWereSent(t *testing.T) {
+func TestPacketsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := packets().Draw(t, "packet")
 		b := sent.Append(nil)
