@@ -70,7 +70,7 @@ func post(t *testing.T, c *http.Client, url string, body io.Reader) (status int,
 }
 
 // After a rejection, the client rereads the file and retries if it can replay the body.
-func TestATokenThatIsReplaced(t *testing.T) {
+func TestTokenIsRereadAfterRejection(t *testing.T) {
 	agent := &knows{token: "first"}
 	url := proctest.Serve(t, agent).URL
 	c, path := showing(t, "\ufeff\r\nfirst\r\n")
@@ -97,7 +97,7 @@ func TestATokenThatIsReplaced(t *testing.T) {
 	}
 }
 
-func TestATokenGoesNowhereElse(t *testing.T) {
+func TestTokenIsNotSentOnRedirect(t *testing.T) {
 	elsewhere := &knows{}
 	there := proctest.Serve(t, elsewhere).URL
 	url := proctest.Serve(t, http.RedirectHandler(there, http.StatusTemporaryRedirect)).URL
@@ -111,7 +111,7 @@ func TestATokenGoesNowhereElse(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreRefused(t *testing.T) {
+func TestInvalidTokenFilesAreRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	for _, text := range []string{"", " \n", "name role secret"} {
 		write(t, path, text)
