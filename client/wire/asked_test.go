@@ -10,7 +10,7 @@ import (
 
 // Unsafe settings are rejected in new clusters and in updates, but existing clusters may
 // keep them.
-func TestWhatClustersMayNotGet(t *testing.T) {
+func TestUnsafeClusterSettingsAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		policy, buffer string

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestCameraAddressIsTakenApart(t *testing.T) {
+func TestCameraAddressIsParsed(t *testing.T) {
 	for text, want := range map[string]wire.CameraAddress{
 		"rtsp://192.0.2.7":                    {Scheme: "rtsp", Host: "192.0.2.7"},
 		"RTSPS://[::1]:322/a?b=c":             {Scheme: "rtsps", Host: "[::1]:322", Path: "/a?b=c"},

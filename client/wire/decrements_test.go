@@ -19,7 +19,7 @@ func aBatch(n int) wire.DecrementFrames {
 	return d
 }
 
-func TestDecrementsAreWrittenAsJSONHasThem(t *testing.T) {
+func TestDecrementEncodingMatchesJSON(t *testing.T) {
 	t.Parallel()
 	odd := wire.DecrementFrames{Decrements: []wire.Decrement{
 		{Key: "ref__a\"b\\c?0?0__1", By: -1, Sizes: []string{}}, {Key: "é\n<&>\x7f\xff", By: 1 << 40, Sizes: []string{"", "x"}},
@@ -42,7 +42,7 @@ func TestDecrementsAreWrittenAsJSONHasThem(t *testing.T) {
 }
 
 // Each of these inputs needs a full JSON decoder to accept or reject it.
-func TestWhatIsNotPlainIsLeftToTheDecoder(t *testing.T) {
+func TestUnusualDecrementsAreLeftToDecoder(t *testing.T) {
 	t.Parallel()
 	const one = `{"key":"k","by":1,"sizes":[]}`
 	for _, body := range []string{

@@ -10,7 +10,7 @@ import (
 
 const someMetadata = `{"sizes":["608x608","8x8"],"ref_count":2,"x":{"y":[-0.5e+3,1E9,true,false,null,{},[]],"z":""}}`
 
-func TestMappingsAreWrittenAsJSONHasThem(t *testing.T) {
+func TestMappingEncodingMatchesJSON(t *testing.T) {
 	t.Parallel()
 	for _, metadata := range []string{"", "{}", someMetadata, `{ "a" : [ 1 ] }`, `{"a":"<&>"}`, `{"é":"\u00e9\n"}`, "null", "[1, 2]"} {
 		m := wire.Mapping{Source: "cam-1", NodeTag: "a<b", Cluster: "c", CreateIndex: 1 << 40, ModifyIndex: 7}

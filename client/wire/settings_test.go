@@ -27,7 +27,7 @@ var examples = map[string][]string{
 }
 
 // A real Redis accepts each parameter at run time and reports an equivalent value.
-func TestSettingsAreThoseOfRedis(t *testing.T) {
+func TestSettingsMatchRedis(t *testing.T) {
 	t.Parallel()
 	redis := redistest.Start(t).Client()
 	for _, name := range wire.SettableParameters() {
@@ -67,7 +67,7 @@ func TestSettingsAreDocumented(t *testing.T) {
 	}
 }
 
-func TestSettingsThatAreRefused(t *testing.T) {
+func TestInvalidSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, value, remedy string }{
 		{"requirepass", "x", "cannot be set"}, {"dir", "/", "cannot be set"}, {"port", "1", "cannot be set"}, {"replicaof", "h 1", "cannot be set"},

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestASourceIDIsSuggested(t *testing.T) {
+func TestSourceIDIsSuggested(t *testing.T) {
 	for id, want := range map[SourceID]string{
 		"kamera-süd": "kamera-sued", "Back Porch": "Back-Porch", "cam__1": "cam_1", "Tür?links": "Tuer-links", "(Hof)": "Hof", "Łódź/1": "Lodz-1", "南": "", "": "",
 	} {

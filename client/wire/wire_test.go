@@ -90,7 +90,7 @@ func TestShapesOfNames(t *testing.T) {
 	}
 }
 
-func TestMemberIDsComeApartAsTheyWerePut(t *testing.T) {
+func TestMemberIDsRoundTrip(t *testing.T) {
 	id := wire.ClusterName("a-redis-node-1").Member(12)
 	if id != "a-redis-node-1-redis-node-12" {
 		t.Fatalf("member ID is %q", id)
@@ -161,7 +161,7 @@ func TestErrorsKeepTheirMeaningWhenWrapped(t *testing.T) {
 	}
 }
 
-func TestAFieldIsNamedOnce(t *testing.T) {
+func TestErrorNamesFieldOnce(t *testing.T) {
 	for _, c := range []struct{ field, message, want string }{
 		{"replicas", "0 is out of range", "replicas: 0 is out of range"},
 		{"cluster", `cluster "x" is unknown`, `cluster "x" is unknown`},
@@ -177,7 +177,7 @@ func TestAFieldIsNamedOnce(t *testing.T) {
 	}
 }
 
-func TestEveryCodeHasAStatus(t *testing.T) {
+func TestCodesHaveHTTPStatus(t *testing.T) {
 	statuses := map[wire.Code]int{
 		wire.CodeInvalidArgument: 400, wire.CodeMissingField: 400, wire.CodeUnknownField: 400, wire.CodeMalformed: 400,
 		wire.CodeUnauthorized: 401, wire.CodeForbidden: 403, wire.CodeNotFound: 404, wire.CodeMethod: 405,
