@@ -29,7 +29,7 @@ func open(t *testing.T, files certs.Files) *certs.Certs {
 	return c
 }
 
-func TestFilesThatAreRefused(t *testing.T) {
+func TestInvalidFilesAreRefused(t *testing.T) {
 	authority, stranger := certstest.New(t), certstest.New(t)
 	for what, c := range map[string]struct {
 		files func(dir string) certs.Files
@@ -126,7 +126,7 @@ func say(t *testing.T, n *certs.Network, addr string) (string, error) {
 	return string(heard), err
 }
 
-func TestWhoIsAnswered(t *testing.T) {
+func TestListenerAuthenticatesClients(t *testing.T) {
 	authority, stranger := certstest.New(t), certstest.New(t)
 	dir := t.TempDir()
 	agent := open(t, authority.Agent(dir))
@@ -162,7 +162,7 @@ func TestWhoIsAnswered(t *testing.T) {
 }
 
 // A silent client does not block other connections.
-func TestAcceptWaitsForNobody(t *testing.T) {
+func TestAcceptIsNotBlockedBySilentClient(t *testing.T) {
 	agent := open(t, certstest.New(t).Agent(t.TempDir()))
 	n := &certs.Network{Certs: agent}
 	l, err := n.Listen("127.0.0.1:0")
@@ -185,7 +185,7 @@ func TestAcceptWaitsForNobody(t *testing.T) {
 }
 
 // Replaced files apply to the next connection. Invalid ones are ignored.
-func TestFilesThatAreReplaced(t *testing.T) {
+func TestReplacedFilesAreReloaded(t *testing.T) {
 	old, next := certstest.New(t), certstest.New(t)
 	dir := t.TempDir()
 	agent := open(t, old.Agent(dir))
@@ -219,7 +219,7 @@ func TestFilesThatAreReplaced(t *testing.T) {
 }
 
 // A certificate that is not valid yet is loaded later. The signer's clock may be ahead.
-func TestFilesThatAreEarly(t *testing.T) {
+func TestCertificateIsLoadedOnceValid(t *testing.T) {
 	authority := certstest.New(t)
 	dir := t.TempDir()
 	agent := open(t, authority.Agent(dir))
