@@ -88,7 +88,7 @@ func poll(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	}
 }
 
-func TestTwoAgentsMeet(t *testing.T) {
+func TestAgentsDiscoverEachOther(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"", keyFile(t, key1)} {
 		first := config("a")
@@ -112,7 +112,7 @@ func TestTwoAgentsMeet(t *testing.T) {
 	}
 }
 
-func TestAFirstAgentHasNobodyToMeet(t *testing.T) {
+func TestFirstAgentStartsWithoutPeers(t *testing.T) {
 	t.Parallel()
 	l := proctest.Listen(t)
 	nobody := l.Addr().String()
@@ -174,9 +174,9 @@ func TestLeavingAloneDoesNotWait(t *testing.T) {
 	})
 }
 
-// TestACrashIsSeenAndTheNameComesBack is the restart of an agent that was
+// TestCrashIsDetectedAndNameRejoins is the restart of an agent that was
 // killed: same name, another port.
-func TestACrashIsSeenAndTheNameComesBack(t *testing.T) {
+func TestCrashIsDetectedAndNameRejoins(t *testing.T) {
 	t.Parallel()
 	a := open(t, config("a"))
 	b := open(t, config("b", a.Addr()))
@@ -194,7 +194,7 @@ func TestACrashIsSeenAndTheNameComesBack(t *testing.T) {
 	})
 }
 
-func TestOpenRefusesWhatCannotBe(t *testing.T) {
+func TestOpenRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	taken := open(t, config("a"))
 	cases := []struct {
@@ -252,7 +252,7 @@ func TestLinesKeepTheirLevel(t *testing.T) {
 	}
 }
 
-func TestMetricsComeAndGo(t *testing.T) {
+func TestMetricsAreRegisteredAndRemoved(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	cfg := config("a")
 	cfg.Registerer = registry

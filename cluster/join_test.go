@@ -70,7 +70,7 @@ func TestFiftyAgentsConverge(t *testing.T) {
 }
 
 // The partition lasts longer than memberlist remembers dead members.
-func TestHalvesThatWereApartMeetAgain(t *testing.T) {
+func TestPartitionedHalvesRejoin(t *testing.T) {
 	for name, join := range map[string][]string{
 		"one half has the address to join": {"10.0.0.1:7946"},
 		"each half has one":                {"10.0.0.1:7946", "10.0.0.4:7946"},
@@ -91,7 +91,7 @@ func TestHalvesThatWereApartMeetAgain(t *testing.T) {
 }
 
 // Neither side has a working join address left.
-func TestThoseThatAreGoneAreAsked(t *testing.T) {
+func TestJoinRetriesDepartedMembers(t *testing.T) {
 	bubble(t, func(t *testing.T, network *memnet.Network) {
 		a := open(t, memConfig(network, "a"))
 		cfg := memConfig(network, "b", "framedb.test:7946")
@@ -111,7 +111,7 @@ func TestThoseThatAreGoneAreAsked(t *testing.T) {
 }
 
 // Sixty unreachable addresses precede the live one.
-func TestDeadAddressesHoldNobodyUp(t *testing.T) {
+func TestDeadAddressesDoNotDelayJoin(t *testing.T) {
 	bubble(t, func(t *testing.T, network *memnet.Network) {
 		live := open(t, memConfig(network, "live"))
 		join := []string{}
@@ -178,7 +178,7 @@ func TestJoinByName(t *testing.T) {
 }
 
 // Addresses must have the members' format, so that known members are skipped.
-func TestLookupGivesAddressesAsMembersHaveThem(t *testing.T) {
+func TestLookupReturnsAddressesInMemberFormat(t *testing.T) {
 	resolver := &names{}
 	resolver.set("::ffff:10.0.0.1", "fd00::0:1")
 	got, err := lookup(t.Context(), resolver, "framedb.test:7946")
@@ -206,9 +206,9 @@ func TestJoinByFile(t *testing.T) {
 	})
 }
 
-// TestStrangersDoNotMeet leaves agents of different clusters to themselves for
+// TestAgentsOfDifferentClustersDoNotJoin leaves agents of different clusters to themselves for
 // longer than any of memberlist's intervals.
-func TestStrangersDoNotMeet(t *testing.T) {
+func TestAgentsOfDifferentClustersDoNotJoin(t *testing.T) {
 	for name, spoil := range map[string]func(*testing.T, *Config){
 		"another label": func(_ *testing.T, c *Config) { c.Label = "other" },
 		"another key":   func(t *testing.T, c *Config) { c.KeyFile = keyFile(t, key2) },
@@ -242,7 +242,7 @@ func TestStrangersDoNotMeet(t *testing.T) {
 }
 
 // The new address also reaches an agent that is in no join list.
-func TestARestartAtAnotherAddressIsSeen(t *testing.T) {
+func TestRestartAtNewAddressIsDetected(t *testing.T) {
 	bubble(t, func(t *testing.T, network *memnet.Network) {
 		agents, names := openMany(t, network, 3, "10.0.0.1:7946")
 		converge(t, agents, 10*time.Second)

@@ -52,7 +52,7 @@ func writeFile(t *testing.T, file, text string) {
 	}
 }
 
-func TestKeyFilesThatCannotBeUsed(t *testing.T) {
+func TestInvalidKeyFilesAreRefused(t *testing.T) {
 	good := base64.StdEncoding.EncodeToString(key1)
 	for text, want := range map[string]string{
 		"":                                "it holds 0 keys",
@@ -154,7 +154,7 @@ func TestKeysChangeWhileAgentsRun(t *testing.T) {
 	})
 }
 
-func TestABadKeyFileKeepsTheKeys(t *testing.T) {
+func TestInvalidKeyFileKeepsKeys(t *testing.T) {
 	var said bytes.Buffer
 	file := keyFile(t, key1)
 	k, err := openKeyring(file, slog.New(slog.NewTextHandler(&said, nil)))

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestOnlyTheLastThatWentAreRemembered(t *testing.T) {
+func TestDepartedMembersAreBounded(t *testing.T) {
 	m := newMembers()
 	node := func(i int) *memberlist.Node {
 		return &memberlist.Node{Name: fmt.Sprintf("n%04d", i), Addr: net.IPv4(127, 0, 0, 1), Meta: []byte("{")}
@@ -39,7 +39,7 @@ func TestOnlyTheLastThatWentAreRemembered(t *testing.T) {
 }
 
 // A burst of changes causes few wakeups, and the last wakeup follows the last change.
-func TestChangesWakeOnceTheyRest(t *testing.T) {
+func TestChangeWakeupsAreDebounced(t *testing.T) {
 	n := &memberlist.Node{Name: "n", Addr: net.IPv4(127, 0, 0, 1)}
 	for _, c := range []struct {
 		name    string
@@ -94,7 +94,7 @@ func TestChangesWakeOnceTheyRest(t *testing.T) {
 	}
 }
 
-func TestEachEventCounts(t *testing.T) {
+func TestMemberEventsWakeWatchers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMembers()
 		n := &memberlist.Node{Name: "n", Addr: net.IPv4(127, 0, 0, 1)}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMetaComesBack(t *testing.T) {
+func TestMetaRoundTrips(t *testing.T) {
 	longest := strings.Repeat("h", 253)
 	for _, m := range []Meta{
 		{},

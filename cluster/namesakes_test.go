@@ -9,7 +9,7 @@ import (
 
 // Both agents see the conflict. So does a third agent, which keeps the first as its
 // member.
-func TestTwoAgentsOfOneNameAreSeen(t *testing.T) {
+func TestDuplicateNameIsDetected(t *testing.T) {
 	bubble(t, func(t *testing.T, network *memnet.Network) {
 		first := open(t, memConfig(network, "a"))
 		third := open(t, memConfig(network, "b", first.Addr()))

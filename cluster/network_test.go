@@ -54,7 +54,7 @@ func TestAdvertised(t *testing.T) {
 }
 
 // An agent that binds all addresses is reachable at one that it does not advertise.
-func TestAllAddressesAreBound(t *testing.T) {
+func TestWildcardBindListensOnAllAddresses(t *testing.T) {
 	t.Parallel()
 	cfg := config("a")
 	cfg.Bind, cfg.Advertise = ":0", "127.0.0.2:0"
