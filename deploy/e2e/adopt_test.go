@@ -60,7 +60,7 @@ func has(t *testing.T, name string) {
 
 // A cluster that the store does not know is listed but left unchanged until a user adopts
 // it. It keeps its data.
-func TestClustersOfTheFirstSystemAreAdopted(t *testing.T) {
+func TestCompatClustersAreAdopted(t *testing.T) {
 	const one, two = "chart-one", "chart-two"
 	helm(t, one, 3)
 	helm(t, two, 1)
@@ -131,9 +131,9 @@ func discovered(t *testing.T, name string, members int) {
 	})
 }
 
-// TestEachObjectComesBack: an operator deletes one after the other by hand, and
+// TestDeletedObjectsAreRecreated: an operator deletes one after the other by hand, and
 // neither a pod nor a frame goes.
-func TestEachObjectComesBack(t *testing.T) {
+func TestDeletedObjectsAreRecreated(t *testing.T) {
 	const name = "cluster-objects"
 	newCluster(t, name, 3)
 	if out, err := application("node1", "-h", memberHost(name, master(t, name)), "set", "frame", "kept"); err != nil {

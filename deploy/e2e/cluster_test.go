@@ -164,7 +164,7 @@ func TestScale(t *testing.T) {
 	scaled(1)
 }
 
-func TestAllPodsDieAtOnce(t *testing.T) {
+func TestClusterSurvivesLossOfAllPods(t *testing.T) {
 	const name = "cluster-all"
 	newCluster(t, name, 3)
 	before := podUIDs(t, name)
@@ -217,7 +217,7 @@ func TestRemoveLeavesNothingOnTheNodes(t *testing.T) {
 	})
 }
 
-func TestAPodThatFitsNoNodeIsReplaced(t *testing.T) {
+func TestUnschedulablePodIsReplaced(t *testing.T) {
 	f := fleet{"cluster-large"}
 	t.Cleanup(func() {
 		f.remove(t)

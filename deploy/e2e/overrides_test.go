@@ -77,7 +77,7 @@ func replaced(t *testing.T, name string, members int, before map[string]bool) {
 	})
 }
 
-func TestTheImageRunsWithoutRoot(t *testing.T) {
+func TestImageRunsWithoutRoot(t *testing.T) {
 	must(t, "run", "version", "--image=localhost/framedb:e2e", "--restart=Never",
 		`--overrides={"spec": {"securityContext": {"runAsNonRoot": true}}}`, "--", "--version")
 	t.Cleanup(func() { must(t, "delete", "pod", "version") })
@@ -87,7 +87,7 @@ func TestTheImageRunsWithoutRoot(t *testing.T) {
 	}
 }
 
-func TestTheOnlyMemberFollowsItsSettings(t *testing.T) {
+func TestSingleMemberFollowsItsSettings(t *testing.T) {
 	const name = "cluster-single"
 	const pod = name + "-redis-node-0"
 	const placed = `"tolerations": [{"key": "video", "operator": "Exists"}], "priority_class": "framedb-agent",

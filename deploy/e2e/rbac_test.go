@@ -186,9 +186,9 @@ func judgeRights() error {
 	return nil
 }
 
-// TestVolumesThatWereLeftGo: those of an earlier StatefulSet, and those that TiDB
+// TestLeftoverVolumesAreRemoved: those of an earlier StatefulSet, and those that TiDB
 // Operator has left, go with a FrameDB; others stay.
-func TestVolumesThatWereLeftGo(t *testing.T) {
+func TestLeftoverVolumesAreRemoved(t *testing.T) {
 	volume := func(in, name, labels string) {
 		t.Helper()
 		must(t, "-n", in, "apply", "-f", file(t, fmt.Sprintf(`apiVersion: v1
