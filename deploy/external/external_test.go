@@ -23,7 +23,7 @@ func specOf(address string) wire.StorageSpec {
 	return s
 }
 
-func TestOnlyConnects(t *testing.T) {
+func TestDriverOnlyConnects(t *testing.T) {
 	t.Parallel()
 	l := proctest.Listen(t)
 	d := external.New()
