@@ -126,7 +126,7 @@ func TestClientsLeaveAFormerMaster(t *testing.T) {
 	b.expect(b.send("INCR n"), ":1")
 }
 
-func TestAConnectionWaitsForTheMaster(t *testing.T) {
+func TestConnectionWaitsForMaster(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.redis.Kill()
@@ -135,7 +135,7 @@ func TestAConnectionWaitsForTheMaster(t *testing.T) {
 	b.expect(conn, "+PONG")
 }
 
-func TestTheMasterIsFoundWithoutSentinels(t *testing.T) {
+func TestMasterIsFoundWithoutSentinels(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.sentinel.Kill()
@@ -164,7 +164,7 @@ func TestLookUpsFollowTheFile(t *testing.T) {
 	}
 }
 
-func TestItStopsWhenTheClusterIsGone(t *testing.T) {
+func TestForwarderStopsWhenClusterIsGone(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.expect(b.send("PING"), "+PONG")
