@@ -83,7 +83,7 @@ func TestApplyMakesTheObjectsOnce(t *testing.T) {
 	}
 }
 
-func TestNothingIsAskedWhileAllIsWell(t *testing.T) {
+func TestHealthyClusterCausesNoAPIRequests(t *testing.T) {
 	b := newBed(t)
 	if b.fake == nil {
 		t.Skip("requests are counted at the fake API server only")
@@ -112,7 +112,7 @@ func TestNothingIsAskedWhileAllIsWell(t *testing.T) {
 	}
 }
 
-func TestWhatCouldNotBeSeenIsAnError(t *testing.T) {
+func TestFailedObservationIsAnError(t *testing.T) {
 	b := newBed(t)
 	if b.fake == nil {
 		t.Skip("only the fake API server can be made to fail")
@@ -137,7 +137,7 @@ func TestWhatCouldNotBeSeenIsAnError(t *testing.T) {
 	}
 }
 
-func TestAnObjectThatSomebodyDeletedComesBack(t *testing.T) {
+func TestDeletedObjectIsRecreated(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
@@ -181,7 +181,7 @@ func TestAnObjectThatSomebodyDeletedComesBack(t *testing.T) {
 	}
 }
 
-func TestTheClustersPasswordIsLearntFromItsMembers(t *testing.T) {
+func TestClusterPasswordIsLearnedFromMembers(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
@@ -200,7 +200,7 @@ func TestTheClustersPasswordIsLearntFromItsMembers(t *testing.T) {
 	}
 }
 
-func TestWhatUsersAddedStays(t *testing.T) {
+func TestApplyKeepsUserAdditions(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
 	ns := b.cfg.Namespace
@@ -222,7 +222,7 @@ func TestWhatUsersAddedStays(t *testing.T) {
 	}
 }
 
-func TestAChangeBySomebodyElseIsUndone(t *testing.T) {
+func TestApplyRevertsForeignChanges(t *testing.T) {
 	b := newBed(t)
 	if b.fake != nil {
 		t.Skip("the fake API server counts no versions: the lab runs this")
@@ -285,7 +285,7 @@ func TestRemoveLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestRefusedBeforeAnythingIsAsked(t *testing.T) {
+func TestInvalidSpecIsRefusedBeforeAPIRequests(t *testing.T) {
 	b := newBed(t)
 	bad := spec(3)
 	bad.Quorum = 4
@@ -327,7 +327,7 @@ func TestClustersOfTheFirstFrameDBAreFound(t *testing.T) {
 
 // Without the replacement, the other tool's fields would remain in the template. The pods
 // keep running.
-func TestAStatefulSetOfSomebodyElseIsReplaced(t *testing.T) {
+func TestForeignStatefulSetIsReplaced(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
 	sets := b.api.AppsV1().StatefulSets(b.cfg.Namespace)

@@ -31,7 +31,7 @@ func is(redis, sentinel serverState) func(*seen) {
 
 func withData(m *seen) { m.data = true }
 
-func TestWhoMayGoOn(t *testing.T) {
+func TestBootReleasesOrHoldsMembers(t *testing.T) {
 	type member = []func(*seen)
 	waiting := member{is(held, held)}
 	for _, c := range []struct {

@@ -8,12 +8,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestAnEmptiedMasterDeniesNoFrame: the master's pod comes back without data, and
+// TestEmptiedMasterReportsNoFrameAsMissing: the master's pod comes back without data, and
 // no agent is there to tell it its role. A Sentinel replaces it by the replica,
 // which is in the same state as after its start. Until the former master has all
 // frames again it answers with an error that clients repeat, never that a frame
 // does not exist.
-func TestAnEmptiedMasterDeniesNoFrame(t *testing.T) {
+func TestEmptiedMasterReportsNoFrameAsMissing(t *testing.T) {
 	master, replica := startMember(t, "alpha"), startMember(t, "alpha")
 	servers, s := realServers{}, spec(2)
 	s.DownAfter, s.FailoverTimeout, s.Quorum = 2000, 3000, 1

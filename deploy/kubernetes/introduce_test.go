@@ -32,7 +32,7 @@ func startTheirs(t *testing.T, master string) *realMember {
 
 // After the introduction, the driver can query the servers and a new member can replicate
 // from them.
-func TestServersOfSomebodyElseAreIntroduced(t *testing.T) {
+func TestForeignServersAreIntroduced(t *testing.T) {
 	servers, ctx := realServers{}, context.Background()
 	theirs := startTheirs(t, "")
 	theirs.eventually("it runs", func() bool { return theirs.cli("ping") == "PONG" })
@@ -79,7 +79,7 @@ func TestServersOfSomebodyElseAreIntroduced(t *testing.T) {
 }
 
 // The introduction restarts nothing.
-func TestStrangersAreIntroducedByApply(t *testing.T) {
+func TestApplyIntroducesForeignServers(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
 	b.watching()

@@ -107,7 +107,7 @@ func one[T metav1.Object](t *testing.T, all []runtime.Object, name string) T {
 	return none
 }
 
-func TestEveryOverlayIsWhatKubernetesKnows(t *testing.T) {
+func TestOverlaysAreValidKubernetesObjects(t *testing.T) {
 	for _, overlay := range kustomize.Overlays() {
 		for _, namespace := range []string{"", "elsewhere"} {
 			t.Run(overlay+" in "+namespace, func(t *testing.T) {
@@ -212,7 +212,7 @@ func checkPod(t *testing.T, pod *corev1.PodSpec) {
 	}
 }
 
-func TestTheManifestGrantsTheRights(t *testing.T) {
+func TestManifestGrantsRequiredRights(t *testing.T) {
 	var granted, needed []string
 	for _, object := range rendered(t, kustomize.Options{}) {
 		switch o := object.(type) {
@@ -248,7 +248,7 @@ func grants(rules []rbacv1.PolicyRule, in Scope) (all []string) {
 	return all
 }
 
-func TestTheAgentsPod(t *testing.T) {
+func TestAgentPodManifest(t *testing.T) {
 	for _, overlay := range []string{kustomize.Base, "single", "production"} {
 		objects := rendered(t, kustomize.Options{Overlay: overlay})
 		set := one[*appsv1.DaemonSet](t, objects, "framedb-agent")

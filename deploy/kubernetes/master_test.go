@@ -37,7 +37,7 @@ func (b *bed) serveMaster(d *Driver, master wire.FrameDBID) wire.Endpoint {
 	return at
 }
 
-func TestTheMasterServiceSelectsTheMaster(t *testing.T) {
+func TestMasterServiceSelectsMaster(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
 	b.watching()
@@ -64,7 +64,7 @@ func TestTheMasterServiceSelectsTheMaster(t *testing.T) {
 	}
 }
 
-func TestATagLabelOfAFormerOwnerIsRemoved(t *testing.T) {
+func TestTagLabelOfFormerOwnerIsRemoved(t *testing.T) {
 	const master = "alpha-redis-node-0"
 	b := newBed(t)
 	b.apply("alpha", spec(1))
@@ -83,7 +83,7 @@ func TestATagLabelOfAFormerOwnerIsRemoved(t *testing.T) {
 	}
 }
 
-func TestTheClustersSocketFollowsTheLabel(t *testing.T) {
+func TestClusterSocketFollowsLabel(t *testing.T) {
 	l := newLinks(&newBed(t).cfg)
 	for _, c := range []struct{ label, want string }{{isMaster, "alpha-redis-node-1.sock"}, {"", ""}} {
 		l.pods.GetStore().Add(podNamed("alpha-redis-node-1", map[string]string{masterLabel: c.label}))

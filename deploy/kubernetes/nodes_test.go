@@ -71,7 +71,7 @@ func (b *bed) follow(h *heard, every time.Duration) {
 	})
 }
 
-func TestTheTagFollowsTheNodesLabel(t *testing.T) {
+func TestTagFollowsNodeLabel(t *testing.T) {
 	b := newFakeBed(t)
 	b.ownNode(map[string]string{tagLabel: "node-1", "other": "kept"})
 	var h heard
@@ -86,7 +86,7 @@ func TestTheTagFollowsTheNodesLabel(t *testing.T) {
 	}
 }
 
-func TestATagThatCouldNotBeToldIsToldAgain(t *testing.T) {
+func TestFollowTagRetriesAfterError(t *testing.T) {
 	b := newFakeBed(t)
 	b.ownNode(map[string]string{tagLabel: "node-1"})
 	h := heard{fail: errors.New("no leader")}
@@ -105,7 +105,7 @@ func TestATagThatCouldNotBeToldIsToldAgain(t *testing.T) {
 	h.last(b, "node-1")
 }
 
-func TestANodeThatIsNotThereTellsNothing(t *testing.T) {
+func TestFollowTagIgnoresMissingNode(t *testing.T) {
 	b := newFakeBed(t)
 	var h heard
 	b.follow(&h, time.Millisecond)
@@ -129,7 +129,7 @@ func TestANodeThatIsNotThereTellsNothing(t *testing.T) {
 	}
 }
 
-func TestLabelOfANodeThatIsNotThere(t *testing.T) {
+func TestLabelOfMissingNode(t *testing.T) {
 	b := newFakeBed(t)
 	if _, err := b.LabelNode(b.ctx, "nobody", "node-1"); !errors.Is(err, wire.ErrNotFound) {
 		t.Error(err)

@@ -25,7 +25,7 @@ func design(t *testing.T, change func(*Design)) *Design {
 }
 
 // A change to the template restarts every Redis, so it must show up in a golden file.
-func TestObjectsAreTheseAndNoOthers(t *testing.T) {
+func TestObjectsMatchGoldenFiles(t *testing.T) {
 	for file, change := range map[string]func(*Design){
 		"testdata/alpha.json": nil,
 		"testdata/backup.json": func(d *Design) {
@@ -52,7 +52,7 @@ func TestObjectsAreTheseAndNoOthers(t *testing.T) {
 }
 
 // Settings that can change at run time must not replace pods.
-func TestWhatRestartsMembers(t *testing.T) {
+func TestRuntimeSettingsDoNotRestartMembers(t *testing.T) {
 	template := func(change func(*Design)) any { return design(t, change).Objects().Set.Spec.Template }
 	for what, c := range map[string]struct {
 		change   func(*Design)
@@ -78,7 +78,7 @@ func TestWhatRestartsMembers(t *testing.T) {
 }
 
 // A default memory limit reserves nothing, so that pods still fit.
-func TestADefaultBoundReservesNothing(t *testing.T) {
+func TestDefaultMemoryLimitReservesNothing(t *testing.T) {
 	request := func(change func(*Design)) int64 {
 		return design(t, change).Objects().Set.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().Value()
 	}
@@ -90,7 +90,7 @@ func TestADefaultBoundReservesNothing(t *testing.T) {
 	}
 }
 
-func TestAStatefulSetThatIsThereKeepsItsSelector(t *testing.T) {
+func TestExistingStatefulSetKeepsSelector(t *testing.T) {
 	theirs := map[string]string{"app": "redis", "release": "cluster-alpha", "role": "node", "chart": "redis-12"}
 	o := design(t, func(d *Design) { d.Kept = Kept{Selector: theirs, Ordered: true} }).Objects()
 	if got := o.Set.Spec.Selector.MatchLabels; !reflect.DeepEqual(got, theirs) {

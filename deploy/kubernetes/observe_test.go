@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/deploy/sockets"
 )
 
-func TestANewClusterIsToldWhoIsMaster(t *testing.T) {
+func TestNewClusterIsAssignedMaster(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(3))
 	if d, err := b.Observe(b.ctx, "alpha"); err != nil || !d.Exists || len(d.Members) != 3 || d.Members[0].Redis.Running {
@@ -48,7 +48,7 @@ func TestANewClusterIsToldWhoIsMaster(t *testing.T) {
 	}
 }
 
-func TestOnlyTheClustersOwnPasswordIsUsed(t *testing.T) {
+func TestDriverUsesOnlyClusterPassword(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
@@ -67,7 +67,7 @@ func TestOnlyTheClustersOwnPasswordIsUsed(t *testing.T) {
 	}
 }
 
-func TestASilentServerRuns(t *testing.T) {
+func TestUnresponsiveServerCountsAsRunning(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
@@ -87,7 +87,7 @@ func TestASilentServerRuns(t *testing.T) {
 	})
 }
 
-func TestWhoStaysBeyondTheReplicas(t *testing.T) {
+func TestMembersKeptBeyondReplicaCount(t *testing.T) {
 	at := func(i int) wire.Endpoint { return at(i) }
 	claims := func(master int) func(*seen) { return knows(master, 3) }
 	four := func(set func(*seen)) []seen {
@@ -122,7 +122,7 @@ func TestWhoStaysBeyondTheReplicas(t *testing.T) {
 	}
 }
 
-func TestAMasterBeyondTheReplicasIsNotEnded(t *testing.T) {
+func TestMasterBeyondReplicaCountIsKept(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(3))
 	b.run("alpha", 0, 1, 2)
@@ -156,7 +156,7 @@ func TestAMasterBeyondTheReplicasIsNotEnded(t *testing.T) {
 	}
 }
 
-func TestRestartEndsOnlyWhatOthersCanDoWithout(t *testing.T) {
+func TestRestartStopsOnlyDispensableMembers(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
@@ -194,7 +194,7 @@ func TestRestartEndsOnlyWhatOthersCanDoWithout(t *testing.T) {
 	})
 }
 
-func TestTheTagsSocketFollowsTheMark(t *testing.T) {
+func TestTagSocketFollowsMark(t *testing.T) {
 	b := newBed(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
@@ -272,7 +272,7 @@ func TestLinksFollowThePodsOfTheNode(t *testing.T) {
 	}
 }
 
-func TestSocketsOfPodsThatAreGoneGo(t *testing.T) {
+func TestSocketsOfDeletedPodsAreRemoved(t *testing.T) {
 	b := newBed(t)
 	l := newLinks(&b.cfg)
 	dead := sockets.Path(l.dir, "alpha-redis-node-0")

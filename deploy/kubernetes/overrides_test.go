@@ -125,7 +125,7 @@ func FuzzAcceptedOverridesGiveObjects(f *testing.F) {
 	})
 }
 
-func TestOnlyOutdatedUnboundClaimsAreReplaced(t *testing.T) {
+func TestOutdatedUnboundClaimsAreReplaced(t *testing.T) {
 	b := newFakeBed(t)
 	claims := b.api.CoreV1().PersistentVolumeClaims(b.cfg.Namespace)
 	for i, c := range []struct{ class, volume string }{{"typo", ""}, {"former", "bound"}, {"", ""}} {

@@ -36,7 +36,7 @@ func TestAgentsThatStartTogetherShareOnePassword(t *testing.T) {
 	}
 }
 
-func TestAnotherAgentIsFirst(t *testing.T) {
+func TestPasswordCreationLosesRace(t *testing.T) {
 	b := newFakeBed(t)
 	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret, Namespace: b.cfg.Namespace}, Data: map[string][]byte{PasswordKey: []byte("theirs")}}
 	b.fake.PrependReactor("create", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
@@ -47,7 +47,7 @@ func TestAnotherAgentIsFirst(t *testing.T) {
 	}
 }
 
-func TestASecretThatUsersMadeIsTaken(t *testing.T) {
+func TestUserSecretIsUsed(t *testing.T) {
 	b := newBed(t)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret}, Data: map[string][]byte{"passwort": []byte("x")}}
 	secret, err := b.api.CoreV1().Secrets(b.cfg.Namespace).Create(b.ctx, secret, metav1.CreateOptions{})
@@ -66,7 +66,7 @@ func TestASecretThatUsersMadeIsTaken(t *testing.T) {
 	}
 }
 
-func TestASecretThatIsGoneIsMadeOfWhatAnAgentKept(t *testing.T) {
+func TestDeletedSecretIsRestoredFromAgentCopy(t *testing.T) {
 	b := newBed(t)
 	for _, kept := range []string{"of-before", "another-agents"} {
 		if got, former, err := SharedPassword(b.ctx, b.client, b.cfg.Namespace, kept); err != nil || got != "of-before" || former != "" {
@@ -75,7 +75,7 @@ func TestASecretThatIsGoneIsMadeOfWhatAnAgentKept(t *testing.T) {
 	}
 }
 
-func TestWhatASecretSays(t *testing.T) {
+func TestSecretParsing(t *testing.T) {
 	for data, want := range map[[2]string]string{
 		{"new", ""}:        "new  <nil>",
 		{"new\n", "old\n"}: "new old <nil>",

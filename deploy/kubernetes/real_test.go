@@ -129,7 +129,7 @@ func (m *realMember) isReady() bool {
 	return exec.Command("sh", filepath.Join(m.dir, readyKey)).Run() == nil
 }
 
-func TestAHeldRedisGivesNothingAndIsToldItsMaster(t *testing.T) {
+func TestHeldRedisServesNothingUntilAssignedMaster(t *testing.T) {
 	first, second := startMember(t, "alpha"), startMember(t, "alpha")
 	servers := realServers{}
 	ctx := context.Background()
@@ -185,9 +185,9 @@ func TestAHeldRedisGivesNothingAndIsToldItsMaster(t *testing.T) {
 	}
 }
 
-// TestAnAddressThatIsAnotherClustersNow: a pod of beta gets the address of
+// TestMasterAddressReusedByAnotherCluster: a pod of beta gets the address of
 // alpha's master, which its replica and its Sentinel still go by.
-func TestAnAddressThatIsAnotherClustersNow(t *testing.T) {
+func TestMasterAddressReusedByAnotherCluster(t *testing.T) {
 	master, replica := startMember(t, "alpha"), startMember(t, "alpha")
 	servers, ctx, s := realServers{}, context.Background(), spec(2)
 	s.DownAfter = 500
@@ -231,7 +231,7 @@ func TestAnAddressThatIsAnotherClustersNow(t *testing.T) {
 	}
 }
 
-func TestASentinelWaitsToBeToldAndKeepsWhatItLearnt(t *testing.T) {
+func TestSentinelWaitsForConfigAndKeepsIt(t *testing.T) {
 	m := startMember(t, "alpha")
 	servers := realServers{}
 	ctx := context.Background()
@@ -260,7 +260,7 @@ func TestASentinelWaitsToBeToldAndKeepsWhatItLearnt(t *testing.T) {
 
 // The Sentinel received MONITOR after the sender timed out, so it has no credentials for
 // its master.
-func TestASentinelThatWasHalfToldIsToldAgain(t *testing.T) {
+func TestHalfConfiguredSentinelIsReconfigured(t *testing.T) {
 	m := startMember(t, "alpha")
 	servers, ctx, s := realServers{}, context.Background(), spec(1)
 	m.seen("redis", servers.redis)

@@ -102,7 +102,7 @@ func kinds() []string {
 // Everybody may review their own rights.
 const ownReview = "selfsubjectaccessreviews create"
 
-func TestRightsAreThoseThatAreUsed(t *testing.T) {
+func TestRightsMatchUsage(t *testing.T) {
 	var granted []string
 	for _, r := range Rights() {
 		if r.In == StorageNamespace {

@@ -83,7 +83,7 @@ func (b *bed) knows(want ...string) {
 
 // The former password stays valid while it is in the Secret, and the agent's own until the
 // agent restarts.
-func TestThePasswordIsRotated(t *testing.T) {
+func TestPasswordIsRotated(t *testing.T) {
 	b := newBed(t)
 	b.sharing(map[string]string{PasswordKey: password})
 	b.knows(password)

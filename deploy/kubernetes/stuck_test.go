@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-func TestOnlyOutdatedPodsThatDoNotRunAreReplaced(t *testing.T) {
+func TestStuckOutdatedPodsAreReplaced(t *testing.T) {
 	b := newFakeBed(t)
 	b.apply("alpha", spec(3))
 	sets := b.api.AppsV1().StatefulSets(b.cfg.Namespace)

@@ -40,7 +40,7 @@ func TestApplyMakesEachObjectOnce(t *testing.T) {
 	}
 }
 
-func TestWhatIsThereIsNeverTakenOver(t *testing.T) {
+func TestTiDBApplyNeverAdoptsExistingObjects(t *testing.T) {
 	for _, k := range tidbKinds {
 		t.Run(string(k), func(t *testing.T) {
 			b := newTiDBBed(t)
@@ -72,7 +72,7 @@ func TestWhatIsThereIsNeverTakenOver(t *testing.T) {
 	}
 }
 
-func TestWhatUsersAddedToADatabaseStays(t *testing.T) {
+func TestTiDBApplyKeepsUserAdditions(t *testing.T) {
 	b := newTiDBBed(t)
 	b.apply("disk", storageSpec(1, 1, 1))
 	b.theirs("disk", kindTiKV, content{
@@ -91,7 +91,7 @@ func TestWhatUsersAddedToADatabaseStays(t *testing.T) {
 	}
 }
 
-func TestAChangeIsSeenAndUndone(t *testing.T) {
+func TestTiDBApplyRevertsChanges(t *testing.T) {
 	b := newTiDBBed(t)
 	if b.fake != nil {
 		t.Skip("the fake API server counts no generations: the lab runs this")
@@ -108,7 +108,7 @@ func TestAChangeIsSeenAndUndone(t *testing.T) {
 	}
 }
 
-func TestAnObjectWithoutDataComesBack(t *testing.T) {
+func TestTiDBStatelessObjectIsRecreated(t *testing.T) {
 	for _, k := range []kind{kindSecret, kindConfigMap, kindTiDB, kindService} {
 		t.Run(string(k), func(t *testing.T) {
 			b := newTiDBBed(t)
@@ -125,7 +125,7 @@ func TestAnObjectWithoutDataComesBack(t *testing.T) {
 	}
 }
 
-func TestDataThatIsGoneIsNotMadeAnew(t *testing.T) {
+func TestTiDBLostDataIsNotRecreated(t *testing.T) {
 	for _, k := range []kind{kindCluster, kindPD, kindTiKV} {
 		t.Run(string(k), func(t *testing.T) {
 			b := newTiDBBed(t)
@@ -198,7 +198,7 @@ func TestPDIsNotScaledBeforeItRuns(t *testing.T) {
 	}
 }
 
-func TestAVersionThatRunsIsKept(t *testing.T) {
+func TestTiDBRunningVersionIsKept(t *testing.T) {
 	b := newTiDBBed(t)
 	b.apply("disk", storageSpec(1, 1, 1))
 	b.theirs("disk", kindTiKV, content{"spec": content{"template": content{"spec": content{"version": "v9.1.0"}}}})
@@ -213,7 +213,7 @@ func TestAVersionThatRunsIsKept(t *testing.T) {
 	}
 }
 
-func TestRefusedBeforeTheAPIServerIsAsked(t *testing.T) {
+func TestTiDBInvalidSpecIsRefusedBeforeAPIRequests(t *testing.T) {
 	b := newTiDBBed(t)
 	spec := storageSpec(1, 1, 1)
 	external, replicas, parameter := spec, spec, spec
@@ -243,7 +243,7 @@ func TestRefusedBeforeTheAPIServerIsAsked(t *testing.T) {
 	b.apply(wire.FrameDBID(strings.Repeat("d", 37)), spec)
 }
 
-func TestAMissingNamespaceIsNamed(t *testing.T) {
+func TestTiDBMissingNamespaceIsReported(t *testing.T) {
 	b := newTiDBBed(t)
 	if b.fake != nil {
 		t.Skip("the fake API server has all namespaces: the lab runs this")
@@ -254,7 +254,7 @@ func TestAMissingNamespaceIsNamed(t *testing.T) {
 	}
 }
 
-func TestThePasswordIsSet(t *testing.T) {
+func TestTiDBPasswordIsSet(t *testing.T) {
 	ready := deploy.StoragePassword{Password: "new", Former: "old", Changing: true}
 	for _, c := range []struct {
 		name     string

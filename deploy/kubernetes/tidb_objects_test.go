@@ -25,7 +25,7 @@ func tidbDesign(t *testing.T, change func(*TiDBDesign)) *TiDBDesign {
 }
 
 // A change to a template restarts every database, so it must show up in a golden file.
-func TestPersistentObjectsAreTheseAndNoOthers(t *testing.T) {
+func TestTiDBObjectsMatchGoldenFiles(t *testing.T) {
 	for file, change := range map[string]func(*TiDBDesign){
 		"testdata/disk.json": nil,
 		"testdata/disk-parameters.json": func(d *TiDBDesign) {
@@ -53,7 +53,7 @@ func TestPersistentObjectsAreTheseAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestParametersThatAreNotTheUsers(t *testing.T) {
+func TestTiDBReservedParameters(t *testing.T) {
 	for field, p := range map[string]wire.StorageParameters{
 		"parameters.pd":   {PD: []byte(`{"data-dir": "/x"}`)},
 		"parameters.tikv": {TiKV: []byte(`{"storage": {"data-dir": "/x"}}`)},
@@ -66,7 +66,7 @@ func TestParametersThatAreNotTheUsers(t *testing.T) {
 	}
 }
 
-func TestAVersionNeverGoesBack(t *testing.T) {
+func TestTiDBVersionIsNeverDowngraded(t *testing.T) {
 	for _, c := range []struct{ wanted, runs, want string }{
 		{"v8.5.2", "", "v8.5.2"},
 		{"v8.5.2", "v8.1.0", "v8.5.2"},

@@ -37,7 +37,7 @@ func seenAs(t *testing.T, change func(map[kind]*unstructured.Unstructured)) depl
 	return s.storage("disk.framedb-storage.svc.cluster.local")
 }
 
-func TestStatusOfAllThatIsWell(t *testing.T) {
+func TestTiDBHealthyStatus(t *testing.T) {
 	got := seenAs(t, nil)
 	want := deploy.Storage{
 		Exists: true, Running: true, Host: "disk.framedb-storage.svc.cluster.local", Port: 4000,
@@ -52,7 +52,7 @@ func TestStatusOfAllThatIsWell(t *testing.T) {
 	}
 }
 
-func TestWhatTheOperatorsStatusMeans(t *testing.T) {
+func TestTiDBOperatorStatusIsInterpreted(t *testing.T) {
 	type objects = map[kind]*unstructured.Unstructured
 	status := func(k kind, change func(content)) func(objects) {
 		return func(o objects) { change(o[k].Object["status"].(content)) }
@@ -115,7 +115,7 @@ func TestWhatTheOperatorsStatusMeans(t *testing.T) {
 	}
 }
 
-func TestFromNothingToReady(t *testing.T) {
+func TestTiDBBecomesReady(t *testing.T) {
 	b := newTiDBBed(t)
 	if s, err := b.ObserveStorage(b.ctx, "disk"); err != nil || s != (deploy.Storage{}) {
 		t.Fatalf("before: %+v, %v", s, err)
@@ -137,7 +137,7 @@ func TestFromNothingToReady(t *testing.T) {
 	}
 }
 
-func TestNoRequestWhileAPersistentOneIsWell(t *testing.T) {
+func TestTiDBHealthyInstanceCausesNoAPIRequests(t *testing.T) {
 	b := newTiDBBed(t)
 	if b.fake == nil {
 		t.Skip("requests are counted at the fake API server only")
@@ -167,7 +167,7 @@ func TestNoRequestWhileAPersistentOneIsWell(t *testing.T) {
 	}
 }
 
-func TestPersistentOnesThatCouldNotBeSeen(t *testing.T) {
+func TestTiDBObservationFailures(t *testing.T) {
 	b := newTiDBBed(t)
 	if b.fake == nil {
 		t.Skip("only the fake API server can be made to fail")
@@ -187,7 +187,7 @@ func TestPersistentOnesThatCouldNotBeSeen(t *testing.T) {
 	b.apply("disk", spec)
 }
 
-func TestWithoutTheOperator(t *testing.T) {
+func TestTiDBWithoutOperator(t *testing.T) {
 	b := newTiDBBed(t)
 	if b.fake == nil {
 		t.Skip("the lab's API server has the operator's kinds: the tests of deploy/e2e take them away")
