@@ -63,7 +63,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefused(t *testing.T) {
+func TestRenderRejectsBadInput(t *testing.T) {
 	for field, o := range map[string]kustomize.Options{
 		"overlay":   {Overlay: "../base"},
 		"component": {Components: []string{"x"}},
