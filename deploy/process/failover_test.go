@@ -125,7 +125,7 @@ func (b *bed) killEverything(name wire.ClusterName) {
 	})
 }
 
-func TestComesBackWhenEverythingDied(t *testing.T) {
+func TestClusterRecoversAfterAllProcessesDie(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(3))
 	// Member 1 is master when all die, and is again afterwards.
@@ -256,7 +256,7 @@ func TestLeavingMasterStaysUntilAnotherIsPromoted(t *testing.T) {
 	b.synced("alpha", 1)
 }
 
-func TestHoldsWhenNobodyKnowsTheMaster(t *testing.T) {
+func TestMembersAreHeldWhenMasterIsUnknown(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", slow(2))
 	b.killEverything("alpha")
@@ -278,7 +278,7 @@ func TestHoldsWhenNobodyKnowsTheMaster(t *testing.T) {
 	}
 }
 
-func TestLostSentinelIsToldByTheOthers(t *testing.T) {
+func TestLostSentinelLearnsMasterFromOthers(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(3))
 	b.do(members[1].Redis, "CONFIG", "SET", "replica-priority", "0")

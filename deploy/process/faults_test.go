@@ -65,7 +65,7 @@ func TestPortTakenMeanwhile(t *testing.T) {
 	b.synced("alpha", 2)
 }
 
-func TestNewMembersPassOverTakenPorts(t *testing.T) {
+func TestNewMembersSkipTakenPorts(t *testing.T) {
 	var base int
 	b := newBed(t, func(c *process.Config) {
 		base = occupy(t, deploy.Process{Host: c.Host}).Addr().(*net.TCPAddr).Port
@@ -237,7 +237,7 @@ func brokenRedis(t *testing.T, version, complaint string) string {
 	return path
 }
 
-func TestServerThatEndsAtItsStart(t *testing.T) {
+func TestServerExitAtStartIsReported(t *testing.T) {
 	broken := brokenRedis(t, "7.0.15", "Fatal: no luck")
 	b := newBed(t, func(c *process.Config) { c.RedisServer = broken })
 	err := b.Apply(b.ctx, "alpha", slow(2))

@@ -126,7 +126,7 @@ func TestBacklogFitsTheMachine(t *testing.T) {
 	}
 }
 
-func TestLogLineWithoutWhatDiffers(t *testing.T) {
+func TestLogLineIsNormalized(t *testing.T) {
 	path := t.TempDir() + "/redis.log"
 	if got := lastLine(path); got != "see "+path {
 		t.Errorf("no log: %s", got)

@@ -173,7 +173,7 @@ func TestLostFilesOfTheCluster(t *testing.T) {
 
 // Remove stops a second server that uses the member's file, but not a program that only
 // reads it.
-func TestRemoveEndsAllOfTheClusterAndNobodyElse(t *testing.T) {
+func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", slow(1))
 	conf := filepath.Join(b.cfg.Dir, "alpha", "0", "redis.conf")
@@ -305,7 +305,7 @@ func (b *bed) emptySentinels(members []deploy.Member, also ...deploy.Process) {
 	}
 }
 
-func TestSentinelsLearnFromTheMembersWhomTheyFollow(t *testing.T) {
+func TestSentinelsLearnMasterFromMembers(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", spec(3))
 	b.failover("alpha", 2)
@@ -337,7 +337,7 @@ func TestSentinelsLearnFromTheMembersWhomTheyFollow(t *testing.T) {
 	b.hasFrame(members)
 }
 
-func TestNobodyIsBelievedWhenTheMembersDisagree(t *testing.T) {
+func TestMasterIsUnknownWhenMembersDisagree(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(3))
 	b.emptySentinels(members)

@@ -54,7 +54,7 @@ func (b *bed) wantCode(code string, at deploy.Process, login string, commands ..
 	}
 }
 
-func TestTheApplicationUserMayOnlyWorkWithData(t *testing.T) {
+func TestApplicationUserIsLimitedToData(t *testing.T) {
 	b := newBed(t)
 	m := b.create("alpha", slow(1))[0]
 	const app = "framedb-app first"
@@ -84,7 +84,7 @@ func TestTheApplicationUserMayOnlyWorkWithData(t *testing.T) {
 	b.wantCode("WRONGPASS", m.Redis, "framedb-app second", "PING")
 }
 
-func TestTheFormerPasswordRecoversFromAMissedChange(t *testing.T) {
+func TestFormerPasswordRecoversFromMissedChange(t *testing.T) {
 	b := newBed(t)
 	m := b.create("alpha", slow(1))[0]
 	b.cfg.Password = "new"

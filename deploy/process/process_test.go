@@ -100,7 +100,7 @@ func TestServersAreSetUpAsAsked(t *testing.T) {
 	}
 }
 
-func TestOnlyThoseWhoKnowThePasswordComeIn(t *testing.T) {
+func TestServersRequirePassword(t *testing.T) {
 	b := newBed(t)
 	m := b.create("alpha", spec(1))[0]
 	for _, p := range []struct {
@@ -220,7 +220,7 @@ func TestStopOnClose(t *testing.T) {
 	}
 }
 
-func TestWaitingForTheTurnEndsWithTheContext(t *testing.T) {
+func TestLockWaitEndsWithContext(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(1))
 	if err := syscall.Kill(b.pid(members[0].Redis), syscall.SIGSTOP); err != nil {

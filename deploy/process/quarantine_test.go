@@ -22,7 +22,7 @@ func (b *bed) savedIn(dir, key string) bool {
 }
 
 // A cluster that is set aside stops, and its data stays on disk.
-func TestWhatIsSetAsideIsKept(t *testing.T) {
+func TestQuarantineKeepsData(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(3))
 	b.do(members[0].Redis, "SET", "cam-1?0?0__1__1x1", "frame")
@@ -46,7 +46,7 @@ func TestWhatIsSetAsideIsKept(t *testing.T) {
 	}
 }
 
-func TestNothingIsSetAsideOfAnEmptyCluster(t *testing.T) {
+func TestQuarantineKeepsNothingOfEmptyCluster(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", spec(2))
 	for range 2 {
@@ -60,7 +60,7 @@ func TestNothingIsSetAsideOfAnEmptyCluster(t *testing.T) {
 }
 
 // A member that cannot save, as on a full disk, keeps running with its data.
-func TestWhatCannotBeWrittenRunsOn(t *testing.T) {
+func TestQuarantineLeavesMemberThatCannotSaveRunning(t *testing.T) {
 	b := newBed(t)
 	m := b.create("alpha", spec(1))[0]
 	b.do(m.Redis, "SET", "k", "v")

@@ -10,7 +10,7 @@ import (
 
 // A replica that starts while its master is frozen answers with a retryable error until it
 // has synced.
-func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
+func TestEmptyReplicaReportsNoFrameAsMissing(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(2))
 	master, replica := members[0].Redis, members[1].Redis
@@ -41,7 +41,7 @@ func TestAnEmptyReplicaDeniesNoFrame(t *testing.T) {
 
 // The master must start again from its backup. If it waited, Sentinel would
 // promote the empty replica, and the master would copy from that.
-func TestAMasterThatDiesBeforeTheFirstCopyKeepsItsBackup(t *testing.T) {
+func TestMasterKeepsBackupIfKilledBeforeFirstSync(t *testing.T) {
 	b := newBed(t)
 	s := spec(1)
 	s.Backup, s.DownAfter = true, 3_600_000

@@ -103,7 +103,7 @@ func TestLastErrorOfTiDB(t *testing.T) {
 }
 
 // An instance keeps its kind of server, whatever is installed later.
-func TestWhichDatabase(t *testing.T) {
+func TestStorageKeepsItsEngine(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "tidb-server")
 	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700); err != nil {
@@ -195,7 +195,7 @@ func TestLastErrorOfMariaDB(t *testing.T) {
 	}
 }
 
-func TestACrashOfTiDBShowsItsCause(t *testing.T) {
+func TestTiDBCrashShowsCause(t *testing.T) {
 	const cause = "panic: unsupported runtime"
 	if got := lastErrorOfTiDB(cause + "\n\ngoroutine 1 [running]:\n\thack.go:41 +0xf\n"); got != cause {
 		t.Errorf("got %q", got)

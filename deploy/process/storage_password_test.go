@@ -74,7 +74,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 }
 
 // Apply sets the password, whichever one the database has and whether or not it runs.
-func TestStoragePasswordIsBroughtInLine(t *testing.T) {
+func TestStoragePasswordIsReconciled(t *testing.T) {
 	b := newBed(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
 	b.put(login(seen, "first"), "k", "v")

@@ -119,7 +119,7 @@ func (b *bed) killStorage(id wire.FrameDBID) {
 	})
 }
 
-func TestStorageLife(t *testing.T) {
+func TestStorageLifecycle(t *testing.T) {
 	b := newBed(t)
 	if seen := b.observeStorage(disk); seen.Exists {
 		t.Fatalf("before it was made it is %+v", seen)
@@ -246,7 +246,7 @@ func TestStorageParameters(t *testing.T) {
 	b.expect(server, "k", "v")
 }
 
-func TestStorageDataIsNeverMadeAnew(t *testing.T) {
+func TestStorageDataIsNeverRecreated(t *testing.T) {
 	b := newBed(t)
 	server := login(b.applyStorage(disk, storageSpec(), secret("first")), "first")
 	b.put(server, "k", "v")
@@ -288,7 +288,7 @@ func TestStorageDiskFull(t *testing.T) {
 	b.put(login(b.applyStorage(disk, storageSpec(), secret("first")), "first"), "k", "v")
 }
 
-func TestNoDatabaseProgram(t *testing.T) {
+func TestStorageWithoutDatabaseProgram(t *testing.T) {
 	b := newBed(t, func(c *process.Config) { c.MariaDB = "/nowhere/mariadbd" })
 	err := b.ApplyStorage(b.ctx, disk, storageSpec(), secret("first"))
 	if !errors.Is(err, wire.ErrUnavailable) || wire.AsError(err).Field != "mariadbd" || !strings.Contains(err.Error(), "apt-get install mariadb-server-core") {
