@@ -43,7 +43,7 @@ func TestPasswordThatRedisCannotHold(t *testing.T) {
 	}
 }
 
-func TestNothingGoesToDiskWithoutBackup(t *testing.T) {
+func TestPersistenceIsOffWithoutBackup(t *testing.T) {
 	for backup, want := range map[bool][]string{
 		false: {"save \"\"", "appendonly no", "rdb-del-sync-files yes"},
 		true:  {"save \"\"", "appendonly yes", "rdb-del-sync-files no"},
@@ -58,7 +58,7 @@ func TestNothingGoesToDiskWithoutBackup(t *testing.T) {
 	}
 }
 
-func TestSettingsComeBehindOurs(t *testing.T) {
+func TestUserSettingsFollowDefaults(t *testing.T) {
 	f := new(File)
 	f.Frames(&wire.ClusterSpec{Settings: wire.RedisSettings{"notify-keyspace-events": "Ex", "appendfsync": "always"}}, Buffers{})
 	text := f.String()
