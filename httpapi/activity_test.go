@@ -191,7 +191,7 @@ func TestFindings(t *testing.T) {
 }
 
 // An unreachable cluster is reported without blocking the request for long.
-func TestActivityOfAClusterThatIsAway(t *testing.T) {
+func TestActivityOfUnreachableCluster(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t).populate()
 	var got struct {

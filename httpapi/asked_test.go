@@ -10,7 +10,7 @@ import (
 
 // No route accepts a volatile eviction policy. A cluster that already has one keeps it and
 // accepts other updates, and the status warns about it.
-func TestPoliciesThatCountTwice(t *testing.T) {
+func TestVolatileEvictionPoliciesAreRejected(t *testing.T) {
 	a := newAPI(t)
 	a.post("/v1/clusters", `{"name":"new","node_tag":"node-1","replicas":1,"quorum":1,"max_memory_policy":"volatile-lru"}`).refused(t, wire.CodeInvalidArgument, "max_memory_policy")
 	a.post("/v1/clusters", `{"name":"new","node_tag":"node-1","replicas":1,"quorum":1}`).want(t, 201)

@@ -159,7 +159,7 @@ func TestBackUpAndRestore(t *testing.T) {
 	a.post(verify, `{"target":"s3"}`).refused(t, wire.CodeCorrupt, "")
 }
 
-func TestBackupsThatAreRefused(t *testing.T) {
+func TestInvalidBackupsAreRefused(t *testing.T) {
 	t.Parallel()
 	a := newBackedUp(t)
 	a.put("disk", "a", "one")
@@ -215,7 +215,7 @@ func TestBackupsThatAreRefused(t *testing.T) {
 }
 
 // Schedules are checked when they are set.
-func TestSchedulesThatAreRefused(t *testing.T) {
+func TestInvalidSchedulesAreRefused(t *testing.T) {
 	a := newAPI(t).populate()
 	var list []refusal
 	for _, schedule := range []string{"soon", "* * *", "61 * * * *", "@every 5s", "@every 1.5m1ms", "TZ=UTC 0 0 * * *", "0 0 31 2 *", "@reboot"} {
@@ -228,7 +228,7 @@ func TestSchedulesThatAreRefused(t *testing.T) {
 }
 
 // Disconnecting cancels a job, and a new request resumes it. Concurrent jobs are limited.
-func TestABackupThatIsLeftGoesOn(t *testing.T) {
+func TestBackupResumesAfterDisconnect(t *testing.T) {
 	t.Parallel()
 	a := newBackedUp(t)
 	for i := range 20 {

@@ -140,7 +140,7 @@ func TestCompatRouting(t *testing.T) {
 }
 
 // A removed cluster's sources move to the least loaded one on the tag.
-func TestCompatRemoveTellsWhereSourcesWent(t *testing.T) {
+func TestCompatRemoveReportsMovedSources(t *testing.T) {
 	a := newAPI(t).populate()
 	type removed struct {
 		ID              string `json:"_id"`
@@ -200,7 +200,7 @@ func TestSynchronizeFails(t *testing.T) {
 }
 
 // The text of an error without a code goes to the log, not to the client.
-func TestForeignErrorsStayInside(t *testing.T) {
+func TestUntypedErrorsAreOnlyLogged(t *testing.T) {
 	a := newAPI(t).populate()
 	a.actors.err = errors.New("open /secret/place: permission denied")
 	r := a.post("/cluster/synchronize", `{"synchronize":true}`).want(t, 500)

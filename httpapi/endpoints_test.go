@@ -28,7 +28,7 @@ func (e endpoint) v1() bool { return strings.HasPrefix(e.route, "/v1/") }
 
 func (e endpoint) String() string { return e.method + " " + e.route }
 
-// endpoints lists every route; TestEveryRouteIsTested checks that.
+// endpoints lists every route; TestRoutesAreAllTested checks that.
 func endpoints() []endpoint {
 	post := func(path, body string, status int, need ...string) endpoint {
 		return endpoint{"POST", path, path, body, need, status}
@@ -188,7 +188,7 @@ func endpoints() []endpoint {
 	}
 }
 
-func TestEveryRouteIsTested(t *testing.T) {
+func TestRoutesAreAllTested(t *testing.T) {
 	listed := map[string]bool{}
 	for _, e := range endpoints() {
 		listed[e.String()] = true
@@ -244,7 +244,7 @@ func encoded(t testing.TB, v any) string {
 	return string(b)
 }
 
-func TestGoodCalls(t *testing.T) {
+func TestValidCallsSucceed(t *testing.T) {
 	for _, e := range endpoints() {
 		if e.status == 0 {
 			continue
@@ -282,7 +282,7 @@ func notJSON() map[string]string {
 }
 
 // Every endpoint with a body rejects anything but a JSON object, and changes nothing.
-func TestBodiesThatAreNoObject(t *testing.T) {
+func TestNonObjectBodiesAreRejected(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
 	for _, e := range endpoints() {

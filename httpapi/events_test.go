@@ -113,7 +113,7 @@ func TestEventsAreWholeCommits(t *testing.T) {
 }
 
 // A client resumes after ?index=, or after Last-Event-ID, which takes precedence.
-func TestEventsGoOn(t *testing.T) {
+func TestEventsResume(t *testing.T) {
 	a := newAPI(t).populate()
 	base := a.tcp()
 	from := a.store.View().Index()

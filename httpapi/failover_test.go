@@ -21,7 +21,7 @@ func ownedBy(t *testing.T, there http.Handler) *api {
 	return a
 }
 
-func TestTheOwnerChangesTheMaster(t *testing.T) {
+func TestFailoverIsForwardedToOwner(t *testing.T) {
 	t.Parallel()
 	owner := newAPI(t).populate()
 	a := ownedBy(t, owner.server.Handler())
@@ -43,7 +43,7 @@ func TestTheOwnerChangesTheMaster(t *testing.T) {
 }
 
 // The owner is an older agent without the failover route.
-func TestAnOldOwnerCannotChangeTheMaster(t *testing.T) {
+func TestFailoverFailsWithOlderOwner(t *testing.T) {
 	t.Parallel()
 	a := ownedBy(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusNotFound)

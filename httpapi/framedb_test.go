@@ -132,7 +132,7 @@ func TestFrameDBPersistentInstances(t *testing.T) {
 }
 
 // On Kubernetes the URL is known before anything runs.
-func TestTheURLOnKubernetes(t *testing.T) {
+func TestInstanceURLOnKubernetes(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Driver = "kubernetes" })
 	a.store.applied = nil
 	r := result[map[string]any](t, a.post("/framedb/persistent-instances?wait=0", `{"framedb_id":"disk","node_id":"n1"}`))
@@ -142,7 +142,7 @@ func TestTheURLOnKubernetes(t *testing.T) {
 }
 
 // Placement can be given in several fields.
-func TestPlaces(t *testing.T) {
+func TestPlacementFields(t *testing.T) {
 	a := newAPI(t)
 	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"node-2", "node-1"}}})
 	for i, c := range []struct{ place, tag string }{
@@ -162,7 +162,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-func TestFrameDBThatIsRefused(t *testing.T) {
+func TestInvalidInstanceIsRefused(t *testing.T) {
 	bad, missing, unknown, taken := wire.CodeInvalidArgument, wire.CodeMissingField, wire.CodeNotFound, wire.CodeAlreadyExists
 	memory := func(more string) string { return `POST /framedb/instances {"framedb_id":"new",` + more + `}` }
 	disk := func(more string) string {

@@ -16,7 +16,7 @@ import (
 
 // Cameras and video tools close the connection without reading. An unread response would
 // make their kernel discard the last frames.
-func TestASenderThatNeverReads(t *testing.T) {
+func TestIngestFromSenderThatNeverReads(t *testing.T) {
 	for name, media := range map[string]string{"camera": "video/x-motion-jpeg", "program": wire.ContentFrames} {
 		t.Run(name, func(t *testing.T) {
 			a, d := ingestAPI(t)
@@ -53,7 +53,7 @@ func TestASenderThatNeverReads(t *testing.T) {
 }
 
 // Lines are sent during the upload if the sender asks for them, and otherwise at the end.
-func TestLinesOfAnAnswer(t *testing.T) {
+func TestIngestStreamsResultLinesOnRequest(t *testing.T) {
 	a, _ := ingestAPI(t)
 	server := httptest.NewServer(a.server.Handler())
 	defer server.Close()
@@ -84,7 +84,7 @@ func TestLinesOfAnAnswer(t *testing.T) {
 }
 
 // The body's type is detected if Content-Type is missing or curl's default.
-func TestWhatABodyIs(t *testing.T) {
+func TestIngestDetectsContentType(t *testing.T) {
 	frame := framesOf(t, ingest.Frame{ID: "1", Sizes: []ingest.Size{{Name: "6x4", Data: []byte("x")}}})
 	mixed := "--x\r\nContent-Type: image/png\r\n\r\n" + picture(6, 4) + "\r\n--x\r\n"
 	for name, body := range map[string]string{"picture": picture(6, 4), "form": form("file", picture(6, 4)), "frames": frame, "parts": mixed,
@@ -121,7 +121,7 @@ func TestBodiesOfUnknownLength(t *testing.T) {
 }
 
 // Form parts may have any names, including duplicates.
-func TestFormsNameTheirFilesAsTheyLike(t *testing.T) {
+func TestIngestAcceptsAnyFormPartNames(t *testing.T) {
 	a, d := ingestAPI(t)
 	a.do("POST", "/v1/ingest/cam-1", form("file", picture(6, 4), "images[]", picture(3, 2), "images[]", picture(5, 5)), "Content-Type", formType).want(t, 200)
 	if took := d.taken(t); len(took) != 3 || took[2].Sizes[0].Name != "5x5" {
@@ -130,7 +130,7 @@ func TestFormsNameTheirFilesAsTheyLike(t *testing.T) {
 }
 
 // A large batch is ingested in pieces, and an oversized part is freed at once.
-func TestALargeBatch(t *testing.T) {
+func TestIngestSplitsLargeBatch(t *testing.T) {
 	a, d := ingestAPI(t)
 	large := strings.Repeat("x", 5<<20)
 	parts := []string{"huge/8x8", strings.Repeat("x", wire.MaxFrame+1)}
@@ -164,7 +164,7 @@ func TestMislabeledUploadsGetTheRemedy(t *testing.T) {
 }
 
 // Many clients read the answer only after they have sent the whole body.
-func TestAPartlyStoredBatchIsReadToItsEnd(t *testing.T) {
+func TestIngestDrainsBodyOfPartlyStoredBatch(t *testing.T) {
 	large := strings.Repeat("x", 9<<20)
 	for name, want := range map[string]struct {
 		failed int

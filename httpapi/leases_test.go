@@ -54,7 +54,7 @@ func TestRetainAndLeasesThroughTheAgent(t *testing.T) {
 }
 
 // A dry sweep reports orphans and unlinks nothing.
-func TestADrySweepThroughTheAgent(t *testing.T) {
+func TestSweepDryRunThroughAgent(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	rdb := c.Servers[0].Client()

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestReadsSayHowOldTheyAre(t *testing.T) {
+func TestReadsReportTheirStaleness(t *testing.T) {
 	a := newAPI(t).populate()
 	a.store.stale = 1234*time.Millisecond + 1
 	for _, path := range []string{"/v1/clusters", "/v1/sources/cam-1", "/v1/status", "/nodes/getNodes"} {
@@ -55,7 +55,7 @@ func TestConsistentReads(t *testing.T) {
 }
 
 // Without a leader, every store error becomes a retryable one, and readiness is unchanged.
-func TestWithoutALeader(t *testing.T) {
+func TestErrorsAreRetryableWithoutLeader(t *testing.T) {
 	a := newAPI(t).populate()
 	for _, why := range []error{
 		wire.Errorf(wire.CodeTimeout, "this node could not catch up"), context.DeadlineExceeded, errors.New("raft is shut down"),
@@ -77,9 +77,9 @@ func TestWithoutALeader(t *testing.T) {
 	}
 }
 
-// TestAnswersAreNotOlderThanAsked: a caller brings the index of its own change
+// TestResponsesHonorMinimumIndex: a caller brings the index of its own change
 // at another agent.
-func TestAnswersAreNotOlderThanAsked(t *testing.T) {
+func TestResponsesHonorMinimumIndex(t *testing.T) {
 	a := newAPI(t).populate()
 	index := a.get("/v1/clusters").index(t)
 	a.store.behind = func(s *store) error { s.must(t, state.CreateMapping{Source: "mine", NodeTag: "node-1"}); return nil }
@@ -93,7 +93,7 @@ func TestAnswersAreNotOlderThanAsked(t *testing.T) {
 }
 
 // A blocking query catches up with an index from a faster agent.
-func TestABlockingQueryFollowsItsIndex(t *testing.T) {
+func TestBlockingQueryCatchesUpToIndex(t *testing.T) {
 	a := newAPI(t).populate()
 	index := a.get("/v1/sources").index(t)
 	a.store.behind = func(s *store) error {
@@ -108,7 +108,7 @@ func TestABlockingQueryFollowsItsIndex(t *testing.T) {
 }
 
 // Synchronization is forwarded, because only the owner can see its processes.
-func TestTheOwnerSynchronizes(t *testing.T) {
+func TestSynchronizeIsForwardedToOwner(t *testing.T) {
 	owner := newAPI(t).populate()
 	there := proctest.Serve(t, owner.server.Handler())
 	owner.actors.found = []wire.ClusterName{"theirs"}
@@ -184,10 +184,10 @@ func TestDrainAndForgetANode(t *testing.T) {
 	a.do("DELETE", "/v1/nodes/n2", "").want(t, 200) // this Raft still lists it, as after an interrupted removal
 }
 
-// TestAChangeNeedNotWaitForThisAgent: a caller that carries the indexes of its
+// TestChangeCanSkipLocalCatchUp: a caller that carries the indexes of its
 // changes is answered when the leader has the change; others when this agent
 // has it, too.
-func TestAChangeNeedNotWaitForThisAgent(t *testing.T) {
+func TestChangeCanSkipLocalCatchUp(t *testing.T) {
 	a := newAPI(t).populate()
 	body := `{"node_tag":"node-1"}`
 	r := a.do("POST", "/v1/sources/s1/mappings", body)

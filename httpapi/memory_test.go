@@ -12,9 +12,9 @@ func (a *api) register(name wire.NodeName, tag wire.NodeTag, memory int64) {
 	a.store.must(a.t, state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{tag}, Driver: "process", Memory: memory}})
 }
 
-// TestNewClustersHaveABound: a quarter of the smallest node of the tag, divided
+// TestNewClustersHaveMemoryLimit: a quarter of the smallest node of the tag, divided
 // by the members. It is only known once every agent registers its memory.
-func TestNewClustersHaveABound(t *testing.T) {
+func TestNewClustersHaveMemoryLimit(t *testing.T) {
 	a := newAPI(t)
 	create := func(body string, header ...string) wire.Cluster {
 		t.Helper()

@@ -94,7 +94,7 @@ func TestLabelOfV1GoesToKubernetes(t *testing.T) {
 	}
 }
 
-func TestKubernetesIsAway(t *testing.T) {
+func TestNodesWhenKubernetesIsUnreachable(t *testing.T) {
 	k := newKube()
 	a := newAPI(t, func(c *httpapi.Config) { c.Nodes = k }).populate()
 	before := a.store.tables(t)

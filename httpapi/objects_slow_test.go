@@ -70,7 +70,7 @@ const zerosPath = "/v1/framedbs/zeros/objects/zeros HTTP/1.1\r\nHost: a\r\n"
 
 // A stalled upload ends after a minute and frees its memory, however much it has sent. An
 // upload at 64 KiB/s can run for hours.
-func TestUploadsHaveToMove(t *testing.T) {
+func TestStalledUploadsTimeOut(t *testing.T) {
 	for _, q := range []struct {
 		name  string
 		fast  int64 // bytes at once
@@ -124,7 +124,7 @@ func TestUploadsHaveToMove(t *testing.T) {
 }
 
 // The same for readers.
-func TestDownloadsHaveToMove(t *testing.T) {
+func TestStalledDownloadsTimeOut(t *testing.T) {
 	for _, q := range []struct {
 		name  string
 		fast  int64

@@ -135,7 +135,7 @@ func TestObjectsOverHTTP(t *testing.T) {
 }
 
 // A missing instance is not reported as a missing object.
-func TestObjectsThatAreNotThere(t *testing.T) {
+func TestMissingInstanceDiffersFromMissingObject(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
 	for path, field := range map[string]string{corpus + "/nothing": "key", "/v1/framedbs/nobody/objects/nothing": "framedb_id", "/v1/framedbs/a-redis-node-7/objects/x": "framedb_id"} {
@@ -266,7 +266,7 @@ func raw(t *testing.T, base, method, text string) (*http.Response, *bufio.Reader
 	return res, r, c
 }
 
-func TestBodiesThatAreNotAsAnnounced(t *testing.T) {
+func TestMismatchedUploadsAreRejected(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -321,7 +321,7 @@ func TestBodiesThatAreNotAsAnnounced(t *testing.T) {
 }
 
 // Valid uploads succeed, and bytes after Content-Length are not stored.
-func TestBodiesThatAreAsAnnounced(t *testing.T) {
+func TestMatchingUploadsAreStored(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -345,7 +345,7 @@ func TestBodiesThatAreAsAnnounced(t *testing.T) {
 }
 
 // A request that can be rejected from its headers gets no 100 Continue.
-func TestRefusalsCostNoUpload(t *testing.T) {
+func TestUploadIsRejectedBeforeContinue(t *testing.T) {
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()

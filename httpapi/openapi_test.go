@@ -223,7 +223,7 @@ func TestFrameAnswersFitTheDocument(t *testing.T) {
 }
 
 // The contract detects undocumented, missing and mistyped fields.
-func TestTheContractFindsMistakes(t *testing.T) {
+func TestContractDetectsMistakes(t *testing.T) {
 	a := newAPI(t).populate()
 	c := newContract(t, a)
 	e := endpoint{method: "GET", route: "/v1/clusters/:name", path: "/v1/clusters/alpha"}

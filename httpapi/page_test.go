@@ -63,7 +63,7 @@ func TestFilesOfThePage(t *testing.T) {
 }
 
 // Clients other than browsers still get 404.
-func TestProgramsHearOfNoPage(t *testing.T) {
+func TestPageIsHiddenFromNonBrowsers(t *testing.T) {
 	a := newAPI(t)
 	for _, accept := range []string{"", "*/*", "application/json"} {
 		a.do("GET", "/", "", "Accept", accept).refused(t, wire.CodeNotFound, "")

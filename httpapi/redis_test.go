@@ -116,7 +116,7 @@ func checkRoles(t *testing.T, a *api, master, slave *redistest.Server) {
 	}
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestRoutesWithUnreachableRedis(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	c.Sentry[0].Kill()
@@ -186,7 +186,7 @@ func TestFramesThroughTheAgent(t *testing.T) {
 
 // A key that is used for another batch by mistake drops neither, nor does a
 // retry count twice.
-func TestAKeyIsOfOneBatch(t *testing.T) {
+func TestIdempotencyKeyIsScopedToBatch(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	a.store.must(t, state.CreateMapping{Source: "cam-b", NodeTag: "node-1"})
@@ -295,7 +295,7 @@ func TestDataPathsFollowTheStore(t *testing.T) {
 }
 
 // Without a node tag the mapping on this node is taken, not the first.
-func TestTheNearestMappingIsTaken(t *testing.T) {
+func TestLocalMappingIsPreferred(t *testing.T) {
 	t.Parallel()
 	a, _ := withRedis(t, 1)
 	a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"far"}, Spec: wire.ClusterSpec{NodeTag: "a-tag", Replicas: 1, Quorum: 1}})

@@ -254,7 +254,7 @@ func TestUnknownNames(t *testing.T) {
 }
 
 // Creating a duplicate fails and leaves the original unchanged.
-func TestSecondCreate(t *testing.T) {
+func TestDuplicateCreateFails(t *testing.T) {
 	a := newAPI(t).populate()
 	a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"new-2"}, Spec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1}})
 	taken := wire.CodeAlreadyExists
@@ -286,7 +286,7 @@ func TestClustersNamedLikeMembers(t *testing.T) {
 	})
 }
 
-func TestFramesThatAreRefused(t *testing.T) {
+func TestInvalidFramesAreRefused(t *testing.T) {
 	bad := wire.CodeInvalidArgument
 	decr := func(list string) string { return `POST /v1/frames/cam-1/decr {"decrements":` + list + `}` }
 	good := `{"key":"ref__cam-1?0?0__7","by":1,"sizes":["8x8"]}`
@@ -323,7 +323,7 @@ func TestFramesThatAreRefused(t *testing.T) {
 	})
 }
 
-func TestLeasesAndSweepsThatAreRefused(t *testing.T) {
+func TestInvalidLeasesAndSweepsAreRefused(t *testing.T) {
 	const bad = wire.CodeInvalidArgument
 	use := func(place, ttl, uses string) string {
 		return `POST /v1/leases/me {` + place + `,"ttl_ms":` + ttl + `,"uses":` + uses + `}`
@@ -363,7 +363,7 @@ func TestLeasesAndSweepsThatAreRefused(t *testing.T) {
 }
 
 // A request for another deployment, which had this address before, is rejected.
-func TestAnotherDeployment(t *testing.T) {
+func TestRequestForOtherDeploymentIsRejected(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
 	for path, body := range map[string]string{"/readyz": "", "/v1/sources/cam-1": "", "/v1/clusters": `{"name":"c9","node_tag":"node-1","replicas":1,"quorum":1}`} {

@@ -37,7 +37,7 @@ func heap() int64 {
 }
 
 // A stalled client ties up one chunk of the response, not a copy of all rows.
-func TestSlowReadersCostAPiece(t *testing.T) {
+func TestSlowReadersHoldOneChunk(t *testing.T) {
 	const readers = 10
 	for path, begins := range map[string]string{"/v1/events": "event: reset", "/v1/events?table=mappings": "event: reset", "/v1/sources?limit=10000": "HTTP/1.1 200 "} {
 		t.Run(path, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestListsOfAnyLength(t *testing.T) {
 }
 
 // A reset is a consistent snapshot, even if rows change while it is read.
-func TestAResetIsOfOneMoment(t *testing.T) {
+func TestResetIsConsistentSnapshot(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.large()
 		at := a.store.View().Index()

@@ -174,7 +174,7 @@ func TestHugeBodiesOverTheNetwork(t *testing.T) {
 }
 
 // A Content-Length alone costs no memory.
-func TestPromisedBodies(t *testing.T) {
+func TestContentLengthAloneCostsNoMemory(t *testing.T) {
 	a := newAPI(t).populate()
 	base := a.tcp()
 	for _, path := range []string{"POST /routing/getMapping", "PUT /v1/frames/cam-1/cam-1%3F0%3F0__7/8x8"} {
@@ -192,7 +192,7 @@ func TestPromisedBodies(t *testing.T) {
 }
 
 // A foreign page cannot post to its visitor's agent, and preflight requests fail too.
-func TestWebPagesOfOtherOrigins(t *testing.T) {
+func TestCrossOriginRequestsAreRejected(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
 	body := `{"clusterName":"alpha"}`
@@ -207,7 +207,7 @@ func TestWebPagesOfOtherOrigins(t *testing.T) {
 
 // With DNS rebinding, the browser treats a foreign page as same-origin. The agent rejects
 // it by its host name.
-func TestWebPagesThatTookOurAddress(t *testing.T) {
+func TestDNSRebindingIsRejected(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapiConfig) {
 		cfg.Node = "Node-7"
 		cfg.PageHosts = []string{"Frames.example"}
@@ -276,7 +276,7 @@ func TestMetricsAreRegisteredOnce(t *testing.T) {
 }
 
 // Shutdown gives up on calls under way when its context ends.
-func TestShutdownHasAnEnd(t *testing.T) {
+func TestShutdownEndsWithContext(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
 	slow := newAPI(t, func(cfg *httpapiConfig) {
 		cfg.Ready = func() error { close(entered); <-leave; return nil }

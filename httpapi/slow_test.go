@@ -78,7 +78,7 @@ func line(t *testing.T, r *bufio.Reader, prefix string) string {
 	}
 }
 
-func TestSilentStreamsSayThatTheyLive(t *testing.T) {
+func TestIdleStreamsSendHeartbeats(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		c := dial()
 		defer c.Close()
@@ -165,7 +165,7 @@ func TestSlowSendersAreCutOff(t *testing.T) {
 
 // A connection serves on after a wait that was longer than the deadline of its
 // body.
-func TestWaitsAreLongerThanBodies(t *testing.T) {
+func TestWaitsOutlastBodyDeadline(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.store.applied = nil
 		c := dial()
@@ -248,7 +248,7 @@ func TestWaitsAreForThisGeneration(t *testing.T) {
 }
 
 // Unread responses time out, whether large or small.
-func TestUnreadAnswersEnd(t *testing.T) {
+func TestUnreadResponsesTimeOut(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		for i := range 400 {
 			a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{wire.ClusterName(fmt.Sprintf("c-%d", i))}, Spec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1}})
@@ -280,7 +280,7 @@ const putSlow = "PUT /v1/frames/cam-1/cam-1%3F0%3F0__7/8x8 HTTP/1.1\r\nHost: a\r
 
 // Uploads reserve memory as bytes arrive, so neither a large nor an unknown Content-Length
 // blocks other clients.
-func TestPromisedFramesCostAPiece(t *testing.T) {
+func TestFrameUploadsReserveMemoryIncrementally(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.populate()
 		for _, upload := range []struct {
@@ -314,7 +314,7 @@ func TestPromisedFramesCostAPiece(t *testing.T) {
 
 // When the memory for frames is used up, one that does not fit is refused, also
 // in the middle.
-func TestFramesThatDoNotFit(t *testing.T) {
+func TestFramesBeyondBudgetAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, dial func() net.Conn) {
 		a.populate()
 		defer a.server.LeaveFrames(100 << 10)()
@@ -332,7 +332,7 @@ func TestFramesThatDoNotFit(t *testing.T) {
 }
 
 // After ten seconds, transfers slower than 512 KiB/s are disconnected.
-func TestFramesHaveToMove(t *testing.T) {
+func TestSlowFrameTransfersAreDisconnected(t *testing.T) {
 	const size = 16 << 20
 	in := func(t *testing.T, c net.Conn, rate int) {
 		cut := make(chan struct{})

@@ -40,7 +40,7 @@ func TestV1Storage(t *testing.T) {
 
 // If the wait times out, the request succeeds with phase creating. Otherwise it returns
 // when the work is done.
-func TestStorageGoesOn(t *testing.T) {
+func TestStorageCreationContinuesAfterWaitTimeout(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
 	const body = `{"framedb_id":"slow","node_tag":"node-1"}`
@@ -132,7 +132,7 @@ func TestCredentialsOfOneFrameDB(t *testing.T) {
 	a.get("/v1/credentials?framedb_id=own").want(t, 403).refused(t, wire.CodeForbidden, "")
 }
 
-func TestStorageThatIsRefused(t *testing.T) {
+func TestInvalidStorageIsRefused(t *testing.T) {
 	bad, unknown := wire.CodeInvalidArgument, wire.CodeUnknownField
 	post := func(more string) string {
 		return `POST /v1/storage {"framedb_id":"new","node_tag":"node-1"` + more + `}`
@@ -178,7 +178,7 @@ func TestStorageThatIsRefused(t *testing.T) {
 	})
 }
 
-func TestAnIngestionKeepsItsTargetInPlace(t *testing.T) {
+func TestIngestionKeepsItsTargetInPlace(t *testing.T) {
 	a := newAPI(t).populate()
 	in := decoded[wire.Ingestion](t, a.do("PUT", "/v1/ingestions/cam-1", `{"target":"disk-1","sizes":["8x8"],"retention":{"frames":5}}`).want(t, 200))
 	if in.Target != "disk-1" || in.Retention.Frames != 5 || in.Ack != "" {
@@ -197,7 +197,7 @@ func TestAnIngestionKeepsItsTargetInPlace(t *testing.T) {
 	a.do("DELETE", "/v1/storage/disk-1", "").want(t, 200)
 }
 
-func TestIngestionsThatAreRefused(t *testing.T) {
+func TestInvalidIngestionsAreRefused(t *testing.T) {
 	bad, unknown := wire.CodeInvalidArgument, wire.CodeUnknownField
 	put := func(body string) string { return `PUT /v1/ingestions/cam-9 ` + body }
 	newAPI(t).populate().refuses(t, []refusal{
@@ -264,7 +264,7 @@ func ptr[T any](v T) *T { return &v }
 
 // Problems of local instances come from the actors, the others from the store. Each
 // appears once.
-func TestDegradedStorageIsTold(t *testing.T) {
+func TestDegradedStorageIsReported(t *testing.T) {
 	const want = "persistent FrameDB disk-1: the disk is full"
 	for node, actorsSay := range map[wire.NodeName][]string{"n1": {want}, "n2": {}} {
 		a := newAPI(t, func(cfg *httpapiConfig) { cfg.Node = node }).populate()

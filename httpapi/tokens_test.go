@@ -128,7 +128,7 @@ func TestRoutesAndRoles(t *testing.T) {
 	}
 }
 
-func TestARefusalSaysWhatIsNeeded(t *testing.T) {
+func TestAuthErrorNamesRequiredRole(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	before := a.store.tables(t)
 	const body = `{"clusterName":"new","nodeTag":"node-1","replicas":3,"enableMetrics":true,"quorum":2}`
@@ -216,7 +216,7 @@ func TestTokensAreReplaced(t *testing.T) {
 	}
 }
 
-func TestTokenFilesThatAreRefused(t *testing.T) {
+func TestInvalidTokenFilesAreRefused(t *testing.T) {
 	const secret = "secret-0123456789"
 	for text, want := range map[string]string{
 		"":                            "has no token",
@@ -274,7 +274,7 @@ func TestTokensOnTheSocket(t *testing.T) {
 }
 
 // Cross-origin protection also applies to callers who have a token or need none.
-func TestAWebPageIsRefusedWhateverItsToken(t *testing.T) {
+func TestCrossOriginRequestIsRejectedDespiteToken(t *testing.T) {
 	a, _, _ := withTokens(t, tokenFile)
 	for _, headers := range [][]string{
 		{"Origin", "http://evil.example"},
@@ -288,7 +288,7 @@ func TestAWebPageIsRefusedWhateverItsToken(t *testing.T) {
 
 // A forwarded request carries the caller's token, or an admin's if the caller needs none
 // here.
-func TestTokensArePassedOn(t *testing.T) {
+func TestTokensAreForwarded(t *testing.T) {
 	other, _, otherFile := withTokens(t, tokenFile)
 	there := strings.TrimPrefix(other.tcp(), "http://")
 	a, _, _ := withTokens(t, tokenFile, func(cfg *httpapiConfig) {

@@ -20,9 +20,9 @@ func TestSubfoldersWaitForAllAgents(t *testing.T) {
 	}
 }
 
-// TestAMappingHasNoMoreSizesThanADecrementMayName: nobody could count its frames
+// TestMappingSizesAreLimitedToDecrementLimit: nobody could count its frames
 // down.
-func TestAMappingHasNoMoreSizesThanADecrementMayName(t *testing.T) {
+func TestMappingSizesAreLimitedToDecrementLimit(t *testing.T) {
 	a, _ := ingestAPI(t)
 	sizes := make([]string, wire.MaxIngestSizes+1)
 	for i := range sizes {

@@ -11,7 +11,7 @@ import (
 )
 
 // A mapping is copied field by field from the request to the command to the row.
-func TestANewMappingKeepsEveryField(t *testing.T) {
+func TestNewMappingKeepsEveryField(t *testing.T) {
 	a := newAPI(t).populate()
 	in := fieldtest.Filled[wire.CreateMapping](t)
 	in.NodeTag, in.Cluster = "node-1", "beta"

@@ -42,7 +42,7 @@ func TestV1Clusters(t *testing.T) {
 }
 
 // If the wait times out, the request succeeds with phase creating.
-func TestCreatingGoesOn(t *testing.T) {
+func TestClusterCreationContinuesAfterWaitTimeout(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
 	c := decoded[wire.Cluster](t, a.post("/v1/clusters?wait=10ms", `{"name":"slow","node_tag":"node-1","replicas":1,"quorum":1}`).want(t, 201))
@@ -80,7 +80,7 @@ func TestWaitsEndWhenTheWorkIsDone(t *testing.T) {
 }
 
 // Removing a cluster ends the wait of the request that created it.
-func TestCreatedAndRemovedMeanwhile(t *testing.T) {
+func TestClusterRemovalEndsCreateWait(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = func(s *store, cmd state.Command) {
 		if c, ok := cmd.(state.CreateClusters); ok {
@@ -243,7 +243,7 @@ func TestReadiness(t *testing.T) {
 }
 
 // A partly replayed log would expose stale rows.
-func TestTheStoreIsNotShownBeforeTheAgentIsReady(t *testing.T) {
+func TestStoreIsHiddenUntilAgentIsReady(t *testing.T) {
 	why := error(wire.Errorf(wire.CodeUnavailable, "the log is not replayed yet"))
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Ready = func() error { return why } })
 	for _, path := range []string{"/v1/clusters", "/v1/events", "/v1/status", "/nodes/getNodes"} {
