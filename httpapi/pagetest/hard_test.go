@@ -55,7 +55,7 @@ func TestTokens(t *testing.T) {
 
 // When the agent is unreachable, the page reports it, keeps its data and reconnects
 // automatically.
-func TestTheAgentGoesAway(t *testing.T) {
+func TestPageReconnectsToAgent(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.cameras("gate")
@@ -74,7 +74,7 @@ func TestTheAgentGoesAway(t *testing.T) {
 
 // With a thousand sources, the page requests only the visible ones. If a source's frames
 // cannot be displayed, it shows the reason.
-func TestAThousandSources(t *testing.T) {
+func TestPageLoadsOnlyVisibleSources(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.cameras()

@@ -23,7 +23,7 @@ const hostile = "<img src=x onerror=alert(1)>"
 
 // A user opens each view and steps back through a camera's frames. The page is behind a path
 // prefix, and each of its reads fails twice before it succeeds.
-func TestLookAround(t *testing.T) {
+func TestPageViewsOpen(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	n.cameras("gate-north", "dock-west")
@@ -94,7 +94,7 @@ func (n *node) waitingFor(source string) {
 
 // Every change asks first, shows its command, and takes effect. This runs on a phone's screen,
 // under a host name that the agent knows from page_host.
-func TestActing(t *testing.T) {
+func TestPageActionsConfirmAndApply(t *testing.T) {
 	t.Parallel()
 	n := start(t, "FRAMEDB_PAGE_HOST=frames.test")
 	b := open(t, narrow, higher, "--host-resolver-rules=MAP frames.test "+n.host)
