@@ -17,7 +17,7 @@ import (
 
 // An object that is constantly replaced and deleted is backed up in one complete version,
 // or not at all.
-func TestChangedMeanwhile(t *testing.T) {
+func TestBackupOfChangingObject(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -118,7 +118,7 @@ func listed(t *testing.T, store *objects.Store) []objects.Info {
 
 // Two agents that run the same instant concurrently produce one complete backup, and both
 // report it.
-func TestTwoRunners(t *testing.T) {
+func TestConcurrentRunnersProduceOneBackup(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	store, _ := newRedis(t)
@@ -203,8 +203,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestListedTwice: a listing may have an object twice, a backup has it once.
-func TestListedTwice(t *testing.T) {
+// TestBackupDeduplicatesListing: a listing may have an object twice, a backup has it once.
+func TestBackupDeduplicatesListing(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

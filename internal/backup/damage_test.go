@@ -55,9 +55,9 @@ func TestWrongBytes(t *testing.T) {
 	}
 }
 
-// TestCutPiece: a piece that is shorter than its name says is not used again;
+// TestTruncatedPieceIsUploadedAgain: a piece that is shorter than its name says is not used again;
 // the next backup sends it anew.
-func TestCutPiece(t *testing.T) {
+func TestTruncatedPieceIsUploadedAgain(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

@@ -101,8 +101,8 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// TestNoConditions: a server without If-None-Match is good enough.
-func TestNoConditions(t *testing.T) {
+// TestBackupWithoutConditionalWrites: a server without If-None-Match is good enough.
+func TestBackupWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	proxy := s3.Proxy()

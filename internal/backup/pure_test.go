@@ -238,7 +238,7 @@ func TestSurplus(t *testing.T) {
 
 // A long gap between readings of the marks spoils a run. The longest allowed gap plus the
 // time for writing the head must be shorter than Grace.
-func TestTooLate(t *testing.T) {
+func TestLateMarkReadingInvalidatesRun(t *testing.T) {
 	now := time.Now()
 	for gap, want := range map[time.Duration]bool{0: false, touchEvery: false, maxGap: false, maxGap + 1: true, 48 * time.Hour: true} {
 		if tooLate(now, now.Add(gap)) != want || tooLate(now.Round(0), now.Add(gap)) != want {

@@ -14,7 +14,7 @@ import (
 
 // An object with another expiry differs from its backup, unless the difference is only
 // some milliseconds.
-func TestOtherExpiry(t *testing.T) {
+func TestRestoreComparesExpiry(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -38,7 +38,7 @@ func TestOtherExpiry(t *testing.T) {
 }
 
 // An object created between Stat and Put is kept, unless Overwrite is set.
-func TestCameMeanwhile(t *testing.T) {
+func TestRestoreKeepsConcurrentlyCreatedObject(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -69,7 +69,7 @@ func (unseen) Stat(_ context.Context, key objects.Key) (objects.Info, error) {
 
 // An object that disappears before it is read fails the backup only if it was selected by
 // key.
-func TestNamedOneVanishes(t *testing.T) {
+func TestBackupFailsIfSelectedKeyVanishes(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
