@@ -36,7 +36,7 @@ func TestRatiosAreTakenWithinARound(t *testing.T) {
 	}
 }
 
-func TestAStalledTurnDoesNotChangeTheRatio(t *testing.T) {
+func TestStalledTurnDoesNotChangeRatio(t *testing.T) {
 	var order string
 	b := &bench{rounds: 1, slot: 3 * shortTurn}
 	b.compare(comparison{turn: shortTurn, ours: scripted(&order, "a", 50, 1, 100), theirs: scripted(&order, "b", 40, 80, 80)})
@@ -64,7 +64,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestAFailureAbortsAndCleansUp(t *testing.T) {
+func TestFailureAbortsAndCleansUp(t *testing.T) {
 	var order string
 	err := (&bench{ctx: t.Context()}).try(func(b *bench) {
 		b.cleanup(func() error { order += "1"; return nil })
