@@ -59,7 +59,7 @@ func TestTimestampsSurviveWritingAndWrapping(t *testing.T) {
 	})
 }
 
-func TestScanVideoEndsBeforeWhatIsUnusable(t *testing.T) {
+func TestScanVideoStopsBeforeUnusableData(t *testing.T) {
 	t.Parallel()
 	data := cut(t, videotest.Spec{}, 100)[0]
 	rapid.Check(t, func(t *rapid.T) {
