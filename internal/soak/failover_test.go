@@ -125,7 +125,7 @@ func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
 
 // Replicated frames survive the master's death. Unreplicated frames are lost completely,
 // and reads report them as missing.
-func TestTheMasterDiesUnderIngest(t *testing.T) {
+func TestIngestSurvivesMasterKill(t *testing.T) {
 	b := newBed(t)
 	ctx := t.Context()
 	must := func(err error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// lives is how often TestTheAgentDiesAtAnyPoint kills the agent.
+// lives is how often TestIngestSurvivesAgentKill kills the agent.
 const lives = 24
 
 // camera writes successive versions of one key. If order is preserved, a reader never sees
@@ -86,9 +86,9 @@ func (c *camera) watch(ctx context.Context, stop <-chan struct{}) error {
 	}
 }
 
-// TestTheAgentDiesAtAnyPoint kills the agent in the middle of batches, of spool
+// TestIngestSurvivesAgentKill kills the agent in the middle of batches, of spool
 // writes and of drains: what it acknowledged is stored once, and in order.
-func TestTheAgentDiesAtAnyPoint(t *testing.T) {
+func TestIngestSurvivesAgentKill(t *testing.T) {
 	b := newBed(t)
 	ctx := t.Context()
 	stop := make(chan struct{})
