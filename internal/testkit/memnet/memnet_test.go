@@ -84,7 +84,7 @@ func TestFaultsAreOneWayAndLoseNothing(t *testing.T) {
 	}
 }
 
-func TestNoConnectionOpensThroughACut(t *testing.T) {
+func TestDialFailsAcrossCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		l, err := n.Host("b").Listen("b:0")
@@ -108,7 +108,7 @@ func TestNoConnectionOpensThroughACut(t *testing.T) {
 	})
 }
 
-func TestAKilledHostHasSentWhatItSent(t *testing.T) {
+func TestKilledHostDeliversSentData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		a, b := connected(t, n)
@@ -146,7 +146,7 @@ func TestAKilledHostHasSentWhatItSent(t *testing.T) {
 	})
 }
 
-func TestAFullStreamHoldsTheWriter(t *testing.T) {
+func TestFullStreamBlocksWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := connected(t, New())
 		_ = a.SetWriteDeadline(time.Now().Add(time.Second))
@@ -169,7 +169,7 @@ func TestAFullStreamHoldsTheWriter(t *testing.T) {
 	})
 }
 
-func TestAMovedDeadlineEndsAReadUnderWay(t *testing.T) {
+func TestDeadlineChangeEndsPendingRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := connected(t, New())
 		_ = a.SetDeadline(time.Now().Add(time.Hour))
@@ -181,8 +181,8 @@ func TestAMovedDeadlineEndsAReadUnderWay(t *testing.T) {
 	})
 }
 
-// TestPortsMeet has two agents speak over it as they do over TCP.
-func TestPortsMeet(t *testing.T) {
+// TestPeerPortsCommunicate has two agents speak over it as they do over TCP.
+func TestPeerPortsCommunicate(t *testing.T) {
 	n := New()
 	ports := map[string]*peer.Port{}
 	for _, name := range []string{"a", "b"} {
