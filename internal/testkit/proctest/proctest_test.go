@@ -11,7 +11,7 @@ import (
 
 // A server can listen on a reserved port, but the kernel never picks it as an ephemeral
 // port.
-func TestThePortStaysTheTests(t *testing.T) {
+func TestReservedPortStaysReserved(t *testing.T) {
 	p := Start(t, Config{
 		Name: "sleep", Dir: TempDir(t),
 		Command: func(int) *exec.Cmd { return exec.Command("sleep", "100") },
