@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestEditorsSaveOneText(t *testing.T) {
+func TestEditorEncodingsDecodeToSameText(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	for name, saved := range map[string]string{
 		"UTF-8": "a ü\nb", "with a mark": "\xef\xbb\xbfa ü\nb", "CRLF": "a ü\r\nb", "UTF-16 LE": "\xff\xfea\x00 \x00\xfc\x00\r\x00\n\x00b\x00", "UTF-16 BE": "\xfe\xff\x00a\x00 \x00\xfc\x00\n\x00b",
