@@ -215,7 +215,7 @@ func TestFileWithLongerSoundOrLateStartIsWhole(t *testing.T) {
 	}
 }
 
-func TestProbeRefusesWhatIsNoVideo(t *testing.T) {
+func TestProbeRefusesNonVideo(t *testing.T) {
 	t.Parallel()
 	good := videotest.File(t, videotest.Spec{Name: "v.ts"})
 	dir := filepath.Dir(good)
