@@ -74,8 +74,8 @@ func (c *chaos) cut(kind int, victim *node, while time.Duration) {
 	c.net.Heal()
 }
 
-// TestALostAnswerIsUnknownAndDoneOnce scripts what random runs have by chance.
-func TestALostAnswerIsUnknownAndDoneOnce(t *testing.T) {
+// TestLostResponseIsUnknownAndAppliedOnce scripts what random runs have by chance.
+func TestLostResponseIsUnknownAndAppliedOnce(t *testing.T) {
 	t.Parallel()
 	c := newChaos(t, 3, false)
 	follower := c.followers()[0].store()
@@ -92,7 +92,7 @@ func TestALostAnswerIsUnknownAndDoneOnce(t *testing.T) {
 }
 
 // A duplicate of a refused request is refused again, even if it could succeed by then.
-func TestARefusalIsForGood(t *testing.T) {
+func TestRefusedRequestStaysRefused(t *testing.T) {
 	t.Parallel()
 	c := newChaos(t, 3, false)
 	follower := c.followers()[0].store()
@@ -110,8 +110,8 @@ func TestARefusalIsForGood(t *testing.T) {
 	c.check([]request{told})
 }
 
-// TestAClockThatIsAheadForgetsNoRequest: age alone is no reason to forget.
-func TestAClockThatIsAheadForgetsNoRequest(t *testing.T) {
+// TestClockSkewForgetsNoRequest: age alone is no reason to forget.
+func TestClockSkewForgetsNoRequest(t *testing.T) {
 	t.Parallel()
 	c := newChaos(t, 3, false)
 	nodes := c.all()

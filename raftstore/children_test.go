@@ -92,9 +92,9 @@ func childWriter(dir string) error {
 	return <-failed
 }
 
-// TestAKilledAgentLosesNothingAcknowledged kills a writer with SIGKILL in the
+// TestKilledAgentKeepsAcknowledgedWrites kills a writer with SIGKILL in the
 // middle of its writes, several times over.
-func TestAKilledAgentLosesNothingAcknowledged(t *testing.T) {
+func TestKilledAgentKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	var acked []wire.SourceID

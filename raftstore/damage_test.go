@@ -31,7 +31,7 @@ func usedDir(t *testing.T) string {
 	return dir
 }
 
-func TestADamagedDirIsRefused(t *testing.T) {
+func TestDamagedDirIsRefused(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(logDir, "00000001.log")
 	noise := func(from, n int) func([]byte) []byte {
@@ -106,7 +106,7 @@ func refused(t *testing.T, dir, what string) {
 }
 
 // After random corruption, a closed log is either rejected or complete.
-func TestDamageIsSeenOrHarmless(t *testing.T) {
+func TestDamageIsDetectedOrHarmless(t *testing.T) {
 	t.Parallel()
 	used := filepath.Join(usedDir(t), logDir)
 	good, err := os.ReadFile(filepath.Join(used, "00000001.log"))

@@ -33,7 +33,7 @@ func failWhile(full *atomic.Bool) func(func() error) error {
 	}
 }
 
-func TestAFullDiskIsSaidAndGotOver(t *testing.T) {
+func TestFullDiskIsReportedAndRecovers(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -81,7 +81,7 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	polltest.Until(t, what, polltest.Holds(ok))
 }
 
-func TestAStoreOnAFullDiskCloses(t *testing.T) {
+func TestStoreClosesOnFullDisk(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -115,9 +115,9 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestTheKernelRefusesToWrite is TestAFullDiskIsSaidAndGotOver with a real
+// TestFileSizeLimitIsReportedAndRecovers is TestFullDiskIsReportedAndRecovers with a real
 // limit, on the size of files, met in the log's own writes.
-func TestTheKernelRefusesToWrite(t *testing.T) {
+func TestFileSizeLimitIsReportedAndRecovers(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	out := runChild(t, "limited", dir)
@@ -200,7 +200,7 @@ func childLimited(dir string) error {
 	return nil
 }
 
-func TestAForbiddenWriteNamesTheRemedy(t *testing.T) {
+func TestForbiddenWriteNamesRemedy(t *testing.T) {
 	s := openLog(t, t.TempDir())
 	defer closeLog(t, s)
 	s.write = func(func() error) error { return syscall.EACCES }

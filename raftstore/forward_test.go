@@ -29,7 +29,7 @@ func voters(t *testing.T, ctx context.Context, n int) []*Store {
 	return all
 }
 
-func TestAnyNodeTakesAChange(t *testing.T) {
+func TestProposalsAreForwardedFromAnyNode(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	nodes := voters(t, ctx, 3)
@@ -68,8 +68,8 @@ func catchUp(t *testing.T, ctx context.Context, s *Store) {
 	waitFor(t, "a store catches up", func() bool { return s.CatchUp(ctx) == nil })
 }
 
-// TestNoLeaderIsSaidAtOnce: with two of three gone there is none.
-func TestNoLeaderIsSaidAtOnce(t *testing.T) {
+// TestMissingLeaderIsReportedImmediately: with two of three gone there is none.
+func TestMissingLeaderIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	nodes := voters(t, ctx, 3)
@@ -93,9 +93,9 @@ func TestNoLeaderIsSaidAtOnce(t *testing.T) {
 	}
 }
 
-// TestAnotherLeaderTakesOver: what the old one acknowledged is there, and the
+// TestNewLeaderKeepsAcknowledgedWrites: what the old one acknowledged is there, and the
 // followers find the new one.
-func TestAnotherLeaderTakesOver(t *testing.T) {
+func TestNewLeaderKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	nodes := voters(t, ctx, 3)
@@ -121,7 +121,7 @@ func TestAnotherLeaderTakesOver(t *testing.T) {
 func mappingless(i int) state.CreateClusters { return create(wire.ClusterName(fmt.Sprint("c", i))) }
 
 // Raft never talks to a different agent that has reused an address.
-func TestAnAddressOfAnotherAgentIsRefused(t *testing.T) {
+func TestAddressReusedByAnotherAgentIsRefused(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	a, b := opened(t, ctx, testConfig(t.TempDir())), opened(t, ctx, Config{
@@ -139,7 +139,7 @@ func TestAnAddressOfAnotherAgentIsRefused(t *testing.T) {
 
 // A barrier follows a forwarded command, so that the follower learns of the commit
 // promptly.
-func TestAFollowerHearsAtOnce(t *testing.T) {
+func TestFollowerLearnsOfCommitPromptly(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	nodes := voters(t, ctx, 3)
@@ -161,7 +161,7 @@ func TestAFollowerHearsAtOnce(t *testing.T) {
 }
 
 // Agents of different versions exchange errors by gob, which matches these field names.
-func TestTheErrorFormatStays(t *testing.T) {
+func TestErrorFormatIsStable(t *testing.T) {
 	type failure struct {
 		Code, Message, Field string
 		RetryAfter           time.Duration

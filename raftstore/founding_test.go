@@ -35,8 +35,8 @@ func TestAgentsThatStartTogetherFoundOneCluster(t *testing.T) {
 	}
 }
 
-// TestOneMayBeMissingForAWhile: the others wait for it.
-func TestOneMayBeMissingForAWhile(t *testing.T) {
+// TestFoundingWaitsForMissingAgent: the others wait for it.
+func TestFoundingWaitsForMissingAgent(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	f.startAll("n2", "n3")
@@ -49,8 +49,8 @@ func TestOneMayBeMissingForAWhile(t *testing.T) {
 	f.check("a")
 }
 
-// TestAFounderWaitsUntilGossipIsQuiet: it may not know all yet.
-func TestAFounderWaitsUntilGossipIsQuiet(t *testing.T) {
+// TestFounderWaitsUntilGossipIsQuiet: it may not know all yet.
+func TestFounderWaitsUntilGossipIsQuiet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := &membership{s: &Store{cfg: Config{Membership: quick()}}}
@@ -67,9 +67,9 @@ func TestAFounderWaitsUntilGossipIsQuiet(t *testing.T) {
 	})
 }
 
-// TestAFounderThatDiesIsReplaced: it had all promises and did nothing with
+// TestDeadFounderIsReplaced: it had all promises and did nothing with
 // them.
-func TestAFounderThatDiesIsReplaced(t *testing.T) {
+func TestDeadFounderIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	f.startAll("n2", "n3")
@@ -94,7 +94,7 @@ func TestAFounderThatDiesIsReplaced(t *testing.T) {
 
 // Most agents have lost their data. A new cluster would hide the data of the remaining
 // one.
-func TestTheWipedDoNotFound(t *testing.T) {
+func TestWipedAgentsDoNotFoundCluster(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.write("n3", "b")
@@ -139,7 +139,7 @@ func (c *mutedConn) Write(b []byte) (int, error) {
 }
 
 // The founder dies after bootstrapping, and the others found a cluster without it.
-func TestAFounderThatComesBackTooLate(t *testing.T) {
+func TestFounderReturnsAfterOthersFounded(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	quiet := new(mute)
@@ -170,7 +170,7 @@ func TestAFounderThatComesBackTooLate(t *testing.T) {
 }
 
 // n3 cannot see n1 and n2, which may have completed the founding that it promised to join.
-func TestOneAloneDoesNotGiveTheFounderUp(t *testing.T) {
+func TestIsolatedAgentDoesNotAbandonFounder(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	f.startAll("n3")

@@ -16,7 +16,7 @@ func large(i int) (wire.SourceID, []byte) {
 	return wire.SourceID(fmt.Sprint("s", i)), []byte(`{"x":"` + strings.Repeat("x", 4000) + `"}`)
 }
 
-func TestALogOfManyBytesIsCompacted(t *testing.T) {
+func TestLogIsCompactedBySize(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -83,7 +83,7 @@ func TestGrowthBelowTheLimitIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestTheNewestEntriesAreCountedByTheirBytes(t *testing.T) {
+func TestTrailingEntriesAreCountedByBytes(t *testing.T) {
 	s := openLog(t, t.TempDir())
 	defer closeLog(t, s)
 	one := len(encodeEntry(nil, &raft.Log{Data: make([]byte, 1000)}))

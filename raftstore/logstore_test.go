@@ -48,7 +48,7 @@ func bounds(t tester, s *logStore) (first, last uint64) {
 	return first, last
 }
 
-func TestAnEntryComesBackAsItWasStored(t *testing.T) {
+func TestEntryRoundTrips(t *testing.T) {
 	dir := t.TempDir()
 	s := openLog(t, dir)
 	at := time.Unix(1_700_000_000, 123_456_789)
@@ -77,9 +77,9 @@ func TestAnEntryComesBackAsItWasStored(t *testing.T) {
 	}
 }
 
-// TestTheEntryFormatStays has the bytes of version 1, which later versions of
+// TestEntryFormatIsStable has the bytes of version 1, which later versions of
 // this program must read.
-func TestTheEntryFormatStays(t *testing.T) {
+func TestEntryFormatIsStable(t *testing.T) {
 	l := &raft.Log{Index: 7, Term: 3, Type: raft.LogCommand, Data: []byte("data"), Extensions: []byte("ext"), AppendedAt: time.Unix(1, 5)}
 	const want = "0100" + "0000000000000003" + "000000003b9aca05" + "00000003" + "657874" + "64617461"
 	if got := hex.EncodeToString(encodeEntry(nil, l)); got != want {
@@ -87,7 +87,7 @@ func TestTheEntryFormatStays(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoEntryIsNotRead(t *testing.T) {
+func TestMalformedEntryIsRejected(t *testing.T) {
 	good := encodeEntry(nil, &raft.Log{Index: 7, Term: 3, Data: []byte("data"), Extensions: []byte("ext")})
 	var l raft.Log
 	for i := range entryHeader + len("ext") {
@@ -111,7 +111,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	})
 }
 
-func TestADamagedLogIsRefusedAtOpen(t *testing.T) {
+func TestDamagedLogIsRefusedAtOpen(t *testing.T) {
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
 	propose(t, ctx, s, "", create("rotten"))
@@ -129,9 +129,9 @@ func TestADamagedLogIsRefusedAtOpen(t *testing.T) {
 	refused(t, dir, path)
 }
 
-// TestTheLogIsAsAList compares the store with a slice, through random appends,
+// TestLogMatchesModel compares the store with a slice, through random appends,
 // overwrites, deletions at both ends, gaps and reopenings.
-func TestTheLogIsAsAList(t *testing.T) {
+func TestLogMatchesModel(t *testing.T) {
 	dir := t.TempDir()
 	run := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -219,7 +219,7 @@ func checkLog(t tester, s *logStore, first, last uint64) {
 	}
 }
 
-func TestStableValuesStay(t *testing.T) {
+func TestStableValuesPersist(t *testing.T) {
 	dir := t.TempDir()
 	s := openLog(t, dir)
 	if n, err := s.GetUint64([]byte("term")); n != 0 || err != nil {
@@ -245,7 +245,7 @@ func TestStableValuesStay(t *testing.T) {
 	}
 }
 
-func TestAnotherFormatIsRefused(t *testing.T) {
+func TestUnknownLogFormatIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := openLog(t, dir)
 	if err := s.keep(func(k *kept) { k.Format = 2 }); err != nil {
@@ -257,8 +257,8 @@ func TestAnotherFormatIsRefused(t *testing.T) {
 	}
 }
 
-// TestAHalfDoneBootstrapIsNone breaks off between Raft's two writes.
-func TestAHalfDoneBootstrapIsNone(t *testing.T) {
+// TestInterruptedBootstrapIsDiscarded breaks off between Raft's two writes.
+func TestInterruptedBootstrapIsDiscarded(t *testing.T) {
 	ctx, dir := within(t), t.TempDir()
 	s := openLog(t, dir)
 	broken := errors.New("broken off")

@@ -25,7 +25,7 @@ func founded(t *testing.T, n int) *fleet {
 	return f
 }
 
-func TestALateAgentJoins(t *testing.T) {
+func TestLateAgentJoins(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.change = func(c *Config) { c.Expect = 0 }
@@ -37,7 +37,7 @@ func TestALateAgentJoins(t *testing.T) {
 }
 
 // All agents restart at new addresses, which they learn from gossip.
-func TestAllRestartElsewhere(t *testing.T) {
+func TestAgentsAllRestartAtNewAddresses(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.write("n2", "b")
@@ -50,7 +50,7 @@ func TestAllRestartElsewhere(t *testing.T) {
 	f.check("a", "b", "c")
 }
 
-func TestOneRestartsElsewhere(t *testing.T) {
+func TestAgentRestartsAtNewAddress(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.stop("n3")
@@ -64,10 +64,10 @@ func TestOneRestartsElsewhere(t *testing.T) {
 	}
 }
 
-// TestAWipedVoterDoesNotVote: n3 lags, n2 loses its data, n1 dies. Between n3
+// TestWipedVoterDoesNotVote: n3 lags, n2 loses its data, n1 dies. Between n3
 // and an n2 that knows nothing there is no majority that has what was
 // acknowledged.
-func TestAWipedVoterDoesNotVote(t *testing.T) {
+func TestWipedVoterDoesNotVote(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.lead("n1")
@@ -90,7 +90,7 @@ func TestAWipedVoterDoesNotVote(t *testing.T) {
 }
 
 // A voter that lost its data rejoins as a non-voter.
-func TestAWipedVoterLosesItsVote(t *testing.T) {
+func TestWipedVoterRejoinsAsNonVoter(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	change := f.change
@@ -109,9 +109,9 @@ func TestAWipedVoterLosesItsVote(t *testing.T) {
 	f.waitForVoters("n1", "n2")
 }
 
-// TestAPromiseToOthersDoesNotKeepAnAgentOut: n4 was asked to found with agents
+// TestStaleFoundingPromiseDoesNotBlockJoin: n4 was asked to found with agents
 // that never came.
-func TestAPromiseToOthersDoesNotKeepAnAgentOut(t *testing.T) {
+func TestStaleFoundingPromiseDoesNotBlockJoin(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	s := f.start("n4")
@@ -124,7 +124,7 @@ func TestAPromiseToOthersDoesNotKeepAnAgentOut(t *testing.T) {
 	f.check("a")
 }
 
-func TestADeadVoterIsReplaced(t *testing.T) {
+func TestDeadVoterIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	change := f.change
@@ -149,7 +149,7 @@ func without(all []wire.NodeName, one wire.NodeName) []wire.NodeName {
 }
 
 // The voter is replaced although gossip sees it.
-func TestAVoterThatRaftCannotReachIsReplaced(t *testing.T) {
+func TestUnreachableVoterIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	change := f.change
@@ -169,9 +169,9 @@ func TestAVoterThatRaftCannotReachIsReplaced(t *testing.T) {
 	})
 }
 
-// TestNothingIsLostWhileAgentsComeAndGo restarts, kills and wipes one agent of
+// TestMembershipChurnLosesNothing restarts, kills and wipes one agent of
 // five at a time, whichever.
-func TestNothingIsLostWhileAgentsComeAndGo(t *testing.T) {
+func TestMembershipChurnLosesNothing(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 5)
 	acknowledged := []wire.ClusterName{"a"}
@@ -199,7 +199,7 @@ func TestNothingIsLostWhileAgentsComeAndGo(t *testing.T) {
 	}
 }
 
-func TestWhoKeepsUp(t *testing.T) {
+func TestCaughtUpAgentsAreDetected(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 2)
 	leader := f.store(f.leader())
@@ -213,7 +213,7 @@ func TestWhoKeepsUp(t *testing.T) {
 	}
 }
 
-func TestADrainingLeaderGoesOnAsAFollower(t *testing.T) {
+func TestDrainingLeaderBecomesFollower(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	change := f.change

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestTheLeadIsGivenAway(t *testing.T) {
+func TestLeadershipIsTransferred(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	// An election may come between, on a loaded machine.
@@ -36,7 +36,7 @@ func TestTheLeadIsGivenAway(t *testing.T) {
 	}
 }
 
-func TestAnAgentIsForgotten(t *testing.T) {
+func TestForgetRemovesAgent(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	f.startAll("n4")
@@ -78,7 +78,7 @@ func TestForgettingKeepsAMajority(t *testing.T) {
 
 // A stopping leader transfers leadership, so that a rolling restart needs no election
 // timeout.
-func TestAStopIsNoElection(t *testing.T) {
+func TestStoppingLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	var transferred atomic.Bool
@@ -136,7 +136,7 @@ func TestStatusNamesAllServers(t *testing.T) {
 	}
 }
 
-func TestAFailedTransferNamesTheCause(t *testing.T) {
+func TestFailedTransferNamesCause(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	var full atomic.Bool

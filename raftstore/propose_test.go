@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestAContextThatEndsMidwayLeavesItOpen holds a proposal up in the log.
-func TestAContextThatEndsMidwayLeavesItOpen(t *testing.T) {
+// TestProposalCanceledMidwayHasUnknownOutcome holds a proposal up in the log.
+func TestProposalCanceledMidwayHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	s := opened(t, ctx, testConfig(t.TempDir()))
@@ -48,7 +48,7 @@ func TestAContextThatEndsMidwayLeavesItOpen(t *testing.T) {
 	}
 }
 
-func TestWhatRaftsErrorsMean(t *testing.T) {
+func TestRaftErrorsAreTranslated(t *testing.T) {
 	t.Parallel()
 	full := diskFull("dir", syscall.ENOSPC)
 	cases := []struct {

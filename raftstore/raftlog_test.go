@@ -37,7 +37,7 @@ func TestRaftsLogKeepsItsMeaning(t *testing.T) {
 	}
 }
 
-func TestAWaitingAgentLogsWhatToCheck(t *testing.T) {
+func TestWaitingAgentLogsWhatToCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		cfg := testConfig(t.TempDir())

@@ -7,7 +7,7 @@ import (
 )
 
 // Raft's internal entries are committed, but never advance View's index.
-func TestAReadWaitsForCommandsOnly(t *testing.T) {
+func TestReadWaitsForCommandsOnly(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	s := opened(t, ctx, testConfig(t.TempDir()))

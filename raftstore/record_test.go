@@ -40,9 +40,9 @@ func (a *settler) said() StatusReply {
 	return s
 }
 
-// TestTwoFoundingsThatShareAnAgentNeverBothSucceed goes through founders that
+// TestOverlappingFoundingsNeverBothSucceed goes through founders that
 // die at any point and agents that give up at any time.
-func TestTwoFoundingsThatShareAnAgentNeverBothSucceed(t *testing.T) {
+func TestOverlappingFoundingsNeverBothSucceed(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{}

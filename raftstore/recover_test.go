@@ -63,7 +63,7 @@ func unheard(f *fleet, network *hosts, suffix string) {
 }
 
 // Recovery sets all addresses when no agent is reachable at its old one.
-func TestRecoverTellsAllNewAddresses(t *testing.T) {
+func TestRecoverSetsAllNewAddresses(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	for _, name := range names(3) {
@@ -125,7 +125,7 @@ func (f *fleet) seesWithoutGossip() {
 
 // Two of five agents are recovered. The other three return as a majority of the old
 // configuration and must not merge with them.
-func TestRecoverWithoutTheLost(t *testing.T) {
+func TestRecoverExcludesLostAgents(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 5)
 	f.check("a")
@@ -169,7 +169,7 @@ func TestRecoverWithoutTheLost(t *testing.T) {
 	f.check("a", "b")
 }
 
-func TestRecoverRefusesWhatCannotBe(t *testing.T) {
+func TestRecoverRejectsInvalidInput(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 1)
 	me := wire.RaftServer{Name: "n1", Address: "127.0.0.1:1", Voter: true}

@@ -28,7 +28,7 @@ func snapshotNow(t tester, s *Store) {
 	}
 }
 
-func TestASnapshotTakesTheLogsPlace(t *testing.T) {
+func TestSnapshotTruncatesLog(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -58,7 +58,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-func TestTwoSnapshotsStayAndUnfinishedOnesGo(t *testing.T) {
+func TestSnapshotPruningKeepsTwoAndDropsUnfinished(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -78,9 +78,9 @@ func TestTwoSnapshotsStayAndUnfinishedOnesGo(t *testing.T) {
 	}
 }
 
-// TestADamagedSnapshotFallsBack loses nothing while the log still reaches back
+// TestDamagedSnapshotFallsBack loses nothing while the log still reaches back
 // to the snapshot before.
-func TestADamagedSnapshotFallsBack(t *testing.T) {
+func TestDamagedSnapshotFallsBack(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -108,7 +108,7 @@ func TestADamagedSnapshotFallsBack(t *testing.T) {
 	}
 }
 
-func TestAFailedSnapshotLeavesNothing(t *testing.T) {
+func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	out := runChild(t, "limited-snapshot", dir)
@@ -155,7 +155,7 @@ func childLimitedSnapshot(dir string) error {
 	return nil
 }
 
-func TestASubscriptionGoesOnAcrossARestart(t *testing.T) {
+func TestSubscriptionResumesAcrossRestart(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))

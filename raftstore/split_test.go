@@ -12,7 +12,7 @@ import (
 // Gossip declares an agent dead while Raft still reaches it, as happens with mismatched
 // keys. The agent counts as alive, keeps its vote and cannot be forgotten until it really
 // stops.
-func TestHeartbeatsCountForMoreThanGossip(t *testing.T) {
+func TestHeartbeatsOverrideGossip(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 4)
 	f.change = func(c *Config) { c.Expect, c.MaxVoters, c.hooks.proof = 4, 3, 200*time.Millisecond }

@@ -110,7 +110,7 @@ func proposeRetrying(ctx context.Context, s *Store, id wire.RequestID, cmd state
 	}
 }
 
-func TestAReopenedStoreHasWhatWasAcknowledged(t *testing.T) {
+func TestReopenedStoreKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -169,7 +169,7 @@ func TestBootstrapHappensOnce(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesWhatCannotBe(t *testing.T) {
+func TestOpenRejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := opened(t, ctx, testConfig(dir))
@@ -216,7 +216,7 @@ func field(err error) string {
 	return ""
 }
 
-func TestARefusedOpenTouchesNothing(t *testing.T) {
+func TestRefusedOpenTouchesNothing(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := opened(t, ctx, testConfig(dir))
@@ -248,7 +248,7 @@ func TestStartToReadyIsQuick(t *testing.T) {
 	})
 }
 
-func TestARequestIsAppliedOnceAcrossReopening(t *testing.T) {
+func TestRequestIsAppliedOnceAcrossReopening(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	s := open(t, ctx, testConfig(dir))
@@ -300,7 +300,7 @@ func TestProposeDecodesAndRefuses(t *testing.T) {
 	}
 }
 
-func TestAfterCloseNothingIsTaken(t *testing.T) {
+func TestClosedStoreRejectsCalls(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	s := open(t, ctx, testConfig(t.TempDir()))
@@ -362,7 +362,7 @@ func TestCloseUnderLoadKeepsEveryAcknowledgedWrite(t *testing.T) {
 	}
 }
 
-func TestMetricsComeAndGo(t *testing.T) {
+func TestMetricsAreRegisteredAndRemoved(t *testing.T) {
 	t.Parallel()
 	ctx, dir := within(t), t.TempDir()
 	registry := prometheus.NewRegistry()

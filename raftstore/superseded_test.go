@@ -12,7 +12,7 @@ import (
 
 // Two of three agents are declared lost and return with their data, as a majority of the
 // old cluster. They acknowledge nothing, and both sides report the remedy.
-func TestTheLostTakeNoChanges(t *testing.T) {
+func TestSupersededVotersRejectChanges(t *testing.T) {
 	t.Parallel()
 	f := founded(t, 3)
 	usual := f.change
@@ -86,7 +86,7 @@ func (f *fleet) second(name wire.NodeName, seen func() []Peer) *Store {
 
 // A second agent with a member's name is refused with the reason, whether that member is a
 // follower or the leader.
-func TestASecondAgentOfOneName(t *testing.T) {
+func TestDuplicateAgentNameIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)
 	late := make(chan Peer, 1)

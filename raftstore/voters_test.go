@@ -49,7 +49,7 @@ func servers(t *testing.T, words string) electorate {
 	return e
 }
 
-func TestTheNextChangeOfVoters(t *testing.T) {
+func TestNextVoterChange(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ servers, want string }{
 		{"aL+", ""},
