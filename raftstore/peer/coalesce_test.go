@@ -44,7 +44,7 @@ func TestWritesGoOutInOrderAndTogether(t *testing.T) {
 	}
 }
 
-func TestAWriteThatFailsIsSaidByTheNext(t *testing.T) {
+func TestWriteErrorIsReturnedByNextWrite(t *testing.T) {
 	near, far := net.Pipe()
 	c := coalesce(near)
 	defer c.Close()

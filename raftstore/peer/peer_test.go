@@ -29,7 +29,7 @@ func listen(t *testing.T, node wire.NodeName, label, cluster string) *Port {
 	return p
 }
 
-func TestRaftIsOfOneCluster(t *testing.T) {
+func TestRaftConnectionsRequireSameCluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		mine, theirs string
