@@ -12,9 +12,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// TestWhatIsRememberedIsBoundedInBytes: rows of 60 KiB, 1,200 times, are
+// TestHistoryIsBoundedInBytes: rows of 60 KiB, 1,200 times, are
 // 69 MiB once, and as changes and results three times that.
-func TestWhatIsRememberedIsBoundedInBytes(t *testing.T) {
+func TestHistoryIsBoundedInBytes(t *testing.T) {
 	l := populated(t)
 	before := live()
 	pad := strings.Repeat("a", 60_000)

@@ -9,9 +9,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// TestTheEnvelopeFormatStays has the bytes of version 1, which later versions of
+// TestEnvelopeFormatIsStable has the bytes of version 1, which later versions of
 // this program must read.
-func TestTheEnvelopeFormatStays(t *testing.T) {
+func TestEnvelopeFormatIsStable(t *testing.T) {
 	b, err := Encode(RemoveCluster{Name: "a"}, "req", time.Unix(1, 5))
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestTheLongestPartIsCut(t *testing.T) {
+func TestLongestPartIsTruncated(t *testing.T) {
 	b := make([]byte, 300)
 	b[0] = 255
 	if part, rest, ok := cutPart(b); !ok || len(part) != 255 || len(rest) != 44 {

@@ -10,7 +10,7 @@ import (
 
 // A reset shows the state at its start, can be abandoned midway, and loses no concurrent
 // change.
-func TestAResetMayBeReadSlowly(t *testing.T) {
+func TestResetMayBeReadSlowly(t *testing.T) {
 	l := populated(t)
 	sub := l.Subscribe(0, wire.TableClusters, wire.TableMappings)
 	at := l.View().Index()

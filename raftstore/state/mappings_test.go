@@ -45,7 +45,7 @@ func show(v *state.View) string {
 
 // Applying commands singly and in batches gives the same state and leaves earlier views
 // unchanged.
-func TestABatchIsOneAfterTheOther(t *testing.T) {
+func TestBatchEqualsSequentialCommands(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, two := newLog(), newLog()
 		var entries []state.Entry
@@ -120,7 +120,7 @@ func TestBatchesForgetRequestsAsSingleCommandsDo(t *testing.T) {
 }
 
 // Each kind of query wakes up on a change that affects its result.
-func TestChangedWakesForEachKindOfQuestion(t *testing.T) {
+func TestChangedWakesForEachKindOfQuery(t *testing.T) {
 	for what, ask := range map[string]func(*state.View){
 		"a mapping":           func(v *state.View) { v.Mapping("s1", "node-1") },
 		"one that is not":     func(v *state.View) { v.Mapping("new", "node-1") },
@@ -155,7 +155,7 @@ func TestChangedWakesForEachKindOfQuestion(t *testing.T) {
 }
 
 // A change of one source wakes few watchers of other sources.
-func TestNobodyIsWokenForNothing(t *testing.T) {
+func TestChangedWakesFewUnrelatedWatchers(t *testing.T) {
 	l := populated(t)
 	var woken []int
 	done, cancel := context.WithCancel(t.Context())

@@ -38,7 +38,7 @@ func leftovers(l *log, node wire.NodeName) string {
 	return text
 }
 
-func TestANewOwnerFencesTheFormer(t *testing.T) {
+func TestNewOwnerFencesFormerOwner(t *testing.T) {
 	l := owned(t)
 	must(t, l.do(t, state.ReportCluster{Name: "a", Status: wire.ClusterStatus{Phase: wire.PhaseReady, ReadyMembers: 3, Owner: "n1", OwnerEpoch: 1}}))
 	row := value[wire.Cluster](t, l.do(t, state.AssignOwner{Item: state.Item{Cluster: "a"}, Owner: "n2", Epoch: 1}))
@@ -144,7 +144,7 @@ func TestRemoveNode(t *testing.T) {
 	}
 }
 
-func TestAClusterInRemovalNeedsNoTagToBeEnded(t *testing.T) {
+func TestClusterRemovalNeedsNoTag(t *testing.T) {
 	l := owned(t)
 	must(t, l.do(t, state.RegisterNode{Node: wire.Node{Name: "n3"}}))
 	must(t, l.do(t, state.RemoveCluster{Name: "a"}))
@@ -154,7 +154,7 @@ func TestAClusterInRemovalNeedsNoTagToBeEnded(t *testing.T) {
 	}
 }
 
-func TestAnImportedClusterStaysWhereItIs(t *testing.T) {
+func TestImportedClusterStaysOnItsNode(t *testing.T) {
 	l := owned(t)
 	row := value[wire.Cluster](t, l.do(t, state.ImportCluster{Name: "found", Spec: spec("node-1"), Owner: "n2"}))
 	if row.Status.Owner != "n2" || row.Status.OwnerEpoch != 1 || row.Status.Phase != wire.PhaseCreating {

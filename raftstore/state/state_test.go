@@ -275,7 +275,7 @@ func TestReportsTouchOnlyWhatDiffersAndFence(t *testing.T) {
 	}
 }
 
-func TestARepeatedRequestIsAppliedOnce(t *testing.T) {
+func TestRepeatedRequestIsAppliedOnce(t *testing.T) {
 	l := populated(t)
 	cmd := state.CreateMapping{Source: "s9", NodeTag: "node-1"}
 	first := must(t, l.request(t, "req", cmd))
@@ -333,7 +333,7 @@ func TestSubscribersSeeEveryChangeOnce(t *testing.T) {
 	}
 }
 
-func TestChangedWakesForWhatWasAsked(t *testing.T) {
+func TestChangedWakesForMatchingQuery(t *testing.T) {
 	l := populated(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -347,7 +347,7 @@ func TestChangedWakesForWhatWasAsked(t *testing.T) {
 	}
 }
 
-func TestACutSnapshotIsRefused(t *testing.T) {
+func TestTruncatedSnapshotIsRefused(t *testing.T) {
 	l := populated(t)
 	var b bytes.Buffer
 	if _, err := l.Snapshot().WriteTo(&b); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-func TestStorageLife(t *testing.T) {
+func TestStorageLifecycle(t *testing.T) {
 	l := populated(t)
 	row, _ := l.View().Persistent("disk")
 	if row.StorageSize != wire.DefaultStorageSize || row.Replicas != (wire.StorageReplicas{PD: 1, TiKV: 1, TiDB: 1}) || row.Generation != 1 || row.Status.Phase != wire.PhaseCreating {
@@ -131,8 +131,8 @@ func TestIngestionKeepsItsTarget(t *testing.T) {
 	}
 }
 
-// TestPartsOfStorageStay: a change of one kind of server leaves the others.
-func TestPartsOfStorageStay(t *testing.T) {
+// TestStorageUpdateKeepsOtherComponents: a change of one kind of server leaves the others.
+func TestStorageUpdateKeepsOtherComponents(t *testing.T) {
 	l := populated(t)
 	change := func(u wire.UpdateStorage) wire.PersistentInstance {
 		t.Helper()
