@@ -39,7 +39,7 @@ type model struct {
 
 // Despite failed writes and crashes, the log keeps every successful write, and all or
 // nothing of an interrupted one.
-func TestNothingAcknowledgedIsLost(t *testing.T) {
+func TestLogKeepsAcknowledgedWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{disk: newFakeDisk(t), could: []state{{first: 1}}}
 		if err := create(m.disk, nil, modelSegment); err != nil {

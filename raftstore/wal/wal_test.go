@@ -38,9 +38,9 @@ func add(t *testing.T, l *Log, first uint64, entries ...string) {
 	}
 }
 
-// TestTheFormatStays has the bytes that later versions of this program must
+// TestFormatIsStable has the bytes that later versions of this program must
 // read.
-func TestTheFormatStays(t *testing.T) {
+func TestFormatIsStable(t *testing.T) {
 	d := newFakeDisk(nil)
 	h := header{seq: 1, base: 1, size: 256, salt: 0x0102030405060708}
 	f, b := keptFrame([]byte("kept"), h.salt)
@@ -87,7 +87,7 @@ func TestTheFormatStays(t *testing.T) {
 	}
 }
 
-func TestALogGoesOnInSegments(t *testing.T) {
+func TestLogSpansSegments(t *testing.T) {
 	l, dir := newLog(t)
 	big := strings.Repeat("x", 300<<10)
 	for i := range uint64(10) {
@@ -149,7 +149,7 @@ func TestAppendRefusesGaps(t *testing.T) {
 	}
 }
 
-func TestAClosedLogTakesNothing(t *testing.T) {
+func TestClosedLogRejectsWrites(t *testing.T) {
 	l, _ := newLog(t)
 	add(t, l, 1, "a")
 	if err := errors.Join(l.Close(), l.Close()); err != nil {
@@ -164,7 +164,7 @@ func TestAClosedLogTakesNothing(t *testing.T) {
 	}
 }
 
-func TestAMissingSegmentIsSeen(t *testing.T) {
+func TestMissingSegmentIsDetected(t *testing.T) {
 	for _, name := range []string{"00000002.log", "00000003.log"} {
 		l, dir := newLog(t)
 		for i := range uint64(10) {
@@ -191,9 +191,9 @@ func TestAMissingSegmentIsSeen(t *testing.T) {
 	}
 }
 
-// TestEveryByteCounts corrupts each byte of a closed log in turn. Open must either fail or
+// TestCorruptByteIsDetectedOrHarmless corrupts each byte of a closed log in turn. Open must either fail or
 // return all entries.
-func TestEveryByteCounts(t *testing.T) {
+func TestCorruptByteIsDetectedOrHarmless(t *testing.T) {
 	d := newFakeDisk(nil)
 	if err := create(d, []byte("kept"), modelSegment); err != nil {
 		t.Fatal(err)
@@ -274,7 +274,7 @@ func TestDamageBeforeTheEndIsNoTornWrite(t *testing.T) {
 	}
 }
 
-func TestCreateFailsWhole(t *testing.T) {
+func TestCreateFailsAtomically(t *testing.T) {
 	dir := t.TempDir()
 	if err := Create(filepath.Join(dir, "none", "log"), nil); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("got %v", err)
