@@ -62,7 +62,7 @@ func TestNarrowTokenOnEveryRoute(t *testing.T) {
 	const (
 		always   = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`
 		noFrames = `GET /(healthz|readyz|metrics|openapi.json|v1/session)$`
-		frames   = `/v1/(frames/|recordings/|ingest$|ingest/|newest)|GET /v1/sources`
+		frames   = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
 		stored   = `/objects`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
