@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The agent reads a frame from Redis once for all groups. A consumer's view of it stays
+// The agent reads an unshared frame from Redis once for all groups. A view of it stays
 // valid even after the agent is killed.
 func TestConsumersShareTheNodesMemory(t *testing.T) {
 	t.Parallel()
@@ -20,7 +20,7 @@ func TestConsumersShareTheNodesMemory(t *testing.T) {
 	write := func() {
 		t.Helper()
 		p.n++
-		if _, err := p.db.PutFrame(t.Context(), wire.NewFrameKey("cam-1", 0, 0, p.n), map[string][]byte{"8x8": picture(p.n)}, frames.PutOptions{}); err != nil {
+		if _, err := p.db.PutFrame(t.Context(), wire.NewFrameKey("cam-1", 0, 0, p.n), map[string][]byte{"8x8": picture(p.n)}, frames.PutOptions{NoShare: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,9 +13,10 @@ import (
 // API, which holds the consumers' connections.
 func (a *agent) openConsumers(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
+	a.local = a.newLocalReader()
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		Store: a.store, CatchUp: a.store.CatchUp,
+		ReadLocal: a.local.read, Store: a.store, CatchUp: a.store.CatchUp,
 		Older: func() []wire.NodeName { return a.older(fieldsGroups) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -27,6 +28,7 @@ func (a *agent) openConsumers(context.Context) error {
 		cancel()
 		a.consumers.Close()
 		pool.Close()
+		a.local.others.CloseIdleConnections()
 		return wait(stop, expiring)
 	})
 	return nil

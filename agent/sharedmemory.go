@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/clusterpool"
 )
 
 // openFrameCache lets local programs read frames from shared memory. If shared memory is
@@ -16,8 +18,10 @@ func (a *agent) openFrameCache(context.Context) error {
 		return nil
 	}
 	masters := framecache.NewClusters(a.store.View, a.sentinels, a.password, a.log)
+	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	store, err := framecache.New(framecache.Config{
 		Limit: limit, Masters: masters, Password: a.password, TLS: a.redisTLS, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Local: localSources{a, pool},
 	})
 	if err != nil {
 		return err
@@ -33,6 +37,7 @@ func (a *agent) openFrameCache(context.Context) error {
 		store.Close()
 		err := server.Close()
 		masters.Close()
+		pool.Close()
 		return errors.Join(err, wait(stop, done))
 	})
 	return nil

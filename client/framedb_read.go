@@ -48,8 +48,10 @@ func (db *FrameDB) GetFramesFrom(ctx context.Context, source wire.SourceID, keys
 		if err != nil {
 			return onTarget(t, err)
 		}
-		db.fillFromFormer(ctx, source, t, batch)
-		return nil
+		if err = db.fillMissing(ctx, source, t, batch); err != nil {
+			batch = nil
+		}
+		return err
 	})
 	return batch, err
 }
@@ -89,6 +91,9 @@ func (db *FrameDB) fillFromFormer(ctx context.Context, source wire.SourceID, now
 		}
 		ctx, cancel := context.WithTimeout(ctx, formerTimeout)
 		found, err := cluster.Get(ctx, keys...)
+		if err == nil {
+			err = db.fillLocal(ctx, now, cluster, found)
+		}
 		cancel()
 		if err != nil {
 			r.suspend(cluster)

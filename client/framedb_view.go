@@ -111,7 +111,9 @@ func (db *FrameDB) viewCopied(ctx context.Context, source wire.SourceID, t targe
 	if err != nil {
 		return err
 	}
-	db.fillFromFormer(ctx, source, t, batch)
+	if err := db.fillMissing(ctx, source, t, batch); err != nil {
+		return err
+	}
 	v.copied = batch
 	for i, to := range at {
 		v.Frames[to] = batch.Frames[i]

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -79,6 +80,11 @@ type Config struct {
 	// Ready returns why the agent cannot serve requests, or nil. Until its first success, all
 	// routes except /healthz, /readyz, /metrics and /openapi.json return its error.
 	Ready func() error
+	// ReadLocal returns the data of a local source's key from the node that keeps it under a
+	// descriptor's ID. Nil means that there are no local sources.
+	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
+	// Shared gets the frames that are written through this agent; nil without shared memory.
+	Shared *framecache.Server
 	// Dial connects to another agent's API, with TLS if configured. Nil means plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 

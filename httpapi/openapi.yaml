@@ -1166,7 +1166,10 @@ paths:
       description: >-
         Returns 429 if too many frames are in transit. After the first 10 s, a client that averages less than 512 KiB/s is
         disconnected.
-      parameters: [*nodeTagQuery]
+      parameters:
+      - *nodeTagQuery
+      - {name: local, in: query, description: "the ID in the descriptor of a local source's frame, for a caller that has read it; others need not give it", schema: {type: string}}
+      - {name: holder, in: query, description: "with local: the descriptor's node; default: this one", schema: {type: string}}
       responses:
         '200':
           description: the bytes

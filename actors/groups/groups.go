@@ -48,7 +48,10 @@ type Config struct {
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
 	// Memory serves frames to consumers on this node; nil disables shared memory.
 	Memory *framecache.Server
-	Logger *slog.Logger
+	// ReadLocal returns the data of a local source's key from the node that keeps it under a
+	// descriptor's ID, or ErrNotFound if it is gone. Nil means that there are no local sources.
+	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
+	Logger    *slog.Logger
 	// Registerer gets the metrics; nil for none.
 	Registerer prometheus.Registerer
 	// Crashes records the panics that close a connection; nil for none.

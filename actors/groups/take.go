@@ -21,7 +21,7 @@ type Frames struct {
 	Ended    []wire.RunEnd
 	AllEnded bool
 
-	batches []*frames.Batch
+	releases []func()
 }
 
 // Frame is a delivered frame. Data is valid until Release, and nil if the frame is in
@@ -49,10 +49,10 @@ func (f *Frames) ids() []string {
 
 // Release frees the frames' data.
 func (f *Frames) Release() {
-	for _, b := range f.batches {
-		b.Release()
+	for _, release := range f.releases {
+		release()
 	}
-	f.batches = nil
+	f.releases = nil
 }
 
 // Want holds the parameters of Take.
@@ -355,12 +355,18 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []deliver
 	if err != nil {
 		return nil, err
 	}
-	all.batches = append(all.batches, batch)
+	all.releases = append(all.releases, batch.Release)
 	for i, g := range got {
-		if f := batch.Frames[i]; f.Missing || !current[i] {
-			lost = append(lost, g)
+		data, there := batch.Frames[i].Data, current[i]
+		if there && batch.Frames[i].Missing {
+			if data, there, err = c.copyLocal(ctx, all, g, keys[i]); err != nil {
+				return nil, err
+			}
+		}
+		if there {
+			all.List = append(all.List, Frame{ConsumedFrame: describe(&g, keys[i], data), Data: data})
 		} else {
-			all.List = append(all.List, Frame{ConsumedFrame: describe(&g, f.Key, f.Data), Data: f.Data})
+			lost = append(lost, g)
 		}
 	}
 	return lost, nil

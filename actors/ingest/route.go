@@ -47,6 +47,8 @@ type Target struct {
 	// Groups is true if the metadata enable consumer groups, to which frames are announced as
 	// they are stored.
 	Groups bool
+	// Local is true for a local source, whose pixels are not replicated.
+	Local bool
 	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in
 	// because, by default, writers of the first FrameDB exit when they receive such a message.
 	BackPressure bool

@@ -112,6 +112,9 @@ func (c *call) begin() error {
 		c.level = ingest.Level{Promise: ingest.Master}
 	}
 	for _, t := range c.route.Targets {
+		if t.Local && c.level.Replicas > 0 {
+			return refuse("ack", "source %s is local, so replicas never get its pixels; request master", c.source)
+		}
 		if n := c.level.Replicas; !t.Storage && n > t.Replicas {
 			return refuse("ack", "replicated:%d: %s has %d replicas; request fewer, or scale its cluster to %d members", n, t.Name, t.Replicas, n+1)
 		}

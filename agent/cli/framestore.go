@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/metadata"
 )
 
 // frameStore gives access to a source's frames on one node tag.
@@ -50,7 +51,7 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 	}
 	s.closers = append(s.closers, db.Close)
 	cluster, _, err := db.Cluster(ctx, m.Source)
-	return &directFrames{cluster, m}, err
+	return &directFrames{cluster, m, &routedFrames{s.client, m}}, err
 }
 
 // openSource looks up the source's mapping on the tag and calls openFrames with it.
@@ -66,6 +67,7 @@ func (s *session) openSource(ctx context.Context, source wire.SourceID, tag wire
 type directFrames struct {
 	cluster *frames.Cluster
 	mapping wire.Mapping
+	agent   *routedFrames // for the pixels of a local source
 }
 
 var _ frameStore = (*directFrames)(nil)
@@ -81,6 +83,12 @@ func (d *directFrames) put(ctx context.Context, frame wire.FrameKey, images []pi
 	if err := d.cluster.Learn(ctx, map[wire.SourceID][]string{d.mapping.Source: sizes}); err != nil {
 		return err
 	}
+	if len(images) == 1 && metadata.IsLocal(d.mapping.Metadata) {
+		if options.Replicas > 0 {
+			return metadata.NotReplicated(d.mapping.Source)
+		}
+		return d.agent.put(ctx, frame, images, count, options)
+	}
 	return d.cluster.PutFrame(ctx, frame, pairs, options, wire.HasGroups(d.mapping.Metadata))
 }
 
@@ -88,6 +96,9 @@ func (d *directFrames) get(ctx context.Context, key string) ([]byte, error) {
 	batch, err := d.cluster.Get(ctx, key)
 	if err != nil {
 		return nil, err
+	}
+	if _, _, isData := wire.ParseDataKey(key); batch.Frames[0].Missing && isData && metadata.IsLocal(d.mapping.Metadata) {
+		return d.agent.get(ctx, key)
 	}
 	if batch.Frames[0].Missing {
 		return nil, wire.Errorf(wire.CodeNotFound, "there is no key %s", key)

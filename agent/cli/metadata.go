@@ -19,6 +19,7 @@ type metadataFlags struct {
 	refCount int
 	groups   bool
 	history  int
+	local    bool
 }
 
 func (m *metadataFlags) add(cmd *cobra.Command) {
@@ -26,12 +27,13 @@ func (m *metadataFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&m.sizes, "sizes", nil, "the sizes that the source writes, such as 1920x1080,608x608")
 	cmd.Flags().IntVar(&m.refCount, "ref-count", 0, "number of programs that decrement each frame's reference count themselves")
 	cmd.Flags().BoolVar(&m.groups, "groups", false, "deliver the source's frames to consumer groups (framedb consume)")
+	cmd.Flags().BoolVar(&m.local, "local", false, "with --groups: keep the pixels only in the node's shared memory; they are not replicated, and are lost when its agent ends")
 	cmd.Flags().IntVar(&m.history, "history", 1, "with --groups: how many of the newest frames are kept for consume --last")
 }
 
 func (m *metadataFlags) given(cmd *cobra.Command) bool {
 	f := cmd.Flags()
-	return f.Changed("metadata") || f.Changed("sizes") || f.Changed("ref-count") || f.Changed("groups") || f.Changed("history")
+	return f.Changed("metadata") || f.Changed("sizes") || f.Changed("ref-count") || f.Changed("groups") || f.Changed("history") || f.Changed("local")
 }
 
 // merge applies the flags to the old metadata. It returns nil if the result is empty.
@@ -64,6 +66,12 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 		return nil, usagef(cmd, "--history needs --groups")
 	}
 	put("history", "history", m.history)
+	if put("local", metadata.LocalField, m.local); cmd.Flags().Changed("local") && !m.local {
+		delete(object, metadata.LocalField)
+	}
+	if string(object[metadata.LocalField]) == "true" && string(object["groups"]) != "true" {
+		return nil, usagef(cmd, "a local source needs --groups: give that too, or --local=false")
+	}
 	if len(object) == 0 {
 		return nil, nil
 	}

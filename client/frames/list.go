@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -159,6 +160,7 @@ func (p *page) describe(ctx context.Context, cn *conn) ([]wire.FrameInfo, error)
 func (p *page) describePart(cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, error) {
 	for _, k := range keys {
 		cn.Command("GET", k.Count())
+		cn.Command("GETRANGE", DescriptorKey(k), "0", strconv.Itoa(maxDescriptor-1))
 		for _, size := range p.sizes[k] {
 			cn.Command("EXISTS", k.Data(size))
 			cn.Command("STRLEN", k.Data(size))
@@ -173,6 +175,13 @@ func (p *page) describePart(cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, e
 		count, err := shortReply(cn)
 		if err != nil {
 			return nil, err
+		}
+		local, err := cn.Reply(maxDescriptor)
+		if err != nil && resp.CodeOf(err) == "" {
+			return nil, err
+		}
+		if text, _ := local.(string); count != nil {
+			maps.Copy(info.Sizes, ParseDescriptor([]byte(text)).Sizes)
 		}
 		if text, ok := count.(string); ok {
 			if n, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -13,6 +13,9 @@ import (
 // descriptorPrefix followed by a frame's name is the key of its Descriptor.
 const descriptorPrefix = "framedb:local:"
 
+// maxDescriptor is more than the length of any descriptor, in bytes.
+const maxDescriptor = 8 << 10
+
 // Descriptor stands in Redis for the data of a frame of a local source, which is in the
 // shared memory of one agent. Only that agent makes one. A data key of the same frame is
 // newer than the descriptor, and takes precedence.

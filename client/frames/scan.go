@@ -70,6 +70,7 @@ func (r *round) step(cn *conn, cursor string) (next string, err error) {
 type keysOfFrames struct {
 	data   []dataKey
 	counts []wire.FrameKey
+	local  []wire.FrameKey // frames with a descriptor
 }
 
 type dataKey struct {
@@ -82,6 +83,8 @@ func (k *keysOfFrames) add(key string) {
 		k.counts = append(k.counts, frame)
 	} else if frame, size, ok := wire.ParseDataKey(key); ok && numbered(frame) && isSize(size) {
 		k.data = append(k.data, dataKey{frame, size})
+	} else if frame, ok := parseDescriptorKey(key); ok {
+		k.local = append(k.local, frame)
 	}
 }
 
@@ -106,7 +109,7 @@ func (r *round) look(cn *conn, some *keysOfFrames) error {
 	for _, d := range some.data {
 		frames = append(frames, d.frame)
 	}
-	if len(frames) == 0 {
+	if frames = append(frames, some.local...); len(frames) == 0 {
 		return nil
 	}
 	n := 1 + len(some.counts)
@@ -134,16 +137,17 @@ func (r *round) look(cn *conn, some *keysOfFrames) error {
 	}
 	partial := r.checkCounts(some.counts, values, replies[1:])
 	partial = append(partial, r.checkData(some.data, values[len(some.counts):], replies[1+len(some.counts):])...)
+	for i, count := range values[len(values)-len(some.local):] {
+		if frame := some.local[i]; count == nil { // the agent that would have deleted it has ended
+			r.suspect(DescriptorKey(frame), LeftData, frame, "")
+		}
+	}
 	return r.notePartial(cn, partial)
 }
 
-// probeKeys returns the frame's data keys. If no size is known, it returns an impossible
-// key, because EXISTS needs an argument.
+// probeKeys returns the keys that keep a frame's count from being an orphan.
 func (r *round) probeKeys(frame wire.FrameKey) []string {
-	if keys := r.dataKeys(frame); len(keys) > 0 {
-		return keys
-	}
-	return []string{frame.Data(allSizes)}
+	return append(r.dataKeys(frame), DescriptorKey(frame))
 }
 
 // partialFrame is a key whose count or data is missing or invalid. It may instead be an

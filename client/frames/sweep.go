@@ -227,6 +227,9 @@ func (r *round) deleteOrphans(ctx context.Context, due []string) error {
 				continue
 			}
 			data := r.dataKeys(s.frame)
+			if s.kind == LeftCount {
+				data = r.probeKeys(s.frame)
+			}
 			args = append(args, string(s.kind), key, s.value, strconv.Itoa(len(data)))
 			args = append(args, data...)
 		}

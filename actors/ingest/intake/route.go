@@ -68,7 +68,7 @@ func (ds *destinations) targetLocked(v *state.View, m *wire.Mapping) (ingest.Tar
 	if fields.HasRefCount {
 		t.RefCount = &fields.RefCount
 	}
-	t.Groups, t.BackPressure = fields.Groups, fields.BackPressure
+	t.Groups, t.Local, t.BackPressure = fields.Groups, fields.Local, fields.BackPressure
 	if c, found := v.Cluster(m.Cluster); found {
 		t.Replicas = int(c.Replicas) - 1
 	}

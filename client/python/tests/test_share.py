@@ -54,3 +54,17 @@ def test_sharing_without_shared_memory() -> None:
             assert db.get(key).data == b"abc"
     finally:
         agent.remove()
+
+
+def test_local_source_keeps_its_pixels_in_shared_memory(agent: Agent, db: framedb.FrameDB) -> None:
+    def is_local() -> bool:
+        written = counter(agent, "written")
+        key = db.put("near", {"2x2": b"abcdefghijkl"}, format="rgb24", share=False)
+        got = db.get(key.rpartition("__")[0] if key.count("__") > 1 else key)
+        (frame,) = frames.take(timeout=60)
+        assert (got.data, got.format, frame.data) == (b"abcdefghijkl", "rgb24", b"abcdefghijkl")
+        return counter(agent, "written") > written
+
+    agent.run("source", "map", "near", "--groups", "--local")
+    with framedb.consume("near") as frames:
+        eventually(is_local, "the agent does not keep the pixels")

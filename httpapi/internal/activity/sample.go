@@ -132,6 +132,7 @@ func parseEntry(entry string) (Frame, bool) {
 // measure fills in how many bytes each size has.
 func measure(ctx context.Context, rdb *redis.Client, found iter.Seq[Frame]) error {
 	type size struct {
+		local  *redis.StringCmd // the frame's descriptor
 		of     map[string]int64
 		name   string
 		length *redis.IntCmd
@@ -144,7 +145,7 @@ func measure(ctx context.Context, rdb *redis.Client, found iter.Seq[Frame]) erro
 		}
 		_, err := pipe.Exec(ctx)
 		for _, a := range asked {
-			if a.of[a.name] = a.length.Val(); a.length.Val() == 0 {
+			if a.of[a.name] = cmp.Or(a.length.Val(), frames.ParseDescriptor([]byte(a.local.Val())).Sizes[a.name]); a.of[a.name] == 0 {
 				delete(a.of, a.name)
 			}
 		}
@@ -152,8 +153,12 @@ func measure(ctx context.Context, rdb *redis.Client, found iter.Seq[Frame]) erro
 		return err
 	}
 	for f := range found {
+		var local *redis.StringCmd
 		for name := range f.Sizes {
-			asked = append(asked, size{f.Sizes, name, pipe.StrLen(ctx, f.Frame.Data(name))})
+			if local == nil {
+				local = pipe.GetRange(ctx, frames.DescriptorKey(f.Frame), 0, -1) // unlike GET, no error if it is missing
+			}
+			asked = append(asked, size{local, f.Sizes, name, pipe.StrLen(ctx, f.Frame.Data(name))})
 		}
 		if len(asked) >= pipelined {
 			if err := flush(); err != nil {

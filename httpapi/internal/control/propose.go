@@ -69,6 +69,9 @@ func (s *Service) applyAs(c *gin.Context, asked, cmd state.Command) (state.Resul
 	if err != nil {
 		return state.Result{}, err
 	}
+	if err := s.checkLocal(cmd); err != nil {
+		return state.Result{}, err
+	}
 	id, err := commandID(key, asked)
 	if err != nil {
 		return state.Result{}, err

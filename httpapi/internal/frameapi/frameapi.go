@@ -5,6 +5,8 @@ package frameapi
 import (
 	"context"
 
+	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
@@ -20,6 +22,10 @@ type Config struct {
 	Control  *control.Service
 	Clusters *clusterpool.Pool
 	Activity *activity.Cache
+	Node     wire.NodeName
+	// ReadLocal and Shared are as in httpapi.Config.
+	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
+	Shared    *framecache.Server
 	// Memory counts the bytes of frames in transit.
 	Memory *web.Budget
 	// Listings counts the scans of all keys of a cluster.

@@ -74,6 +74,9 @@ func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
 	if err := checkKey(wire.SourceID(c.Param("source")), key); err != nil {
 		return web.Reply{}, err
 	}
+	if id := q.Get("local"); id != "" {
+		return s.getHeld(c, wire.NodeName(q.Get("holder")), id, key)
+	}
 	to, err := s.destinationOf(c, wire.NodeTag(q.Get("node_tag")))
 	if err != nil {
 		return web.Reply{}, err
@@ -143,10 +146,14 @@ func (s *Service) storeFrame(c *gin.Context, to destination, key wire.FrameKey, 
 	if len(body) == 0 {
 		return web.Reply{}, wire.Errorf(wire.CodeMalformed, "the body is empty: send the frame")
 	}
-	err = to.PutFrame(c.Request.Context(), key, []frames.Pair{
+	offered := s.cfg.Shared.Offer(to.mapping.Cluster, []frames.Pair{
 		{Key: key.Data(size), Value: body},
 		{Key: key.Count(), Value: fmt.Append(nil, count)},
-	}, opts, wire.HasGroups(to.mapping.Metadata))
+	}, opts.Format)
+	var mark int64
+	defer func() { offered.Commit(mark) }()
+	mark, err = to.PutFrameMarked(c.Request.Context(), key, offered.Pairs, opts, wire.HasGroups(to.mapping.Metadata))
+	offered.Commit(mark)
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -255,7 +262,7 @@ func (s *Service) readValue(ctx context.Context, to destination, key string) (va
 	done = func() { batch.Release(); hold.Release() }
 	if batch.Frames[0].Missing {
 		done()
-		return value, nil, wire.Errorf(wire.CodeNotFound, "key %s does not exist", web.Clip(key))
+		return s.readLocal(ctx, to, key)
 	}
 	_, sizeName, _ := wire.ParseDataKey(key)
 	value = thumbnail.Frame{Data: batch.Frames[0].Data, Size: sizeName, Format: format}

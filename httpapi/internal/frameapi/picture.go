@@ -13,6 +13,7 @@ import (
 
 	"github.com/gin-gonic/gin"
 
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
@@ -118,6 +119,12 @@ func (s *Service) frameNamed(ctx context.Context, to destination, name string) (
 		var sizes []string
 		if sizes, err = to.LikelySizes(ctx, frame); err == nil {
 			found, err = activity.MeasureFrame(ctx, to.Cluster, frame, sizes)
+		}
+	}
+	if err == nil && len(found.Sizes) == 0 {
+		var local []frames.Descriptor
+		if local, err = to.Descriptors(ctx, frame); err == nil {
+			found.Sizes = local[0].Sizes
 		}
 	}
 	if err != nil {

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import functools
+import json
 import logging
 import math
 import random
@@ -175,7 +175,7 @@ class Data:
             if cluster is None:
                 cluster = Cluster(name, password, self._client.settings.retry_for)
                 cluster.dialer = Dialer(self._authority)
-                cluster.recheck_tls = functools.partial(self._recheck_tls, name)
+                cluster.recheck_tls = partial(self._recheck_tls, name)
                 self._clusters[name] = cluster
             cluster.members = told["members"]
             cluster.dialer.state = next((str(m.get("tls") or "") for m in cluster.members), "")
@@ -391,7 +391,17 @@ class Data:
             _raise_refusal(replies)
             return None if data is None else (data, recorded_format(expiry))
 
-        return self.route(source).cluster.run(read)
+        return self.route(source).cluster.run(read) or self._read_local(source, key)
+
+    def _local_sizes(self, source: str, frame: str) -> list[str]:
+        """Return the sizes of a frame that an agent keeps, because its source is or was local."""
+        route = self.route(source)
+        descriptor = route.groups and route.cluster.run(lambda c: c.execute("GET", _DESCRIPTOR + frame))
+        return list(json.loads(bytes(descriptor))["sizes"]) if descriptor else []
+
+    def _read_local(self, source: str, key: str) -> tuple[bytes, str] | None:
+        frame, _, size = key.rpartition("__")
+        return _relay.get(self._client, source, key) if size in self._local_sizes(source, frame) else None
 
     def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         """Return the values of keys in the source's cluster for this node, with None for missing keys."""
@@ -399,8 +409,6 @@ class Data:
             return [found[0] if (found := _relay.get(self._client, source, key)) else None for key in keys]
         shared = self._shared(source, lambda memory, master: memory.get(master, keys)) or {}
         missing = [key for key in keys if key not in shared]
-        if not missing:
-            return [shared[key] for key in keys]
         route = self.route(source)
 
         def read(connection: Connection) -> list[bytes | memoryview | None]:
@@ -408,7 +416,10 @@ class Data:
             _raise_refusal(replies)
             return replies
 
-        values = {**shared, **dict(zip(missing, route.cluster.run(read), strict=True))}
+        values = {**shared, **dict(zip(missing, route.cluster.run(read) if missing else (), strict=True))}
+        for key in keys:
+            if values[key] is None and (found := self._read_local(source, key)):
+                values[key] = found[0]
         return [values[key] for key in keys]
 
     def _shared(self, source: str, ask: Callable[[Memory, Master], T]) -> T | None:
@@ -436,7 +447,7 @@ class Data:
             names |= {s for f in told["frames"] if f["frame"] == frame for s in f["sizes"]}
         else:
             known = self.route(source).cluster.run(lambda c: c.execute("SMEMBERS", f"framedb:sizes:{source}"))
-            names |= {s.decode() for s in known}
+            names |= {*(s.decode() for s in known), *self._local_sizes(source, frame)}
         return sorted(names, key=lambda s: (-math.prod(dimensions(s)), s))
 
     def close(self) -> None:
