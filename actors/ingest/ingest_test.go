@@ -225,7 +225,7 @@ func TestReceivedLevelGuarantees(t *testing.T) {
 	b.eventually("it is written", func() error { return b.has(frame(source, 1), "1") })
 }
 
-func TestCallEndsEarly(t *testing.T) {
+func TestIngestOutcomeIsUnknownAfterDeadline(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.SpillAfter = time.Hour })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}

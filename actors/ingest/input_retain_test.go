@@ -68,7 +68,7 @@ func TestAppendsAreStoredWithoutALease(t *testing.T) {
 	}
 }
 
-func TestAWriteAfterTheGracePeriodIsReported(t *testing.T) {
+func TestWriteAfterGracePeriodIsReported(t *testing.T) {
 	t.Parallel()
 	for _, after := range []AfterFile{AfterDelete, AfterMove} {
 		w, record := unseenRecorder(t, after)

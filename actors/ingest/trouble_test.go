@@ -351,7 +351,7 @@ func TestTagsAreIndependent(t *testing.T) {
 	}
 }
 
-func TestReplicated(t *testing.T) {
+func TestReplicatedLevelWaitsForReplica(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, func(c *Config) { c.ReplicaTimeout, c.SpillAfter = 5*time.Second, time.Hour })
 	pair := redistest.StartCluster(t, 2)
