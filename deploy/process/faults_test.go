@@ -45,7 +45,7 @@ func (b *bed) vacate(l net.Listener) {
 	})
 }
 
-func TestPortTakenMeanwhile(t *testing.T) {
+func TestPortTakenBeforeStartIsReported(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(2))
 	b.kill("alpha", members[1].Redis)
@@ -151,7 +151,7 @@ func TestInterruptedStart(t *testing.T) {
 	b.create("alpha", slow(2))
 }
 
-func TestHalfDoneCreate(t *testing.T) {
+func TestInterruptedCreateIsRemovable(t *testing.T) {
 	b := newBed(t)
 	b.create("alpha", slow(3))
 	b.killEverything("alpha")

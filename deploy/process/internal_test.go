@@ -66,9 +66,9 @@ func TestZombieWithThreadsIsNotGone(t *testing.T) {
 	}
 }
 
-// TestSentinelKeepsWhatItKnows reads a file as Sentinel 7.0 rewrites it and
+// TestSentinelConfigKeepsLearnedState reads a file as Sentinel 7.0 rewrites it and
 // writes ours from that.
-func TestSentinelKeepsWhatItKnows(t *testing.T) {
+func TestSentinelConfigKeepsLearnedState(t *testing.T) {
 	k, ok := parseSentinelState(`bind 127.0.0.1
 port 21350
 sentinel announce-ip "127.0.0.1"

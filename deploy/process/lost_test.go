@@ -205,7 +205,7 @@ func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
 	server.Wait() // the driver has reaped it
 }
 
-func TestLostSocketComesBackByARestart(t *testing.T) {
+func TestLostSocketIsRestoredByRestart(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(2))
 	b.do(members[0].Redis, "SET", "frame", "content")
@@ -252,7 +252,7 @@ func TestLostSocketComesBackByARestart(t *testing.T) {
 	}
 }
 
-func TestNoReplicaIsRestartedWithoutItsMaster(t *testing.T) {
+func TestReplicaIsNotRestartedWithoutMaster(t *testing.T) {
 	b := newBed(t)
 	members := b.create("alpha", slow(2))
 	b.kill("alpha", members[0].Redis)
@@ -269,7 +269,7 @@ func TestNoReplicaIsRestartedWithoutItsMaster(t *testing.T) {
 	}
 }
 
-func TestLostBackupComesBackByARestart(t *testing.T) {
+func TestLostBackupIsRestoredByRestart(t *testing.T) {
 	b := newBed(t)
 	s := slow(2)
 	s.Backup = true
