@@ -50,7 +50,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestLongestPartIsTruncated(t *testing.T) {
+func TestCutPartHandlesMaximumLength(t *testing.T) {
 	b := make([]byte, 300)
 	b[0] = 255
 	if part, rest, ok := cutPart(b); !ok || len(part) != 255 || len(rest) != 44 {
