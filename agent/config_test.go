@@ -191,7 +191,7 @@ func TestCheckPrintsEffectiveConfig(t *testing.T) {
 }
 
 // A standalone agent listens on loopback, regardless of the address it advertises.
-func TestListenAndAdvertiseAddresses(t *testing.T) {
+func TestAnnouncedAddressFollowsBindAddress(t *testing.T) {
 	for bind, want := range map[string]string{"127.0.0.1:0": "127.0.0.1:0", "10.0.0.7:5001": "10.0.0.7:0", ":5001": "10.0.0.7:0", "0.0.0.0:5001": "10.0.0.7:0"} {
 		if c := (Config{Advertise: "10.0.0.7"}); c.announced(bind) != want {
 			t.Errorf("on %s: %s, want %s", bind, c.announced(bind), want)

@@ -21,7 +21,7 @@ func recoverIn(t *testing.T, dir string, args ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestRecoveringAStoppedAgent(t *testing.T) {
+func TestRecoverStoppedAgent(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
 	p.up("--node-name", "n1")
