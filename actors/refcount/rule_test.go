@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 )
 
-func TestRuleSelectsUsableSizes(t *testing.T) {
+func TestSizesKeepsOnlyValidNames(t *testing.T) {
 	t.Parallel()
 	for metadata, want := range map[string]string{
 		``:                "[]",
