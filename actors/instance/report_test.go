@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func TestPhaseFollows(t *testing.T) {
+func TestPhaseFollowsObservation(t *testing.T) {
 	t.Parallel()
 	sick := func(in *Input) { in.Seen.Members[1].stop() }
 	for _, c := range []struct {
@@ -128,7 +128,7 @@ func TestObservedGeneration(t *testing.T) {
 	}
 }
 
-func TestDegradedReason(t *testing.T) {
+func TestBlameSetsDegradedReason(t *testing.T) {
 	t.Parallel()
 	failure := wire.Errorf(wire.CodeUnavailable, "redis-server is not installed")
 	r := MakePlan(*well(3)).Report

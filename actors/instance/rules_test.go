@@ -68,8 +68,8 @@ func spoil(t *rapid.T, m *Member, n int) {
 	}
 }
 
-// TestRules checks what must hold whatever is seen.
-func TestRules(t *testing.T) {
+// TestPlanInvariantsHold checks what must hold whatever is seen.
+func TestPlanInvariantsHold(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		in := anyInput(t)
