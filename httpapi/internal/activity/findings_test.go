@@ -36,7 +36,7 @@ func TestAbandonedGroupIsReported(t *testing.T) {
 	}
 }
 
-func TestUnreachableFindingRequiresRunningCluster(t *testing.T) {
+func TestUnreachableFindingRequiresReadyCluster(t *testing.T) {
 	a := Sample{Err: errors.New("connection refused")}
 	for phase, want := range map[wire.Phase]int{wire.PhaseCreating: 0, wire.PhaseReady: 1, wire.PhaseRemoving: 0} {
 		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, time.Now()); len(got) != want {
