@@ -163,7 +163,7 @@ func TestRevokedTokenKeepsOnlyItsLoans(t *testing.T) {
 	loan.End()
 }
 
-func TestLoweredTokenOffersNothing(t *testing.T) {
+func TestDowngradedTokenCannotOfferFrames(t *testing.T) {
 	t.Parallel()
 	f := newTokenFixture(t)
 	held := f.awaitView(0)
