@@ -273,8 +273,8 @@ func TestAppendAndDrainRunConcurrently(t *testing.T) {
 	closeIt(t, l)
 }
 
-// TestModel checks a log against a list, over restarts, crashes and rewinds.
-func TestModel(t *testing.T) {
+// TestLogMatchesModel checks a log against a list, over restarts, crashes and rewinds.
+func TestLogMatchesModel(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	run := 0
