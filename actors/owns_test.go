@@ -55,8 +55,8 @@ func TestChildActorIsBoundToEpoch(t *testing.T) {
 	}
 }
 
-// TestServing: programs use the tag's socket for all of its sources.
-func TestServing(t *testing.T) {
+// TestServingCoversTagSources: programs use the tag's socket for all of its sources.
+func TestServingCoversTagSources(t *testing.T) {
 	t.Parallel()
 	type spec struct {
 		name    wire.ClusterName

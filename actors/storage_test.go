@@ -283,8 +283,8 @@ func (s *sweeps) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 	return s.Sweep(ctx, id+" quickly")
 }
 
-// TestOwnersSweep has every FrameDB swept by its owner alone, every ten minutes.
-func TestOwnersSweep(t *testing.T) {
+// TestStorageIsSweptByOwner has every FrameDB swept by its owner alone, every ten minutes.
+func TestStorageIsSweptByOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, _ := pair(t)
 		s1, s2 := &sweeps{of: map[wire.FrameDBID]int{}}, &sweeps{of: map[wire.FrameDBID]int{}}
