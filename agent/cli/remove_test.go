@@ -6,7 +6,7 @@ import (
 )
 
 // End of input never confirms a deletion, and a script is never asked (issue 18).
-func TestConfirmation(t *testing.T) {
+func TestDeletionRequiresConfirmation(t *testing.T) {
 	t.Parallel()
 	for line, path := range map[string]string{
 		"cluster remove old": "/v1/clusters/old", "storage remove old": "/v1/storage/old", "node remove old": "/v1/nodes/old",
