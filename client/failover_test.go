@@ -46,7 +46,7 @@ func TestClientDiscoversAgentsFromOneAddress(t *testing.T) {
 	})
 }
 
-func TestDeadAddressesCostASecondAtMost(t *testing.T) {
+func TestDeadAddressesDelayAtMostOneSecond(t *testing.T) {
 	for name, state := range map[string]reach{"refused": refused, "lost": lost, "frozen": frozen} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -32,8 +32,8 @@ func TestViewsOfFramesInSharedMemory(t *testing.T) {
 	}
 }
 
-// TestFreshViewsAreNeverOld: the frame is written again before each call.
-func TestFreshViewsAreNeverOld(t *testing.T) {
+// TestFreshViewsAreNeverStale: the frame is written again before each call.
+func TestFreshViewsAreNeverStale(t *testing.T) {
 	t.Parallel()
 	s := newSharing(t, 256<<20)
 	db, key := s.open(), frame(1).Data("8x8")

@@ -164,7 +164,7 @@ func TestObjectsWhileAPasswordIsChanged(t *testing.T) {
 // "<agent's socket> <FrameDB ID>".
 const childOf = "FRAMEDB_TEST_OBJECTS_CHILD"
 
-// TestObjectsChild puts a large object, when TestKilledClients runs it.
+// TestObjectsChild puts a large object, when TestKilledClientLeavesPreviousObject runs it.
 func TestObjectsChild(t *testing.T) {
 	socket, id, found := strings.Cut(os.Getenv(childOf), " ")
 	if !found {
@@ -189,7 +189,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // A client killed during a put leaves the previous object intact and nothing else visible.
-func TestKilledClients(t *testing.T) {
+func TestKilledClientLeavesPreviousObject(t *testing.T) {
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
