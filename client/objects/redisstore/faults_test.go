@@ -119,7 +119,7 @@ func TestLostReplies(t *testing.T) {
 }
 
 // An unconfirmed change is reported as ErrOutcomeUnknown.
-func TestDeadRedis(t *testing.T) {
+func TestUnconfirmedChangeHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	store, proxy := through(t, s)
@@ -182,7 +182,7 @@ func firstPart(t *testing.T, s *redistest.Server) string {
 }
 
 // An idle upload expires. Its writer gets an error, and readers are unaffected.
-func TestDroppedUpload(t *testing.T) {
+func TestIdleUploadExpires(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	rdb := s.Client()
@@ -234,8 +234,8 @@ func TestDamagedValues(t *testing.T) {
 	}
 }
 
-// TestOtherTypes: a key that holds no string is no object, and is left alone.
-func TestOtherTypes(t *testing.T) {
+// TestNonStringKeysAreIgnored: a key that holds no string is no object, and is left alone.
+func TestNonStringKeysAreIgnored(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	rdb := s.Client()
@@ -260,7 +260,7 @@ func TestOtherTypes(t *testing.T) {
 }
 
 // A read never succeeds with a mix of versions when another program overwrites the value.
-func TestReadWhileOverwritten(t *testing.T) {
+func TestReadNeverMixesVersions(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	rdb := s.Client()

@@ -22,7 +22,7 @@ import (
 
 // A reader gets its whole version even if the object is replaced. Without readers, the old
 // version is freed.
-func TestReplacedWhileRead(t *testing.T) {
+func TestReaderKeepsReplacedVersion(t *testing.T) {
 	t.Parallel()
 	rdb := redistest.Start(t).Client()
 	store := storeAt(t, rdb, redisstore.Config{PartSize: partSize})
@@ -126,9 +126,9 @@ func errIf(bad bool) error {
 	return nil
 }
 
-// TestDeletedWhileReadFromAFullRedis: a full Redis still deletes, and its readers
+// TestReaderKeepsObjectDeletedFromFullRedis: a full Redis still deletes, and its readers
 // read on.
-func TestDeletedWhileReadFromAFullRedis(t *testing.T) {
+func TestReaderKeepsObjectDeletedFromFullRedis(t *testing.T) {
 	t.Parallel()
 	rdb := redistest.Start(t, "--maxmemory", "40mb").Client()
 	store := storeAt(t, rdb, redisstore.Config{})
