@@ -243,7 +243,7 @@ func TestSmallestPacket(t *testing.T) {
 }
 
 // The packet limit is lowered after Open.
-func TestPacketLowered(t *testing.T) {
+func TestPacketLimitLoweredAfterOpen(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	dsn := s.Database()
