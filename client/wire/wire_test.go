@@ -65,8 +65,8 @@ func TestNamesKeepTheirRules(t *testing.T) {
 	}
 }
 
-// TestShapesOfNames compares the name checks with equivalent regular expressions.
-func TestShapesOfNames(t *testing.T) {
+// TestNameChecksMatchRegexps compares the name checks with equivalent regular expressions.
+func TestNameChecksMatchRegexps(t *testing.T) {
 	t.Parallel()
 	shapes := map[*regexp.Regexp]func(s string) validator{
 		regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`):                                   func(s string) validator { return wire.ClusterName(s) },
