@@ -237,7 +237,7 @@ func field(err error) string {
 	return ""
 }
 
-func TestLinesKeepTheirLevel(t *testing.T) {
+func TestLogLinesKeepTheirLevel(t *testing.T) {
 	for line, want := range map[string]slog.Level{
 		"[DEBUG] memberlist: Stream connection": slog.LevelDebug,
 		"[INFO] memberlist: Suspect b":          slog.LevelDebug,
