@@ -58,7 +58,7 @@ func TestDriverOnlyConnects(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestInvalidSpecIsRefused(t *testing.T) {
 	t.Parallel()
 	d := external.New()
 	own := specOf("db:1")
