@@ -142,7 +142,7 @@ func TestMasterIsFoundWithoutSentinels(t *testing.T) {
 	b.expect(b.send("PING"), "+PONG")
 }
 
-func TestLookUpsFollowTheFile(t *testing.T) {
+func TestLookupsFollowFile(t *testing.T) {
 	t.Parallel()
 	b := newBed(t)
 	b.configure("another password", b.redis.Endpoint)
