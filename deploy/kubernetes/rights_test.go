@@ -123,7 +123,7 @@ func without(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
 }
 
-func TestRefusedNamesWhatIsMissing(t *testing.T) {
+func TestForbiddenErrorNamesMissingRights(t *testing.T) {
 	api := fake.NewClientset()
 	api.PrependReactor("create", "selfsubjectaccessreviews", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		review := a.(clienttesting.CreateAction).GetObject().(*authorizationv1.SelfSubjectAccessReview).DeepCopy()
