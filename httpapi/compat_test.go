@@ -232,7 +232,7 @@ func TestStoreFailures(t *testing.T) {
 	}
 }
 
-func TestPanicsAreAnswered(t *testing.T) {
+func TestPanicsReturnErrorResponse(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = func(*store, state.Command) { panic("the store fell over") }
 	r := a.post("/cluster/createCluster", endpoints()[0].body).want(t, 500)

@@ -256,7 +256,7 @@ func TestFramesAreReadWithinTheBudget(t *testing.T) {
 }
 
 // Lists of frames, each of which looks at every key, do not queue up in Redis.
-func TestListsOfFramesAreBounded(t *testing.T) {
+func TestFrameListingsAreBounded(t *testing.T) {
 	t.Parallel()
 	a, c := withRedis(t, 1)
 	a.get("/v1/frames/cam").want(t, 200) // opens the data path

@@ -218,7 +218,7 @@ func TestBlockingQueriesEnd(t *testing.T) {
 }
 
 // The wait continues until the cluster is both ready and at the new generation.
-func TestWaitsAreForThisGeneration(t *testing.T) {
+func TestWaitsRequireCurrentGeneration(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *api, _ func() net.Conn) {
 		says := func(phase wire.Phase, generation uint64) {
 			row, _ := a.store.View().Cluster("c")

@@ -58,7 +58,7 @@ func TestClusterCreationContinuesAfterWaitTimeout(t *testing.T) {
 
 // Creating returns as soon as the owner says that the cluster is ready, and
 // removing as soon as it is gone.
-func TestWaitsEndWhenTheWorkIsDone(t *testing.T) {
+func TestWaitsEndOnCompletion(t *testing.T) {
 	a := newAPI(t)
 	a.store.applied = nil
 	done := make(chan answer)
@@ -379,7 +379,7 @@ func (l *lagging) View() *state.View {
 
 // An answer is never older than the change that it answers, also on a node
 // that is behind.
-func TestAnswersContainTheirChange(t *testing.T) {
+func TestResponsesIncludeTheirChange(t *testing.T) {
 	var behind *lagging
 	a := newAPI(t, func(cfg *httpapiConfig) {
 		behind = &lagging{store: cfg.Store.(*store)}
