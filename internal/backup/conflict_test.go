@@ -17,7 +17,7 @@ import (
 
 // A 409 for the head only asks for a retry. No other backup exists, so this one must
 // succeed.
-func TestConflictAtTheHead(t *testing.T) {
+func TestBackupRetriesHeadConflict(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	proxy := s3.Proxy()

@@ -11,7 +11,7 @@ import (
 )
 
 // Bytes that S3 returns damaged are never restored, and the error names the object.
-func TestWrongBytes(t *testing.T) {
+func TestRestoreRejectsCorruptBytes(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -74,7 +74,7 @@ func TestTruncatedPieceIsUploadedAgain(t *testing.T) {
 }
 
 // Damage anywhere in a manifest is detected, and a sweep then deletes nothing.
-func TestWrongManifest(t *testing.T) {
+func TestManifestDamageIsDetected(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -124,7 +124,7 @@ func TestWrongManifest(t *testing.T) {
 }
 
 // An unreadable object fails the backup, unless SkipDamaged is set.
-func TestDamagedSource(t *testing.T) {
+func TestBackupFailsOnDamagedSource(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

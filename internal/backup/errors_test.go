@@ -171,8 +171,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestRotation: keys are read for each request.
-func TestRotation(t *testing.T) {
+// TestKeysAreReadForEachRequest: keys are read for each request.
+func TestKeysAreReadForEachRequest(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -257,7 +257,7 @@ func TestFaults(t *testing.T) {
 }
 
 // A backup succeeds even if the response to writing its head is lost.
-func TestLostHead(t *testing.T) {
+func TestBackupSurvivesLostHeadResponse(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	proxy := s3.Proxy()

@@ -53,9 +53,9 @@ func TestBackupAcrossAFailover(t *testing.T) {
 	}
 }
 
-// TestRedisRestartsMeanwhile: it comes back at its address, with its data, in the
+// TestBackupAndRestoreSurviveRedisRestart: it comes back at its address, with its data, in the
 // middle of a backup and of a restore.
-func TestRedisRestartsMeanwhile(t *testing.T) {
+func TestBackupAndRestoreSurviveRedisRestart(t *testing.T) {
 	t.Parallel()
 	servers := redistest.StartCluster(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	c := frames.New(frames.Config{Password: redistest.Password}, "c1", servers.Members("c1"))

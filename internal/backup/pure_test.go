@@ -204,7 +204,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func TestSurplus(t *testing.T) {
+func TestSurplusSelectsBackupsToPrune(t *testing.T) {
 	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	all := []Summary{
 		{Name: "hand"}, {Name: "n3", Job: "n", Instant: at.Add(3)}, {Name: "n1", Job: "n", Instant: at.Add(1)},

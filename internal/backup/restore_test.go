@@ -95,8 +95,8 @@ func (b vanishing) Open(ctx context.Context, key objects.Key) (objects.Object, e
 	return b.Backend.Open(ctx, key)
 }
 
-// TestLostHeadOfAnother covers an existing head that another run wrote.
-func TestLostHeadOfAnother(t *testing.T) {
+// TestBackupWithHeadFromAnotherRun covers an existing head that another run wrote.
+func TestBackupWithHeadFromAnotherRun(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo, other := open(t, target(s3)), open(t, target(s3))

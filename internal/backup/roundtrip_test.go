@@ -91,7 +91,7 @@ func TestRoundTrips(t *testing.T) {
 }
 
 // A backup of Redis includes the strings that other programs wrote, but no other types.
-func TestForeign(t *testing.T) {
+func TestBackupIncludesForeignStrings(t *testing.T) {
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -231,8 +231,8 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// TestMemory: a transfer holds at most 32 MiB, however large the object.
-func TestMemory(t *testing.T) {
+// TestTransferMemoryIsBounded: a transfer holds at most 32 MiB, however large the object.
+func TestTransferMemoryIsBounded(t *testing.T) {
 	const size = 128 << 20
 	s3 := startS3(t)
 	repo := open(t, target(s3))
