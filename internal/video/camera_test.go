@@ -129,7 +129,7 @@ func TestCameraKeepsRateAndTimeAcrossNetworkPause(t *testing.T) {
 	}
 }
 
-func TestCameraNamesWhatToCorrect(t *testing.T) {
+func TestCameraErrorsNameRemedy(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, login)
 	watch(t, server.URL(), "admin:s3cret-wrong", Camera{}).await(CauseLogin)
