@@ -85,8 +85,8 @@ func TestRaftErrorsAreTranslated(t *testing.T) {
 	}
 }
 
-// TestProposalsWaitForTheirTurn fills all slots behind a log that stands still.
-func TestProposalsWaitForTheirTurn(t *testing.T) {
+// TestProposalsWaitForFreeSlot fills all slots behind a log that stands still.
+func TestProposalsWaitForFreeSlot(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
 	s := opened(t, ctx, testConfig(t.TempDir()))

@@ -117,7 +117,7 @@ func TestNextVoterChange(t *testing.T) {
 
 // From any state, the changes terminate, never lose a live majority, and end with the best
 // possible fault tolerance.
-func TestVotersSettle(t *testing.T) {
+func TestVoterChangesConverge(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		e := electorate{Leader: "a0", Max: rapid.SampledFrom([]int{1, 3, 5, 7}).Draw(t, "max"), Times: quick()}
