@@ -234,7 +234,7 @@ func TestCorruptByteIsDetectedOrHarmless(t *testing.T) {
 }
 
 // After a crash, damage is tolerated only in the last write.
-func TestDamageBeforeTheEndIsNoTornWrite(t *testing.T) {
+func TestDamageIsToleratedOnlyInLastWrite(t *testing.T) {
 	l, dir := newLog(t)
 	defer l.Close()
 	add(t, l, 1, "first")
