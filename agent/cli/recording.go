@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) recordingCommand() *cobra.Command {
-	cmd := group("recording", "List, get and replay what a source has recorded", a.recordingList(), a.recordingGet())
+	cmd := group("recording", "List, get and replay what a source has recorded", a.recordingList(), a.recordingGet(), a.recordingReplay())
 	cmd.Long = `List, get and replay what a source has recorded. framedb ingestion set --record starts a
 recording. These commands look in all persistent instances.
 

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video"
+)
+
+func (a *app) recordingReplay() *cobra.Command {
+	var period periodFlags
+	var run runFlags
+	var into wire.SourceID
+	cmd := &cobra.Command{
+		Use:   "replay SOURCE --source NAME --from TIME",
+		Short: "Write a period of a recording to another source, at the pace of its groups",
+		Long: `Write the frames of a period to another source, with their original times. This is a run, like
+that of a video file: the awaited groups get every frame, and then its end. Gaps are skipped and printed.
+
+Recorded frames keep their meta, and their bytes unless other sizes or pixels are needed.`,
+		Example:           "  framedb recording replay gate --from 10:00 --to 10:05 --source again --wait-for detector",
+		ValidArgsFunction: a.completeSources(nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			if into == "" || string(into) == args[0] {
+				return usagef(s.cmd, "give --source with another source than %s, which gets the frames", args[0])
+			}
+			opts, err := s.videoOptions(ctx, into, run)
+			if err != nil {
+				return err
+			}
+			if !s.cmd.Flags().Changed("pixels") {
+				opts.Pixels = "" // recorded frames stay as they are
+			}
+			p, found, err := period.findWhole(ctx, s, args[0], true)
+			if err != nil {
+				return err
+			}
+			reader, err := s.openRecording(ctx, &found)
+			if err != nil {
+				return err
+			}
+			return s.writeRun(ctx, into, run, func(w *runWriter) error {
+				w.begin(args[0])
+				return reader.Replay(ctx, found.Segments, p, opts, w.send)
+			})
+		}),
+	}
+	period.add(cmd)
+	run.add(cmd)
+	cmd.Flags().StringVar((*string)(&into), "source", "", "the source that gets the frames; it needs consumer groups")
+	must(cmd.RegisterFlagCompletionFunc("source", a.offer(-1, sourceNames, nil)))
+	return cmd
+}
+
+// openRecording fails before a run begins if an instance or ffmpeg is missing.
+func (s *session) openRecording(ctx context.Context, found *wire.Recording) (*recording.Reader, error) {
+	stores := map[wire.FrameDBID]*objects.Store{}
+	for _, r := range found.Ranges {
+		if _, err := video.Find(""); err != nil && r.Kind == wire.RecordedVideo {
+			return nil, err
+		}
+		if stores[r.Instance] == nil {
+			at, err := s.openObjects(ctx, r.Instance)
+			if err != nil {
+				return nil, err
+			}
+			stores[r.Instance] = at.Store
+		}
+	}
+	return &recording.Reader{Store: func(id wire.FrameDBID) *objects.Store { return stores[id] }}, nil
+}

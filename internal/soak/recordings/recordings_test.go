@@ -1,0 +1,277 @@
+package recordings
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/video"
+)
+
+func TestMain(m *testing.M) {
+	agenttest.RunCommand()
+	os.Exit(m.Run())
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// bed is an agent with the sources "gate" and "again", and the persistent instance "archive".
+type bed struct {
+	*testing.T
+	agent    *agenttest.Agent
+	database *mysqltest.Server
+	client   *client.Client
+}
+
+func newBed(t *testing.T, env ...string) *bed {
+	b := &bed{T: t, agent: agenttest.New(t, env...), database: mysqltest.Start(t)}
+	check(t, b.agent.Start())
+	check(t, b.agent.WaitReady())
+	var err error
+	b.client, err = client.New(client.Config{Addrs: []string{"unix://" + b.agent.Socket()}, AddrsOnly: true, RetryFor: polltest.Patience})
+	check(t, err)
+	t.Cleanup(func() { b.client.Close() })
+	b.must("cluster create c --node-tag node-1 --replicas 1 --quorum 1")
+	b.must("source map gate --groups")
+	b.must("source map again --groups")
+	b.must(fmt.Sprintf("storage create archive --node-tag node-1 --external %s:%d", b.database.Host, b.database.Port))
+	return b
+}
+
+// framedb runs a command, and returns its output and its exit code.
+func (b *bed) framedb(line string) (string, int) {
+	ctx, cancel := context.WithTimeout(b.Context(), polltest.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, b.agent.Binary, strings.Fields(line)...)
+	cmd.Env = append(agenttest.Environ(), client.EnvAddr+"=unix://"+b.agent.Socket())
+	out, _ := cmd.CombinedOutput()
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+func (b *bed) wants(code int, line, text string) {
+	b.Helper()
+	if out, got := b.framedb(line); got != code || !strings.Contains(out, text) {
+		b.Fatalf("framedb %s: exit code %d, want %d and %q:\n%s", line, got, code, text, out)
+	}
+}
+
+func (b *bed) must(line string) {
+	b.Helper()
+	b.wants(0, line, "")
+}
+
+func (b *bed) consume(source string, untilEnd bool) *client.Consumer {
+	c, err := b.client.Consume(b.Context(), client.Consume{Sources: []string{source}, Group: wire.GroupName(source), KeepLast: 1000, UntilEnd: untilEnd})
+	check(b.T, err)
+	b.Cleanup(func() { c.Close() })
+	return c
+}
+
+// shown is a frame's number and time.
+type shown struct {
+	number int
+	time   time.Time
+	meta   string
+}
+
+// take returns n frames, or those up to the end of a run.
+func (b *bed) take(c *client.Consumer, n int) (all []shown) {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(b.Context(), polltest.Patience)
+	defer cancel()
+	for len(all) < n {
+		got, err := c.Take(ctx, 1)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		check(b.T, err)
+		all = append(all, shown{videotest.Number(b, "128x72", got[0].Data), got[0].Time, string(got[0].Meta)})
+	}
+	return all
+}
+
+func between(from, to time.Time) string {
+	return fmt.Sprintf(" --from %s --to %s ", from.Format(time.RFC3339Nano), to.Format(time.RFC3339Nano))
+}
+
+// replay returns the frames that a group gets from a replay.
+func (b *bed) replay(period string) []shown {
+	b.Helper()
+	c := b.consume("again", true)
+	defer c.Close()
+	var command sync.WaitGroup
+	defer command.Wait()
+	command.Go(func() {
+		if out, code := b.framedb("recording replay gate --source again --wait-for again" + period); code != 0 {
+			b.Errorf("replay: exit code %d:\n%s", code, out)
+		}
+	})
+	return b.take(c, 1e6)
+}
+
+// get returns the numbers that the MP4 of a period shows.
+func (b *bed) get(period string) (numbers []int) {
+	b.Helper()
+	path := filepath.Join(b.TempDir(), "clip.mp4")
+	b.must("recording get gate" + period + path)
+	file, err := video.Probe(b.Context(), "", path)
+	check(b.T, err)
+	d, err := file.Decode(b.Context(), video.Options{})
+	check(b.T, err)
+	defer d.Close()
+	for f, err := d.Next(); err != io.EOF; f, err = d.Next() {
+		check(b.T, err)
+		numbers = append(numbers, videotest.Number(b, "128x72", f.Pictures[0].Data))
+	}
+	return numbers
+}
+
+func (b *bed) awaitRecorded(at time.Time) {
+	b.Helper()
+	polltest.Until(b, "the frame is recorded", func() error {
+		_, err := b.client.Recording(b.Context(), "gate", wire.Period{From: at, To: at.Add(time.Millisecond)}, false)
+		return err
+	})
+}
+
+// The instance is down while a group consumes the camera, and the agent is killed with an open segment.
+func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.database.Settle()
+	camera := videotest.NewCamera(t, videotest.Spec{Frames: 5000}, "")
+	consumer := b.consume("gate", false)
+	b.database.Kill()
+	b.must("ingestion set gate --fps 5 --record archive --camera " + camera.URL())
+	live := b.take(consumer, 65) // more than a segment
+	b.wants(5, "recording list gate", "not all persistent instances have answered")
+	b.agent.Kill()
+	b.database.Restart()
+	check(t, b.agent.Start())
+	check(t, b.agent.WaitReady())
+	first, last := live[5], live[60]
+	b.awaitRecorded(last.time)
+
+	period := between(first.time, last.time)
+	frames := b.replay(period)
+	for i, f := range frames {
+		if f.number != frames[0].number+i {
+			t.Fatalf("frame %d of the replay shows %d, and the first %d", i, f.number, frames[0].number)
+		}
+		if at := slices.IndexFunc(live, func(l shown) bool { return l.number == f.number }); at >= 0 && f.time.Sub(live[at].time).Abs() > 2*time.Second {
+			t.Errorf("picture %d was live at %v, and is replayed with %v", f.number, live[at].time, f.time)
+		}
+	}
+	// The offset of the camera's clock improves during a segment, by more on a busy machine.
+	if len(frames) < last.number-first.number-50 {
+		t.Fatalf("the replay has %d frames between %d and %d", len(frames), first.number, last.number)
+	}
+	numbers := b.get(period)
+	if keyframe := frames[0].number / 25 * 25; numbers[0] != keyframe && numbers[0] != frames[0].number-25 || numbers[len(numbers)-1] != frames[len(frames)-1].number || len(numbers) != numbers[len(numbers)-1]-numbers[0]+1 {
+		t.Errorf("the MP4 shows %v, and the replay %d to %d", numbers, frames[0].number, frames[len(frames)-1].number)
+	}
+
+	b.must("ingestion delete gate")
+	b.wants(0, "recording list gate", "video")
+	path := filepath.Join(t.TempDir(), "none.mp4")
+	b.wants(3, "recording get gate --from 2020-01-01 --to 2020-01-02 "+path, "the nearest one begins at")
+	if left, _ := os.ReadDir(filepath.Dir(path)); len(left) > 0 {
+		t.Errorf("%v is left", left)
+	}
+}
+
+func TestFramesAreRecordedByAGroup(t *testing.T) {
+	t.Parallel()
+	b := newBed(t)
+	b.wants(0, "ingestion set gate --target archive", "give only --record archive")
+	b.wants(0, "ingestion set unmapped --record archive", "framedb source map unmapped --groups")
+	b.must("ingestion set gate --record archive")
+	b.must("ingest --source gate --start 2026-01-31T10:00:00Z " + videotest.File(t, videotest.Spec{Frames: 300}))
+	b.agent.Kill() // the last frames are acknowledged, and their segment is open
+	check(t, b.agent.Start())
+	check(t, b.agent.WaitReady())
+	start := time.Date(2026, 1, 31, 10, 0, 0, 0, time.UTC)
+	b.awaitRecorded(start.Add(11900 * time.Millisecond))
+
+	period := between(start.Add(time.Second), start.Add(time.Minute))
+	frames, numbers := b.replay(period), b.get(period)
+	if len(frames) != 275 || len(numbers) != 275 {
+		t.Fatalf("the replay has %d frames and the MP4 %d, want 275", len(frames), len(numbers))
+	}
+	for i, f := range frames {
+		if n := 25 + i; f.number != n || numbers[i] != n || !f.time.Equal(start.Add(time.Duration(n)*40*time.Millisecond)) || !strings.Contains(f.meta, fmt.Sprintf(`"index":%d,`, n)) {
+			t.Fatalf("frame %d is replayed as %+v, and is %d in the MP4", n, f, numbers[i])
+		}
+	}
+	b.wants(0, "recording get gate"+period+os.DevNull, "skipping a gap of 48s")
+
+	// A damaged segment must not give a shorter video that looks whole.
+	found, err := b.client.Recording(t.Context(), "gate", wire.Period{}, true)
+	check(t, err)
+	store, err := b.client.Objects(t.Context(), "archive")
+	check(t, err)
+	info, err := store.Stat(t.Context(), objects.Key(found.Segments[len(found.Segments)-1].Key))
+	check(t, err)
+	_, err = store.Put(t.Context(), info.Key, bytes.NewReader([]byte("damaged")), objects.PutOptions{User: info.User})
+	check(t, err)
+	if err := b.client.RecordingMP4(t.Context(), "gate", wire.Period{From: start}, io.Discard); err == nil {
+		t.Error("a video with a damaged segment is sent without an error")
+	}
+
+	b.must("ingestion delete gate")
+	polltest.Until(t, "the group is removed", polltest.Holds(func() bool {
+		_, err := b.client.Group(t.Context(), "recording-gate")
+		return errors.Is(err, wire.ErrNotFound)
+	}))
+}
+
+// The source moves to a cluster that another agent owns.
+func TestRecordingFollowsTheOwner(t *testing.T) {
+	t.Parallel()
+	password := filepath.Join(t.TempDir(), "password")
+	check(t, os.WriteFile(password, []byte("recordings"), 0o600))
+	b := newBed(t, "FRAMEDB_PASSWORD_FILE="+password)
+	other := agenttest.New(t, "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_NODE_NAME=other", "FRAMEDB_NODE_TAG=node-2", "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+b.agent.Gossip())
+	check(t, other.Start())
+	check(t, other.WaitReady())
+	b.must("cluster create d --node-tag node-2 --replicas 1 --quorum 1")
+	b.must("ingestion set gate --record archive")
+	b.must("ingest --source gate --wait-for recording-gate --start 2026-01-31T10:00:00Z " + videotest.File(t, videotest.Spec{}))
+	b.must("source map gate --groups --node-tag node-2")
+	b.must("source unmap gate --node-tag node-1")
+	start := time.Date(2026, 1, 31, 10, 0, 0, 0, time.UTC)
+	b.awaitRecorded(start)
+	b.must("ingest --source gate --wait-for recording-gate --start 2026-01-31T10:00:02Z " + videotest.File(t, videotest.Spec{First: 50}))
+	if folders, _ := os.ReadDir(filepath.Join(other.Dir, "recorder")); len(folders) == 0 {
+		t.Error("the new owner does not record")
+	}
+	check(t, other.Stop()) // it uploads its open segment first
+	numbers := b.get(between(start, start.Add(time.Minute)))
+	for i, n := range numbers {
+		if n != i || len(numbers) != 100 {
+			t.Fatalf("the MP4 shows %v", numbers)
+		}
+	}
+}
