@@ -27,8 +27,9 @@ type Driver struct {
 	cfg   Config
 	name  wire.ClusterName
 	epoch uint64
-	seen  members        // the last observation
-	why   map[int]string // why the last Apply did not start a member
+	spec  wire.ClusterSpec // of the last Apply
+	seen  members          // the last observation
+	why   map[int]string   // why the last Apply did not start a member
 }
 
 // NewDriver returns the driver of a cluster that this node owns in the given epoch.
@@ -154,6 +155,7 @@ func (d *Driver) spare(row *wire.Cluster) (spare []wire.NodeName) {
 
 // Apply implements deploy.Driver. It also places the members, and moves them off draining nodes.
 func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.ClusterSpec) error {
+	d.spec = spec
 	row, failed, err := d.prepare(ctx, &spec)
 	if err != nil {
 		return err
@@ -213,12 +215,11 @@ func (d *Driver) unplaced(row *wire.Cluster, size int) error {
 
 // Restart implements deploy.Driver.
 func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
-	row, err := d.row(d.cfg.Store.View())
-	if err != nil {
-		return err
+	if d.spec.Replicas == 0 {
+		return wire.Errorf(wire.CodeNotFound, "the cluster of %s has to be applied first", id)
 	}
-	spec := row.ClusterSpec
-	if row, _, err = d.prepare(ctx, &spec); err != nil {
+	row, _, err := d.prepare(ctx, &d.spec)
+	if err != nil {
 		return err
 	}
 	m, master := d.seen.find(func(m *member) bool { return m.answers() && m.Member.ID == id }), d.seen.named()
@@ -228,7 +229,7 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	case m == master:
 		return wire.Errorf(wire.CodeConflict, "%s is not restarted: it is the master, make another one master first", id)
 	}
-	return d.order(ctx, row, &spec, map[int]deploy.Order{m.ordinal: {StopRedis: true, Redis: &deploy.Boot{ReplicaOf: new(master.redis())}}})
+	return d.order(ctx, row, &d.spec, map[int]deploy.Order{m.ordinal: {StopRedis: true, Redis: &deploy.Boot{ReplicaOf: new(master.redis())}}})
 }
 
 // Remove implements deploy.Driver. A node that does not answer removes its member when it sees
