@@ -73,6 +73,9 @@ func TestDemoSurvivesConsumerKill(t *testing.T) {
 	if err := errors.Join(err, r.Err()); err != nil {
 		t.Fatalf("%v: %+v", err, r)
 	}
+	if r.VideoFrames != 75 {
+		t.Errorf("%d frames of the video were checked, want 75", r.VideoFrames)
+	}
 	if again := r.Groups[0].Redelivered; again < 1 || r.Groups[1].Redelivered != 0 || r.RedisFaults != 0 {
 		t.Errorf("the killed consumer's frame was not redelivered to its group alone: %+v", r)
 	}
