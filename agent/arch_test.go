@@ -37,7 +37,7 @@ var layers = []struct {
 	{"internal/testkit", []string{"client", "httpapi", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
-	{"internal/bench", []string{"client"}, "it measures what a user's program sees"},
+	{"internal/bench", []string{"client", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "raftstore/state"}, "it gives clients the members that the store has"},
 	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},

@@ -2326,7 +2326,7 @@ components:
               trouble: {type: string, description: why the frames cannot be written}
         inputs:
           type: array
-          description: the queues, directories and cameras that this agent fetches frames from by itself
+          description: the queues, directories and cameras that this agent fetches frames from by itself. With `source`, its camera is listed wherever it runs
           items:
             type: object
             required: [source_id, refused]

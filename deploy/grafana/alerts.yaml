@@ -101,6 +101,13 @@ groups:
     annotations:
       summary: 'Frames cannot be fetched or stored at {{ $labels.instance }}.'
       runbook: docs/runbook.md#framedbingeststalled
+  - alert: FrameDBCameraDown
+    expr: framedb_ingest_cameras_down > 0 or rate(framedb_ingest_camera_dropped_frames_total[5m]) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Cameras are down or lose frames at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbcameradown
   - alert: FrameDBFilesSkipped
     expr: framedb_ingest_skipped_files > 0
     for: 30m

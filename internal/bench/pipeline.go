@@ -112,14 +112,19 @@ func (b *bench) worker(language string, r role) *exec.Cmd {
 	if language == "go" {
 		return child("worker", argument)
 	}
+	cmd := command(b.pythonProgram(), []string{filepath.Join(b.pythonDir, "bench.py"), argument})
+	cmd.Stderr = os.Stderr
+	return cmd
+}
+
+// pythonProgram returns a Python that has the peers.
+func (b *bench) pythonProgram() string {
 	if b.python == "" {
 		prepare := exec.CommandContext(b.ctx, "python3", filepath.Join(b.pythonDir, "check.py"), "bench")
 		prepare.Stderr = os.Stderr
 		b.python = strings.TrimSpace(string(must(prepare.Output())))
 	}
-	cmd := command(b.python, []string{filepath.Join(b.pythonDir, "bench.py"), argument})
-	cmd.Stderr = os.Stderr
-	return cmd
+	return b.python
 }
 
 func (p *pipeline) run(o order) (result outcome) {

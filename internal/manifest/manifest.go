@@ -60,6 +60,10 @@ type mapping struct {
 type ingestion struct {
 	Source wire.SourceID `json:"source_id"`
 	wire.IngestionSpec
+	// CameraFile holds the camera's URL and, on a second line, its login.
+	CameraFile string `json:"camera_file,omitempty"`
+
+	cameraErr error // why CameraFile is unusable
 }
 
 // Read decodes a manifest and reads the password files that it names, relative to dir.
@@ -75,6 +79,11 @@ func Read(text []byte, dir string) (*Manifest, error) {
 			s.password, s.passwordErr = readPassword(dir, s.PasswordFile)
 		}
 	}
+	for i := range m.Ingestions {
+		if in := &m.Ingestions[i]; in.CameraFile != "" {
+			in.cameraErr = in.readCameraFile(dir)
+		}
+	}
 	return m, nil
 }
 
@@ -85,6 +94,15 @@ func (m *Manifest) YAML() ([]byte, error) { return yamlfile.Encode(m) }
 const maxPasswordFile = 4 * wire.MaxPassword
 
 func readPassword(dir, path string) (string, error) {
+	password, err := readSecret(dir, path, "one password")
+	if err != nil {
+		return "", err
+	}
+	return password, wire.ValidatePassword(password)
+}
+
+// readSecret returns the text of a small file that should hold what.
+func readSecret(dir, path, what string) (string, error) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
 	}
@@ -92,8 +110,8 @@ func readPassword(dir, path string) (string, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return "", missingFile(path)
 	}
-	if err == nil && (!info.Mode().IsRegular() || info.Size() > maxPasswordFile) {
-		return "", fmt.Errorf("%q is not a file with one password", path)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > max(maxPasswordFile, 4<<10)) {
+		return "", fmt.Errorf("%q is not a file with %s", path, what)
 	}
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -101,9 +119,9 @@ func readPassword(dir, path string) (string, error) {
 	}
 	password := strings.TrimSuffix(string(text), "\n")
 	if password == "" { // the API would take it to mean the deployment's password
-		return "", fmt.Errorf("%q is empty: write the password into it", path)
+		return "", fmt.Errorf("%q is empty: write the secret into it", path)
 	}
-	return password, wire.ValidatePassword(password)
+	return password, nil
 }
 
 // missingFile is the path of a password file that does not exist.

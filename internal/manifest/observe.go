@@ -48,7 +48,7 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 		return nil, err
 	}
 	for _, in := range ingestions {
-		d.ingestions = append(d.ingestions, ingestion{in.Source, in.IngestionSpec})
+		d.ingestions = append(d.ingestions, ingestion{Source: in.Source, IngestionSpec: in.IngestionSpec})
 	}
 	groups, err := c.Groups(ctx, "")
 	if err != nil {
@@ -109,5 +109,5 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 		}
 		m.Storage = append(m.Storage, entry)
 	}
-	return m, notes
+	return m, append(notes, m.nameCameraFiles()...)
 }

@@ -79,10 +79,14 @@ func (p *planner) planIngestions() {
 			queue := *in.Queue
 			queue.Kind, in.Queue = wire.QueueList, &queue
 		}
-		if !p.check(e, inField("source_id", in.Source.Validate()), p.declare(e), in.Validate()) {
+		if !p.check(e, inField("source_id", in.Source.Validate()), p.declare(e)) {
 			continue
 		}
 		old, exists := live[in.Source]
+		if !p.checkCamera(e, in, old) || !p.check(e, in.Validate()) {
+			continue
+		}
+		in.CameraFile, in.cameraErr = "", nil
 		fields := changedFields(old, in)
 		p.check(e, p.checkReferences(in, len(fields) > 0))
 		put := func(ctx context.Context, c *client.Client) error {
@@ -100,6 +104,12 @@ func (p *planner) planIngestions() {
 func (p *planner) checkReferences(in ingestion, changed bool) error {
 	if in.Target != "" && !p.storage[in.Target] {
 		return invalid("target", "%q would not exist: add it to storage", in.Target)
+	}
+	if r := in.Record; r != nil && !p.storage[r.Instance] {
+		return invalid("record.instance", "%q would not exist: add it to storage", r.Instance)
+	}
+	if c := in.Camera; c != nil && c.Node != "" && changed && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Name == c.Node }) {
+		return invalid("camera.node", "node %q is unknown: see framedb node list", c.Node)
 	}
 	if d := in.Directory; d != nil && changed && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Name == d.Node }) {
 		return invalid("directory.node", "node %q is unknown: see framedb node list", d.Node)

@@ -22,7 +22,7 @@ func running() *Deployment {
 		clusters:   []wire.Cluster{{Name: "a", ClusterSpec: spec}, {Name: "leaving", ClusterSpec: spec, Status: wire.ClusterStatus{Phase: wire.PhaseRemoving}}},
 		storage:    []wire.PersistentInstance{{ID: "db", StorageSpec: normalizeStorage(wire.StorageSpec{NodeTag: "t"})}},
 		mappings:   []mapping{{"cam", "t", "a", json.RawMessage(`{"z":1,"groups":true}`)}},
-		ingestions: []ingestion{{"cam", wire.IngestionSpec{Target: "db"}}},
+		ingestions: []ingestion{{Source: "cam", IngestionSpec: wire.IngestionSpec{Target: "db"}}},
 		groups:     []wire.CreateGroup{{Name: "g", Sources: []string{"a*", "cam"}, KeepLast: 1}},
 	}
 }

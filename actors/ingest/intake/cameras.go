@@ -22,26 +22,6 @@ const (
 	confirmEvery = 500 * time.Millisecond
 )
 
-// cameraNode returns the node that runs a source's camera. The first node runs a camera whose
-// frames have no destination, so that somebody reports it.
-func cameraNode(v *state.View, row *wire.Ingestion) wire.NodeName {
-	if row.Camera.Node != "" {
-		return row.Camera.Node
-	}
-	if p, found := v.Persistent(row.Target); found {
-		return p.Status.Owner
-	}
-	if mappings := v.MappingsOf(row.Source); len(mappings) > 0 {
-		if c, found := v.Cluster(mappings[0].Cluster); found {
-			return c.Status.Owner
-		}
-	}
-	if nodes := v.Nodes(); len(nodes) > 0 {
-		return nodes[0].Name
-	}
-	return ""
-}
-
 func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	in := ingest.CameraInput{FFmpeg: i.cfg.FFmpeg, FPS: row.FPS, Pixels: row.Pixels, Pinned: row.Camera.Node != ""}
 	in.Address, _ = v.Camera(row.Source)

@@ -26,7 +26,7 @@ type input struct {
 
 // Fetch runs a Fetcher for each input of this node until ctx ends, and waits for them. A
 // queue belongs to the owner of its cluster, and a directory to the node that it names; for
-// cameras, see cameraNode. A Fetcher that panics is restarted after a pause.
+// cameras, see View.CameraNode. A Fetcher that panics is restarted after a pause.
 func (i *Intake) Fetch(ctx context.Context, service *ingest.Service) {
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -67,7 +67,7 @@ func (i *Intake) inputs(v *state.View) map[input]bool {
 				all[input{row.Source, ingest.Input{Kind: ingest.InputKind(q.Kind), Cluster: q.Cluster, Key: q.Key, Group: q.Group}}] = true
 			}
 		}
-		if row.Camera != nil && cameraNode(v, row) == i.cfg.Node {
+		if v.CameraNode(row) == i.cfg.Node {
 			all[input{row.Source, i.cameraInput(v, row)}] = true
 		}
 		if d := row.Directory; d != nil && d.Node == i.cfg.Node {

@@ -71,6 +71,11 @@ func (s *Service) Synchronize(c *gin.Context, adopt bool) ([]wire.ClusterName, e
 // passOn forwards a request to another agent on behalf of caller. It returns that agent's
 // error or ErrUnavailable.
 func (s *Service) passOn(caller *http.Request, to wire.NodeName, path string, body, answer any) error {
+	return s.forward(caller, to, http.MethodPost, path+"?local", body, answer)
+}
+
+// forward is like passOn for any method. The query of uri must prevent further forwarding.
+func (s *Service) forward(caller *http.Request, to wire.NodeName, method, uri string, body, answer any) error {
 	node, known := s.cfg.Store.View().Node(to)
 	if !known {
 		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is not registered", to)
@@ -84,7 +89,7 @@ func (s *Service) passOn(caller *http.Request, to wire.NodeName, path string, bo
 	if body == nil {
 		text = nil
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node.Address+path+"?local", bytes.NewReader(text))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+node.Address+uri, bytes.NewReader(text))
 	if err != nil {
 		return err
 	}

@@ -219,7 +219,9 @@ func (s *Service) IngestStatus(c *gin.Context) (web.Reply, error) {
 	if s.cfg.Ingest == nil {
 		return web.Reply{}, web.RetryableError(wire.CodeUnavailable, "ingestion is not available on this agent")
 	}
-	return web.OK(s.Status(source))
+	status := s.Status(source)
+	status.Inputs = append(status.Inputs, s.cfg.Control.RemoteCamera(c, source)...)
+	return web.OK(status)
 }
 
 // Status returns the state of ingestion on this agent. An empty source selects all sources.

@@ -35,7 +35,7 @@ func newBed(t *testing.T, agents int, binary string) *bed {
 	must(t, os.WriteFile(password, []byte("consumers"), 0o600))
 	var peers []string
 	for i := range agents {
-		a := agenttest.New(t, fmt.Sprint("FRAMEDB_NODE_NAME=node-", i), fmt.Sprint("FRAMEDB_NODE_TAG=tag-", i),
+		a := agenttest.New(t, fmt.Sprint("FRAMEDB_NODE_NAME=node-", i), fmt.Sprint("FRAMEDB_NODE_TAG=any,tag-", i),
 			fmt.Sprint("FRAMEDB_EXPECT=", agents), "FRAMEDB_PASSWORD_FILE="+password)
 		a.Binary = binary
 		b.agents, peers = append(b.agents, a), append(peers, a.Gossip())

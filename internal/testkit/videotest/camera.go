@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/bluenviron/gortsplib/v5"
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
 	"github.com/bluenviron/gortsplib/v5/pkg/description"
 	"github.com/bluenviron/gortsplib/v5/pkg/format"
+	"github.com/bluenviron/gortsplib/v5/pkg/format/rtph264"
 	"github.com/bluenviron/gortsplib/v5/pkg/liberrors"
 )
 
@@ -29,7 +29,7 @@ type Camera struct {
 	// Plays counts the clients that have started playing.
 	Plays atomic.Int64
 
-	t        testing.TB
+	t        T
 	login    string
 	address  string
 	rate     int
@@ -43,7 +43,7 @@ type Camera struct {
 
 // NewCamera starts a camera that lasts until the test ends. The default is a video of a minute.
 // login is "user:password", or empty.
-func NewCamera(t testing.TB, s Spec, login string) *Camera {
+func NewCamera(t T, s Spec, login string) *Camera {
 	c := &Camera{t: t, login: login, address: "127.0.0.1:0", captured: map[int]time.Time{}, stop: func() {}}
 	t.Cleanup(func() { c.stop() })
 	c.Reboot(s)
@@ -92,7 +92,9 @@ func (c *Camera) Reboot(s Spec) {
 	c.stream = stream
 	done := make(chan struct{})
 	var playing sync.WaitGroup
-	playing.Go(func() { c.play(done, stream, h264, s.First) })
+	encoder, err := h264.CreateEncoder()
+	c.check(err)
+	playing.Go(func() { c.play(done, stream, encoder, s.First) })
 	c.stop = sync.OnceFunc(func() {
 		close(done)
 		playing.Wait()
@@ -108,12 +110,7 @@ func (c *Camera) check(err error) {
 	}
 }
 
-func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, h264 *format.H264, first int) {
-	encoder, err := h264.CreateEncoder()
-	if err != nil {
-		c.t.Error(err)
-		return
-	}
+func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, encoder *rtph264.Encoder, first int) {
 	start, interval := time.Now(), time.Second/time.Duration(c.rate)
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()

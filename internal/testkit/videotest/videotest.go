@@ -14,6 +14,14 @@ import (
 	"testing"
 )
 
+// T is the part of testing.TB that a benchmark program must provide.
+type T interface {
+	Helper()
+	Fatal(...any)
+	TempDir() string
+	Cleanup(func())
+}
+
 // Spec describes a video. The defaults are 50 frames of 128x72 at 25 fps, as H.264 in "video.mp4",
 // with one keyframe a second.
 type Spec struct {
@@ -52,7 +60,7 @@ func (s Spec) encode(path string) error {
 }
 
 // File generates a video in a temporary directory, and returns its path.
-func File(t testing.TB, s Spec) string {
+func File(t T, s Spec) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), cmp.Or(s.Name, "video.mp4"))
 	if err := s.encode(path); err != nil {

@@ -1,0 +1,60 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// nameCameraFiles makes the exported cameras name files for their secrets, and returns notes.
+func (m *Manifest) nameCameraFiles() (notes []string) {
+	for i := range m.Ingestions {
+		if in := &m.Ingestions[i]; in.Camera != nil {
+			in.CameraFile = "secrets/" + url.PathEscape(string(in.Source)) + ".camera"
+			notes = append(notes, fmt.Sprintf("ingestion %s: its camera's URL and login are not exported: write them into %s, each on a line", in.Source, in.CameraFile))
+		}
+	}
+	return notes
+}
+
+// readCameraFile replaces the camera's URL and login with those of its file.
+func (in *ingestion) readCameraFile(dir string) error {
+	if in.Camera == nil {
+		return errors.New("it needs a camera")
+	}
+	text, err := readSecret(dir, in.CameraFile, "a camera's URL and login")
+	if err != nil {
+		return err
+	}
+	camera := wire.IngestCamera{Node: in.Camera.Node}
+	camera.URL, camera.Login, _ = strings.Cut(text, "\n")
+	address, err := camera.Address()
+	if err != nil {
+		return err
+	}
+	if in.Camera.URL != "" && in.Camera.URL != address.String() {
+		return fmt.Errorf("it names %s: give that as camera.url, or omit that field", address)
+	}
+	in.Camera = &camera
+	return nil
+}
+
+// checkCamera reports whether the camera can be set, given the source's current settings.
+func (p *planner) checkCamera(e entry, in, old ingestion) bool {
+	stored := in.Camera != nil && old.Camera != nil && in.Camera.URL == old.Camera.URL
+	if _, missing := errors.AsType[missingFile](in.cameraErr); missing && stored {
+		p.note(e, invalid("camera_file", "%v; the URL and the login stay as they are", in.cameraErr))
+	} else if !p.check(e, inField("camera_file", in.cameraErr)) {
+		return false
+	}
+	if in.Camera == nil || stored {
+		return true
+	}
+	if address, err := in.Camera.Address(); err == nil && address.IsMasked() {
+		return p.check(e, invalid("camera.url", "%s stands for a stored URL, but the source has none for that host: name a camera_file with the whole URL", address))
+	}
+	return true
+}

@@ -1,0 +1,92 @@
+package consumers
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/soaktest"
+	"github.com/framedb/framedb/internal/testkit/videotest"
+)
+
+// networkCamera is the source "gate" in a cluster that each of three agents may own.
+type networkCamera struct {
+	*bed
+	t      *testing.T
+	api    *client.Client
+	server *videotest.Camera
+	last   int // the number of the latest picture
+}
+
+func newNetworkCamera(t *testing.T) *networkCamera {
+	c := &networkCamera{bed: newBed(t, 3, agenttest.Binary()), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
+	c.api = c.connect(t, "node-0:80", "node-1:80", "node-2:80")
+	_, err := c.api.CreateCluster(t.Context(), wire.CreateCluster{Name: "any", ClusterSpec: wire.ClusterSpec{NodeTag: "any", Replicas: 1, Quorum: 1}}, polltest.Patience)
+	must(t, err)
+	_, err = c.api.CreateMapping(t.Context(), "gate", wire.CreateMapping{NodeTag: "any", Metadata: []byte(`{"groups":true,"sizes":["64x36"]}`)})
+	must(t, err)
+	return c
+}
+
+func (c *networkCamera) set(node wire.NodeName) {
+	polltest.Until(c.t, "all agents know each other's versions", func() error {
+		_, err := c.api.PutIngestion(c.t.Context(), "gate", wire.IngestionSpec{Camera: &wire.IngestCamera{URL: c.server.URL(), Node: node}})
+		return err
+	})
+}
+
+// awaitFrames waits until the camera streams on another node than former, and returns that node.
+// It checks that no picture comes twice.
+func (c *networkCamera) awaitFrames(former wire.NodeName) (node wire.NodeName) {
+	must(c.t, polltest.TryEvery(200*time.Millisecond, 3*time.Minute, func() error {
+		st, err := c.api.IngestStatus(c.t.Context(), "gate")
+		if err != nil || len(st.Inputs) != 1 || st.Inputs[0].Camera.State != wire.CameraStreaming || st.Inputs[0].Camera.Node == former || st.Inputs[0].Trouble != "" {
+			return fmt.Errorf("the inputs are %+v: %v", st.Inputs, err)
+		}
+		node = st.Inputs[0].Camera.Node
+		return nil
+	}))
+	ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Minute)
+	defer cancel()
+	since := time.Now()
+	consumer, err := c.api.Consume(ctx, client.Consume{Sources: []string{"gate"}, Group: "viewer", KeepLast: 1000})
+	must(c.t, err)
+	defer consumer.Close()
+	for f, err := range consumer.All() {
+		must(c.t, err)
+		n := videotest.Number(c.t, "64x36", f.Data)
+		if n <= c.last && f.Deliveries == 1 {
+			c.t.Fatalf("picture %d comes after %d", n, c.last)
+		}
+		if c.last = n; f.Time.After(since.Add(time.Second)) {
+			break
+		}
+	}
+	return node
+}
+
+func TestCameraFollowsItsPinAndItsOwner(t *testing.T) {
+	t.Parallel()
+	c := newNetworkCamera(t)
+	cluster, err := c.api.Cluster(t.Context(), "any")
+	must(t, err)
+	owner, pin := cluster.Status.Owner, wire.NodeName("node-1")
+	if pin == owner {
+		pin = "node-2"
+	}
+	if c.set(pin); c.awaitFrames("") != pin {
+		t.Fatalf("it does not run on %s", pin)
+	}
+	if c.set(""); c.awaitFrames(pin) != owner {
+		t.Fatalf("it does not run on %s, which owns its cluster", owner)
+	}
+	if soaktest.Length(t) > 0 { // a takeover begins only after half a minute
+		c.agents[owner[len(owner)-1]-'0'].Kill()
+		c.awaitFrames(owner)
+	}
+}
