@@ -70,7 +70,7 @@ func checkAlerts(t *testing.T, metrics string) {
 	if err := errors.Join(errRules, errBook, yaml.Unmarshal(text, &file)); err != nil {
 		t.Fatal(err)
 	}
-	metrics += "# TYPE framedb_tls_certificate_expires_seconds gauge" // only with TLS
+	metrics += "# TYPE framedb_tls_certificate_expires_seconds gauge\n# TYPE framedb_redis_tls_certificate_expires_seconds gauge" // only with TLS
 	rules := file.Groups[0].Rules
 	if n := strings.Count(string(runbook), "\n## FrameDB"); n != len(rules) {
 		t.Errorf("%d runbook entries for %d alerts", n, len(rules))

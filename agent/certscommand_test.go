@@ -57,5 +57,5 @@ func TestCertsRefusesBadInput(t *testing.T) {
 	if err := errors.Join(runCerts(dir, "a"), os.Remove(filepath.Join(dir, "ca.key"))); err != nil {
 		t.Fatal(err)
 	}
-	refused(3, "b")
+	refused(5, "b")
 }

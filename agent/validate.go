@@ -95,7 +95,10 @@ func (c *Config) checkTLS() (wrong []error) {
 		wrong = append(wrong, wire.InField("tls_optional", wire.Errorf(wire.CodeInvalidArgument,
 			"requires TLS: give tls_cert_file, tls_key_file and tls_ca_file, or leave it out")))
 	}
-	return append(wrong, c.checkRedisTLS())
+	if err := c.checkRedisTLS(); err != nil {
+		wrong = append(wrong, err)
+	}
+	return wrong
 }
 
 // asInvalid gives CodeInvalidArgument to an error without a code.

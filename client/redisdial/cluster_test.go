@@ -273,3 +273,17 @@ func TestRenewalReachesEveryServer(t *testing.T) {
 		t.Errorf("with another authority: %v", err)
 	}
 }
+
+func TestSwitchAcrossNodes(t *testing.T) {
+	t.Parallel()
+	d := deploy(t, 3, wire.ClusterSpec{Replicas: 3, Quorum: 2, AcrossNodes: true, DownAfter: 10_000})
+	d.awaitState(wire.TLSOff)
+	w := d.write()
+	w.verify()
+	d.setTLS(true)
+	d.awaitState(wire.TLSOn)
+	w.verify()
+	d.failOver()
+	d.awaitState(wire.TLSOn)
+	w.verify()
+}
