@@ -27,6 +27,7 @@ type frame struct {
 	missing   bool
 	formatted bool        // the key has an expiry time, which may record a format
 	block     arena.Block // empty if there was no room
+	owner     *frame      // of block, if that is a writer's buffer; it is pinned
 	size      int
 	mark      int64     // 0 if it is not known
 	expires   time.Time // when it stops being served; zero for never
@@ -81,8 +82,7 @@ func (s *Store) unpinLocked(f *frame) {
 // pins of readers that may still use their views.
 func (s *Store) freeLocked(f *frame) {
 	if f.pins == 0 && f.block.Size() > 0 && !s.closed {
-		s.arena.Free(f.block)
-		f.block = arena.Block{}
+		s.freeBlockLocked(f)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache/arena"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 )
@@ -108,8 +107,8 @@ func (s *Store) discard(reserved []reservation) (awaited []*frame) {
 	defer s.unlock()
 	for _, r := range reserved {
 		f := r.frame
-		s.arena.Free(f.block)
-		f.block, f.offered = arena.Block{}, false
+		s.freeBlockLocked(f)
+		f.offered = false
 		if f.pins > 1 {
 			awaited = append(awaited, f)
 		} else {

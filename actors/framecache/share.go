@@ -51,7 +51,9 @@ func (s *Server) Offer(cluster wire.ClusterName, pairs []frames.Pair, format str
 		o.reserved = reserved
 	}
 	for _, r := range reserved {
-		copy(r.into, data[r.value].Value)
+		if value := data[r.value].Value; !s.store.adopt(r.frame, value) {
+			copy(r.into, value)
+		}
 	}
 	return o
 }
@@ -88,3 +90,6 @@ func (o *Offered) Commit(mark int64) {
 	}
 	o.local, o.reserved = nil, nil
 }
+
+// Pending reports whether Commit needs the frame's mark.
+func (o *Offered) Pending() bool { return o.local != nil || len(o.reserved) > 0 }

@@ -64,8 +64,9 @@ type Store struct {
 	recent    recent                        // unpinned frames, which can be evicted
 	locals    locals
 	grown     chan struct{} // closed when the next segment is made; nil if none is being made
-	shrinking bool          // shrink runs
-	peak      int64         // most bytes in use since the last shrinkOnce
+	buffers   buffers
+	shrinking bool  // shrink runs
+	peak      int64 // most bytes in use since the last shrinkOnce
 	closed    bool
 }
 

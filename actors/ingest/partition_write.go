@@ -249,7 +249,7 @@ func (l *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored,
 		opts.Replicas = 0
 	}
 	start := time.Now()
-	stored, err := target.Destination.Store(ctx, partition, opts)
+	stored, err := storeShared(ctx, &target, partition, opts, batch[0].noSpool)
 	l.service.metrics.wrote(len(batch), bytes, time.Since(start), err)
 	if err == nil {
 		l.frames.Add(int64(len(batch)))

@@ -1,12 +1,55 @@
 package ingest
 
-import "github.com/framedb/framedb/client/wire"
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+)
 
 // Sharer is a Destination that hands frames to local consumers in shared memory.
 type Sharer interface {
 	// Buffer returns n bytes of that memory for one size of a source's frame, or nil. Store need
 	// not copy a value that fills them. They stay valid until release is called.
 	Buffer(source wire.SourceID, size string, n int) (b []byte, release func())
+	// Offer puts a frame into that memory before it is stored, and may replace its Pairs. commit
+	// must follow with the frame's mark, or 0 if it has none. full reports that the frame's
+	// source is local and its share of the memory is used up.
+	Offer(f *frames.LaneFrame) (commit func(mark int64), full bool)
+}
+
+// fullPause is the RetryAfter of frames that wait for shared memory.
+const fullPause = 50 * time.Millisecond
+
+// storeShared stores a batch, and offers its frames to the consumers of this node. They get
+// an offered frame only under the mark that its own write has produced, so a failed write, a
+// duplicate or a failover cannot give them other bytes than Redis would.
+//
+// With pause, a batch whose first frame finds the memory full fails instead of going to Redis.
+func storeShared(ctx context.Context, t *Target, lane frames.Lane, opts frames.PutOptions, pause bool) (stored []frames.Stored, err error) {
+	to, shares := t.Destination.(Sharer)
+	if !shares || !t.Groups || opts.Replicas > 0 { // replicas need the pixels of a local source too
+		return t.Destination.Store(ctx, lane, opts)
+	}
+	commits := make([]func(int64), 0, len(lane.Frames))
+	defer func() {
+		for i, commit := range commits {
+			if err == nil {
+				commit(stored[i].Mark)
+			} else {
+				commit(0)
+			}
+		}
+	}()
+	for i := range lane.Frames {
+		commit, full := to.Offer(&lane.Frames[i])
+		commits = append(commits, commit)
+		if full && pause && i == 0 {
+			return nil, wire.InField("shared_memory", overloaded(fullPause, "the frames of local sources fill the shared memory; retry later"))
+		}
+	}
+	return t.Destination.Store(ctx, lane, opts)
 }
 
 // Reserve admits n bytes for one size of a frame, without waiting, and returns them like

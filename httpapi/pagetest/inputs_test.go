@@ -52,7 +52,8 @@ func TestInputsAreShown(t *testing.T) {
 		off.Addr().String()+"/... --camera-login-file login.txt --fps 5")
 	b.goTo("gate")
 	b.shows(".input dd", "rtsp://"+off.Addr().String()+"/...")
-	b.until("the camera is down", "visible('.head .state')[0].textContent.startsWith('camera down: ')")
+	b.shows(".head .state", "camera down: unreachable")
+	b.shows(".input dd", "edge-1")
 	if b.eval("document.documentElement.outerHTML.includes('secret')") == true {
 		t.Error("the page shows a secret of the camera")
 	}

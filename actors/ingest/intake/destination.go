@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
@@ -75,9 +76,26 @@ func restarting() error {
 type clusterDestination struct {
 	*destination
 	messenger ingest.Messenger
+	cluster   wire.ClusterName
+	memory    *framecache.Server // may be nil
 }
 
-var _ ingest.Messenger = (*clusterDestination)(nil)
+var (
+	_ ingest.Messenger = (*clusterDestination)(nil)
+	_ ingest.Sharer    = (*clusterDestination)(nil)
+)
+
+// Buffer implements ingest.Sharer.
+func (d *clusterDestination) Buffer(source wire.SourceID, size string, n int) ([]byte, func()) {
+	return d.memory.Buffer(d.cluster, source, size, n)
+}
+
+// Offer implements ingest.Sharer.
+func (d *clusterDestination) Offer(f *frames.LaneFrame) (commit func(mark int64), full bool) {
+	o := d.memory.Offer(d.cluster, f.Pairs, f.Format)
+	f.Pairs, f.WantMark = o.Pairs, o.Pending()
+	return o.Commit, o.Full
+}
 
 // Publish implements ingest.Messenger.
 func (d *clusterDestination) Publish(ctx context.Context, channel string, message []byte) error {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
@@ -16,6 +17,7 @@ import (
 type destinations struct {
 	objects func(wire.FrameDBID) *objects.Store
 	groups  Groups
+	memory  *framecache.Server
 	changed chan struct{} // signals that a destination was added or removed
 
 	mu       sync.Mutex
@@ -29,7 +31,7 @@ type destinations struct {
 
 func newDestinations(cfg Config) *destinations {
 	ds := &destinations{
-		objects: cfg.Objects, groups: cfg.Groups, changed: make(chan struct{}, 1),
+		objects: cfg.Objects, groups: cfg.Groups, memory: cfg.Memory, changed: make(chan struct{}, 1),
 		clusters: map[wire.ClusterName]*clusterDestination{}, storage: map[wire.FrameDBID]*destination{},
 	}
 	ds.pool = clusterpool.New(frames.Config{Password: cfg.Password, Sentinels: cfg.Sentinels, Logger: cfg.Logger}, ds.forgetLocked)
@@ -54,7 +56,7 @@ func (ds *destinations) clusterLocked(v *state.View, name wire.ClusterName) (*cl
 	}
 	d := ds.clusters[name]
 	if d == nil {
-		d = &clusterDestination{newDestination(func() ingest.Destination { return newClusterWriter(c, ds.groups) }), ingest.NewMemory(c)}
+		d = &clusterDestination{newDestination(func() ingest.Destination { return newClusterWriter(c, ds.groups) }), ingest.NewMemory(c), name, ds.memory}
 		ds.clusters[name] = d
 		ds.signal()
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
@@ -21,6 +22,8 @@ type Config struct {
 	// View returns the latest state.
 	View      func() *state.View
 	Sentinels *sentinel.Client
+	// Memory gets the frames that the consumers of this node read; nil for none.
+	Memory *framecache.Server
 	// Objects returns the object store of a persistent instance.
 	Objects func(wire.FrameDBID) *objects.Store
 	Groups  Groups // nil for none
