@@ -16,8 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/yaml"
+	"go.yaml.in/yaml/v3"
 )
 
 const chart = "../helm/framedb"
@@ -49,7 +48,7 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 		want := objectsOf(t, output(t, os.Getenv("E2E_BINARY"), strings.Fields("deploy render --namespace "+c.namespace+" "+c.kustomize)...))
 		got := objectsOf(t, output(t, "helm", strings.Fields("template framedb "+chart+" --namespace "+c.namespace+" "+c.helm)...))
 		delete(want, "Namespace /"+c.namespace) // Helm needs it before it installs a chart
-		unstructured.RemoveNestedField(got["Namespace /framedb-storage"], "metadata", "annotations")
+		delete(got["Namespace /framedb-storage"]["metadata"].(map[string]any), "annotations")
 		if names := slices.Sorted(maps.Keys(got)); len(names) == 0 || !slices.Equal(names, slices.Sorted(maps.Keys(want))) {
 			t.Fatalf("Helm %s renders %v, kustomize %v", c.helm, names, slices.Sorted(maps.Keys(want)))
 		}
@@ -65,16 +64,17 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 func objectsOf(t *testing.T, text []byte) map[string]map[string]any {
 	t.Helper()
 	all := map[string]map[string]any{}
-	for documents := yaml.NewYAMLToJSONDecoder(bytes.NewReader(text)); ; {
-		var o unstructured.Unstructured
-		if err := documents.Decode(&o.Object); errors.Is(err, io.EOF) {
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var o map[string]any
+		if err := documents.Decode(&o); errors.Is(err, io.EOF) {
 			return all
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if o.Object != nil {
-			sortByName(o.Object)
-			all[fmt.Sprintf("%s %s/%s", o.GetKind(), o.GetNamespace(), o.GetName())] = o.Object
+		if metadata, ok := o["metadata"].(map[string]any); ok {
+			sortByName(o)
+			in, _ := metadata["namespace"].(string)
+			all[fmt.Sprintf("%s %s/%s", o["kind"], in, metadata["name"])] = o
 		}
 	}
 }

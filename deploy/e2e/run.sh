@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the agent and the tests, makes an image of the agent, and runs the tests in a lab of three nodes.
-# run.sh [go test flags], such as -run TestFailover or -v. E2E_SHELL=1 gives a shell in the lab instead.
+# run.sh [go test flags], such as -run TestFaults or -v. E2E_SHELL=1 gives a shell in the lab instead.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=../..
