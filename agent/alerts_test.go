@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestLostFramesAreReportedAndAlerted(t *testing.T) {
@@ -31,14 +33,28 @@ func TestLostFramesAreReportedAndAlerted(t *testing.T) {
 		return nil
 	})
 
-	p.term() // a restart of the agent alone loses nothing
+	storedLoss := func() string {
+		_, cluster := p.call(http.MethodGet, "/v1/clusters/c", "")
+		status, _ := cluster["status"].(map[string]any)
+		loss, _ := status["data_loss"].(map[string]any)
+		at, _ := loss["at"].(string)
+		return at
+	}
+	var first string
+	eventually(t, polltest.Holds(func() bool { first = storedLoss(); return first != "" }))
+
+	p.term() // a restart of the agent alone keeps the report, and is no further loss
 	p.up()
 	reconcile()
-	p.awaitStatus(0, " ready ")
+	p.awaitStatus(6, " ready ", "cluster c restarted empty", "when it was last seen")
+	if now := storedLoss(); now != first {
+		t.Errorf("the loss at %s became one at %s", first, now)
+	}
 
 	p.kill() // a reboot
 	p.stopRedis()
 	p.up()
+	eventually(t, polltest.Holds(func() bool { return storedLoss() != first }))
 	p.awaitStatus(6, "cluster c restarted empty")
 	checkAlerts(t, p.metrics())
 }
