@@ -2473,7 +2473,7 @@ components:
             max_memory_default: {type: boolean, description: 'max_memory was chosen by FrameDB, as none was given'}
             max_memory_policy: {enum: ['', noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random, volatile-ttl]}
             down_after_ms: {type: integer, description: '100 to 3600000, 0 is the default, 60000, or 5000 with across_nodes'}
-            failover_timeout_ms: {type: integer, description: '1000 to 3600000, 0 is the default, 18000'}
+            failover_timeout_ms: {type: integer, description: '1000 to 3600000, 0 is the default: 18000, or 4000 across nodes'}
             parallel_syncs: {type: integer, description: '1 to 100, 0 is the default, 1'}
             kubernetes: {$ref: '#/components/schemas/KubernetesSpec'}
           settings: {type: object, additionalProperties: {type: string, maxLength: 64}, description: 'parameters of redis.conf that all members have, such as {"hz": "20"}; a refusal lists those that may be set'}

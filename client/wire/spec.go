@@ -60,7 +60,8 @@ type ClusterSpec struct {
 	// DownAfter is how long a member must be unreachable before a Sentinel considers it down,
 	// in milliseconds; default 60000, or 5000 with AcrossNodes.
 	DownAfter int64 `json:"down_after_ms"`
-	// FailoverTimeout is Sentinel's failover-timeout in milliseconds; default 18000.
+	// FailoverTimeout is Sentinel's failover-timeout in milliseconds; default 18000, or 4000
+	// with AcrossNodes.
 	FailoverTimeout int64 `json:"failover_timeout_ms"`
 	// ParallelSyncs is how many replicas copy from a new master at once; default 1.
 	ParallelSyncs int `json:"parallel_syncs"`
@@ -197,6 +198,9 @@ func (s *ClusterSpec) ApplyDefaults() {
 	}
 	if s.FailoverTimeout == 0 {
 		s.FailoverTimeout = 18_000
+		if s.AcrossNodes {
+			s.FailoverTimeout = 4000 // Sentinel repeats a tied election after twice this time
+		}
 	}
 	if s.ParallelSyncs == 0 {
 		s.ParallelSyncs = 1
