@@ -176,7 +176,7 @@ func TestStorageActorCrashIsIsolated(t *testing.T) {
 		if s := b.store.disk("corpus").Status; !strings.Contains(s.Reason, "its storage actor crashed") {
 			t.Errorf("it is %+v", s)
 		}
-		if wrong := b.Degraded(); len(wrong) != 1 || !strings.HasPrefix(wrong[0], "persistent FrameDB corpus: its storage actor crashed") {
+		if wrong := b.Degraded(); len(wrong) != 1 || !strings.HasPrefix(wrong[0], "persistent instance corpus: its storage actor crashed") {
 			t.Errorf("degraded: %q", wrong)
 		}
 		if s := b.store.disk("other").Status; s.Phase != wire.PhaseReady {

@@ -38,11 +38,11 @@ func TestActorNamesIdentifyPartAndItem(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]string{
 		"$1": "",
-		"$1/ingest@$2/" + job.Name(crashlog.Ingest, state.Item{Storage: "a.b"}) + "$3": `persistent FrameDB "a.b" ingest`,
+		"$1/ingest@$2/" + job.Name(crashlog.Ingest, state.Item{Storage: "a.b"}) + "$3": `persistent instance "a.b" ingest`,
 		"$1/" + actorName(state.Item{Cluster: "alpha"}, 7):                             `cluster "alpha" instance`,
 		"$1/" + actorName(state.Item{Cluster: "a-b"}, 7) + "/keeper@$12":               `cluster "a-b" keeper`,
-		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):                             `persistent FrameDB "alpha" storage`,
-		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/sweeper@$1":             `persistent FrameDB "disk" sweeper`,
+		"$1/" + actorName(state.Item{Storage: "alpha"}, 7):                             `persistent instance "alpha" storage`,
+		"$1/" + actorName(state.Item{Storage: "disk"}, 17) + "/sweeper@$1":             `persistent instance "disk" sweeper`,
 	} {
 		part, item := job.Identify(actor.NewPID("here", id))
 		ok := item != state.Item{}

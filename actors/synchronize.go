@@ -223,7 +223,7 @@ func (a *Actors) Degraded() []string {
 		if rec, ok := a.records.getStorage(row.ID); ok {
 			untold = rec.Untold()
 		}
-		add(fmt.Sprintf("persistent FrameDB %s", row.ID), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, untold)
+		add(fmt.Sprintf("persistent instance %s", row.ID), state.Item{Storage: row.ID}, row.Status.Phase, row.Status.Reason, untold)
 	}
 	slices.Sort(wrong)
 	return wrong

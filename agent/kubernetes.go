@@ -81,7 +81,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	a.driver, a.storage, a.kube = driver, storage, driver
-	a.life.started("driver of persistent FrameDBs", storage.Close)
+	a.life.started("driver of persistent instances", storage.Close)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("socket directory", func() error { return driver.Run(ctx) })
 	a.life.started("kubernetes driver", func(stop context.Context) error {

@@ -61,8 +61,8 @@ func (h healthMetrics) collectFrameDBs(out gauges) {
 	}
 	out.set("framedb_clusters_degraded", "Degraded clusters in the deployment.", clusters)
 	out.set("framedb_cluster_members_missing", "Redis members in the deployment that are not ready.", members)
-	out.set("framedb_storage_degraded", "Degraded persistent FrameDBs in the deployment.", storage)
-	out.set("framedb_storage_backups_failing", "Persistent FrameDBs whose latest scheduled backup failed or is incomplete.", backups)
+	out.set("framedb_storage_degraded", "Degraded persistent instances in the deployment.", storage)
+	out.set("framedb_storage_backups_failing", "Persistent instances whose latest scheduled backup failed or is incomplete.", backups)
 	lost := prometheus.NewDesc("framedb_cluster_data_lost_timestamp_seconds", "When a cluster of this agent last restarted or was recreated empty.", []string{"cluster"}, nil)
 	for name, loss := range h.actors.DataLosses() {
 		out <- prometheus.MustNewConstMetric(lost, prometheus.GaugeValue, float64(loss.At.Unix()), string(name))

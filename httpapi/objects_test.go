@@ -21,7 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// withObjects is an API with the persistent FrameDB "corpus", which a MariaDB
+// withObjects is an API with the persistent instance "corpus", which a MariaDB
 // holds.
 func withObjects(t *testing.T) *api {
 	t.Helper()

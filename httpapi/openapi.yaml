@@ -32,7 +32,7 @@ security: [{}, {token: []}]
 tags:
 - {name: clusters, description: in-memory FrameDB clusters}
 - {name: instances, description: FrameDB IDs and how to reach them}
-- {name: storage, description: persistent FrameDBs}
+- {name: storage, description: persistent instances}
 - {name: ingestions, description: ingestion settings of sources}
 - {name: ingest, description: frame ingestion}
 - {name: sources, description: mappings from sources to clusters}
@@ -679,7 +679,7 @@ paths:
       summary: List the persistent instances, sorted by ID
       responses:
         '200':
-          description: persistent FrameDBs
+          description: persistent instances
           content:
             application/json:
               schema:
@@ -888,7 +888,7 @@ paths:
       parameters: *blocking
       responses:
         '200':
-          description: persistent FrameDBs
+          description: persistent instances
           headers: *indexed
           content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/PersistentInstance'}}}}
         default: *failure

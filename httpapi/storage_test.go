@@ -265,7 +265,7 @@ func ptr[T any](v T) *T { return &v }
 // Problems of local instances come from the actors, the others from the store. Each
 // appears once.
 func TestDegradedStorageIsReported(t *testing.T) {
-	const want = "persistent FrameDB disk-1: the disk is full"
+	const want = "persistent instance disk-1: the disk is full"
 	for node, actorsSay := range map[wire.NodeName][]string{"n1": {want}, "n2": {}} {
 		a := newAPI(t, func(cfg *httpapiConfig) { cfg.Node = node }).populate()
 		a.actors.degraded = actorsSay

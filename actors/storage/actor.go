@@ -25,7 +25,7 @@ type Storage struct {
 func New(cfg Config) *Storage {
 	w := worker{cfg: cfg, now: time.Now}
 	return &Storage{cfg: cfg, loop: round.New(round.Config[struct{}]{
-		Context: cfg.Context, Jobs: cfg.Jobs, Begin: cfg.Begin, What: fmt.Sprintf("persistent FrameDB %q", cfg.ID), Record: cfg.Record.Record,
+		Context: cfg.Context, Jobs: cfg.Jobs, Begin: cfg.Begin, What: fmt.Sprintf("persistent instance %q", cfg.ID), Record: cfg.Record.Record,
 		Pauses: cfg.Timing.Pauses(), Observe: cfg.Observer.Round, Logger: cfg.Logger,
 		Do: func(ctx context.Context) (none struct{}, _ round.Outcome) {
 			w.ctx = ctx // no race: the record's turn allows only one round at a time

@@ -93,10 +93,10 @@ func (w *worker) mayAct(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if !w.cfg.Lease.Stands() {
-		return wire.Errorf(wire.CodeUnavailable, "cannot confirm that this node still owns the persistent FrameDB")
+		return wire.Errorf(wire.CodeUnavailable, "cannot confirm that this node still owns the persistent instance")
 	}
 	if _, _, ok := w.owned(w.cfg.Store.View()); !ok {
-		return wire.Errorf(wire.CodeConflict, "this node does not own the persistent FrameDB in epoch %d any more", w.cfg.Epoch)
+		return wire.Errorf(wire.CodeConflict, "this node does not own the persistent instance in epoch %d any more", w.cfg.Epoch)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (w *worker) store(ctx context.Context, in *Input, s wire.StorageStatus) err
 		return nil
 	}
 	if old.Phase != s.Phase || old.Reason != s.Reason {
-		w.cfg.Logger.Info("persistent FrameDB is "+string(s.Phase), "framedb_id", w.cfg.ID, "reason", s.Reason)
+		w.cfg.Logger.Info("persistent instance is "+string(s.Phase), "framedb_id", w.cfg.ID, "reason", s.Reason)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -126,7 +126,7 @@ func (s *session) printStatus(st *statusReport, term uint64, addr string, now ti
 		s.storageTable(worstFirst(st.Storage, storageUrgency))
 		s.noteMore(len(st.Storage), "framedb storage list")
 	}
-	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent FrameDB"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
+	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
 	s.printFindings("NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
 		s.printFindings("DEGRADED", degraded)

@@ -150,7 +150,7 @@ func TestIngestionIsSent(t *testing.T) {
 		t.Errorf("nothing was said: %s", got)
 	}
 	f.on("PUT /v1/ingestions/cam-1", func(w http.ResponseWriter, r *http.Request) {
-		failure(wire.InField("target", wire.Errorf(wire.CodeNotFound, "persistent FrameDB %q is unknown", "x")))(w, r)
+		failure(wire.InField("target", wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown", "x")))(w, r)
 	})
 	if _, o := sent(t, f, "", "ingestion", "set", "cam-1", "--target", "x"); o.code != exitNotFound || !strings.Contains(o.stderr, "--target: ") {
 		t.Errorf("exit %d: %s", o.code, o.stderr)

@@ -249,9 +249,9 @@ func (r *report) operator(f *facts) {
 	case k.operatorMissing == "":
 		r.ok(CheckOperator, "TiDB Operator v2 is installed")
 	case needs:
-		r.wrong(CheckOperator, "install TiDB Operator v2", "persistent FrameDBs need TiDB Operator: %s", k.operatorMissing)
+		r.wrong(CheckOperator, "install TiDB Operator v2", "persistent instances need TiDB Operator: %s", k.operatorMissing)
 	default:
-		r.ok(CheckOperator, "TiDB Operator is not installed; only persistent FrameDBs need it")
+		r.ok(CheckOperator, "TiDB Operator is not installed; only persistent instances need it")
 	}
 }
 
@@ -282,7 +282,7 @@ func (r *report) passed(f *facts) {
 		{CheckLabels, "every tag that is needed is carried by a live node"},
 		{CheckGroups, "no consumer group is stuck, abandoned or skipping frames"},
 		{CheckFailover, "change a master with framedb cluster failover NAME; SENTINEL FAILOVER can lose writes and gets NOPERM once all agents are upgraded"},
-		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.Count(len(s.Storage), "persistent FrameDB") + ", nothing is degraded"},
+		{CheckFrameDBs, findings.Count(len(s.Clusters), "cluster") + " and " + findings.Count(len(s.Storage), "persistent instance") + ", nothing is degraded"},
 	} {
 		if r.clean(c.check) {
 			r.ok(c.check, "%s", c.what)

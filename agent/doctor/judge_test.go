@@ -109,7 +109,7 @@ func TestJudge(t *testing.T) {
 		{"no tag for storage", func(f *facts) {
 			f.kube.operatorMissing = ""
 			f.status.Storage = []wire.PersistentInstance{{ID: "archive", StorageSpec: wire.StorageSpec{NodeTag: "node-8"}}}
-		}, CheckLabels, Wrong, "persistent FrameDB archive"},
+		}, CheckLabels, Wrong, "persistent instance archive"},
 		{"a label without an agent", func(f *facts) {
 			f.kube.nodes = append(f.kube.nodes, kubernetes.Node{Name: "n4", Labels: map[string]string{"framedb": "fast"}})
 		}, CheckLabels, Wrong, "node n4 has the label framedb=fast, but no agent"},
@@ -138,7 +138,7 @@ func TestJudge(t *testing.T) {
 		}, CheckFrameDBs, Wrong, "counts twice"},
 		{"a right is missing", func(f *facts) { f.kube.refused = []string{"may not list pods (x)"} }, CheckRights, Wrong, "the agent may not list pods"},
 		{"a certificate that is nobody's", func(f *facts) { f.tls.err = refused }, CheckTLS, Wrong, "refused"},
-		{"no operator, none needed", func(f *facts) { f.kube.operatorMissing = "unknown" }, CheckOperator, OK, "only persistent FrameDBs"},
+		{"no operator, none needed", func(f *facts) { f.kube.operatorMissing = "unknown" }, CheckOperator, OK, "only persistent instances"},
 		{"no operator", func(f *facts) {
 			f.kube.operatorMissing = "unknown"
 			f.status.Storage = []wire.PersistentInstance{{StorageSpec: wire.StorageSpec{NodeTag: "node-1"}}}

@@ -18,7 +18,7 @@ import (
 //	{"keys": {"ref__P__n": [1, ["8x8"]], …}}
 //
 // The token is optional. Omitting the sizes deletes all sizes. The last two forms are the
-// input and output of decr_batch_keys in the original FrameDB client.
+// input and output of decr_batch_keys in the first FrameDB client.
 //
 // Errors: ErrInvalidArgument, ErrTooLarge, or an error with CodeMalformed. Field names the
 // invalid part.

@@ -194,7 +194,7 @@ func (c *Cluster) SetAside(ctx context.Context, q Queue, e Entry, reason error) 
 	return reply == int64(1), err
 }
 
-// Clients of the original FrameDB LPUSH key names to this list to request deletion after a
+// Clients of the first FrameDB LPUSH key names to this list to request deletion after a
 // count has reached zero.
 const (
 	DeleteQueue   = "del_queue"

@@ -74,7 +74,7 @@ local function dead(key)
   if n > 0 then return 'the frame is still referenced' end
 end
 
--- delete deletes the keys named in a list. Clients of the original FrameDB queue them
+-- delete deletes the keys named in a list. Clients of the first FrameDB queue them
 -- after lowering the count themselves. ARGV: database, key, limit. Returns the numbers of
 -- entries taken, keys deleted and entries rejected.
 local function delete(keys, args)

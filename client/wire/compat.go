@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// This file defines the types that the original FrameDB uses in both REST responses and
+// This file defines the types that the first FrameDB uses in both REST responses and
 // pub/sub messages. Existing clients depend on the exact field names.
 
 // NodeEntry holds the addresses of a source's cluster on one node tag. It appears in
@@ -55,7 +55,7 @@ func (e NodeEntry) Via(c *Cluster) NodeEntry {
 	return e
 }
 
-// NeverSet is the metadata that clients of the original FrameDB expect for a mapping
+// NeverSet is the metadata that clients of the first FrameDB expect for a mapping
 // without metadata.
 var NeverSet = json.RawMessage(`{"empty":true}`)
 
@@ -96,7 +96,7 @@ const (
 )
 
 // Back-pressure commands, which pause and resume writers. In their default mode, writers
-// of the original FrameDB stop listening when they receive one.
+// of the first FrameDB stop listening when they receive one.
 const (
 	CommandWaitOnTag RoutingCommand = "bp_on"        // on the node tag of the payload
 	CommandGoOnOnTag RoutingCommand = "bp_off"       //

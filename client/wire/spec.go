@@ -184,7 +184,7 @@ func set[T any](to *T, from *T) {
 	}
 }
 
-// ApplyDefaults sets zero fields to their defaults, which match the original FrameDB.
+// ApplyDefaults sets zero fields to their defaults, which match the first FrameDB.
 // Replicas, Quorum and NodeTag have no default.
 func (s *ClusterSpec) ApplyDefaults() {
 	if s.MaxMemoryPolicy == "" {

@@ -220,7 +220,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 		gone(namespace, "redis-data-"+name+"-redis-node-7")
 		must(t, "-n", namespace, "get", "persistentvolumeclaim", "somebodys")
 	})
-	t.Run("of a persistent FrameDB", func(t *testing.T) {
+	t.Run("of a persistent instance", func(t *testing.T) {
 		const id = "left"
 		must(t, "apply", "--server-side", "-f", crds)
 		must(t, "wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")

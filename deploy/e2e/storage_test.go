@@ -30,7 +30,7 @@ const storageNamespace = "framedb-storage"
 // their folder, or else small ones that stand in for them.
 var crds = cmp.Or(os.Getenv("FRAMEDB_TEST_TIDB_CRDS"), "../kubernetes/testdata/tidb-operator.yaml")
 
-// storage is a persistent FrameDB as the v1 API shows it.
+// storage is a persistent instance as the v1 API shows it.
 type storage struct {
 	Generation uint64
 	Status     struct {
@@ -202,7 +202,7 @@ endpoints: [{addresses: [%[4]s], conditions: {ready: true}}]
 	t.Cleanup(func() { kubectl("-n", storageNamespace, "delete", "endpointslice", service+"-test") })
 }
 
-// ofStorage lists the objects of a persistent FrameDB.
+// ofStorage lists the objects of a persistent instance.
 func ofStorage(t *testing.T, id string) []string {
 	t.Helper()
 	return strings.Fields(inStorage(t, "get", "clusters.core.pingcap.com,pdgroups,tikvgroups,tidbgroups,secrets,configmaps,services,persistentvolumeclaims",

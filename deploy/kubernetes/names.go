@@ -19,7 +19,7 @@ const (
 const manager = "framedb"
 
 // Labels and annotations. The labels release, app and role also match objects that the
-// original FrameDB created. tagLabel also holds the tag of a Kubernetes node.
+// first FrameDB created. tagLabel also holds the tag of a Kubernetes node.
 const (
 	releaseLabel = "release"
 	appLabel     = "app"

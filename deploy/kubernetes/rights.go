@@ -47,9 +47,9 @@ func Rights() []Right {
 	}
 	for _, k := range tidbKinds {
 		at := k.resource()
-		all = append(all, Right{StorageNamespace, at.Group, at.Resource, read, "persistent FrameDBs"})
+		all = append(all, Right{StorageNamespace, at.Group, at.Resource, read, "persistent instances"})
 	}
-	return append(all, Right{StorageNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of the volumes of persistent FrameDBs"})
+	return append(all, Right{StorageNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of the volumes of persistent instances"})
 }
 
 // Refused returns one sentence for each permission that the client lacks. own is the

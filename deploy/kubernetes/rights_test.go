@@ -135,7 +135,7 @@ func TestForbiddenErrorNamesMissingRights(t *testing.T) {
 	got, err := Refused(t.Context(), fakeClient{api}, "ns", "st")
 	want := []string{
 		"may not get, patch statefulsets.apps in ns (members of clusters)",
-		"may not get, list, watch, create, patch, delete tikvgroups.core.pingcap.com in st (persistent FrameDBs)",
+		"may not get, list, watch, create, patch, delete tikvgroups.core.pingcap.com in st (persistent instances)",
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)

@@ -74,7 +74,7 @@ func (t *TiDB) reconcile(ctx context.Context, k *tidbCache, design *TiDBDesign) 
 	k.applied = ""
 	marks, err := t.applyAll(ctx, &s, objects)
 	if err != nil {
-		return s, t.storageError("apply persistent FrameDB "+string(design.ID), err)
+		return s, t.storageError("apply persistent instance "+string(design.ID), err)
 	}
 	k.applied, k.marks = print, marks
 	return s, nil

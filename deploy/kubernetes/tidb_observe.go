@@ -62,7 +62,7 @@ func (t *TiDB) ask(ctx context.Context, id wire.FrameDBID) (s tidbView, foreign 
 		switch {
 		case apierrors.IsNotFound(err):
 		case err != nil:
-			return tidbView{}, nil, apiError(fmt.Sprintf("get the %s of persistent FrameDB %s", k, id), err)
+			return tidbView{}, nil, apiError(fmt.Sprintf("get the %s of persistent instance %s", k, id), err)
 		case ours(o, id):
 			s.objects[k] = o
 		default:

@@ -65,7 +65,7 @@ func (t *TiDB) delete(ctx context.Context, id wire.FrameDBID, k kind, uid types.
 		PropagationPolicy: &background, Preconditions: &metav1.Preconditions{UID: &uid},
 	})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return apiError(fmt.Sprintf("remove the %s of persistent FrameDB %s", k, id), err)
+		return apiError(fmt.Sprintf("remove the %s of persistent instance %s", k, id), err)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds 
 				break
 			}
 			if err != nil {
-				return apiError(fmt.Sprintf("check whether the %s of persistent FrameDB %s is gone", k, id), err)
+				return apiError(fmt.Sprintf("check whether the %s of persistent instance %s is gone", k, id), err)
 			}
 			select {
 			case <-time.After(removePollEvery):
@@ -100,7 +100,7 @@ func (t *TiDB) removeVolumes(ctx context.Context, id wire.FrameDBID) error {
 	claims := t.cfg.Dynamic.Resource(claimResource).Namespace(t.cfg.Namespace)
 	list, err := claims.List(ctx, metav1.ListOptions{LabelSelector: storageLabel + "=" + string(id)})
 	if err != nil {
-		return apiError("list the volumes of persistent FrameDB "+string(id), err)
+		return apiError("list the volumes of persistent instance "+string(id), err)
 	}
 	for i := range list.Items {
 		name := list.Items[i].GetName()

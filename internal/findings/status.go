@@ -21,7 +21,7 @@ func OfStatus(s *wire.Status, own []string) []wire.Finding {
 }
 
 // OfOwner converts an owner's problem reports to findings with subjects and remedies. Each
-// sentence begins with "cluster NAME: " or "persistent FrameDB ID: ".
+// sentence begins with "cluster NAME: " or "persistent instance ID: ".
 func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 	var list []wire.Finding
 	for _, what := range sentences {
@@ -33,7 +33,7 @@ func OfOwner(owner wire.NodeName, sentences []string) []wire.Finding {
 		if name, ok := strings.CutPrefix(subject, "cluster "); ok {
 			f.Cluster, f.Command = wire.ClusterName(name), "framedb cluster info "+name
 			f.Remedy = cmp.Or(RedisRemedy(what), f.Remedy)
-		} else if id, ok := strings.CutPrefix(subject, "persistent FrameDB "); ok {
+		} else if id, ok := strings.CutPrefix(subject, "persistent instance "); ok {
 			f.Storage, f.Command = wire.FrameDBID(id), "framedb storage info "+id
 		}
 		list = append(list, f)
@@ -60,7 +60,7 @@ func stored(s *wire.Status) (list []wire.Finding) {
 	}
 	for _, p := range s.Storage {
 		if p.Status.Owner != s.Node && p.Status.Phase == wire.PhaseDegraded {
-			list = append(list, OfOwner(p.Status.Owner, []string{fmt.Sprintf("persistent FrameDB %s: %s", p.ID, p.Status.Reason)})...)
+			list = append(list, OfOwner(p.Status.Owner, []string{fmt.Sprintf("persistent instance %s: %s", p.ID, p.Status.Reason)})...)
 		}
 	}
 	return list
@@ -108,7 +108,7 @@ func versions(s *wire.Status) []wire.Finding {
 func missingTags(s *wire.Status) (list []wire.Finding) {
 	needed := map[wire.NodeTag]string{}
 	for _, p := range s.Storage {
-		needed[p.NodeTag] = "persistent FrameDB " + string(p.ID)
+		needed[p.NodeTag] = "persistent instance " + string(p.ID)
 	}
 	for _, c := range s.Clusters {
 		needed[c.NodeTag] = "cluster " + string(c.Name)

@@ -43,7 +43,7 @@ func (t *tx) createCluster(name wire.ClusterName, spec wire.ClusterSpec, metadat
 		return nil, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "cluster %q exists already", name))
 	}
 	if _, ok := t.Persistent(wire.FrameDBID(name)); ok {
-		return nil, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "persistent FrameDB %q exists already", name))
+		return nil, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "persistent instance %q exists already", name))
 	}
 	metadata, err := checkMetadata(metadata, wire.MaxClusterMetadata)
 	if err != nil {

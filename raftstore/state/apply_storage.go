@@ -21,7 +21,7 @@ type Secret struct {
 func (t *tx) storage(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 	row, ok := t.Persistent(id)
 	if !ok {
-		return nil, wire.Errorf(wire.CodeNotFound, "persistent FrameDB %q is unknown", id)
+		return nil, wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown", id)
 	}
 	return row, nil
 }
@@ -47,7 +47,7 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	if _, taken := t.Persistent(c.ID); taken {
-		return nil, wire.InField("framedb_id", wire.Errorf(wire.CodeAlreadyExists, "persistent FrameDB %q exists already", c.ID))
+		return nil, wire.InField("framedb_id", wire.Errorf(wire.CodeAlreadyExists, "persistent instance %q exists already", c.ID))
 	}
 	if _, taken := t.Cluster(wire.ClusterName(c.ID)); taken {
 		return nil, wire.InField("framedb_id", wire.Errorf(wire.CodeAlreadyExists, "cluster %q exists already", c.ID))
@@ -73,7 +73,7 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	if (spec.External == nil) != (old.External == nil) {
-		return nil, wire.InField("external", wire.Errorf(wire.CodeConflict, "persistent FrameDB %q runs on a server of FrameDB's own: create another one for the external server, and copy", c.ID))
+		return nil, wire.InField("external", wire.Errorf(wire.CodeConflict, "persistent instance %q runs on a server of FrameDB's own: create another one for the external server, and copy", c.ID))
 	}
 	changed, err := t.changePassword(c.ID, c.Password)
 	if err != nil {
@@ -109,7 +109,7 @@ func (t *tx) changePassword(id wire.FrameDBID, password *string) (changed bool, 
 func (t *tx) openStorage(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 	row, err := t.storage(id)
 	if err == nil && row.Status.Phase == wire.PhaseRemoving {
-		return nil, wire.Errorf(wire.CodeConflict, "persistent FrameDB %q is being removed", id)
+		return nil, wire.Errorf(wire.CodeConflict, "persistent instance %q is being removed", id)
 	}
 	return row, err
 }
@@ -121,7 +121,7 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	}
 	for in := range rows[wire.Ingestion](t.View, string(wire.TableIngestions), byID) {
 		if in.Target == c.ID {
-			return nil, wire.Errorf(wire.CodeConflict, "source %q is ingested into persistent FrameDB %q: give its ingestion another target first", in.Source, c.ID)
+			return nil, wire.Errorf(wire.CodeConflict, "source %q is ingested into persistent instance %q: give its ingestion another target first", in.Source, c.ID)
 		}
 		if in.Record != nil && in.Record.Instance == c.ID {
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: set its ingestion without that recording first", in.Source, c.ID)
@@ -139,7 +139,7 @@ func (c PurgeStorage) apply(t *tx) (any, error) {
 		return nil, nil
 	}
 	if row.Status.Phase != wire.PhaseRemoving {
-		return nil, wire.Errorf(wire.CodeConflict, "persistent FrameDB %q is not being removed", c.ID)
+		return nil, wire.Errorf(wire.CodeConflict, "persistent instance %q is not being removed", c.ID)
 	}
 	if c.Epoch != 0 && c.Epoch != row.Status.OwnerEpoch {
 		return nil, otherEpoch(Item{Storage: c.ID}, row.Status.Owner, row.Status.OwnerEpoch, c.Epoch)

@@ -71,10 +71,10 @@ type Item struct {
 	Storage wire.FrameDBID   `json:"storage,omitempty"`
 }
 
-// String formats the item for messages: cluster "a", persistent FrameDB "disk-1".
+// String formats the item for messages: cluster "a", persistent instance "disk-1".
 func (i Item) String() string {
 	if i.Storage != "" {
-		return fmt.Sprintf("persistent FrameDB %q", string(i.Storage))
+		return fmt.Sprintf("persistent instance %q", string(i.Storage))
 	}
 	return fmt.Sprintf("cluster %q", string(i.Cluster))
 }

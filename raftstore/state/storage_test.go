@@ -23,7 +23,7 @@ func TestStorageLifecycle(t *testing.T) {
 	}
 	must(t, l.do(t, state.ReportStorage{ID: "disk", Status: wire.StorageStatus{Phase: wire.PhaseReady, ObservedGeneration: 1, Owner: "n1", OwnerEpoch: 1, LastBackupAt: time.Unix(7, 0).UTC()}}))
 	if r := l.do(t, state.RemoveNode{Name: "n1"}); r.Err == nil || r.Err.Code != wire.CodeConflict {
-		t.Errorf("a node that owns a persistent FrameDB was removed: %v", r.Err)
+		t.Errorf("a node that owns a persistent instance was removed: %v", r.Err)
 	}
 	must(t, l.do(t, state.ReportUnattended{Item: state.Item{Storage: "disk"}, Epoch: 1, Reason: "gone"}))
 	if row, _ := l.View().Persistent("disk"); row.Status.Phase != wire.PhaseDegraded || row.Status.Reason != "gone" {

@@ -27,7 +27,7 @@ func (i *Intake) Route(source wire.SourceID) (ingest.Route, error) {
 	}
 	if len(r.Targets) == 0 {
 		return ingest.Route{}, wire.InField("source", wire.Errorf(wire.CodeNotFound,
-			"source %q has no mapping: map it to a node tag, or name a persistent FrameDB in its ingestion", source))
+			"source %q has no mapping: map it to a node tag, or name a persistent instance in its ingestion", source))
 	}
 	return r, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // tables holds the statements that create the tables. data_table is shared with the
-// original FrameDB and its clients. Do not add columns to it, because those clients may
+// first FrameDB and its clients. Do not add columns to it, because those clients may
 // insert rows without naming the columns.
 var tables = [...]string{
 	"CREATE TABLE IF NOT EXISTS data_table (" +
