@@ -121,9 +121,9 @@ type Actors struct {
 	// jobs counts every goroutine that the tree started and that is not an
 	// actor.
 	jobs    sync.WaitGroup
-	names   atomic.Int64  // a counter for unique actor names
-	looks   chan look     // requests to the node actor from outside the tree
-	stopped chan struct{} // closed when Run has returned
+	names   atomic.Int64   // a counter for unique actor names
+	looks   chan reconcile // requests to the node actor from outside the tree
+	stopped chan struct{}  // closed when Run has returned
 }
 
 // New builds the tree; Run starts it.
@@ -159,7 +159,7 @@ func New(cfg Config) (*Actors, error) {
 		tags:      newTags(cfg.Driver),
 		lease:     newLease(cfg.Store.CatchUp, cfg.Ownership.Lease),
 		crashes:   newCrashes(),
-		looks:     make(chan look),
+		looks:     make(chan reconcile),
 		stopped:   make(chan struct{}),
 	}
 	a.metrics = newMetrics(a.records, cfg.Store)

@@ -30,15 +30,15 @@ type assigner struct {
 func (a *assigner) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		view := a.cfg.Store.View()
-		a.look(ctx, view)
+		a.reconcile(ctx, view)
 		pause, cancel := context.WithTimeout(ctx, ownersPoll)
 		_ = view.Changed(pause) // a follower has queried nothing, so it waits for the timeout
 		cancel()
 	}
 }
 
-// look plans changes of ownership and proposes them, if this node is the leader.
-func (a *assigner) look(ctx context.Context, view *state.View) {
+// reconcile plans changes of ownership and proposes them, if this node is the leader.
+func (a *assigner) reconcile(ctx context.Context, view *state.View) {
 	leads, term := a.cfg.Leader()
 	if !leads {
 		a.unfit = nil

@@ -18,7 +18,7 @@ import (
 // clusters, with separate metrics. It stops when a cluster is being removed.
 func TestOwnersKeepCountsInOrder(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t))
+	b := newFixture(t, newMachine(t))
 	const soon = 20 * time.Millisecond
 	b.counts = &instance.Counts{
 		Registerer: b.registry, Sweep: frames.SweepConfig{Grace: time.Millisecond},
@@ -74,7 +74,7 @@ func wantNumber(what string, got, want int64) error {
 }
 
 // countsMetrics returns the number of a cluster's reference count series.
-func (b *bed) countsMetrics(cluster string) (n int) {
+func (b *fixture) countsMetrics(cluster string) (n int) {
 	b.t.Helper()
 	families, err := b.registry.Gather()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 func TestClusterActorCrashIsIsolated(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	var sick atomic.Bool
 	sick.Store(true)
 	d.onObserve("alpha", func() error {
@@ -68,7 +68,7 @@ func TestClusterActorCrashIsIsolated(t *testing.T) {
 func TestHangingDriverBlocksOnlyItsCluster(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	d.onApply("alpha", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 	b.start()
 	b.create("alpha", spec(1))
@@ -88,7 +88,7 @@ func TestHangingDriverBlocksOnlyItsCluster(t *testing.T) {
 func TestRoundTimeoutIsReported(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	b.timing.Round = 50 * time.Millisecond
 	d.onApply("alpha", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 	b.start()
@@ -104,7 +104,7 @@ func TestRoundTimeoutIsReported(t *testing.T) {
 func TestFailedObservationIsReportedWithoutActing(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	d.onObserve("alpha", func() error { return errors.New("no access") })
 	d.onApply("alpha", func(context.Context) error { t.Error("Apply was called blindly"); return nil })
 	b.start()
@@ -123,7 +123,7 @@ func TestFailedObservationIsReportedWithoutActing(t *testing.T) {
 func TestClusterJobsRunSerially(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	// The old job ignores its context and is still running when the cluster is recreated.
 	hold := make(chan struct{})
 	var first atomic.Bool
@@ -162,7 +162,7 @@ func TestClusterJobsRunSerially(t *testing.T) {
 func TestActorsTouchOnlyOwnedClusters(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d).start()
+	b := newFixture(t, d).start()
 	other := spec(1)
 	other.NodeTag = "elsewhere"
 	b.create("foreign", other)
@@ -197,7 +197,7 @@ func TestActorsTouchOnlyOwnedClusters(t *testing.T) {
 func TestSynchronizeToleratesRemovedCluster(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	b.timing.Ready, b.timing.Unready, b.timing.Acted = time.Hour, time.Hour, time.Hour
 	hold := make(chan struct{})
 	d.onObserve("beta", func() error { <-hold; return nil })
@@ -216,14 +216,14 @@ func TestSynchronizeToleratesRemovedCluster(t *testing.T) {
 	looked("beta", 1)
 	looked("alpha", 1)
 	seen := d.observed("alpha")
-	said := make(chan error, 1)
+	output := make(chan error, 1)
 	go func() {
 		_, err := b.Synchronize(context.Background(), true)
-		said <- err
+		output <- err
 	}()
 	looked("alpha", seen+1) // for Synchronize, which waits for beta as well
 	b.store.must(t, state.RemoveCluster{Name: "beta"}, state.PurgeCluster{Name: "beta"})
-	if err := <-said; err != nil {
+	if err := <-output; err != nil {
 		t.Errorf("synchronize: %v", err)
 	}
 	close(hold)
@@ -238,7 +238,7 @@ func (late) List(context.Context) ([]deploy.Found, error) {
 
 func TestSynchronizeDoesNotRestoreRemovedCluster(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, late{newFaulty()}).start()
+	b := newFixture(t, late{newFaulty()}).start()
 	if _, err := b.Synchronize(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +250,7 @@ func TestSynchronizeDoesNotRestoreRemovedCluster(t *testing.T) {
 func TestSynchronizeEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d)
+	b := newFixture(t, d)
 	d.onApply("alpha", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 	b.start()
 	b.create("alpha", spec(1))
@@ -267,7 +267,7 @@ func TestSynchronizeEndsWithItsContext(t *testing.T) {
 
 func TestUnavailableStoreIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBed(t, newFaulty())
+		b := newFixture(t, newFaulty())
 		b.store.fail(errors.New("no leader"))
 		b.start()
 		b.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"alpha"}, Spec: spec(1)})
@@ -292,7 +292,7 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newFaulty()).start()
+	b := newFixture(t, newFaulty()).start()
 	b.create("alpha", spec(1))
 	if err := b.SynchronizeCluster(t.Context(), "alpha"); err != nil {
 		t.Fatal(err)
@@ -323,7 +323,7 @@ func TestAdoptionWaitsForOlderAgents(t *testing.T) {
 	if err := d.Apply(t.Context(), "found", newer); err != nil {
 		t.Fatal(err)
 	}
-	b := newBed(t, d).start()
+	b := newFixture(t, d).start()
 	_, err := b.Synchronize(t.Context(), true)
 	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "agents on "+string(b.node)) || b.store.cluster("found").Name != "" {
 		t.Errorf("got %v, want a refusal that names the agent", err)

@@ -19,7 +19,7 @@ func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.Fr
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err
 	}
-	if err := a.look(ctx); err != nil {
+	if err := a.reconcile(ctx); err != nil {
 		return err
 	}
 	record, ok := a.records.get(name)

@@ -18,7 +18,7 @@ import (
 
 func TestSentinelFailoverIsRefused(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
 	b.ready("alpha")
 	one := b.sentinel(b.sentinels("alpha")[0])
@@ -46,7 +46,7 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 // pause of its writes expires. The same happens when the agent dies.
 func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(3))
 	old := b.at(b.member(b.ready("alpha").Status.Master))
 	b.replicated("alpha")
@@ -72,7 +72,7 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 // leave it only 0.1 s for that, so the test delays the promotion until the pause.
 func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t))
+	b := newFixture(t, newMachine(t))
 	b.oldAgents.Store(true)
 	patient := spec(3)
 	patient.DownAfter, patient.FailoverTimeout = 60_000, 180_000
@@ -121,7 +121,7 @@ func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 }
 
 // awaitCommand waits until a command is in the slow log of a server.
-func (b *bed) awaitCommand(rdb *redis.Client, command string) {
+func (b *fixture) awaitCommand(rdb *redis.Client, command string) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		entries, err := rdb.SlowLogGet(b.t.Context(), -1).Result()
@@ -135,7 +135,7 @@ func (b *bed) awaitCommand(rdb *redis.Client, command string) {
 }
 
 // chosenReplica waits until a Sentinel has chosen the replica to promote.
-func (b *bed) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *redis.Client) {
+func (b *fixture) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *redis.Client) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		for _, r := range c.Ask(b.t.Context(), []wire.Endpoint{at})[0].Replicas {
@@ -151,7 +151,7 @@ func (b *bed) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *redis
 
 func TestHandoverLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(3))
 	b.ready("alpha")
 	w := b.write(b.sentinels("alpha"))
@@ -186,7 +186,7 @@ func TestHandoverLosesNoWrite(t *testing.T) {
 
 func TestHandoverRefusals(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
 	b.create("beta", spec(2))
 	b.ready("alpha")
@@ -202,11 +202,11 @@ func TestHandoverRefusals(t *testing.T) {
 	}
 }
 
-func (b *bed) sentinel(at wire.Endpoint) *redis.Client {
+func (b *fixture) sentinel(at wire.Endpoint) *redis.Client {
 	return b.redis("tcp", fmt.Sprintf("%s:%d", at.Host, at.Port))
 }
 
-func (b *bed) sentinels(name wire.ClusterName) []wire.Endpoint {
+func (b *fixture) sentinels(name wire.ClusterName) []wire.Endpoint {
 	var at []wire.Endpoint
 	for _, row := range b.store.View().InstancesOf(name) {
 		at = append(at, wire.Endpoint{Host: row.Host, Port: row.SentinelPort})
@@ -216,7 +216,7 @@ func (b *bed) sentinels(name wire.ClusterName) []wire.Endpoint {
 
 // replicated waits until every replica takes the stream of writes: after a full
 // copy that begins up to a second later.
-func (b *bed) replicated(name wire.ClusterName) {
+func (b *fixture) replicated(name wire.ClusterName) {
 	b.t.Helper()
 	row := b.store.cluster(name)
 	master := b.at(b.member(row.Status.Master))
@@ -236,7 +236,7 @@ func (b *bed) replicated(name wire.ClusterName) {
 
 // newMaster waits until the cluster is ready with another master, and all
 // members follow it.
-func (b *bed) newMaster(name wire.ClusterName, before wire.FrameDBID) {
+func (b *fixture) newMaster(name wire.ClusterName, before wire.FrameDBID) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		row := b.store.cluster(name)
@@ -259,7 +259,7 @@ type writers struct {
 	acked []string // guarded by mu
 }
 
-func (b *bed) write(sentinels []wire.Endpoint) *writers {
+func (b *fixture) write(sentinels []wire.Endpoint) *writers {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &writers{t: b.t, stop: cancel}
 	c := sentinel.New(sentinel.Config{Password: password})

@@ -13,7 +13,7 @@ import (
 // still have room for frames.
 func TestBuffersFollowMaxMemory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(2))
 	master := b.at(b.member(b.ready("alpha").Status.Master))
 	frame := make([]byte, 1<<20)

@@ -15,13 +15,13 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// look asks the node actor to reconcile its children with the store.
-type look struct {
+// reconcile asks the node actor to reconcile its children with the store.
+type reconcile struct {
 	// done is closed afterwards, unless it is nil.
 	done chan struct{}
 }
 
-func (look) IgnoreDeadLetterLogging() {}
+func (reconcile) IgnoreDeadLetterLogging() {}
 
 // node is the root actor. It has one child for each item that this node owns, and one for
 // ingestion. It rereads everything from the store each time, so a restart loses nothing.
@@ -49,9 +49,9 @@ func (n *node) Receive(c actor.Context) {
 	switch msg := c.Message().(type) {
 	case *actor.Started:
 		n.beginIngest(c)
-		n.look(c)
-	case look:
-		n.look(c)
+		n.reconcile(c)
+	case reconcile:
+		n.reconcile(c)
 		if msg.done != nil {
 			close(msg.done)
 		}
@@ -69,7 +69,7 @@ func (n *node) beginIngest(c actor.Context) {
 	}
 }
 
-func (n *node) look(c actor.Context) {
+func (n *node) reconcile(c actor.Context) {
 	view := n.a.cfg.Store.View()
 	items, tags := ownedBy(view, n.a.cfg.Node)
 	for name, kid := range n.children {

@@ -63,7 +63,7 @@ func (a *Actors) follow(ctx context.Context, root *actor.RootContext, node *acto
 	for {
 		select {
 		case <-changed:
-			root.Send(node, look{})
+			root.Send(node, reconcile{})
 		case asked := <-a.looks:
 			root.Send(node, asked)
 		case <-ctx.Done():

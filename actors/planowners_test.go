@@ -79,7 +79,7 @@ func TestPlanOwners(t *testing.T) {
 		}
 		return in
 	}
-	told := func(in owners, reason string) owners {
+	withReason := func(in owners, reason string) owners {
 		in.items[0].phase, in.items[0].reason = wire.PhaseDegraded, reason
 		return in
 	}
@@ -106,7 +106,7 @@ func TestPlanOwners(t *testing.T) {
 		{"so is one without the tag", ownersOf("x@n1", "n1:b n2:a").goneFor(past), "x>n2@4"},
 		{"nobody can take over", ownersOf("x@n1", "-n1:a n2:b").goneFor(past), "x: its owner n1 is gone, and no other live node carries a"},
 		{"the tag went and nobody has it", ownersOf("x@n1", "n1:b").goneFor(past), "x: its owner n1 does not carry a any more, and no other live node carries a"},
-		{"that is told once", told(ownersOf("x@n1", "-n1:a").goneFor(past), "its owner n1 is gone, and no other live node carries a"), ""},
+		{"that is told once", withReason(ownersOf("x@n1", "-n1:a").goneFor(past), "its owner n1 is gone, and no other live node carries a"), ""},
 		{"to end one needs no tag", ownersOf("x@n1!", "-n1:a n2:b").goneFor(past), "x>n2@4"},
 		{"one with the tag is preferred", ownersOf("x@n1!", "-n1:a n2:b n3:a").goneFor(past), "x>n3@4"},
 		{"its owner ends it without the tag", ownersOf("x@n1!", "n1:b n2:a").goneFor(past), ""},
@@ -119,7 +119,7 @@ func TestPlanOwners(t *testing.T) {
 		{"nobody takes a disk over", ownersOf("/d@n1", "-n1:a n2:a").goneFor(past), "d: its data is on node n1, which is gone"},
 		{"nor from a forgotten node", ownersOf("/d@n1", "n2:a").goneFor(past), "d: its data is on node n1, which is gone"},
 		{"nor when the tag goes", ownersOf("/d@n1", "n1:b n2:a").goneFor(past), "d: its data is on node n1, which does not carry a any more"},
-		{"that of a disk is told once", told(ownersOf("/d@n1", "-n1:a").goneFor(past), "its data is on node n1, which is gone"), ""},
+		{"that of a disk is told once", withReason(ownersOf("/d@n1", "-n1:a").goneFor(past), "its data is on node n1, which is gone"), ""},
 		{"to remove one, any node will do", ownersOf("/d@n1!", "-n1:a n2:b").goneFor(past), "d>n2@4"},
 		{"but a living owner does it", ownersOf("/d@n1!", "n1:b n2:a").goneFor(past), ""},
 		{"an external server is anybody's", ownersOf("//e@n1", "-n1:a n2:a").goneFor(past), "e>n2@4"},

@@ -21,7 +21,7 @@ import (
 func TestKilledMasterIsReplacedAtOnce(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m)
+	b := newFixture(t, m)
 	// The actor must notice the death without polling.
 	b.timing.Ready = time.Hour
 	b.start()
@@ -77,7 +77,7 @@ func TestKilledMasterIsReplacedAtOnce(t *testing.T) {
 
 func TestKilledReplicaIsStartedAgain(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(2))
 	master := b.ready("alpha").Status.Master
 	replica := wire.ClusterName("alpha").Member(1)
@@ -99,7 +99,7 @@ func TestKilledReplicaIsStartedAgain(t *testing.T) {
 
 // runID tells one start of a member's Redis from the next; empty when it does
 // not answer.
-func (b *bed) runID(i wire.Instance) string {
+func (b *fixture) runID(i wire.Instance) string {
 	info := b.at(i).Info(b.t.Context(), "server").Val()
 	_, rest, _ := strings.Cut(info, "run_id:")
 	id, _, _ := strings.Cut(rest, "\r\n")
@@ -109,7 +109,7 @@ func (b *bed) runID(i wire.Instance) string {
 func TestScalingKeepsTheData(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	quick := spec(3)
 	// A Sentinel that failed over waits this long for replicas that have left.
 	quick.FailoverTimeout = 3000
@@ -154,7 +154,7 @@ func TestScalingKeepsTheData(t *testing.T) {
 }
 
 // scale changes the number of replicas and waits until the cluster is ready.
-func (b *bed) scale(name wire.ClusterName, replicas, quorum int) {
+func (b *fixture) scale(name wire.ClusterName, replicas, quorum int) {
 	b.t.Helper()
 	b.store.must(b.t, state.UpdateCluster{Name: name, UpdateCluster: wire.UpdateCluster{Replicas: &replicas, Quorum: &quorum}})
 	b.ready(name)
@@ -162,7 +162,7 @@ func (b *bed) scale(name wire.ClusterName, replicas, quorum int) {
 
 // expectMembers checks the store, and waits until every Sentinel knows exactly
 // the members that there are.
-func (b *bed) expectMembers(name wire.ClusterName, n, quorum int) {
+func (b *fixture) expectMembers(name wire.ClusterName, n, quorum int) {
 	b.t.Helper()
 	rows := b.store.View().InstancesOf(name)
 	if len(rows) != n {
@@ -185,14 +185,14 @@ func (b *bed) expectMembers(name wire.ClusterName, n, quorum int) {
 }
 
 // makeMaster has Sentinel prefer a member, and kills the master.
-func (b *bed) makeMaster(name wire.ClusterName, heir wire.FrameDBID) {
+func (b *fixture) makeMaster(name wire.ClusterName, successor wire.FrameDBID) {
 	b.t.Helper()
-	if err := b.at(b.member(heir)).ConfigSet(b.t.Context(), "replica-priority", "1").Err(); err != nil {
+	if err := b.at(b.member(successor)).ConfigSet(b.t.Context(), "replica-priority", "1").Err(); err != nil {
 		b.t.Fatal(err)
 	}
 	sentinels := sentinel.New(sentinel.Config{Password: password})
 	defer sentinels.Close()
-	preferred := func(r sentinel.Replica) bool { return r.Port == b.member(heir).Port && r.Priority == 1 }
+	preferred := func(r sentinel.Replica) bool { return r.Port == b.member(successor).Port && r.Priority == 1 }
 	eventually(b.t, func() error {
 		for _, row := range b.store.View().InstancesOf(name) {
 			r := sentinels.Ask(b.t.Context(), []wire.Endpoint{{Host: row.Host, Port: row.SentinelPort}})[0]
@@ -204,7 +204,7 @@ func (b *bed) makeMaster(name wire.ClusterName, heir wire.FrameDBID) {
 	})
 	b.kill(b.at(b.member(b.store.cluster(name).Status.Master)))
 	eventually(b.t, func() error {
-		if now := b.store.cluster(name).Status; now.Master != heir || now.Phase != wire.PhaseReady {
+		if now := b.store.cluster(name).Status; now.Master != successor || now.Phase != wire.PhaseReady {
 			return fmt.Errorf("master is %s: %s", now.Master, now.Reason)
 		}
 		return nil
@@ -214,7 +214,7 @@ func (b *bed) makeMaster(name wire.ClusterName, heir wire.FrameDBID) {
 func TestRemoveLeavesNothing(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	b.create("alpha", spec(3))
 	b.ready("alpha")
 	b.store.must(t, state.RemoveCluster{Name: "alpha"})
@@ -241,7 +241,7 @@ func TestRemoveLeavesNothing(t *testing.T) {
 func TestRestartedAgentAdopts(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	b.create("alpha", spec(3))
 	b.ready("alpha")
 	before := fmt.Sprint(m.processes())
@@ -262,7 +262,7 @@ func TestRestartedAgentAdopts(t *testing.T) {
 func TestSynchronizeImportsWhatRuns(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	if err := m.Apply(t.Context(), "found", spec(2)); err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func TestSynchronizeImportsWhatRuns(t *testing.T) {
 func TestTagSocketFollowsSources(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	b.create("beta", spec(1))
 	b.ready("beta")
 	b.expectTag(m, "beta")
@@ -307,11 +307,11 @@ func TestTagSocketFollowsSources(t *testing.T) {
 	b.expectNoTag(m)
 }
 
-func (b *bed) tagSocket(m *machine) string {
+func (b *fixture) tagSocket(m *machine) string {
 	return filepath.Join(m.SocketDir(), string(tag)+".sock")
 }
 
-func (b *bed) expectTag(m *machine, name wire.ClusterName) {
+func (b *fixture) expectTag(m *machine, name wire.ClusterName) {
 	b.t.Helper()
 	want := string(name.Member(0)) + ".sock"
 	eventually(b.t, func() error {
@@ -324,7 +324,7 @@ func (b *bed) expectTag(m *machine, name wire.ClusterName) {
 
 func TestRedisGauges(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	s := spec(2)
 	s.EnableMetrics = true
 	b.create("alpha", s)
@@ -357,7 +357,7 @@ func TestRedisGauges(t *testing.T) {
 func TestDeletedSocketsAreRecreated(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	b.create("alpha", spec(2))
 	before := b.ready("alpha").Status.Master
 	members := []*redis.Client{b.at(b.member("alpha-redis-node-0")), b.at(b.member("alpha-redis-node-1"))}

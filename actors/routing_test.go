@@ -15,7 +15,7 @@ import (
 )
 
 // listen subscribes to a source's channel on a cluster's master.
-func (b *bed) listen(name wire.ClusterName, s wire.SourceID) *redis.PubSub {
+func (b *fixture) listen(name wire.ClusterName, s wire.SourceID) *redis.PubSub {
 	b.t.Helper()
 	ps := b.at(b.member(b.store.cluster(name).Status.Master)).Subscribe(context.Background(), wire.RoutingChannel(s))
 	b.t.Cleanup(func() { ps.Close() })
@@ -45,7 +45,7 @@ func hear(t *testing.T, ps *redis.PubSub, want string) {
 }
 
 // entry is the JSON by which writers reach a cluster of one member.
-func (b *bed) entry(name wire.ClusterName, metadata string) string {
+func (b *fixture) entry(name wire.ClusterName, metadata string) string {
 	m := b.member(name.Member(0))
 	return fmt.Sprintf(`{"serviceIp":"%s","sentinelPort":%d,"serviceName":"%s-redis.framedb.svc.cluster.local",`+
 		`"redisPort":%d,"masterIP":"%s","nodeTag":"node-1","cluster_name":"%s","metadata":%s}`,
@@ -54,7 +54,7 @@ func (b *bed) entry(name wire.ClusterName, metadata string) string {
 
 func TestWritersAreNotifiedOfEveryChange(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
 	b.create("beta", spec(1))
 	b.ready("alpha")
@@ -84,7 +84,7 @@ func TestWritersAreNotifiedOfEveryChange(t *testing.T) {
 
 func TestLastClusterPublishesRemoval(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, newMachine(t)).start()
+	b := newFixture(t, newMachine(t)).start()
 	b.create("alpha", spec(1))
 	b.ready("alpha")
 	b.store.must(t, state.CreateMapping{Source: "cam", NodeTag: tag, Cluster: "alpha"})
@@ -106,7 +106,7 @@ func TestLastClusterPublishesRemoval(t *testing.T) {
 func TestRestartedAgentRepublishesMappings(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	b := newBed(t, m).start()
+	b := newFixture(t, m).start()
 	b.create("alpha", spec(1))
 	b.ready("alpha")
 	b.store.must(t, state.CreateMapping{Source: "cam", NodeTag: tag, Cluster: "alpha", Metadata: json.RawMessage(`{"sizes":["1x1"]}`)})

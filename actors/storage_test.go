@@ -147,7 +147,7 @@ func TestDrainingNodeKeepsPinnedInstances(t *testing.T) {
 func TestStorageRemovalFailureIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaulty()
-		b := newBed(t, d).start()
+		b := newFixture(t, d).start()
 		b.store.must(t, state.CreateStorage{ID: "corpus", Spec: onDisk()})
 		<-time.After(10 * time.Second)
 		d.removesWith(errors.New("a disk that is broken"))
@@ -170,7 +170,7 @@ func TestStorageActorCrashIsIsolated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFaulty()
 		d.onObserve(disk("corpus"), func() error { panic("a fault of ours") })
-		b := newBed(t, d).start()
+		b := newFixture(t, d).start()
 		b.store.must(t, state.CreateStorage{ID: "corpus", Spec: onDisk()}, state.CreateStorage{ID: "other", Spec: onDisk()})
 		<-time.After(10 * time.Second)
 		if s := b.store.disk("corpus").Status; !strings.Contains(s.Reason, "its storage actor crashed") {
@@ -230,7 +230,7 @@ func (b *backups) ran() int {
 
 func TestBackupsAreMadeAsPlanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBed(t, newFaulty())
+		b := newFixture(t, newFaulty())
 		b.timing = instance.DefaultTiming()
 		made := &backups{}
 		b.storage.Backups = made

@@ -36,7 +36,7 @@ func (a *Actors) Synchronize(ctx context.Context, adopt bool) ([]wire.ClusterNam
 	for _, f := range found {
 		problems = append(problems, a.adopt(ctx, f))
 	}
-	if err := a.look(ctx); err != nil {
+	if err := a.reconcile(ctx); err != nil {
 		return names, err
 	}
 	problems = append(problems, a.rounds(ctx, ""))
@@ -64,7 +64,7 @@ func (a *Actors) SynchronizeCluster(ctx context.Context, name wire.ClusterName) 
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err
 	}
-	if err := a.look(ctx); err != nil {
+	if err := a.reconcile(ctx); err != nil {
 		return err
 	}
 	if _, ok := a.records.get(name); !ok {
@@ -149,9 +149,9 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 	}
 }
 
-// look makes the node actor reconcile with the store, and waits for it.
-func (a *Actors) look(ctx context.Context) error {
-	asked := look{done: make(chan struct{})}
+// reconcile makes the node actor reconcile with the store, and waits for it.
+func (a *Actors) reconcile(ctx context.Context) error {
+	asked := reconcile{done: make(chan struct{})}
 	select {
 	case a.looks <- asked:
 	case <-a.stopped:

@@ -144,7 +144,7 @@ func (a *Actors) settleSocket(ctx context.Context, cluster wire.ClusterName) {
 	}
 	limited, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
-	err := a.look(limited)
+	err := a.reconcile(limited)
 	if err == nil {
 		err = a.tags.withdraw(limited, row.NodeTag)
 	}

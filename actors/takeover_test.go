@@ -19,7 +19,7 @@ import (
 const second = wire.NodeName("node-2")
 
 // pair returns two agents with the same tag. The first gets the first new item.
-func pair(t *testing.T) (b1, b2 *bed, d1, d2 *faulty) {
+func pair(t *testing.T) (b1, b2 *fixture, d1, d2 *faulty) {
 	t.Helper()
 	s, r := newStore(), newRing()
 	d1, d2 = newFaulty(), newFaulty()
@@ -29,7 +29,7 @@ func pair(t *testing.T) (b1, b2 *bed, d1, d2 *faulty) {
 // TestOwnerIsAssignedImmediately: no tick has to pass.
 func TestOwnerIsAssignedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBed(t, newFaulty()).start()
+		b := newFixture(t, newFaulty()).start()
 		synctest.Wait()
 		began := time.Now()
 		b.create("alpha", spec(1))
@@ -47,7 +47,7 @@ func TestOwnerIsAssignedImmediately(t *testing.T) {
 // Synchronize waits for an owner, but only up to ownerWait.
 func TestSynchronizeWaitsForAnOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBed(t, newFaulty())
+		b := newFixture(t, newFaulty())
 		b.ring.elect(second)
 		b.start()
 		b.create("alpha", spec(1))
@@ -71,7 +71,7 @@ func TestSynchronizeWaitsForAnOwner(t *testing.T) {
 func TestImportRequiresMatchingTag(t *testing.T) {
 	t.Parallel()
 	d := newFaulty()
-	b := newBed(t, d).start()
+	b := newFixture(t, d).start()
 	other := spec(1)
 	other.NodeTag = "elsewhere"
 	for name, s := range map[wire.ClusterName]wire.ClusterSpec{"here": spec(1), "there": other} {
@@ -82,8 +82,8 @@ func TestImportRequiresMatchingTag(t *testing.T) {
 	if _, err := b.Synchronize(t.Context(), true); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("synchronize: %v, want ErrConflict", err)
 	}
-	if here, there := b.store.cluster("here"), b.store.cluster("there"); here.Status.Owner != node || there.Name != "" {
-		t.Errorf("imported %+v and %+v", here, there)
+	if here, remote := b.store.cluster("here"), b.store.cluster("there"); here.Status.Owner != node || remote.Name != "" {
+		t.Errorf("imported %+v and %+v", here, remote)
 	}
 }
 
@@ -333,7 +333,7 @@ func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
 	}
 }
 
-func (b *bed) expectNoTag(m *machine) {
+func (b *fixture) expectNoTag(m *machine) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		if to, err := os.Readlink(b.tagSocket(m)); !errors.Is(err, os.ErrNotExist) {

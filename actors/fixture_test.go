@@ -45,8 +45,8 @@ type quiet struct{}
 
 func (quiet) Printf(context.Context, string, ...any) {}
 
-// bed is a test bed: one agent's actors with a store and a driver.
-type bed struct {
+// fixture is a test bed: one agent's actors with a store and a driver.
+type fixture struct {
 	*actors.Actors
 	t        *testing.T
 	node     wire.NodeName
@@ -73,15 +73,15 @@ func quick() instance.Timing {
 	return t
 }
 
-func newBed(t *testing.T, driver deploy.Driver) *bed {
+func newFixture(t *testing.T, driver deploy.Driver) *fixture {
 	t.Helper()
 	return newRing().join(t, newStore(), node, driver)
 }
 
 // join adds an agent that carries tag and shares the store.
-func (r *ring) join(t *testing.T, s *store, name wire.NodeName, driver deploy.Driver) *bed {
+func (r *ring) join(t *testing.T, s *store, name wire.NodeName, driver deploy.Driver) *fixture {
 	t.Helper()
-	b := &bed{
+	b := &fixture{
 		t: t, node: name, ring: r, store: s, replica: s.replicate(t), driver: driver, storage: storageOf(driver), timing: quick(), registry: prometheus.NewRegistry(),
 		restarts: actors.Restarts{First: time.Millisecond, Longest: 10 * time.Millisecond, Limit: 3, Window: time.Minute, Pause: 100 * time.Millisecond},
 	}
@@ -91,7 +91,7 @@ func (r *ring) join(t *testing.T, s *store, name wire.NodeName, driver deploy.Dr
 }
 
 // start runs the actors until stop or the end of the test.
-func (b *bed) start() *bed {
+func (b *fixture) start() *fixture {
 	b.t.Helper()
 	out := &tlog{t: b.t}
 	var err error
@@ -151,13 +151,13 @@ func spec(replicas int) wire.ClusterSpec {
 	return s
 }
 
-func (b *bed) create(name wire.ClusterName, s wire.ClusterSpec) {
+func (b *fixture) create(name wire.ClusterName, s wire.ClusterSpec) {
 	b.t.Helper()
 	b.store.must(b.t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: s})
 }
 
 // ready waits until the cluster is ready in its newest generation.
-func (b *bed) ready(name wire.ClusterName) wire.Cluster {
+func (b *fixture) ready(name wire.ClusterName) wire.Cluster {
 	b.t.Helper()
 	var row wire.Cluster
 	eventually(b.t, func() error {
@@ -171,7 +171,7 @@ func (b *bed) ready(name wire.ClusterName) wire.Cluster {
 }
 
 // owned waits until a node owns the cluster.
-func (b *bed) owned(name wire.ClusterName, by wire.NodeName) {
+func (b *fixture) owned(name wire.ClusterName, by wire.NodeName) {
 	b.t.Helper()
 	eventually(b.t, func() error {
 		if s := b.store.cluster(name).Status; s.Owner != by {
@@ -242,7 +242,7 @@ func (m *machine) processes() []int {
 }
 
 // redis connects to a member, by TCP or by a socket path.
-func (b *bed) redis(network, addr string) *redis.Client {
+func (b *fixture) redis(network, addr string) *redis.Client {
 	rdb := redis.NewClient(&redis.Options{
 		Network: network, Addr: addr, Password: password, Protocol: 2, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
@@ -252,7 +252,7 @@ func (b *bed) redis(network, addr string) *redis.Client {
 }
 
 // member is the row of one member.
-func (b *bed) member(id wire.FrameDBID) wire.Instance {
+func (b *fixture) member(id wire.FrameDBID) wire.Instance {
 	b.t.Helper()
 	row, ok := b.store.View().Instance(id)
 	if !ok {
@@ -261,18 +261,18 @@ func (b *bed) member(id wire.FrameDBID) wire.Instance {
 	return *row
 }
 
-func (b *bed) at(i wire.Instance) *redis.Client {
+func (b *fixture) at(i wire.Instance) *redis.Client {
 	return b.redis("tcp", fmt.Sprintf("%s:%d", i.Host, i.Port))
 }
 
 // kill is kill -9.
-func (b *bed) kill(rdb *redis.Client) {
+func (b *fixture) kill(rdb *redis.Client) {
 	b.t.Helper()
 	b.signal(rdb, syscall.SIGKILL)
 }
 
 // signal sends a signal to a server and returns its process ID.
-func (b *bed) signal(rdb *redis.Client, sig syscall.Signal) int {
+func (b *fixture) signal(rdb *redis.Client, sig syscall.Signal) int {
 	b.t.Helper()
 	info, err := rdb.Info(context.Background(), "server").Result()
 	if err != nil {
