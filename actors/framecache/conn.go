@@ -205,9 +205,9 @@ func (c *conn) exchangeSegments(wanted []sharedmem.SegmentID) (fds []int, err er
 	s := c.server.store
 	s.mu.Lock()
 	defer s.unlock()
-	there := map[sharedmem.SegmentID]bool{}
+	present := map[sharedmem.SegmentID]bool{}
 	for segment := range s.arena.Segments() {
-		there[segment.ID] = true
+		present[segment.ID] = true
 		if !slices.Contains(wanted, segment.ID) || err != nil {
 			continue
 		}
@@ -219,7 +219,7 @@ func (c *conn) exchangeSegments(wanted []sharedmem.SegmentID) (fds []int, err er
 		}
 	}
 	for id := range c.sent {
-		if !there[id] {
+		if !present[id] {
 			c.reply.Closed = append(c.reply.Closed, id)
 			delete(c.sent, id)
 		}
