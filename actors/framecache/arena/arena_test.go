@@ -77,7 +77,7 @@ func TestBlocksNeverOverlap(t *testing.T) {
 				}
 				var ids []int
 				for id := range next {
-					if _, there := blocks[id]; there {
+					if _, found := blocks[id]; found {
 						ids = append(ids, id)
 					}
 				}
