@@ -41,7 +41,7 @@ func (c *Consumer) ackLocked(ids []string) {
 	for _, id := range ids {
 		c.endLoan(id)
 		if h, ok := c.forgetLocked(id); ok {
-			h.seat.acks = append(h.seat.acks, h.mark)
+			h.membership.acks = append(h.membership.acks, h.mark)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (c *Consumer) returnLocked(ids []string, how frames.Return) {
 	}
 	for _, id := range ids {
 		if h, ok := c.forgetLocked(id); ok {
-			h.seat.returns[h.mark] = how
+			h.membership.returns[h.mark] = how
 		}
 	}
 }
@@ -73,8 +73,8 @@ func (c *Consumer) forgetLocked(id string) (holding, bool) {
 // flushLocked sends the pending updates to the clusters.
 func (c *Consumer) flushLocked(ctx context.Context) error {
 	var errs []error
-	for _, s := range c.seats {
-		if !s.member || len(s.acks)+len(s.returns) == 0 && !s.doubt || s.down != nil && len(c.seats) > 1 {
+	for _, s := range c.memberships {
+		if !s.member || len(s.acks)+len(s.returns) == 0 && !s.doubt || s.down != nil && len(c.memberships) > 1 {
 			continue
 		}
 		ctx, cancel := c.boundLocked(ctx)
@@ -83,14 +83,14 @@ func (c *Consumer) flushLocked(ctx context.Context) error {
 		}
 		cancel()
 	}
-	if len(c.seats) > 1 {
+	if len(c.memberships) > 1 {
 		return nil
 	}
 	return errors.Join(errs...)
 }
 
 // reconcileLocked sends a seat's updates.
-func (c *Consumer) reconcileLocked(ctx context.Context, s *seat) error {
+func (c *Consumer) reconcileLocked(ctx context.Context, s *membership) error {
 	if s.doubt {
 		s.credit.revokeLocked()
 	}
@@ -116,7 +116,7 @@ type updates struct {
 	revoked frames.Credit
 }
 
-func (c *Consumer) updatesLocked(s *seat) updates {
+func (c *Consumer) updatesLocked(s *membership) updates {
 	// The frames of an expired seat were forgotten, but they are at fault.
 	u := updates{acks: slices.Clone(s.acks), returns: map[frames.Return][]frames.Mark{}, doubt: s.doubt && !s.expired}
 	u.revoked, u.revoke = s.credit.revoked, s.credit.revoked != 0 || s.doubt && s.credit.last > 0
@@ -127,7 +127,7 @@ func (c *Consumer) updatesLocked(s *seat) updates {
 		return u
 	}
 	for _, h := range c.held {
-		if h.seat == s {
+		if h.membership == s {
 			u.held = append(u.held, h.mark)
 		}
 	}

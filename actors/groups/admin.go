@@ -24,7 +24,7 @@ const askAtOnce = 16
 // Errors: ErrConflict (the source has a run; the cluster evicts frames, or has one of the groups
 // with other settings).
 func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.NodeTag, name wire.ClusterName) error {
-	ctx, cancel := context.WithTimeout(ctx, h.patience)
+	ctx, cancel := context.WithTimeout(ctx, h.clusterTimeout)
 	defer cancel()
 	if m, mapped := h.cfg.View().Mapping(source, tag); !mapped || wire.HasGroups(m.Metadata) {
 		h.leader.Wait(ctx) // without a leader, the move fails anyway
@@ -69,7 +69,7 @@ func (h *Hub) Committed(ctx context.Context, cmd state.Command, index uint64) {
 	if affected == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.patience)
+	ctx, cancel := context.WithTimeout(ctx, h.clusterTimeout)
 	defer cancel()
 	if awaitIndex(ctx, h.cfg.Store, index) != nil {
 		return
@@ -131,7 +131,7 @@ func (h *Hub) onEach(ctx context.Context, v *state.View, clusters []wire.Cluster
 	calls.SetLimit(askAtOnce)
 	for _, name := range clusters {
 		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, h.patience)
+			ctx, cancel := context.WithTimeout(ctx, h.clusterTimeout)
 			defer cancel()
 			to, err := h.cfg.Path(v, name)
 			if err == nil {

@@ -256,7 +256,7 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 
 // drain returns the keys of all messages that Redis has sent so far, or errBroken.
 func drain(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) (keys []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	if err := pubsub.Subscribe(ctx, barrier); err != nil {
 		return nil, err

@@ -30,14 +30,14 @@ func lane(source wire.SourceID, announce bool, ttl time.Duration, numbers ...int
 	return l
 }
 
-func (b *bed) storeOnce(lanes ...frames.Lane) {
+func (b *fixture) storeOnce(lanes ...frames.Lane) {
 	b.t.Helper()
 	_, err := b.cluster.StoreOnce(b.t.Context(), lanes, frames.PutOptions{})
 	b.must(err)
 }
 
 // calls returns how often the master has run a command, also from Lua.
-func (b *bed) calls(command string) int {
+func (b *fixture) calls(command string) int {
 	b.t.Helper()
 	stats, err := b.rdb.Info(b.t.Context(), "commandstats").Result()
 	b.must(err)
@@ -51,7 +51,7 @@ func (b *bed) calls(command string) int {
 
 func TestStoreOnceAnnouncesWithoutKeeper(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	defer c.Close(false)
 	b.storeOnce(lane("cam-1", true, 0, 1, 2))
@@ -66,7 +66,7 @@ func TestStoreOnceAnnouncesWithoutKeeper(t *testing.T) {
 // A count from before the source had groups keeps all its references.
 func TestStoreOnceKeepsOlderCounts(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	defer c.Close(false)
 	l := lane("cam-1", true, 0, 1, 2, 3)
@@ -82,7 +82,7 @@ func TestStoreOnceKeepsOlderCounts(t *testing.T) {
 // Announcing begins with one PEXPIRETIME for each frame, so these count the attempts.
 func TestKeeperSkipsFramesThatStoreOnceAnnounced(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-2"}, KeepLast: 100})
 	b.write("cam-2", 1, 1)
@@ -111,7 +111,7 @@ func TestKeeperSkipsFramesThatStoreOnceAnnounced(t *testing.T) {
 
 func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	defer c.Close(false)
 	count := func(n int) { b.must(b.rdb.Set(t.Context(), frame("cam-1", n).Count(), 1, 0).Err()) }

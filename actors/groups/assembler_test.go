@@ -42,7 +42,7 @@ func TestNewSourceDelaysNoOtherSource(t *testing.T) {
 
 // Frames that were written while notifications were disabled are still found.
 func TestAssemblerFindsFramesAfterDisabledNotifications(t *testing.T) {
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 10})
 	defer c.Close(false)

@@ -19,7 +19,7 @@ import (
 
 // worker is a program that consumes for a group.
 type worker struct {
-	*bed
+	*fixture
 	in     wire.Consume
 	random *rand.Rand
 	got    *sync.Map // the numbers of the frames that the group finished
@@ -65,7 +65,7 @@ func (w *worker) live() {
 func TestSoakEveryFrameReachesEveryGroup(t *testing.T) {
 	t.Parallel()
 	random, delay := soaktest.Random(t), soaktest.Times(t, "announced to delivered")
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	keepers := []func(){b.keep(), b.keep()}
 	got := map[wire.GroupName]*sync.Map{"a": {}, "b": {}, "c": {}}
 	ctx, stop := context.WithCancel(t.Context())
@@ -176,7 +176,7 @@ func TestSoakSubscriptionIsCut(t *testing.T) {
 	t.Parallel()
 	random, delay := soaktest.Random(t), soaktest.Times(t, "last write to all announced")
 	soaktest.Repeat(t, func(t *testing.T) {
-		b := newBed(t, "cam-1")
+		b := newFixture(t, "cam-1")
 		b.must(b.rdb.Do(t.Context(), "DEBUG", "POPULATE", 20_000).Err()) // a scan takes many steps
 		b.keep()
 		c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 1_000_000})

@@ -41,13 +41,13 @@ type Consumer struct {
 
 	// mu is held during the Redis calls that deliver or finish frames, so that held can be
 	// compared with the state in Redis.
-	mu        sync.Mutex
-	seats     map[wire.ClusterName]*seat // guarded by mu
-	held      map[string]holding         // guarded by mu; by frame ID
-	claimed   map[string]bool            // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
-	later     []delivery                 // guarded by mu: frames that have failed before, each returned alone by a later Take
-	exclusive string                     // guarded by mu: the ID of the latest frame that was on its last delivery
-	late      bool                       // guarded by mu: the consumer exceeded AckWithin and has left its group
+	mu          sync.Mutex
+	memberships map[wire.ClusterName]*membership // guarded by mu
+	held        map[string]holding               // guarded by mu; by frame ID
+	claimed     map[string]bool                  // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
+	later       []delivery                       // guarded by mu: frames that have failed before, each returned alone by a later Take
+	exclusive   string                           // guarded by mu: the ID of the latest frame that was on its last delivery
+	late        bool                             // guarded by mu: the consumer exceeded AckWithin and has left its group
 
 	idle idleness
 
@@ -65,15 +65,15 @@ type reading struct {
 }
 
 type holding struct {
-	seat  *seat
-	mark  frames.Mark
-	since time.Time
+	membership *membership
+	mark       frames.Mark
+	since      time.Time
 }
 
 // delivery is a frame that Redis has assigned to the consumer, before its data is read.
 type delivery struct {
 	frames.Delivery
-	seat *seat
+	membership *membership
 }
 
 func (g *delivery) id() string { return string(g.Frame.Source()) + "-" + string(g.Mark) }
@@ -107,7 +107,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 			c.Close(in.Resumed)
 		}
 	}()
-	m.seated = c.isSeated
+	m.seated = c.hasMembership
 	m.advance(view)
 	if err := c.place(view, m); err != nil {
 		return nil, wire.Consuming{}, err
@@ -151,7 +151,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 		hub: h, spec: in, me: frames.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()},
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
 		opened: make(chan struct{}), ready: make(chan struct{}, 1), moves: moves{due: make(chan struct{}, 1)}, ends: newEnds(),
-		seats: map[wire.ClusterName]*seat{}, held: map[string]holding{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
+		memberships: map[wire.ClusterName]*membership{}, held: map[string]holding{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 	}
 	for _, id := range in.Held {
 		c.claimed[id] = true
@@ -165,10 +165,10 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 // joinAll joins the group on all clusters at once, and returns notes about those that
 // cannot be reached.
 func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
-	seats := c.all()
-	errs := make([]error, len(seats))
+	memberships := c.all()
+	errs := make([]error, len(memberships))
 	var joining job.Group
-	for i, s := range seats {
+	for i, s := range memberships {
 		joining.Go(func() { errs[i] = c.sync(ctx, s) })
 	}
 	joining.Wait()
@@ -176,8 +176,8 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 		if err == nil {
 			continue
 		}
-		notes = append(notes, fmt.Sprintf("cluster %s is unreachable; its sources are added when it recovers: %v", seats[i].to.Name(), err))
-		if errors.Is(err, wire.ErrConflict) || len(notes) == len(seats) {
+		notes = append(notes, fmt.Sprintf("cluster %s is unreachable; its sources are added when it recovers: %v", memberships[i].to.Name(), err))
+		if errors.Is(err, wire.ErrConflict) || len(notes) == len(memberships) {
 			return nil, err
 		}
 	}
@@ -222,11 +222,11 @@ func (c *Consumer) place(v *state.View, m *matcher) error {
 	before := c.reading.Swap(&reading{index: v.Index(), targets: m.targets, record: m.record})
 	var errs []error
 	for name := range wanted {
-		errs = append(errs, c.addSeatLocked(v, name))
+		errs = append(errs, c.addMembershipLocked(v, name))
 	}
-	for name, s := range c.seats {
+	for name, s := range c.memberships {
 		if !isOpen(v, name) {
-			c.removeSeatLocked(s)
+			c.removeMembershipLocked(s)
 			continue
 		}
 		if before != nil && (!s.member || !maps.Equal(wanted[name], s.wanted)) {
@@ -237,16 +237,16 @@ func (c *Consumer) place(v *state.View, m *matcher) error {
 	return errors.Join(errs...)
 }
 
-func (c *Consumer) isSeated(name wire.ClusterName) bool {
+func (c *Consumer) hasMembership(name wire.ClusterName) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.seats[name] != nil
+	return c.memberships[name] != nil
 }
 
-func (c *Consumer) all() []*seat {
+func (c *Consumer) all() []*membership {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Collect(maps.Values(c.seats))
+	return slices.Collect(maps.Values(c.memberships))
 }
 
 // Close disconnects the consumer and passes its frames to the rest of its group. If stays
@@ -263,7 +263,7 @@ func (c *Consumer) Close(stays bool) {
 			continue
 		}
 		leaving.Go(func() {
-			ctx, cancel := context.WithTimeout(c.hub.ctx, c.hub.patience)
+			ctx, cancel := context.WithTimeout(c.hub.ctx, c.hub.clusterTimeout)
 			defer cancel()
 			var err error
 			if stays {

@@ -73,8 +73,8 @@ func (c *Consumer) isPushedTo() bool {
 }
 
 // creditedLocked returns the seat that has a credit out, or nil.
-func (c *Consumer) creditedLocked() *seat {
-	for _, s := range c.seats {
+func (c *Consumer) creditedLocked() *membership {
+	for _, s := range c.memberships {
 		if s.credit.out != 0 {
 			return s
 		}
@@ -91,13 +91,13 @@ func (c *Consumer) withdraw(ctx context.Context) []delivery {
 	if s == nil {
 		return nil
 	}
-	got, _ := c.askSeatLocked(ctx, s, frames.Demand{Most: math.MaxInt32}, false)
+	got, _ := c.askMembershipLocked(ctx, s, frames.Demand{Most: math.MaxInt32}, false)
 	return got
 }
 
 // checkCreditLocked makes sure that Redis has no credit of which the seat does not know. A new
 // master may have one that the former master had spent, and the consumer may not ask for long.
-func (c *Consumer) checkCreditLocked(ctx context.Context, s *seat) error {
+func (c *Consumer) checkCreditLocked(ctx context.Context, s *membership) error {
 	if s.credit.last == 0 || s.credit.out != 0 || !s.member { // a waiting Take checks itself
 		return nil
 	}

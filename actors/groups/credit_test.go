@@ -19,7 +19,7 @@ import (
 
 // wait starts a Take, and returns when Redis has its credit and can push against it. result
 // waits for that Take.
-func (b *bed) wait(ctx context.Context, c *Consumer, done ...string) (result func() []Frame) {
+func (b *fixture) wait(ctx context.Context, c *Consumer, done ...string) (result func() []Frame) {
 	b.t.Helper()
 	results := make(chan *Frames, 1)
 	go func() {
@@ -38,7 +38,7 @@ func (b *bed) wait(ctx context.Context, c *Consumer, done ...string) (result fun
 	}
 }
 
-func (b *bed) awaitCredit(c *Consumer) {
+func (b *fixture) awaitCredit(c *Consumer) {
 	b.t.Helper()
 	polltest.Until(b.t, "an open credit", func() error {
 		channel := c.me.PushChannel()
@@ -50,12 +50,12 @@ func (b *bed) awaitCredit(c *Consumer) {
 }
 
 // creditOf returns the words of a consumer's credit in Redis.
-func (b *bed) creditOf(c *Consumer) []string {
+func (b *fixture) creditOf(c *Consumer) []string {
 	return strings.Fields(b.rdb.HGet(b.t.Context(), "framedb:group:"+string(c.me.Group), "c"+c.me.ID).Val())
 }
 
 // wantFirstDelivery checks that a Take has returned frame n, and returns its ID.
-func (b *bed) wantFirstDelivery(got []Frame, n int) string {
+func (b *fixture) wantFirstDelivery(got []Frame, n int) string {
 	b.t.Helper()
 	if len(got) != 1 || b.check(got[0]) != n || got[0].Deliveries != 1 || got[0].Dropped != 0 {
 		b.t.Fatalf("got %+v, want the first delivery of frame %d", got, n)
@@ -64,7 +64,7 @@ func (b *bed) wantFirstDelivery(got []Frame, n int) string {
 }
 
 // monitor returns a function that returns the commands of Redis' clients since its last call.
-func (b *bed) monitor() func() []string {
+func (b *fixture) monitor() func() []string {
 	conn, err := net.Dial("tcp", b.servers.Servers[0].Addr())
 	b.must(err)
 	b.t.Cleanup(func() { conn.Close() })
@@ -89,7 +89,7 @@ func (b *bed) monitor() func() []string {
 // A seat's renewal or a tick of the Keeper can add one at any time, so the median counts.
 func TestPushTakesThreeRequestsForTwoGroups(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	var consumers [2]*Consumer
 	var results [2]func() []Frame
@@ -123,7 +123,7 @@ func TestPushTakesThreeRequestsForTwoGroups(t *testing.T) {
 
 func TestCreditEndsWithTheWait(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	ctx, stop := context.WithCancel(t.Context())
@@ -140,7 +140,7 @@ func TestCreditEndsWithTheWait(t *testing.T) {
 
 func TestPushWithLostMessage(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	b.awaitSubscribed(c)
@@ -177,7 +177,7 @@ func TestPushWithLostMessage(t *testing.T) {
 }
 
 // awaitSubscribed returns when the consumer listens and has reconciled with that connection.
-func (b *bed) awaitSubscribed(c *Consumer) {
+func (b *fixture) awaitSubscribed(c *Consumer) {
 	ctx, stop := context.WithCancel(b.t.Context())
 	result := b.wait(ctx, c)
 	stop()
@@ -216,7 +216,7 @@ func TestCreditSurvivesFailover(t *testing.T) {
 // A replica that becomes master may still have a credit that the former master has spent.
 func TestCreditFromBeforeFailoverIsRevoked(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	b.awaitSubscribed(c)
@@ -230,7 +230,7 @@ func TestCreditFromBeforeFailoverIsRevoked(t *testing.T) {
 
 func TestCreditKeepsOrderWithLibrary6(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.must(b.rdb.FunctionLoadReplace(t.Context(), library6).Err())
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)

@@ -164,7 +164,7 @@ func (c *Consumer) askRuns(to *frames.Cluster, sources map[wire.SourceID]bool) (
 	if now, err := c.hub.cfg.Path(v, to.Name()); now != to || err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
+	ctx, cancel := context.WithTimeout(c.ctx, c.hub.clusterTimeout)
 	defer cancel()
 	if sources[""] {
 		return to.WitnessRuns(ctx, c.me)

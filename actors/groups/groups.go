@@ -29,8 +29,8 @@ const (
 	renewal = consumerTTL / 4
 	// pollEvery bounds the wait for frames if a notification was lost.
 	pollEvery = time.Second
-	// patience is how long a cluster may take to answer before it counts as down.
-	patience = 3 * time.Second
+	// clusterTimeout is how long a cluster may take to answer before it counts as down.
+	clusterTimeout = 3 * time.Second
 )
 
 // Config configures a Hub. Node, View, Path and Logger are required.
@@ -61,11 +61,11 @@ type Config struct {
 // Hub serves the consumers that are connected to this agent. Safe for concurrent
 // use.
 type Hub struct {
-	cfg          Config
-	metrics      hubMetrics
-	patience     time.Duration
-	recordWithin time.Duration
-	leader       *catchup.Limiter
+	cfg            Config
+	metrics        hubMetrics
+	clusterTimeout time.Duration
+	recordWithin   time.Duration
+	leader         *catchup.Limiter
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
@@ -85,7 +85,7 @@ func New(cfg Config) *Hub {
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
 	}
-	h := &Hub{cfg: cfg, patience: patience, recordWithin: recordWithin, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, clusterTimeout: clusterTimeout, recordWithin: recordWithin, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

@@ -15,7 +15,7 @@ import (
 
 func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.write("cam-1", 1, 1, 2) // while nobody listens
 	b.keep()
 	polltest.Until(t, "the last of them is the history", func() error {
@@ -48,7 +48,7 @@ func TestFramesOfOldWritersReachEachGroup(t *testing.T) {
 
 func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.keep()
 	in := wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-[1-3]"}, KeepLast: 10}
 	c, answer, err := b.Open(t.Context(), in)
@@ -71,7 +71,7 @@ func TestSourcesThatAreMappedLaterJoin(t *testing.T) {
 
 func TestInvalidConsumersAreRefused(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.mapSource("plain", `{}`)
 	for _, c := range []struct {
 		in    wire.Consume
@@ -152,7 +152,7 @@ func TestSourcesAreSharedAndMoveOnlyWhenTheyMust(t *testing.T) {
 
 func TestConsumerResumesAfterAgentLoss(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-1"}, Group: "g", KeepLast: 100}
 	first, _, err := b.Open(t.Context(), in)
@@ -182,7 +182,7 @@ func TestConsumerResumesAfterAgentLoss(t *testing.T) {
 
 func TestGroupKeepsOnlyNewestFrame(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}})
 	defer c.Close(false)
@@ -202,7 +202,7 @@ func TestGroupKeepsOnlyNewestFrame(t *testing.T) {
 // As after a failover to a replica that had not heard of the acknowledgement.
 func TestLostAcknowledgementIsUndone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
@@ -225,7 +225,7 @@ func TestLostAcknowledgementIsUndone(t *testing.T) {
 
 func TestResponseSizeIsBounded(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	defer c.Close(false)

@@ -19,13 +19,13 @@ import (
 
 // crowd is a cluster with 640 sources, which each of its groups reads with one consumer.
 type crowd struct {
-	*bed
+	*fixture
 	owner           *subscriber
 	groups, sources int
 }
 
 func newCrowd(t testing.TB, groups int) *crowd {
-	c := &crowd{bed: newBed(t), groups: groups}
+	c := &crowd{fixture: newFixture(t), groups: groups}
 	for ; c.sources < 640; c.sources++ {
 		c.mapSource(wire.SourceID(fmt.Sprint("cam-", c.sources)), withGroups)
 	}

@@ -48,7 +48,7 @@ func (c *Consumer) declareIdleLocked(idle bool) {
 	if c.idle.declared.Swap(idle) == idle {
 		return
 	}
-	for _, s := range c.seats {
+	for _, s := range c.memberships {
 		signal(s.uneven)
 	}
 }

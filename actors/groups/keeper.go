@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// tend is the interval between checks for expired consumers and groups.
-const tend = 500 * time.Millisecond
+// maintenance is the interval between checks for expired consumers and groups.
+const maintenance = 500 * time.Millisecond
 
 // reconnectWithin is the grace period after the Keeper starts or the master recovers. No
 // consumer expires during this period, because agents may have been unable to renew their
@@ -57,13 +57,13 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
-	census := &census{cluster: k.Cluster, subscriber: subscriber, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
-	job.Run(ctx, subscriber.run, subscriber.reporter.run, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, census) })
+	sourceReconciler := &sourceReconciler{cluster: k.Cluster, subscriber: subscriber, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
+	job.Run(ctx, subscriber.run, subscriber.reporter.run, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, sourceReconciler) })
 }
 
-func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, census *census) {
+func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, sourceReconciler *sourceReconciler) {
 	reached := time.Now() // when the master last became reachable
-	for failed, inUse := false, true; retry.Sleep(ctx, tend); {
+	for failed, inUse := false, true; retry.Sleep(ctx, maintenance); {
 		v := store.View()
 		now := k.Sources()
 		var err error
@@ -73,17 +73,17 @@ func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, ce
 			inUse, err = k.Cluster.UsesGroups(ctx)
 		}
 		if !inUse || err != nil {
-			census.metrics.set(nil, nil)
+			sourceReconciler.metrics.set(nil, nil)
 			continue
 		}
 		begin := time.Now()
-		ended, err := k.tend(ctx, log, begin.Sub(reached) >= reconnectWithin)
-		if err != nil || time.Since(begin) > patience {
+		ended, err := k.maintenance(ctx, log, begin.Sub(reached) >= reconnectWithin)
+		if err != nil || time.Since(begin) > clusterTimeout {
 			reached = time.Now()
 		}
-		err = errors.Join(err, census.forget(ctx, now))
-		if ended || time.Since(census.taken) >= observeEvery {
-			err = errors.Join(err, census.take(ctx, v, now))
+		err = errors.Join(err, sourceReconciler.forget(ctx, now))
+		if ended || time.Since(sourceReconciler.taken) >= observeEvery {
+			err = errors.Join(err, sourceReconciler.take(ctx, v, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {
 			log.Warn("cannot maintain consumer groups; retrying", "err", err)
@@ -97,8 +97,8 @@ func isRecorded(v *state.View, cluster wire.ClusterName) bool {
 	return len(v.HandoversOn(cluster)) > 0 || slices.ContainsFunc(v.Groups(), func(g *state.Group) bool { return slices.Contains(g.Clusters, cluster) })
 }
 
-// tend ends runs and removes expired consumers and groups. It reports whether a named group has ended.
-func (k *Keeper) tend(ctx context.Context, log *slog.Logger, expire bool) (ended bool, err error) {
+// maintenance ends runs and removes expired consumers and groups. It reports whether a named group has ended.
+func (k *Keeper) maintenance(ctx context.Context, log *slog.Logger, expire bool) (ended bool, err error) {
 	if err := k.Cluster.TendRuns(ctx, expire); err != nil {
 		return false, err
 	}

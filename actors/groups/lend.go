@@ -10,7 +10,7 @@ import (
 
 // lend appends to all.List the frames that the consumer can read from shared memory. It
 // returns the remaining deliveries with their keys.
-func (c *Consumer) lend(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) ([]delivery, []string) {
+func (c *Consumer) lend(ctx context.Context, all *Frames, s *membership, got []delivery, keys []string) ([]delivery, []string) {
 	if c.spec.Memory == 0 || c.hub.cfg.Memory == nil || len(got) == 0 {
 		return got, keys
 	}

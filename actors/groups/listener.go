@@ -25,21 +25,21 @@ type listener struct {
 	made atomic.Int64
 
 	mu       sync.Mutex
-	channels map[string]map[*seat]func(string) // guarded by mu
-	pubsub   *redis.PubSub                     // guarded by mu; nil while there is no connection
+	channels map[string]map[*membership]func(string) // guarded by mu
+	pubsub   *redis.PubSub                           // guarded by mu; nil while there is no connection
 }
 
 func newListener(to *frames.Cluster, log *slog.Logger) *listener {
-	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*seat]func(string){}}
+	return &listener{to: to, log: log.With("cluster", to.Name()), channels: map[string]map[*membership]func(string){}}
 }
 
 // subscribe registers f for each message on the channel. f is also called with an empty
 // message after each reconnect, because messages may have been lost.
-func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f func(string)) {
+func (l *listener) subscribe(ctx context.Context, channel string, s *membership, f func(string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.channels[channel] == nil {
-		l.channels[channel] = map[*seat]func(string){}
+		l.channels[channel] = map[*membership]func(string){}
 	}
 	l.channels[channel][s] = f
 	if l.pubsub != nil {
@@ -47,7 +47,7 @@ func (l *listener) subscribe(ctx context.Context, channel string, s *seat, f fun
 	}
 }
 
-func (l *listener) unsubscribe(ctx context.Context, s *seat) {
+func (l *listener) unsubscribe(ctx context.Context, s *membership) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for channel, users := range l.channels {

@@ -10,11 +10,11 @@ import (
 
 // copyLocal reads a key that Redis lacks from the agent that keeps it, if the frame belongs to
 // a local source. The data is valid until all is released.
-func (c *Consumer) copyLocal(ctx context.Context, all *Frames, g delivery, key string) (data []byte, there bool, err error) {
+func (c *Consumer) copyLocal(ctx context.Context, all *Frames, g delivery, key string) (data []byte, present bool, err error) {
 	if c.hub.cfg.ReadLocal == nil {
 		return nil, false, nil
 	}
-	batch, current, err := g.seat.to.GetMarked(ctx, []string{frames.DescriptorKey(g.Frame)}, marksOf([]delivery{g}))
+	batch, current, err := g.membership.to.GetMarked(ctx, []string{frames.DescriptorKey(g.Frame)}, marksOf([]delivery{g}))
 	if err != nil {
 		return nil, false, ignoring(err, wire.ErrTooLarge)
 	}

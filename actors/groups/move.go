@@ -178,7 +178,7 @@ func (c *Consumer) readsOneCopy(v *state.View, source wire.SourceID) bool {
 }
 
 func (c *Consumer) perform(s step) error {
-	ctx, cancel := context.WithTimeout(c.ctx, c.hub.patience)
+	ctx, cancel := context.WithTimeout(c.ctx, c.hub.clusterTimeout)
 	defer cancel()
 	if !s.open {
 		return s.on.HoldSource(ctx, c.me.Group, s.Source)
@@ -200,7 +200,7 @@ func (c *Consumer) perform(s step) error {
 func (c *Consumer) visit(name wire.ClusterName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if v := c.hub.cfg.View(); c.seats[name] == nil && isOpen(v, name) && c.addSeatLocked(v, name) == nil {
-		signal(c.seats[name].changed)
+	if v := c.hub.cfg.View(); c.memberships[name] == nil && isOpen(v, name) && c.addMembershipLocked(v, name) == nil {
+		signal(c.memberships[name].changed)
 	}
 }

@@ -30,7 +30,7 @@ func (c *Consumer) expireIfOverdue() {
 	c.releaseLaterLocked()
 	clear(c.held)
 	c.late = true
-	for _, s := range c.seats {
+	for _, s := range c.memberships {
 		s.expired = true
 		s.credit.revokeLocked()
 		signal(s.changed)
@@ -43,7 +43,7 @@ func (c *Consumer) rejoinLocked() {
 		return
 	}
 	c.late = false
-	for _, s := range c.seats {
+	for _, s := range c.memberships {
 		signal(s.changed)
 	}
 }

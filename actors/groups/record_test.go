@@ -15,12 +15,12 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// census returns a function that takes a census at once, as if unmapped sources had been
+// sourceReconciler returns a function that takes a census at once, as if unmapped sources had been
 // gone for long, and stores its reports.
-func (b *bed) census() (take func()) {
+func (b *fixture) sourceReconciler() (take func()) {
 	log, name := slog.New(slog.DiscardHandler), b.cluster.Name()
 	reporter := newReporter(name, b.state, log)
-	c := census{cluster: b.cluster, log: log, metrics: newGroupMetrics(name, false), subscriber: &subscriber{to: b.cluster, store: b.state, reporter: reporter, log: log}}
+	c := sourceReconciler{cluster: b.cluster, log: log, metrics: newGroupMetrics(name, false), subscriber: &subscriber{to: b.cluster, store: b.state, reporter: reporter, log: log}}
 	return func() {
 		b.t.Helper()
 		c.strays = map[wire.SourceID]time.Time{"cam-1": time.Now().Add(-strayFor), "cam-2": time.Now().Add(-strayFor)}
@@ -34,7 +34,7 @@ func (b *bed) census() (take func()) {
 }
 
 // awaitRecord waits until the patterns and clusters of group g are as given.
-func (b *bed) awaitRecord(want string) {
+func (b *fixture) awaitRecord(want string) {
 	b.t.Helper()
 	polltest.Until(b.t, "the record", func() error {
 		got := "none"
@@ -52,12 +52,12 @@ func (b *bed) awaitRecord(want string) {
 	})
 }
 
-func (b *bed) create(keepLast int, sources ...string) {
+func (b *fixture) create(keepLast int, sources ...string) {
 	b.request(state.CreateGroup{CreateGroup: wire.CreateGroup{Name: "g", Sources: sources, KeepLast: keepLast}})
 }
 
 // ingest stores frames as ingestion does.
-func (b *bed) ingest(source wire.SourceID, numbers ...int) {
+func (b *fixture) ingest(source wire.SourceID, numbers ...int) {
 	b.t.Helper()
 	lane := frames.Lane{Groups: ForLane(b.state.View(), b.cluster, source)}
 	for _, n := range numbers {
@@ -71,7 +71,7 @@ func (b *bed) ingest(source wire.SourceID, numbers ...int) {
 
 func TestConsumerNeedsNoLeader(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.state.leaderless.Store(true)
 	c := b.join(recorder("cam-*"))
 	defer c.Close(false)
@@ -84,7 +84,7 @@ func TestConsumerNeedsNoLeader(t *testing.T) {
 
 func TestRecordsWaitForOlderAgents(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.cfg.Older = func() []wire.NodeName { return []wire.NodeName{"n2", "n3"} }
 	c := b.join(recorder("cam-*"))
 	b.put("cam-1", 1)
@@ -100,7 +100,7 @@ func TestRecordsWaitForOlderAgents(t *testing.T) {
 
 func TestRefusedConsumerLeavesRecordAlone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	first := b.join(recorder("cam-1"))
 	other := wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-*"}, Group: "g", KeepLast: 7}
 	if _, _, err := b.Open(t.Context(), other); !errors.Is(err, wire.ErrConflict) {
@@ -117,10 +117,10 @@ func TestRefusedConsumerLeavesRecordAlone(t *testing.T) {
 
 func TestRecordedGroupStartsWithLastFrames(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.put("cam-1", 1, 2)
 	b.do(state.JoinGroup{Name: "g", Sources: []string{"cam-1"}, KeepLast: 100, Last: 1})
-	b.census()() // the Keeper is quicker than the consumer
+	b.sourceReconciler()() // the Keeper is quicker than the consumer
 	c := b.join(recorder("cam-1"))
 	defer c.Close(false)
 	if f := b.want(c, 2); f.Dropped != 0 || f.Restarted {
@@ -130,7 +130,7 @@ func TestRecordedGroupStartsWithLastFrames(t *testing.T) {
 
 func TestRecordEndsWithItsGroup(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	b.join(recorder("cam-*")).Close(false)
 	b.awaitRecord("[cam-*] [c1]")
@@ -143,7 +143,7 @@ func TestRecordEndsWithItsGroup(t *testing.T) {
 
 func TestRecordWithoutSourcesExpires(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.join(recorder("door-*")).Close(false)
 	b.request(state.CreateGroup{CreateGroup: wire.CreateGroup{Name: "kept", Sources: []string{"door-*"}, KeepLast: 1}})
 	begin := time.Now()
@@ -160,7 +160,7 @@ func TestRecordWithoutSourcesExpires(t *testing.T) {
 
 func TestPermanentGroupOverridesConsumers(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.put("cam-1", 1)
 	b.create(5, "cam-*")
 	b.put("cam-1", span(2, 9)...)
@@ -184,7 +184,7 @@ func TestPermanentGroupOverridesConsumers(t *testing.T) {
 
 func TestPermanentGroupEndsOnlyByRemoval(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	remove := func() (wire.RemovedGroup, error) {
 		return b.RemoveGroup(t.Context(), "g", func() error { b.do(state.RemoveGroup{Name: "g"}); return nil })
 	}
@@ -216,16 +216,16 @@ func TestPermanentGroupEndsOnlyByRemoval(t *testing.T) {
 	}
 	c.Close(false)
 	b.do(state.RemoveGroup{Name: "g"}) // as if the API could not reach the cluster
-	b.census()()
+	b.sourceReconciler()()
 	b.awaitKeys("*:g", 0)
 }
 
 // The owner announces the frames that were restored or written while it was down.
 func TestKeeperSubscribesBeforeItAnnounces(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.create(100, "cam-*")
-	b.census()()
+	b.sourceReconciler()()
 	b.must(b.rdb.FlushAll(t.Context()).Err())
 	b.write("cam-1", 1, span(1, 9)...)
 	b.keep()
@@ -239,9 +239,9 @@ func TestKeeperSubscribesBeforeItAnnounces(t *testing.T) {
 
 func TestKeeperRestoresSubscriptions(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.create(100, "cam-*")
-	take := b.census()
+	take := b.sourceReconciler()
 	take()
 	b.must(b.rdb.FlushAll(t.Context()).Err())
 	b.put("cam-1", 1, 2, 3)
@@ -256,11 +256,11 @@ func TestKeeperRestoresSubscriptions(t *testing.T) {
 
 func TestGroupGivesUpDisplacedCopy(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	far := b.another("c2", "t2", 1)
 	b.do(state.CreateMapping{Source: "cam-1", NodeTag: "t2", Metadata: []byte(withGroups)})
 	b.create(100, "cam-1")
-	take := b.census()
+	take := b.sourceReconciler()
 	take()
 	b.put("cam-1", 1)
 	b.request(state.UpdateGroup{Name: "g", UpdateGroup: wire.UpdateGroup{NodeTag: new(wire.NodeTag("t2"))}})
@@ -277,17 +277,17 @@ func TestGroupGivesUpDisplacedCopy(t *testing.T) {
 
 func TestRetiredSubscriptionPassesDropsOn(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	second := b.another("c2", "t1", 1)
 	c := b.join(recorder("cam-1"))
 	b.lose(c, 1, 2)
 	c.Close(false)
 	b.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	b.census()()
+	b.sourceReconciler()()
 	b.awaitKeys("framedb:sources:g", 0)
 	second.remap("cam-1")
 	second.put("cam-1", 3, 4)
-	second.census()()
+	second.sourceReconciler()()
 	c = b.join(recorder("cam-1"))
 	defer c.Close(false)
 	if first, next := b.want(c, 3), b.want(c, 4); first.Dropped != 2 || first.Restarted || next.Dropped != 0 {
@@ -300,14 +300,14 @@ func TestRetiredSubscriptionPassesDropsOn(t *testing.T) {
 
 func TestEmptiedFormerClusterIsReported(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	second := b.another("c2", "t1", 1)
 	b.create(100, "cam-1")
 	b.put("cam-1", 1)
 	second.arrive("cam-1")
 	second.put("cam-1", 2)
 	b.must(b.rdb.FlushAll(t.Context()).Err())
-	b.census()()
+	b.sourceReconciler()()
 	c := b.join(recorder("cam-1"))
 	defer c.Close(false)
 	if f := b.want(c, 2); !f.Restarted {

@@ -47,7 +47,7 @@ func (c *Consumer) exclusiveForLocked() time.Duration {
 func (c *Consumer) releaseLaterLocked() {
 	for _, g := range c.later {
 		delete(c.held, g.id())
-		g.seat.returns[g.Mark] = unused
+		g.membership.returns[g.Mark] = unused
 	}
 	c.later = nil
 }

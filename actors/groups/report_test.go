@@ -13,7 +13,7 @@ import (
 )
 
 // one waits for the consumer's next frame, which must have the given number.
-func (b *bed) one(c *Consumer, number int) wire.ConsumedFrame {
+func (b *fixture) one(c *Consumer, number int) wire.ConsumedFrame {
 	b.t.Helper()
 	got, err := c.Take(b.t.Context(), Want{Frames: 1, Wait: time.Minute})
 	if err != nil || len(got.List) != 1 {
@@ -27,21 +27,21 @@ func (b *bed) one(c *Consumer, number int) wire.ConsumedFrame {
 }
 
 // none checks that the consumer gets no frame now.
-func (b *bed) none(c *Consumer) {
+func (b *fixture) none(c *Consumer) {
 	b.t.Helper()
 	if got, err := c.Take(b.t.Context(), Want{Frames: 8}); err != nil || len(got.List) > 0 {
 		b.t.Fatalf("got %+v, %v, want no frame", got, err)
 	}
 }
 
-func (b *bed) nack(c *Consumer, f wire.ConsumedFrame) {
+func (b *fixture) nack(c *Consumer, f wire.ConsumedFrame) {
 	b.t.Helper()
 	b.must(c.End(b.t.Context(), nil, []string{f.ID}))
 }
 
 func TestReportOutlivesAReturnedFrame(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	b.put("cam-1", 1, 2, 3)
@@ -66,7 +66,7 @@ func TestReportOutlivesAReturnedFrame(t *testing.T) {
 
 func TestRestartIsReportedUntilAcknowledged(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	in := wire.Consume{Sources: []string{"cam-*"}, Group: "g", KeepLast: 10}
 	returning := in
 	returning.Resumed = true // and finds no group
@@ -87,7 +87,7 @@ func TestRestartIsReportedUntilAcknowledged(t *testing.T) {
 
 func TestLiveBatchHasOneFrameOfEachSource(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	c := b.join(wire.Consume{Sources: []string{"cam-*"}, Group: "g"})
 	defer c.Close(false)
 	b.put("cam-1", 1)
@@ -110,7 +110,7 @@ func TestLiveBatchHasOneFrameOfEachSource(t *testing.T) {
 // Older writers check less, and anybody may write to Redis.
 func TestUndeliverableFramesCountAsLost(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	libraries, err := b.rdb.Do(t.Context(), "FUNCTION", "LIST", "LIBRARYNAME", "framedb_groups_*").Result()
@@ -163,7 +163,7 @@ func TestUndeliverableFramesCountAsLost(t *testing.T) {
 
 func TestLagIgnoresTheWritersTime(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	f, before := frame("cam-1", 1), time.Now().Add(-time.Second)

@@ -9,7 +9,7 @@ import (
 // Older agents record no stays, so the frames that they left on a cluster have none.
 func TestMoveBackKeepsOrderAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	a := newBed(t, "cam-1")
+	a := newFixture(t, "cam-1")
 	b := a.another("c2", "t1", 1)
 	a.join(recorder("cam-1")).Close(false)
 	a.put("cam-1", span(1, 10)...)
@@ -26,7 +26,7 @@ func TestMoveBackKeepsOrderAfterAnUpgrade(t *testing.T) {
 // The former cluster's owner starts after the move, and a writer has not heard of the move yet.
 func TestMoveOutlastsARestartOfTheOwner(t *testing.T) {
 	t.Parallel()
-	a := newBed(t, "cam-1")
+	a := newFixture(t, "cam-1")
 	b := a.another("c2", "t1", 1)
 	a.join(recorder("cam-1")).Close(false)
 	b.arrive("cam-1")

@@ -12,7 +12,7 @@ import (
 )
 
 // enter connects a consumer of all sources over the protocol.
-func (b *bed) enter(keepLast int) *served {
+func (b *fixture) enter(keepLast int) *served {
 	b.t.Helper()
 	s := b.connect()
 	s.say(fmt.Sprintf(`{"consumer":%q,"sources":["*"],"group":"g","keep_last":%d}`, rand.Text(), keepLast))
@@ -50,7 +50,7 @@ func (s *served) leave() {
 
 func TestUnusedDeliveriesDoNotCount(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.enter(10).leave()
 	b.put("cam-1", 1, 2)
 	for n := 1; n <= 12; n++ {
@@ -80,7 +80,7 @@ func TestUnusedDeliveriesDoNotCount(t *testing.T) {
 
 func TestDelayPausesOnlyTheFramesSource(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	s := b.enter(2)
 	b.put("cam-1", 1, 2)
 	begin := time.Now()
@@ -104,7 +104,7 @@ func TestDelayPausesOnlyTheFramesSource(t *testing.T) {
 
 func TestReturnedFramesKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	b.put("cam-1", span(0, 7)...)
@@ -117,7 +117,7 @@ func TestReturnedFramesKeepTheirOrder(t *testing.T) {
 
 func TestLastDeliveryIsExclusive(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	c := b.join(wire.Consume{Sources: []string{"cam-*"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	shift := func(d time.Duration) { // moves the deliveries in time
@@ -158,7 +158,7 @@ func TestLastDeliveryIsExclusive(t *testing.T) {
 
 func TestIdleConsumerGivesUpItsSources(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	idle := b.enter(10)
 	idle.request(`{"idle":true}`)
 	busy := b.enter(10)
@@ -175,7 +175,7 @@ func TestIdleConsumerGivesUpItsSources(t *testing.T) {
 
 func TestFormerAgentCannotActForAConsumerThatMoved(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	in := wire.Consume{Consumer: rand.Text(), Sources: []string{"cam-1"}, KeepLast: 10}
 	open := func() *Consumer {
 		c, _, err := b.Open(t.Context(), in)

@@ -28,14 +28,14 @@ func measureScale(b *testing.B, sourceCount, frameCount int) {
 	for i := range sourceCount {
 		sources = append(sources, wire.SourceID(fmt.Sprintf("cam-%04d", i)))
 	}
-	bed, ctx := newBed(b, sources...), b.Context()
+	fixture, ctx := newFixture(b, sources...), b.Context()
 	var consumers []*Consumer
 	for i := range groups {
-		c := bed.join(wire.Consume{Sources: []string{"cam-*"}, Group: wire.GroupName(fmt.Sprint("g", i)), KeepLast: frames.MaxKeepLast})
+		c := fixture.join(wire.Consume{Sources: []string{"cam-*"}, Group: wire.GroupName(fmt.Sprint("g", i)), KeepLast: frames.MaxKeepLast})
 		defer c.Close(false)
 		consumers = append(consumers, c)
 	}
-	memory, cpu := bed.usage()
+	memory, cpu := fixture.usage()
 	for first := 0; first < frameCount; first += step {
 		var values []any
 		var all []frames.Announcement
@@ -43,15 +43,15 @@ func measureScale(b *testing.B, sourceCount, frameCount int) {
 			f := frame(sources[n%sourceCount], n)
 			values, all = append(values, f.Data("8x8"), "x", f.Count(), 1), append(all, frames.Announcement{Frame: f, Sizes: []string{"8x8"}})
 		}
-		bed.must(bed.rdb.MSet(ctx, values...).Err())
-		_, err := bed.cluster.Announce(ctx, all)
-		bed.must(err)
+		fixture.must(fixture.rdb.MSet(ctx, values...).Err())
+		_, err := fixture.cluster.Announce(ctx, all)
+		fixture.must(err)
 	}
-	full, written := bed.usage()
+	full, written := fixture.usage()
 	for _, c := range consumers {
 		for range sample / step {
 			got, err := c.Take(ctx, Want{Frames: step})
-			if bed.must(err); len(got.List) != step {
+			if fixture.must(err); len(got.List) != step {
 				b.Fatalf("%d frames came", len(got.List))
 			}
 			var ids []string
@@ -59,17 +59,17 @@ func measureScale(b *testing.B, sourceCount, frameCount int) {
 				ids = append(ids, f.ID)
 			}
 			got.Release()
-			bed.must(c.End(ctx, ids, nil))
+			fixture.must(c.End(ctx, ids, nil))
 		}
 	}
-	_, taken := bed.usage()
+	_, taken := fixture.usage()
 	b.ReportMetric((full-memory)/float64(frameCount), "redis-B/frame")
 	b.ReportMetric((written-cpu)/float64(frameCount), "redis-µs/write")
 	b.ReportMetric((taken-written)/(groups*sample), "redis-µs/delivery")
 }
 
 // usage returns Redis' memory in bytes and its processor time in microseconds.
-func (b *bed) usage() (memory, cpu float64) {
+func (b *fixture) usage() (memory, cpu float64) {
 	info := b.rdb.InfoMap(b.t.Context(), "memory", "cpu")
 	number := func(section, name string) float64 {
 		n, err := strconv.ParseFloat(info.Item(section, name), 64)

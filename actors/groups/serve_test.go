@@ -21,7 +21,7 @@ type served struct {
 	done chan struct{} // closed when the Hub has ended the consumer
 }
 
-func (b *bed) connect() *served {
+func (b *fixture) connect() *served {
 	ours, theirs := net.Pipe()
 	s := &served{Conn: ours, t: b.t, in: bufio.NewReader(ours), done: make(chan struct{})}
 	go func() {
@@ -54,7 +54,7 @@ const hello = `{"consumer":"ABCDEFGHIJKLMNOP","sources":["cam-1"],"keep_last":10
 
 func TestConsumerDeathDuringWaitIsDetected(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	s := b.connect()
 	s.say(hello)
 	s.add(&wire.Consuming{})
@@ -69,7 +69,7 @@ func TestConsumerDeathDuringWaitIsDetected(t *testing.T) {
 
 func TestRequestEndsPreviousWait(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	s := b.connect()
 	s.say(hello)
@@ -97,7 +97,7 @@ func TestRequestEndsPreviousWait(t *testing.T) {
 
 func TestMalformedRequestsAreRefused(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	for line, field := range map[string]string{
 		"GET / HTTP/1.1":                       "",
 		`{"consumer":"short"}`:                 "consumer",

@@ -16,12 +16,12 @@ func recorder(sources ...string) wire.Consume {
 }
 
 // remap maps a source to the bed's cluster, as the API does.
-func (b *bed) remap(source wire.SourceID) {
+func (b *fixture) remap(source wire.SourceID) {
 	b.request(state.CreateMapping{Source: source, NodeTag: "t1", Cluster: b.cluster.Name(), Metadata: []byte(withGroups)})
 }
 
 // lose makes the consumer's group find that frames of cam-1 are gone.
-func (b *bed) lose(c *Consumer, numbers ...int) {
+func (b *fixture) lose(c *Consumer, numbers ...int) {
 	b.t.Helper()
 	b.put("cam-1", numbers...)
 	for _, n := range numbers {
@@ -34,7 +34,7 @@ func (b *bed) lose(c *Consumer, numbers ...int) {
 }
 
 // clean fails the test if a frame reports anything.
-func (b *bed) clean(f wire.ConsumedFrame) {
+func (b *fixture) clean(f wire.ConsumedFrame) {
 	b.t.Helper()
 	if f.Dropped != 0 || f.Restarted {
 		b.t.Errorf("got %+v", f)
@@ -43,7 +43,7 @@ func (b *bed) clean(f wire.ConsumedFrame) {
 
 func TestGroupGetsSourceMappedWithoutConsumer(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.join(recorder("cam-*")).Close(false)
 	b.remap("cam-1")
 	b.put("cam-1", span(1, 20)...)
@@ -60,9 +60,9 @@ func TestGroupGetsSourceMappedWithoutConsumer(t *testing.T) {
 
 func TestGroupGetsFramesSpooledForEmptiedCluster(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.join(recorder("cam-*")).Close(false)
-	b.census()()
+	b.sourceReconciler()()
 	b.must(b.rdb.FlushAll(t.Context()).Err())
 	b.ingest("cam-1", span(1, 20)...)
 	c := b.join(recorder("cam-*"))
@@ -75,10 +75,10 @@ func TestGroupGetsFramesSpooledForEmptiedCluster(t *testing.T) {
 
 func TestUnusedSubscriptionEnds(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	b.join(recorder("cam-1", "cam-2")).Close(false)
 	defer b.join(recorder("cam-2")).Close(false)
-	take := b.census()
+	take := b.sourceReconciler()
 	take()
 	b.put("cam-1", span(1, 9)...)
 	take()
@@ -103,7 +103,7 @@ func TestUnusedSubscriptionEnds(t *testing.T) {
 
 func TestGroupReadsOneCopyOnTwoNodes(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t2"}}})
 	far := b.another("c2", "t2", 1)
 	b.do(state.CreateMapping{Source: "cam-1", NodeTag: "t2", Metadata: []byte(withGroups)})
@@ -125,32 +125,32 @@ func TestGroupReadsOneCopyOnTwoNodes(t *testing.T) {
 // Each case changes where cam-1 is mapped, and writes frames 1 to 40 on the way.
 func TestFramesStayInOrderThroughMappings(t *testing.T) {
 	t.Parallel()
-	unmap := func(b *bed) { b.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"}) }
-	for name, steps := range map[string]func(a, b *bed, subscribed func(*bed)){
-		"move and move back": func(a, b *bed, _ func(*bed)) {
-			for i, on := range []*bed{a, b, a, b} {
+	unmap := func(b *fixture) { b.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"}) }
+	for name, steps := range map[string]func(a, b *fixture, subscribed func(*fixture)){
+		"move and move back": func(a, b *fixture, _ func(*fixture)) {
+			for i, on := range []*fixture{a, b, a, b} {
 				on.arrive("cam-1")
 				on.put("cam-1", span(10*i+1, 10*i+10)...)
 			}
 		},
-		"a writer follows late": func(a, b *bed, subscribed func(*bed)) {
+		"a writer follows late": func(a, b *fixture, subscribed func(*fixture)) {
 			b.arrive("cam-1")
 			subscribed(b)
 			a.put("cam-1", span(1, 30)...)
 			b.put("cam-1", span(31, 40)...)
 		},
-		"unmap": func(a, _ *bed, _ func(*bed)) {
+		"unmap": func(a, _ *fixture, _ func(*fixture)) {
 			a.put("cam-1", span(1, 40)...)
 			unmap(a)
 		},
-		"map again": func(a, b *bed, subscribed func(*bed)) {
+		"map again": func(a, b *fixture, subscribed func(*fixture)) {
 			a.put("cam-1", span(1, 20)...)
 			unmap(a)
 			b.remap("cam-1")
 			subscribed(b)
 			b.put("cam-1", span(21, 40)...)
 		},
-		"empty a cluster": func(a, b *bed, subscribed func(*bed)) {
+		"empty a cluster": func(a, b *fixture, subscribed func(*fixture)) {
 			a.put("cam-1", span(1, 20)...)
 			a.request(state.ReassignInstance{NodeTag: "t1", Cluster: "c1"})
 			subscribed(b)
@@ -159,12 +159,12 @@ func TestFramesStayInOrderThroughMappings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := newBed(t, "cam-1")
+			a := newFixture(t, "cam-1")
 			b := a.another("c2", "t1", 1)
 			a.join(recorder("cam-1")).Close(false)
 			private := a.join(wire.Consume{Sources: []string{"cam-*"}, KeepLast: 100})
 			defer private.Close(false)
-			steps(a, b, func(on *bed) {
+			steps(a, b, func(on *fixture) {
 				on.await(private.me.Group, "it follows", func(s frames.GroupSource) bool { return s.Owner != "" })
 			})
 			a.clean(a.want(private, span(1, 40)...))
@@ -178,7 +178,7 @@ func TestFramesStayInOrderThroughMappings(t *testing.T) {
 func TestRemovedClusterIsReported(t *testing.T) {
 	t.Parallel()
 	for _, movedBefore := range []bool{false, true} {
-		a := newBed(t, "cam-1")
+		a := newFixture(t, "cam-1")
 		b := a.another("c2", "t1", 1)
 		a.join(recorder("cam-1")).Close(false)
 		private := a.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
@@ -190,8 +190,8 @@ func TestRemovedClusterIsReported(t *testing.T) {
 		a.request(state.RemoveCluster{Name: "c1"})
 		a.do(state.PurgeCluster{Name: "c1"})
 		polltest.Until(t, "the consumer has left the cluster", func() error {
-			if seats := private.all(); len(seats) != 1 || seats[0].to != b.cluster {
-				return fmt.Errorf("it has %d seats", len(seats))
+			if memberships := private.all(); len(memberships) != 1 || memberships[0].to != b.cluster {
+				return fmt.Errorf("it has %d seats", len(memberships))
 			}
 			return nil
 		})
@@ -212,7 +212,7 @@ func TestRemovedClusterIsReported(t *testing.T) {
 
 func TestDropsFollowTheirSource(t *testing.T) {
 	t.Parallel()
-	a := newBed(t, "cam-1")
+	a := newFixture(t, "cam-1")
 	b := a.another("c2", "t1", 1)
 	c := a.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	defer c.Close(false)
@@ -229,7 +229,7 @@ func TestDropsFollowTheirSource(t *testing.T) {
 
 func TestReturningGroupCountsAcrossMove(t *testing.T) {
 	t.Parallel()
-	a := newBed(t, "cam-1")
+	a := newFixture(t, "cam-1")
 	b := a.another("c2", "t1", 1)
 	a.keep()
 	a.join(recorder("cam-1")).Close(false)
@@ -252,7 +252,7 @@ func TestReturningGroupCountsAcrossMove(t *testing.T) {
 // A frame on the former cluster goes first even after the new one has begun to deliver.
 func TestLateFrameOnFormerClusterGoesFirst(t *testing.T) {
 	t.Parallel()
-	a := newBed(t, "cam-1")
+	a := newFixture(t, "cam-1")
 	b := a.another("c2", "t1", 1)
 	c := a.join(recorder("cam-1"))
 	defer c.Close(false)

@@ -12,14 +12,14 @@ import (
 )
 
 // arrive moves a source to the bed's cluster, as the API does.
-func (b *bed) arrive(source wire.SourceID) {
+func (b *fixture) arrive(source wire.SourceID) {
 	b.must(b.PrepareMove(b.t.Context(), source, "t1", b.cluster.Name()))
 	b.request(state.ReassignSource{Source: source, NodeTag: "t1", Cluster: b.cluster.Name()})
 }
 
 func TestGroupsMoveWithTheirSource(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	second, third := b.another("c2", "t1", 1), b.another("c3", "t1", 1)
 	b.keep()
 	in := wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100}
@@ -43,7 +43,7 @@ func TestGroupsMoveWithTheirSource(t *testing.T) {
 
 func TestMoveThatChangesGroupIsRefused(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.another("c2", "t1", 1).mapSource("cam-2", withGroups)
 	defer b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 3000}).Close(false)
 	defer b.join(wire.Consume{Sources: []string{"cam-2"}, Group: "g"}).Close(false)
@@ -54,7 +54,7 @@ func TestMoveThatChangesGroupIsRefused(t *testing.T) {
 
 func TestConsumerStaysWithOneCopy(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t2"}}})
 	far := b.another("c2", "t2", 1)
 	b.do(state.CreateMapping{Source: "cam-1", NodeTag: "t2", Metadata: []byte(withGroups)})
@@ -70,7 +70,7 @@ func TestConsumerStaysWithOneCopy(t *testing.T) {
 // A source writes before the consumer has learnt of it, and another one is unmapped.
 func TestNewSourceFirstFramesAreAccountedFor(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "gone")
+	b := newFixture(t, "gone")
 	c := b.join(wire.Consume{Sources: []string{"gone", "cam-*"}, KeepLast: 100})
 	defer c.Close(false)
 	b.do(state.RemoveMapping{Source: "gone", NodeTag: "t1"})
@@ -83,7 +83,7 @@ func TestNewSourceFirstFramesAreAccountedFor(t *testing.T) {
 
 func TestGroupsEndAfterTheLastSourceIsUnmapped(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
 	b.put("cam-1", 1, 2, 3)
 	b.do(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
@@ -94,12 +94,12 @@ func TestGroupsEndAfterTheLastSourceIsUnmapped(t *testing.T) {
 
 func TestUnmappedSourceLeavesGroupsWhenDrained(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 100})
 	defer c.Close(false)
 	b.put("cam-1", 1, 2)
 	b.do(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	take := b.census()
+	take := b.sourceReconciler()
 	take()
 	b.want(c, 1, 2)
 	polltest.Until(t, "the consumer leaves the cluster", func() error {
@@ -113,7 +113,7 @@ func TestUnmappedSourceLeavesGroupsWhenDrained(t *testing.T) {
 
 func TestGroupHistoryHoldsSeveralFrames(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.mapSource("cam-1", `{"groups":true,"ref_count":1,"history":5}`)
 	b.keep()
 	b.awaitKeys(frames.GroupsKey("cam-1"), 1)
@@ -130,7 +130,7 @@ func TestGroupHistoryHoldsSeveralFrames(t *testing.T) {
 // written with the former count stay for that reader.
 func TestEnablingGroupsTakesNothingFromOldReaders(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.mapSource("cam-1", `{"ref_count":1}`)
 	b.keep()
 	b.write("cam-1", 1, 1, 2)

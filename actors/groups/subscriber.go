@@ -42,7 +42,7 @@ func (s *subscriber) run(ctx context.Context) {
 		if logged = err != nil; recorded && err == nil {
 			v.WatchIndex()
 		}
-		waiting, cancel := context.WithTimeout(ctx, tend)
+		waiting, cancel := context.WithTimeout(ctx, maintenance)
 		v.Changed(waiting) // Redis may also lose its data without any change in the store
 		cancel()
 	}

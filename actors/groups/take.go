@@ -165,7 +165,7 @@ func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, w Want) ([]del
 	defer c.mu.Unlock()
 	c.rejoinLocked()
 	c.retryIn = c.exclusiveForLocked()
-	if c.retryIn > 0 || len(c.later) > 0 || len(c.seats) > 1 {
+	if c.retryIn > 0 || len(c.later) > 0 || len(c.memberships) > 1 {
 		defer c.flushLocked(ctx) // for the seats that are not asked
 	}
 	if c.retryIn > 0 {
@@ -177,8 +177,8 @@ func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, w Want) ([]del
 			demand.Batch = append(demand.Batch, f.Source)
 		}
 		// Several clusters could each push a frame, and a spread group has no owner to push to.
-		push := len(batch) == 0 && w.Wait > 0 && len(c.seats) == 1 && !c.spec.Spread
-		if got, err := c.askSeatsLocked(ctx, demand, push); len(got) > 0 || err != nil {
+		push := len(batch) == 0 && w.Wait > 0 && len(c.memberships) == 1 && !c.spec.Spread
+		if got, err := c.askMembershipsLocked(ctx, demand, push); len(got) > 0 || err != nil {
 			return got, err
 		}
 	}
@@ -188,18 +188,18 @@ func (c *Consumer) ask(ctx context.Context, n int, batch []Frame, w Want) ([]del
 	return c.nextLaterLocked(), nil
 }
 
-// askSeatsLocked asks the clusters until the demand is met. It stops at a frame that has
+// askMembershipsLocked asks the clusters until the demand is met. It stops at a frame that has
 // failed before, and adds that to c.later.
-func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand, push bool) ([]delivery, error) {
-	seats := slices.Collect(maps.Values(c.seats))
-	rand.Shuffle(len(seats), func(i, j int) { seats[i], seats[j] = seats[j], seats[i] }) // for fairness among clusters
-	if i := slices.Index(seats, c.creditedLocked()); i > 0 {                             // its credit must end, whatever the others have
-		seats[0], seats[i] = seats[i], seats[0]
+func (c *Consumer) askMembershipsLocked(ctx context.Context, demand frames.Demand, push bool) ([]delivery, error) {
+	memberships := slices.Collect(maps.Values(c.memberships))
+	rand.Shuffle(len(memberships), func(i, j int) { memberships[i], memberships[j] = memberships[j], memberships[i] }) // for fairness among clusters
+	if i := slices.Index(memberships, c.creditedLocked()); i > 0 {                                                     // its credit must end, whatever the others have
+		memberships[0], memberships[i] = memberships[i], memberships[0]
 	}
 	var got []delivery
 	var errs []error
-	for _, s := range seats {
-		some, err := c.askSeatLocked(ctx, s, demand, push)
+	for _, s := range memberships {
+		some, err := c.askMembershipLocked(ctx, s, demand, push)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -220,20 +220,20 @@ func (c *Consumer) askSeatsLocked(ctx context.Context, demand frames.Demand, pus
 		return got, nil
 	}
 	for _, err := range errs {
-		if len(errs) == len(seats) || errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
+		if len(errs) == len(memberships) || errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-// askSeatLocked asks one cluster, unless it has pushed a frame. With push, it leaves a credit
+// askMembershipLocked asks one cluster, unless it has pushed a frame. With push, it leaves a credit
 // if it gets none.
-func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Demand, push bool) ([]delivery, error) {
+func (c *Consumer) askMembershipLocked(ctx context.Context, s *membership, demand frames.Demand, push bool) ([]delivery, error) {
 	if d, ok := s.credit.redeemLocked(); ok {
 		return c.holdLocked(s, []frames.Delivery{d}), nil
 	}
-	if s.down != nil && (len(c.seats) > 1 || errors.Is(s.down, wire.ErrConflict)) {
+	if s.down != nil && (len(c.memberships) > 1 || errors.Is(s.down, wire.ErrConflict)) {
 		return nil, s.down
 	}
 	if !s.member || s.expired {
@@ -277,10 +277,10 @@ func (c *Consumer) askSeatLocked(ctx context.Context, s *seat, demand frames.Dem
 }
 
 // holdLocked records that the consumer holds frames.
-func (c *Consumer) holdLocked(s *seat, list []frames.Delivery) []delivery {
+func (c *Consumer) holdLocked(s *membership, list []frames.Delivery) []delivery {
 	got := make([]delivery, len(list))
 	for i, d := range list {
-		got[i] = delivery{Delivery: d, seat: s}
+		got[i] = delivery{Delivery: d, membership: s}
 		c.held[got[i].id()] = holding{s, d.Mark, time.Now()}
 	}
 	return got
@@ -291,17 +291,17 @@ func (c *Consumer) holdLocked(s *seat, list []frames.Delivery) []delivery {
 // delivery is requeued.
 func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error {
 	var ids []string
-	bySeat := map[*seat][]delivery{}
-	var order []*seat
+	byMembership := map[*membership][]delivery{}
+	var order []*membership
 	for _, g := range got {
 		ids = append(ids, g.id())
-		if bySeat[g.seat] == nil {
-			order = append(order, g.seat)
+		if byMembership[g.membership] == nil {
+			order = append(order, g.membership)
 		}
-		bySeat[g.seat] = append(bySeat[g.seat], g)
+		byMembership[g.membership] = append(byMembership[g.membership], g)
 	}
 	for _, s := range order {
-		if err := c.readSeat(ctx, all, s, bySeat[s]); err != nil {
+		if err := c.readMembership(ctx, all, s, byMembership[s]); err != nil {
 			all.List = slices.DeleteFunc(all.List, func(f Frame) bool { return slices.Contains(ids, f.ID) })
 			return errors.Join(err, c.Return(context.WithoutCancel(ctx), ids, unused))
 		}
@@ -309,24 +309,24 @@ func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error 
 	return nil
 }
 
-func (c *Consumer) readSeat(ctx context.Context, all *Frames, s *seat, got []delivery) error {
+func (c *Consumer) readMembership(ctx context.Context, all *Frames, s *membership, got []delivery) error {
 	var keys []string
-	var there, without []delivery
+	var present, without []delivery
 	for _, g := range got {
 		size := pick(g.Sizes, c.spec.Size)
 		if size == "" {
 			without = append(without, g)
 			continue
 		}
-		there, keys = append(there, g), append(keys, g.Frame.Data(size))
+		present, keys = append(present, g), append(keys, g.Frame.Data(size))
 	}
 	before := len(all.List)
-	rest, theirs := c.lend(ctx, all, s, there, keys)
+	rest, theirs := c.lend(ctx, all, s, present, keys)
 	lost, err := c.copy(ctx, all, s, rest, theirs)
 	if err != nil {
 		return err
 	}
-	inOrder(all.List[before:], there)
+	inOrder(all.List[before:], present)
 	return errors.Join(c.pass(ctx, s, frames.Lost, lost), c.pass(ctx, s, frames.WithoutSize, without))
 }
 
@@ -341,7 +341,7 @@ func inOrder(list []Frame, got []delivery) {
 
 // copy reads frames from Redis and appends them to all.List. It returns the deliveries
 // whose data is gone or too large.
-func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []delivery, keys []string) (lost []delivery, err error) {
+func (c *Consumer) copy(ctx context.Context, all *Frames, s *membership, got []delivery, keys []string) (lost []delivery, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
@@ -357,13 +357,13 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, s *seat, got []deliver
 	}
 	all.releases = append(all.releases, batch.Release)
 	for i, g := range got {
-		data, there := batch.Frames[i].Data, current[i]
-		if there && batch.Frames[i].Missing {
-			if data, there, err = c.copyLocal(ctx, all, g, keys[i]); err != nil {
+		data, present := batch.Frames[i].Data, current[i]
+		if present && batch.Frames[i].Missing {
+			if data, present, err = c.copyLocal(ctx, all, g, keys[i]); err != nil {
 				return nil, err
 			}
 		}
-		if there {
+		if present {
 			all.List = append(all.List, Frame{ConsumedFrame: describe(&g, keys[i], data), Data: data})
 		} else {
 			lost = append(lost, g)
@@ -381,7 +381,7 @@ func marksOf(got []delivery) []frames.Marked {
 }
 
 // pass finishes frames without showing them to the consumer.
-func (c *Consumer) pass(ctx context.Context, s *seat, why frames.Outcome, got []delivery) error {
+func (c *Consumer) pass(ctx context.Context, s *membership, why frames.Outcome, got []delivery) error {
 	if len(got) == 0 {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 // blocking the others.
 func TestFrameThatCrashesConsumersFailsAlone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "decoder", KeepLast: 3000}
 	b.join(in).Close(false)
@@ -84,7 +84,7 @@ func TestFrameThatCrashesConsumersFailsAlone(t *testing.T) {
 // next request.
 func TestConsumerLosesFramesAfterAckTimeout(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	b.keep()
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10, AckWithin: 200}
 	slow := b.join(in)
@@ -113,7 +113,7 @@ func TestConsumerLosesFramesAfterAckTimeout(t *testing.T) {
 // A recorder misses five minutes at 25 frames a second, and later more than ten.
 func TestGroupBacklogDuringRecorderOutage(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 3000}
 	b.join(in).Close(false)
 	var values []any
@@ -148,7 +148,7 @@ func TestGroupBacklogDuringRecorderOutage(t *testing.T) {
 func TestBatchesDoNotWaitForSlowCamera(t *testing.T) {
 	t.Parallel()
 	cameras := []wire.SourceID{"slow", "unplugged", "a", "b", "c", "d", "e", "f"}
-	b := newBed(t, cameras...)
+	b := newFixture(t, cameras...)
 	c := b.join(wire.Consume{Sources: []string{"*"}, Group: "detector"})
 	defer c.Close(false)
 	newest, done := map[wire.SourceID]int{}, []string(nil)
@@ -181,7 +181,7 @@ func TestBatchesDoNotWaitForSlowCamera(t *testing.T) {
 // that one is killed, the tracker gets the camera back, with its frames in order.
 func TestBusyConsumerHandsOverSources(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1", "cam-2")
+	b := newFixture(t, "cam-1", "cam-2")
 	in := wire.Consume{Sources: []string{"cam-*"}, Group: "trackers", KeepLast: 100}
 	busy := b.join(in)
 	defer busy.Close(false)
@@ -201,7 +201,7 @@ func TestBusyConsumerHandsOverSources(t *testing.T) {
 
 func TestPendingTimeFollowsOldestFrame(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 100})
 	defer c.Close(false)
 	b.put("cam-1", 1, 2, 3)
@@ -217,7 +217,7 @@ func TestPendingTimeFollowsOldestFrame(t *testing.T) {
 // Redis comes back empty, and refuses the first attempts to join again.
 func TestConsumerRetriesJoin(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	c := b.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	_, err := b.rdb.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
@@ -242,17 +242,17 @@ func TestConsumerRetriesJoin(t *testing.T) {
 
 func TestDeadClusterBlocksNoOther(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, "cam-1")
+	b := newFixture(t, "cam-1")
 	far := b.another("c2", "t1", 1)
 	far.mapSource("cam-2", withGroups)
-	b.patience = patience
+	b.clusterTimeout = clusterTimeout
 	var c *Consumer
 	polltest.Until(t, "a consumer", func() (err error) {
 		c, _, err = b.Open(t.Context(), wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-*"}, Group: "g", KeepLast: 100})
 		return err
 	})
 	defer c.Close(false)
-	for _, on := range []*bed{b, far} {
+	for _, on := range []*fixture{b, far} {
 		on.await("g", "it has joined", func(s frames.GroupSource) bool { return s.Owner != "" })
 	}
 	far.put("cam-2", 100)
@@ -272,7 +272,7 @@ func TestDeadClusterBlocksNoOther(t *testing.T) {
 func TestDropsAreAlwaysReported(t *testing.T) {
 	t.Parallel()
 	const source = "pread" // with the letter of a counter before it, this is "spread"
-	b := newBed(t, source)
+	b := newFixture(t, source)
 	c := b.join(wire.Consume{Sources: []string{source}, Group: "g", Size: "64x48"})
 	defer c.Close(false)
 	b.put(source, 1, 2)

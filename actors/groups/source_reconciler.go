@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// census compares what a cluster holds with the store. It removes what is no longer wanted,
+// sourceReconciler compares what a cluster holds with the store. It removes what is no longer wanted,
 // reports what has ended, updates the metrics and logs failed frames.
-type census struct {
+type sourceReconciler struct {
 	cluster    *frames.Cluster
 	subscriber *subscriber
 	log        *slog.Logger
@@ -33,7 +33,7 @@ type census struct {
 const strayFor = 8 * time.Second
 
 // forget releases the histories of the sources that have left since the last call.
-func (c *census) forget(ctx context.Context, sources Sources) error {
+func (c *sourceReconciler) forget(ctx context.Context, sources Sources) error {
 	for source := range c.sources {
 		if !sources.has(source) {
 			if err := c.cluster.ForgetSource(ctx, source); err != nil {
@@ -46,7 +46,7 @@ func (c *census) forget(ctx context.Context, sources Sources) error {
 }
 
 // take runs a census. sources must be of v or of a later view.
-func (c *census) take(ctx context.Context, v *state.View, sources Sources) error {
+func (c *sourceReconciler) take(ctx context.Context, v *state.View, sources Sources) error {
 	expected, err := c.subscriber.expect(ctx)
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (c *census) take(ctx context.Context, v *state.View, sources Sources) error
 
 // groups returns the groups in Redis. It first removes those that were permanent until their
 // record was removed.
-func (c *census) groups(ctx context.Context, v *state.View) (map[wire.GroupName]frames.GroupState, error) {
+func (c *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire.GroupName]frames.GroupState, error) {
 	ends, err := c.cluster.Groups(ctx)
 	groups := map[wire.GroupName]frames.GroupState{}
 	for _, end := range ends {
@@ -104,7 +104,7 @@ func (c *census) groups(ctx context.Context, v *state.View) (map[wire.GroupName]
 	return groups, err
 }
 
-func (c *census) setHistories(ctx context.Context, sources Sources, states []frames.SourceState, isGone func(wire.SourceID) bool) error {
+func (c *sourceReconciler) setHistories(ctx context.Context, sources Sources, states []frames.SourceState, isGone func(wire.SourceID) bool) error {
 	has := map[wire.SourceID]int{}
 	for _, s := range states {
 		has[s.Source] = s.History
@@ -126,7 +126,7 @@ func (c *census) setHistories(ctx context.Context, sources Sources, states []fra
 
 // retire removes the drained subscriptions to sources that have left the cluster, and to
 // copies that their group has given up. It ends the cluster's handovers.
-func (c *census) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState, isGone func(wire.SourceID) bool) error {
+func (c *sourceReconciler) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState, isGone func(wire.SourceID) bool) error {
 	type subscription struct {
 		group  wire.GroupName
 		source wire.SourceID
@@ -163,13 +163,13 @@ func (c *census) retire(ctx context.Context, v *state.View, groups map[wire.Grou
 	return nil
 }
 
-func (c *census) endHandover(h *state.Handover, r frames.Report) {
+func (c *sourceReconciler) endHandover(h *state.Handover, r frames.Report) {
 	c.subscriber.reporter.add(state.GroupReport{Kind: state.SourceRetired, Group: h.Group, Source: h.Source, Index: h.Index, Dropped: r.Dropped, Restarted: r.Restarted})
 }
 
 // displaced returns a function that reports whether a source is mapped to this cluster,
 // although the group reads another copy of it.
-func (c *census) displaced(v *state.View, name wire.GroupName, g frames.GroupState) func(wire.SourceID) bool {
+func (c *sourceReconciler) displaced(v *state.View, name wire.GroupName, g frames.GroupState) func(wire.SourceID) bool {
 	record, recorded := v.Group(name)
 	return func(source wire.SourceID) bool {
 		if !recorded || len(v.MappingsOf(source)) < 2 {
@@ -198,7 +198,7 @@ func descriptions(g frames.GroupState) (all []description) {
 }
 
 // neglect lets the subscriptions expire that neither a consumer nor a permanent group asks for.
-func (c *census) neglect(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState) error {
+func (c *sourceReconciler) neglect(ctx context.Context, v *state.View, groups map[wire.GroupName]frames.GroupState) error {
 	served := map[wire.GroupName]bool{}
 	for name, g := range groups {
 		var patterns []string
@@ -229,7 +229,7 @@ func (c *census) neglect(ctx context.Context, v *state.View, groups map[wire.Gro
 	return nil
 }
 
-func (c *census) logFailures(ctx context.Context) error {
+func (c *sourceReconciler) logFailures(ctx context.Context) error {
 	events, err := c.cluster.GroupEvents(ctx)
 	since := c.logged
 	for _, e := range events {

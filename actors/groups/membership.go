@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// seat is a consumer's membership in its group on one cluster. Each seat has its own
+// membership is a consumer's membership in its group on one cluster. Each seat has its own
 // goroutine, so a cluster that is down does not hold up the others.
-type seat struct {
+type membership struct {
 	to       *frames.Cluster
 	listener *listener
 	stop     context.CancelFunc
@@ -47,36 +47,36 @@ type seat struct {
 // maxUnowned bounds seat.unowned. If that is full, all sources are assigned again.
 const maxUnowned = 16
 
-// addSeatLocked makes sure that the consumer has a seat on a cluster.
-func (c *Consumer) addSeatLocked(v *state.View, name wire.ClusterName) error {
+// addMembershipLocked makes sure that the consumer has a seat on a cluster.
+func (c *Consumer) addMembershipLocked(v *state.View, name wire.ClusterName) error {
 	to, err := c.hub.cfg.Path(v, name)
 	if err != nil {
 		return err
 	}
-	if s := c.seats[name]; s != nil {
+	if s := c.memberships[name]; s != nil {
 		if s.to == to {
 			return nil
 		}
-		c.removeSeatLocked(s) // the cluster was removed and made again
+		c.removeMembershipLocked(s) // the cluster was removed and made again
 	}
 	ctx, stop := context.WithCancel(c.ctx)
-	s := &seat{to: to, listener: c.hub.listen(to), stop: stop, returns: map[frames.Mark]frames.Return{}, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
+	s := &membership{to: to, listener: c.hub.listen(to), stop: stop, returns: map[frames.Mark]frames.Return{}, changed: make(chan struct{}, 1), uneven: make(chan struct{}, 1)}
 	s.unowned, s.credit.ready = make(chan wire.SourceID, maxUnowned), c.ready
-	c.seats[name] = s
+	c.memberships[name] = s
 	c.workers.Go(func() { c.maintain(ctx, s) })
 	return nil
 }
 
-func (c *Consumer) removeSeatLocked(s *seat) {
+func (c *Consumer) removeMembershipLocked(s *membership) {
 	s.stop()
 	s.credit.revokeLocked()
-	maps.DeleteFunc(c.seats, func(_ wire.ClusterName, other *seat) bool { return other == s })
-	maps.DeleteFunc(c.held, func(_ string, h holding) bool { return h.seat == s })
-	c.later = slices.DeleteFunc(c.later, func(g delivery) bool { return g.seat == s })
+	maps.DeleteFunc(c.memberships, func(_ wire.ClusterName, other *membership) bool { return other == s })
+	maps.DeleteFunc(c.held, func(_ string, h holding) bool { return h.membership == s })
+	c.later = slices.DeleteFunc(c.later, func(g delivery) bool { return g.membership == s })
 }
 
 // maintain is the goroutine of a seat.
-func (c *Consumer) maintain(ctx context.Context, s *seat) {
+func (c *Consumer) maintain(ctx context.Context, s *membership) {
 	defer c.hub.unlisten(s.listener)
 	select {
 	case <-c.opened:
@@ -100,7 +100,7 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 		}
 		// Close waits for this call instead of canceling it, because a canceled join could reach
 		// Redis after the consumer has left its group.
-		bounded, cancel := context.WithTimeout(c.hub.ctx, c.hub.patience)
+		bounded, cancel := context.WithTimeout(c.hub.ctx, c.hub.clusterTimeout)
 		err := c.sync(bounded, s)
 		cancel()
 		if !failed {
@@ -113,7 +113,7 @@ func (c *Consumer) maintain(ctx context.Context, s *seat) {
 }
 
 // subscribe connects a seat to the notifications of its cluster.
-func (c *Consumer) subscribe(s *seat) {
+func (c *Consumer) subscribe(s *membership) {
 	ready := func(source wire.SourceID) {
 		signal(c.ready)
 		all := c.reading.Load().targets
@@ -165,15 +165,15 @@ func (c *Consumer) groupPlan(cluster wire.ClusterName) (g frames.GroupPlan) {
 // boundLocked adds a timeout to ctx if the consumer uses several clusters, so that a slow
 // cluster cannot block the others.
 func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.CancelFunc) {
-	if len(c.seats) > 1 {
-		return context.WithTimeout(ctx, c.hub.patience)
+	if len(c.memberships) > 1 {
+		return context.WithTimeout(ctx, c.hub.clusterTimeout)
 	}
 	return ctx, func() {}
 }
 
 // failLocked records a failed call to the seat's cluster and returns the error for the
 // consumer. Requests skip the seat until a sync succeeds.
-func (s *seat) failLocked(err error) error {
+func (s *membership) failLocked(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", s.to.Name())
 	}
@@ -185,7 +185,7 @@ func (s *seat) failLocked(err error) error {
 
 // checkMasterLocked raises doubt after a new connection, because a new master may not know of
 // the last acknowledgements.
-func (s *seat) checkMasterLocked() {
+func (s *membership) checkMasterLocked() {
 	if made := s.listener.made.Load(); made != s.asked {
 		s.doubt, s.asked = true, made
 	}
@@ -193,7 +193,7 @@ func (s *seat) checkMasterLocked() {
 
 // sync renews the consumer on one cluster, and restores whatever Redis lacks: the group,
 // the membership, sources. It may fail at any step; the next call starts over.
-func (c *Consumer) sync(ctx context.Context, s *seat) error {
+func (c *Consumer) sync(ctx context.Context, s *membership) error {
 	c.mu.Lock()
 	ctx, cancel := c.boundLocked(ctx)
 	defer cancel()
@@ -224,7 +224,7 @@ func (c *Consumer) sync(ctx context.Context, s *seat) error {
 	return nil
 }
 
-func (c *Consumer) joining(s *seat, d time.Duration) frames.Join {
+func (c *Consumer) joining(s *membership, d time.Duration) frames.Join {
 	info, _ := json.Marshal(description{ // cannot fail
 		Sources: c.spec.Sources, Node: c.hub.cfg.Node, NodeTag: c.spec.NodeTag, Client: c.spec.Client,
 		PinnedBytes: c.pinnedBytes(), Session: c.me.Session, Idle: c.idle.declared.Load(),
@@ -233,7 +233,7 @@ func (c *Consumer) joining(s *seat, d time.Duration) frames.Join {
 	return frames.Join{Consumer: c.me, KeepLast: g.KeepLast, Spread: g.Spread, For: d, Info: info, Born: s.born, Resumed: c.spec.Resumed && !c.isOpen()}
 }
 
-func (c *Consumer) join(ctx context.Context, s *seat, wanted targets) error {
+func (c *Consumer) join(ctx context.Context, s *membership, wanted targets) error {
 	made := s.listener.made.Load()
 	j, err := s.to.JoinGroup(ctx, c.joining(s, consumerTTL))
 	if err != nil {
@@ -251,7 +251,7 @@ func (c *Consumer) join(ctx context.Context, s *seat, wanted targets) error {
 		c.claimLocked(s, held)
 		s.member, s.doubt = true, s.doubt || first
 		if needless = j.Empty && len(s.wanted) == 0; needless {
-			c.removeSeatLocked(s)
+			c.removeMembershipLocked(s)
 		}
 	})
 	if needless {
@@ -277,7 +277,7 @@ func (c *Consumer) isOpen() bool {
 }
 
 // claimLocked takes over the frames that the consumer got from another agent and still works on.
-func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
+func (c *Consumer) claimLocked(s *membership, held []frames.Delivery) {
 	for _, d := range held {
 		if g := (delivery{Delivery: d}); c.claimed[g.id()] {
 			c.held[g.id()] = holding{s, d.Mark, time.Now()}
@@ -286,7 +286,7 @@ func (c *Consumer) claimLocked(s *seat, held []frames.Delivery) {
 }
 
 // addSources adds the sources that the group may lack, and shares them among its consumers.
-func (c *Consumer) addSources(ctx context.Context, s *seat, wanted targets) error {
+func (c *Consumer) addSources(ctx context.Context, s *membership, wanted targets) error {
 	p := frames.Plan{Index: c.reading.Load().index, Groups: map[wire.GroupName]frames.GroupPlan{c.me.Group: c.groupPlan(s.to.Name())}, Asked: true}
 	for source, t := range wanted {
 		if s.joined[source] != t {
@@ -312,7 +312,7 @@ func (c *Consumer) addSources(ctx context.Context, s *seat, wanted targets) erro
 
 // depart leaves the group on one cluster. The remaining consumers get this consumer's
 // frames and sources.
-func (c *Consumer) depart(ctx context.Context, s *seat) error {
+func (c *Consumer) depart(ctx context.Context, s *membership) error {
 	var unsent updates
 	c.locked(func() {
 		s.credit.revokeLocked()

@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// bed is a cluster with a real Redis, a Hub, and the Keeper of the cluster's owner.
-type bed struct {
+// fixture is a cluster with a real Redis, a Hub, and the Keeper of the cluster's owner.
+type fixture struct {
 	*Hub
 	t       testing.TB
 	servers *redistest.Cluster
@@ -35,11 +35,11 @@ type bed struct {
 	paths   *sync.Map // *frames.Cluster by name
 }
 
-func newBed(t testing.TB, sources ...wire.SourceID) *bed { return newBedOf(t, 1, sources...) }
+func newFixture(t testing.TB, sources ...wire.SourceID) *fixture { return newBedOf(t, 1, sources...) }
 
 // newBedOf returns a bed whose cluster has the given number of members.
-func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *bed {
-	b := &bed{t: t, state: &store{State: state.New()}, paths: &sync.Map{}}
+func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *fixture {
+	b := &fixture{t: t, state: &store{State: state.New()}, paths: &sync.Map{}}
 	b.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
 	b = b.another("c1", "t1", members)
 	for _, s := range sources {
@@ -50,7 +50,7 @@ func newBedOf(t testing.TB, members int, sources ...wire.SourceID) *bed {
 }
 
 // hub returns the Hub of an agent.
-func (b *bed) hub(node wire.NodeName) *Hub {
+func (b *fixture) hub(node wire.NodeName) *Hub {
 	h := New(Config{
 		Node: node, View: b.state.View, Store: b.state, Logger: slog.New(slog.DiscardHandler),
 		Path: func(_ *state.View, name wire.ClusterName) (*frames.Cluster, error) {
@@ -58,7 +58,7 @@ func (b *bed) hub(node wire.NodeName) *Hub {
 			return to.(*frames.Cluster), nil
 		},
 	})
-	h.patience, h.recordWithin = time.Minute, time.Minute
+	h.clusterTimeout, h.recordWithin = time.Minute, time.Minute
 	b.t.Cleanup(h.Close)
 	return h
 }
@@ -88,7 +88,7 @@ func (s *store) Propose(_ context.Context, _ wire.RequestID, cmd state.Command) 
 }
 
 // another starts a further cluster, and returns a bed that writes there.
-func (b bed) another(name wire.ClusterName, tag wire.NodeTag, members int) *bed {
+func (b fixture) another(name wire.ClusterName, tag wire.NodeTag, members int) *fixture {
 	b.servers = redistest.StartCluster(b.t, members)
 	b.rdb = b.servers.Servers[0].Client()
 	b.cluster = frames.New(frames.Config{Password: redistest.Password, RetryFor: time.Minute}, name, b.servers.Members(name))
@@ -100,11 +100,11 @@ func (b bed) another(name wire.ClusterName, tag wire.NodeTag, members int) *bed 
 
 const withGroups = `{"groups":true,"ref_count":1}`
 
-func (b *bed) mapSource(s wire.SourceID, metadata string) {
+func (b *fixture) mapSource(s wire.SourceID, metadata string) {
 	b.do(state.CreateMapping{Source: s, NodeTag: "t1", Cluster: b.cluster.Name(), Metadata: json.RawMessage(metadata)})
 }
 
-func (b *bed) do(cmd state.Command) (index uint64) {
+func (b *fixture) do(cmd state.Command) (index uint64) {
 	b.t.Helper()
 	res, err := b.state.Propose(b.t.Context(), "", cmd)
 	if err != nil {
@@ -114,13 +114,13 @@ func (b *bed) do(cmd state.Command) (index uint64) {
 }
 
 // request applies a command as the API does.
-func (b *bed) request(cmd state.Command) {
+func (b *fixture) request(cmd state.Command) {
 	b.t.Helper()
 	b.Committed(b.t.Context(), cmd, b.do(cmd))
 }
 
 // keep runs a Keeper until stop is called or the test ends.
-func (b *bed) keep() (stop func()) {
+func (b *fixture) keep() (stop func()) {
 	var tracker SourceTracker
 	k := Keeper{Cluster: b.cluster, Store: b.state, Logger: slog.New(slog.DiscardHandler), Sources: func() Sources { return tracker.Read(b.state.View(), b.cluster.Name()) }}
 	k.Sources()
@@ -135,7 +135,7 @@ func (b *bed) keep() (stop func()) {
 }
 
 // join connects a consumer.
-func (b *bed) join(in wire.Consume) *Consumer {
+func (b *fixture) join(in wire.Consume) *Consumer {
 	b.t.Helper()
 	in.Consumer = rand.Text()
 	c, _, err := b.Open(b.t.Context(), in)
@@ -150,7 +150,7 @@ func frame(source wire.SourceID, n int) wire.FrameKey {
 }
 
 // write stores frames as the first FrameDB's writers do: they only set keys.
-func (b *bed) write(source wire.SourceID, count int, numbers ...int) {
+func (b *fixture) write(source wire.SourceID, count int, numbers ...int) {
 	b.t.Helper()
 	for _, n := range numbers {
 		f := frame(source, n)
@@ -161,7 +161,7 @@ func (b *bed) write(source wire.SourceID, count int, numbers ...int) {
 }
 
 // take waits for n frames and returns their keys without the source's counters.
-func (b *bed) take(c *Consumer, n int) (numbers []uint64, ids []string) {
+func (b *fixture) take(c *Consumer, n int) (numbers []uint64, ids []string) {
 	b.t.Helper()
 	for len(numbers) < n {
 		got, err := c.Take(b.t.Context(), Want{Frames: n - len(numbers), Wait: time.Minute})
@@ -177,7 +177,7 @@ func (b *bed) take(c *Consumer, n int) (numbers []uint64, ids []string) {
 }
 
 // put stores and announces frames as new writers do.
-func (b *bed) put(source wire.SourceID, numbers ...int) {
+func (b *fixture) put(source wire.SourceID, numbers ...int) {
 	b.t.Helper()
 	for _, n := range numbers {
 		f := frame(source, n)
@@ -194,7 +194,7 @@ func span(first, last int) (numbers []int) {
 	return numbers
 }
 
-func (b *bed) must(err error) {
+func (b *fixture) must(err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
@@ -202,7 +202,7 @@ func (b *bed) must(err error) {
 }
 
 // want takes and acknowledges frames, compares their numbers, and returns the first frame.
-func (b *bed) want(c *Consumer, numbers ...int) (first wire.ConsumedFrame) {
+func (b *fixture) want(c *Consumer, numbers ...int) (first wire.ConsumedFrame) {
 	b.t.Helper()
 	for len(numbers) > 0 {
 		var got *Frames
@@ -230,7 +230,7 @@ func (b *bed) want(c *Consumer, numbers ...int) (first wire.ConsumedFrame) {
 }
 
 // check compares a frame's data with what was written, and returns its number.
-func (b *bed) check(f Frame) int {
+func (b *fixture) check(f Frame) int {
 	key, size, _ := wire.ParseDataKey(f.Key)
 	if want := map[string]string{"8x8": "data ", "64x48": "large "}[size] + key.String(); string(f.Data) != want {
 		b.t.Errorf("frame %s has %q, want %q", f.ID, f.Data, want)
@@ -239,7 +239,7 @@ func (b *bed) check(f Frame) int {
 }
 
 // await waits until the first source of a group satisfies ok.
-func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) bool) {
+func (b *fixture) await(g wire.GroupName, what string, ok func(frames.GroupSource) bool) {
 	b.t.Helper()
 	polltest.Until(b.t, what, func() error {
 		if s, err := b.cluster.GroupState(b.t.Context(), g); err != nil || len(s.Sources) == 0 || !ok(s.Sources[0]) {
@@ -250,7 +250,7 @@ func (b *bed) await(g wire.GroupName, what string, ok func(frames.GroupSource) b
 }
 
 // awaitKeys waits until n keys match a pattern.
-func (b *bed) awaitKeys(pattern string, n int) {
+func (b *fixture) awaitKeys(pattern string, n int) {
 	b.t.Helper()
 	polltest.Until(b.t, fmt.Sprint(n, " keys like ", pattern), func() error {
 		if keys, err := b.rdb.Keys(b.t.Context(), pattern).Result(); err != nil || len(keys) != n {
@@ -261,7 +261,7 @@ func (b *bed) awaitKeys(pattern string, n int) {
 }
 
 // event waits for an event of a kind.
-func (b *bed) event(kind wire.GroupEventKind) (event wire.GroupEvent) {
+func (b *fixture) event(kind wire.GroupEventKind) (event wire.GroupEvent) {
 	b.t.Helper()
 	polltest.Until(b.t, string(kind), func() error {
 		events, err := b.cluster.GroupEvents(b.t.Context())
