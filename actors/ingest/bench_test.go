@@ -28,7 +28,7 @@ func benchFrames(n, at int) []ingest.Frame {
 
 // BenchmarkIngest takes in batches of 40 frames of 100 KiB, to master.
 func BenchmarkIngest(b *testing.B) {
-	bd := newBed(b, func(c *Config) { c.SpillAfter = time.Hour })
+	bd := newFixture(b, func(c *Config) { c.SpillAfter = time.Hour })
 	bd.routes.set(source, Settings{}, bd.target("rack-1"))
 	b.SetBytes(40 * benchFrame)
 	at := 0
@@ -50,7 +50,7 @@ func BenchmarkDrain(b *testing.B) {
 	const n = 2000
 	for _, how := range []string{"drain", "direct"} {
 		b.Run(how, func(b *testing.B) {
-			bd := newBed(b, func(c *Config) { c.SpillAfter = time.Hour })
+			bd := newFixture(b, func(c *Config) { c.SpillAfter = time.Hour })
 			g := &gate{Destination: bd.memory, closed: make(chan struct{})}
 			target := bd.target("rack-1")
 			target.Destination = g
@@ -98,7 +98,7 @@ func BenchmarkDrain(b *testing.B) {
 
 // BenchmarkDurable takes in batches of 40 frames of 100 KiB to the spool, synced.
 func BenchmarkDurable(b *testing.B) {
-	bd := newBed(b, func(c *Config) { c.SpoolDir = filepath.Join(b.TempDir(), "s"); c.SpoolBytes = 1 << 40 })
+	bd := newFixture(b, func(c *Config) { c.SpoolDir = filepath.Join(b.TempDir(), "s"); c.SpoolBytes = 1 << 40 })
 	b.SetBytes(40 * benchFrame)
 	at := 0
 	for b.Loop() {

@@ -56,8 +56,8 @@ func heapAllocated() uint64 {
 // is not parallel because it measures the heap.
 func TestIngestPathsShareMemoryLimit(t *testing.T) {
 	const bound, one, each = 24 << 20, 5_000_000, 5
-	b := newBed(t, func(c *Config) { c.MemoryBytes = bound })
-	b.service.memory.patience = time.Hour
+	b := newFixture(t, func(c *Config) { c.MemoryBytes = bound })
+	b.service.memory.maxWait = time.Hour
 	mark := &watermark{Destination: b.memory, service: b.service}
 	target := b.target("rack-1")
 	target.Destination = mark
@@ -126,7 +126,7 @@ func asError(e *wire.Error) error {
 // Partly read pictures must not deadlock when together they hold all memory.
 func TestGrowingPicturesDoNotDeadlock(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.MemoryBytes = 1 << 20 })
+	b := newFixture(t, func(c *Config) { c.MemoryBytes = 1 << 20 })
 	var work sync.WaitGroup
 	for range 30 {
 		work.Go(func() {
@@ -141,7 +141,7 @@ func TestGrowingPicturesDoNotDeadlock(t *testing.T) {
 
 func TestOversizedStreamFrameNeedsNoMemory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	huge := ingest.Frame{Sizes: []ingest.Size{{Name: "1x1", Data: make([]byte, wire.MaxFrame+1)}}}
 	r := io.MultiReader(bytes.NewReader(huge.Append(nil)), bytes.NewReader(huge.Sizes[0].Data))
 	all := b.service.memory.try(b.service.memory.share)

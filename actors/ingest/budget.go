@@ -15,11 +15,11 @@ import (
 type budget struct {
 	limit int64
 	share int64 // for incoming frames
-	// patience is how long a request waits if nothing but the limit blocks it. After that, it
+	// maxWait is how long a request waits if nothing but the limit blocks it. After that, it
 	// may exceed the limit: the memory in use may belong to a stalled sender, or may be
 	// released only after this request is granted.
-	patience time.Duration
-	pool     bufferPool
+	maxWait time.Duration
+	pool    bufferPool
 
 	mu       sync.Mutex
 	incoming int64                // guarded by mu
@@ -50,7 +50,7 @@ type request struct {
 
 func newBudget(limit int64) *budget {
 	// Idle buffers leave an eighth of the limit to the frames' metadata on the heap.
-	return &budget{limit: limit, share: limit * 3 / 4, patience: time.Second, pool: bufferPool{limit: limit * 7 / 8}}
+	return &budget{limit: limit, share: limit * 3 / 4, maxWait: time.Second, pool: bufferPool{limit: limit * 7 / 8}}
 }
 
 func (b *budget) reserve() int64 { return b.limit - b.share }
@@ -94,7 +94,7 @@ func (b *budget) await(ctx context.Context, r *request) error {
 		return nil
 	default:
 	}
-	ticker := time.NewTicker(b.patience)
+	ticker := time.NewTicker(b.maxWait)
 	defer ticker.Stop()
 	for blocked := b.onlyLimitBlocks(r); ; {
 		select {

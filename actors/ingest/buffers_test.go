@@ -50,7 +50,7 @@ func TestPendingFrameBuffersAreNotReused(t *testing.T) {
 	for name, spill := range map[string]time.Duration{"memory": time.Minute, "spool": time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBed(t, func(c *Config) { c.SpillAfter = spill })
+			b := newFixture(t, func(c *Config) { c.SpillAfter = spill })
 			g := &gate{Destination: b.memory, closed: make(chan struct{})}
 			target := b.target("rack-1")
 			target.Destination = g

@@ -36,7 +36,7 @@ func (f plainFile) Datasync() error { return f.Sync() }
 func TestDiskFullErrorIsTypedAndClears(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
-	b := newBed(t, func(c *Config) {
+	b := newFixture(t, func(c *Config) {
 		c.open = func(path string) (spool.File, error) {
 			f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 			return fullDisk{plainFile{f}, &full}, err
@@ -92,7 +92,7 @@ func TestDiskFullErrorIsTypedAndClears(t *testing.T) {
 // A spool that cannot be opened does not block writes to a healthy instance.
 func TestSpoolOpenFailureDoesNotBlockWrites(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	blocked := filepath.Dir(spoolOf(b.cfg.SpoolDir, partitionKey{source, OfTag("rack-1")}))
 	if err := os.WriteFile(blocked, nil, 0o600); err != nil {
 		t.Fatal(err)

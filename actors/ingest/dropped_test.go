@@ -8,7 +8,7 @@ import (
 
 func TestRefusedFramesThatWereAcknowledgedAreCounted(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	target := b.target("rack-1")
 	target.Destination = &gate{Destination: b.memory, refuse: wire.Errorf(wire.CodeTooLarge, "too large")}
 	b.routes.set(source, Settings{}, target)

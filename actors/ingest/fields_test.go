@@ -13,7 +13,7 @@ import (
 
 // withGroups gives the source groups and a history of 100 frames. It returns the gate in
 // front of the cluster.
-func (b *bed) withGroups() *gate {
+func (b *fixture) withGroups() *gate {
 	b.t.Helper()
 	if err := b.cluster.SetHistory(b.t.Context(), source, 100); err != nil {
 		b.t.Fatal(err)
@@ -24,7 +24,7 @@ func (b *bed) withGroups() *gate {
 }
 
 // announced returns the source's history.
-func (b *bed) announced() (all []frames.Delivery) {
+func (b *fixture) announced() (all []frames.Delivery) {
 	b.t.Helper()
 	for _, text := range b.rdb().LRange(b.t.Context(), "framedb:waiting::"+string(source), 0, -1).Val() {
 		d, err := frames.ParseEntry(text)
@@ -44,7 +44,7 @@ func described(n int) ingest.Frame {
 
 func TestTimeFormatAndMetaSurviveSpoolAndRestart(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := b.withGroups()
 	b.take(master, described(0))
 	g.set(func() { g.refuse = wire.Errorf(wire.CodeUnavailable, "down") })
@@ -83,7 +83,7 @@ func TestTimeFormatAndMetaSurviveSpoolAndRestart(t *testing.T) {
 
 func TestFieldsThatWouldBeLostAreRefused(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	for _, c := range []struct {
 		field  string
 		code   wire.Code
@@ -109,7 +109,7 @@ func TestFieldsThatWouldBeLostAreRefused(t *testing.T) {
 
 func TestNoSpoolFailsFramesWhileTheTargetIsDownOrSlow(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := b.withGroups()
 	send := func(n int) <-chan ingest.Result {
 		result := make(chan ingest.Result, 1)
@@ -169,7 +169,7 @@ func TestNoSpoolFailsFramesWhileTheTargetIsDownOrSlow(t *testing.T) {
 // The stream's second frame arrives when the target has recovered.
 func TestNoSpoolLetsNoFrameOvertakeAFailedOne(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := b.withGroups()
 	g.set(func() { g.refuse = wire.Errorf(wire.CodeOverloaded, "full") })
 	var results []ingest.Result
@@ -191,7 +191,7 @@ func TestNoSpoolLetsNoFrameOvertakeAFailedOne(t *testing.T) {
 
 func TestMarksBelongToTheStoredData(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.withGroups()
 	lane := frames.Lane{}
 	for i, n := range []int{1, 2, 2, 1} { // a frame, one that is overwritten, and a duplicate

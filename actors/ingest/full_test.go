@@ -15,7 +15,7 @@ func TestQueueDrainsWhenRedisIsFull(t *testing.T) {
 	for kind, add := range queueKinds(t) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			b := newBed(t, nil)
+			b := newFixture(t, nil)
 			rdb := b.rdb()
 			n := 0
 			for ; n < 50; n++ {

@@ -23,8 +23,8 @@ import (
 // frames and objects. The processor time for each must not grow with their number.
 func BenchmarkGrowth(b *testing.B) {
 	one := picture()
-	for name, prepare := range map[string]func(*testing.B, *bed, int) func() error{
-		"files": func(b *testing.B, d *bed, n int) func() error {
+	for name, prepare := range map[string]func(*testing.B, *fixture, int) func() error{
+		"files": func(b *testing.B, d *fixture, n int) func() error {
 			dir := b.TempDir()
 			for i := range n {
 				if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("shot-%d.png", i)), one, 0o600); err != nil {
@@ -33,7 +33,7 @@ func BenchmarkGrowth(b *testing.B) {
 			}
 			return d.fetchAll(Input{Kind: InputDirectory, Path: dir}, n)
 		},
-		"frames": func(b *testing.B, d *bed, n int) func() error {
+		"frames": func(b *testing.B, d *fixture, n int) func() error {
 			return func() error {
 				return d.service.FromImages(b.Context(), source, io.LimitReader(&again{data: one}, int64(n*len(one))), master, func(r ingest.Result) error {
 					if r.Error != nil {
@@ -43,7 +43,7 @@ func BenchmarkGrowth(b *testing.B) {
 				})
 			}
 		},
-		"elements": func(b *testing.B, d *bed, n int) func() error {
+		"elements": func(b *testing.B, d *fixture, n int) func() error {
 			part := make([]any, 1000)
 			for i := range part {
 				part[i] = one
@@ -64,7 +64,7 @@ func BenchmarkGrowth(b *testing.B) {
 				var own, server float64
 				for range b.N {
 					b.StopTimer()
-					d := newBed(b, nil)
+					d := newFixture(b, nil)
 					take := prepare(b, d, n)
 					own, server = own-ownSeconds(), server-d.redisSeconds()
 					b.StartTimer()
@@ -94,7 +94,7 @@ func ownSeconds() float64 {
 }
 
 // redisSeconds returns the processor time that the master has used.
-func (b *bed) redisSeconds() float64 {
+func (b *fixture) redisSeconds() float64 {
 	info := b.rdb().InfoMap(b.t.Context(), "cpu")
 	user, _ := strconv.ParseFloat(info.Item("CPU", "used_cpu_user"), 64)
 	system, _ := strconv.ParseFloat(info.Item("CPU", "used_cpu_sys"), 64)
@@ -102,7 +102,7 @@ func (b *bed) redisSeconds() float64 {
 }
 
 // putCrops stores n frames that all differ in size, and returns their decrements.
-func putCrops(b *testing.B, d *bed, n int) (all []wire.Decrement) {
+func putCrops(b *testing.B, d *fixture, n int) (all []wire.Decrement) {
 	for len(all) < n {
 		var pairs []frames.Pair
 		var sizes []string
@@ -122,7 +122,7 @@ func putCrops(b *testing.B, d *bed, n int) (all []wire.Decrement) {
 	return all
 }
 
-func listFrames(b *testing.B, d *bed, n int) func() error {
+func listFrames(b *testing.B, d *fixture, n int) func() error {
 	putCrops(b, d, n)
 	return func() (err error) {
 		for cursor := ""; ; {
@@ -133,7 +133,7 @@ func listFrames(b *testing.B, d *bed, n int) func() error {
 	}
 }
 
-func decrementCrops(b *testing.B, d *bed, n int) func() error {
+func decrementCrops(b *testing.B, d *fixture, n int) func() error {
 	all := putCrops(b, d, n)
 	return func() error {
 		for batch := range slices.Chunk(all, 1000) {
@@ -145,7 +145,7 @@ func decrementCrops(b *testing.B, d *bed, n int) func() error {
 	}
 }
 
-func putAndListObjects(b *testing.B, d *bed, n int) func() error {
+func putAndListObjects(b *testing.B, d *fixture, n int) func() error {
 	return func() (err error) {
 		store := objects.New(redisstore.New(redisstore.Config{Master: d.cluster}))
 		defer store.Close()
@@ -163,7 +163,7 @@ func putAndListObjects(b *testing.B, d *bed, n int) func() error {
 }
 
 // fetchAll returns a function that fetches n files or elements.
-func (b *bed) fetchAll(in Input, n int) func() error {
+func (b *fixture) fetchAll(in Input, n int) func() error {
 	return func() error {
 		one := (&Fetcher{Service: b.service, Source: source, Input: in, Queues: b.cluster}).open(b.service.log)
 		defer one.close()

@@ -16,7 +16,7 @@ import (
 
 func TestFramesAreWrittenWhole(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	var fs []ingest.Frame
 	for n := range 200 {
 		fs = append(fs, frame(source, n))
@@ -37,7 +37,7 @@ func TestFramesAreWrittenWhole(t *testing.T) {
 
 func TestSettingsSelectStoredData(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	seven, two, none := int64(7), int64(2), int64(0)
 	tagged := b.target("rack-1")
 	tagged.Sizes, tagged.RefCount = []string{"2x2"}, &two
@@ -72,7 +72,7 @@ func TestSettingsSelectStoredData(t *testing.T) {
 
 func TestInvalidFrameFailsAlone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	less := int64(-1)
 	bad := map[string]func(*ingest.Frame){
 		"frame":  func(f *ingest.Frame) { f.Key = wire.NewFrameKey("cam-2", 1, 1, 1) },
@@ -119,7 +119,7 @@ func TestInvalidFrameFailsAlone(t *testing.T) {
 
 func TestRetryStoresFrameAndCountOnce(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	f := frame(source, 1)
 	b.take(master, f)
 	// It is read and counted down; then the producer, who got no reply, repeats.
@@ -143,7 +143,7 @@ func TestRetryStoresFrameAndCountOnce(t *testing.T) {
 
 func TestFramesWithoutAKeyAreNumbered(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	unnamed := func(id wire.RequestID, data string) ingest.Frame {
 		return ingest.Frame{ID: id, Sizes: []ingest.Size{{Name: "1x1", Data: []byte(data)}}}
 	}
@@ -170,7 +170,7 @@ func TestFramesWithoutAKeyAreNumbered(t *testing.T) {
 
 func TestConcurrentProducersKeepSourceOrder(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := &gate{Destination: b.memory}
 	var producers sync.WaitGroup
 	for i := range 8 {
@@ -210,7 +210,7 @@ func TestConcurrentProducersKeepSourceOrder(t *testing.T) {
 
 func TestReceivedLevelGuarantees(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -227,7 +227,7 @@ func TestReceivedLevelGuarantees(t *testing.T) {
 
 func TestIngestOutcomeIsUnknownAfterDeadline(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpillAfter = time.Hour })
+	b := newFixture(t, func(c *Config) { c.SpillAfter = time.Hour })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -247,7 +247,7 @@ func TestIngestOutcomeIsUnknownAfterDeadline(t *testing.T) {
 
 func TestFramesExpireInSpool(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.redis.Servers[0].Kill()
 	short, long := frame(source, 1), frame(source, 2)
 	short.TTL, long.TTL = time.Millisecond, time.Hour
@@ -271,7 +271,7 @@ func TestFramesExpireInSpool(t *testing.T) {
 
 func TestRefusedFrameDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	picky := pickyDestination{b.memory, frame(source, 3).Key.String()}
 	target := b.target("rack-1")
 	target.Destination = picky
@@ -316,7 +316,7 @@ func (discard) Store(_ context.Context, partition frames.Lane, _ frames.PutOptio
 func TestBatchesAndLinger(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bed{t: t, routes: &routes{}}
+		b := &fixture{t: t, routes: &routes{}}
 		b.cfg = Config{Router: b.routes, SpoolDir: t.TempDir(), SpillAfter: 2 * time.Second}
 		b.start()
 		g := &gate{Destination: discard{}}

@@ -19,14 +19,14 @@ import (
 
 // watched is a watched directory whose fetcher the test runs step by step.
 type watched struct {
-	*bed
+	*fixture
 	*dirFetcher
 	clock
 	path string
 }
 
 func newWatched(t *testing.T, in Input, change func(*Config)) *watched {
-	w := &watched{bed: newBed(t, change), clock: clock{time.Now()}, path: t.TempDir()}
+	w := &watched{fixture: newFixture(t, change), clock: clock{time.Now()}, path: t.TempDir()}
 	in.Kind, in.Path = InputDirectory, w.path
 	w.dirFetcher = (&Fetcher{Service: w.service, Source: source, Input: in, now: w.clock.now}).open(w.service.log).(*dirFetcher)
 	t.Cleanup(w.dirFetcher.close)

@@ -19,7 +19,7 @@ import (
 // The next owner reclaims a dead agent's elements, but only after claimIdle.
 func TestQueueInputReclaimsFromDeadAgent(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	ctx, rdb := t.Context(), b.rdb()
 	agent := func(s *Service) *listFetcher {
 		return &listFetcher{Fetcher: &Fetcher{Service: s, Source: source, Input: Input{Kind: InputList, Cluster: "c1", Key: "q"}, Queues: b.cluster}, log: s.log}
@@ -72,7 +72,7 @@ func TestQueueInputReclaimsFromDeadAgent(t *testing.T) {
 // frames.
 func TestQueueInputStoresKeylessElementOnce(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	ctx, rdb := t.Context(), b.rdb()
 	in := Input{Kind: InputList, Cluster: "c1", Key: "q"}
 	first := &listFetcher{Fetcher: &Fetcher{Service: b.service, Source: source, Input: in, Queues: b.cluster}, log: b.service.log}
@@ -109,7 +109,7 @@ func TestQueueInputStoresKeylessElementOnce(t *testing.T) {
 // not block other files.
 func TestDirInputStoresUnmovableFileOnce(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	dir := t.TempDir()
 	done := filepath.Join(dir, "done") // no directory: nothing can be moved there
 	for name, f := range map[string]int{"done": 1, "b.frames": 2, "c.frames": 3} {
@@ -161,7 +161,7 @@ func (c *clock) add(d time.Duration) { c.time = c.time.Add(d) }
 // An unreadable file does not block others, and is ingested once it is readable.
 func TestDirInputRetriesUnreadableFile(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	dir := t.TempDir()
 	for _, open := range []string{filepath.Dir(dir), dir} {
 		if err := os.Chmod(open, 0o777); err != nil {

@@ -199,14 +199,14 @@ func (l *listFetcher) reclaim(ctx context.Context, rdb *redis.Client) error {
 		if list == l.taken() {
 			continue
 		}
-		there, err := rdb.Exists(ctx, list).Result()
-		if err == nil && there > 0 {
+		present, err := rdb.Exists(ctx, list).Result()
+		if err == nil && present > 0 {
 			_, err = step(ctx, rdb, []any{"HSET", l.takers(), string(l.Service.cfg.Agent), at})
 		}
 		if err != nil {
 			return err
 		}
-		if there == 0 {
+		if present == 0 {
 			continue
 		}
 		found, err := rdb.RenameNX(ctx, list, l.taken()).Result()

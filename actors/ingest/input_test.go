@@ -22,7 +22,7 @@ import (
 )
 
 // fetching runs a fetcher until the returned function is called.
-func (b *bed) fetching(in Input) (stop func()) {
+func (b *fixture) fetching(in Input) (stop func()) {
 	b.t.Helper()
 	f := &Fetcher{Service: b.service, Source: source, Input: in, Queues: b.cluster}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -50,14 +50,14 @@ func picture() []byte {
 	return b.Bytes()
 }
 
-func (b *bed) stored(from, to int) {
+func (b *fixture) stored(from, to int) {
 	b.t.Helper()
 	for n := from; n < to; n++ {
 		b.eventually(fmt.Sprint("frame ", n), func() error { return b.has(frame(source, n), "1") })
 	}
 }
 
-func (b *bed) length(key string, want int64) {
+func (b *fixture) length(key string, want int64) {
 	b.t.Helper()
 	b.eventually(key, func() error {
 		kind := b.rdb().Type(b.t.Context(), key).Val()
@@ -77,7 +77,7 @@ func (b *bed) length(key string, want int64) {
 
 func TestFetcherReportsStatus(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "in")
 	f := &Fetcher{Service: b.service, Source: source, Input: Input{Kind: InputDirectory, Path: dir}}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -107,7 +107,7 @@ func TestFetcherReportsStatus(t *testing.T) {
 
 func TestQueueInputReadsList(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	rdb := b.rdb()
 	ctx := t.Context()
 	stop := b.fetching(Input{Kind: InputList, Cluster: "c1", Key: "q"})
@@ -153,7 +153,7 @@ func TestQueueInputResumesAfterServerRestart(t *testing.T) {
 	for kind, add := range queueKinds(t) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			b := newBed(t, nil)
+			b := newFixture(t, nil)
 			b.fetching(Input{Kind: kind, Cluster: "c1", Key: "q"})
 			for n := range 2 {
 				if err := add(b.rdb(), encoded(frame(source, n))); err != nil {
@@ -169,7 +169,7 @@ func TestQueueInputResumesAfterServerRestart(t *testing.T) {
 
 func TestQueueInputReadsStream(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	rdb := b.rdb()
 	ctx := t.Context()
 	add := func(field, value string) string {
@@ -218,7 +218,7 @@ func TestQueueInputReadsStream(t *testing.T) {
 
 func TestDirInputWatchesDirectory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	dir := t.TempDir()
 	write := func(name string, data []byte) {
 		t.Helper()
@@ -280,7 +280,7 @@ func TestDirInputWatchesDirectory(t *testing.T) {
 
 func TestFromStream(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	var text strings.Builder
 	for n := range 300 {
 		if n == 7 {
@@ -331,7 +331,7 @@ func TestFromStream(t *testing.T) {
 
 func TestFromImages(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	stream := bytes.NewReader(bytes.Repeat(picture(), 5))
 	seen := map[string]bool{}
 	err := b.service.FromImages(t.Context(), source, stream, master, func(r ingest.Result) error {
@@ -350,7 +350,7 @@ func TestFromImages(t *testing.T) {
 
 func TestStreamWaitsForMemory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.MemoryBytes = 20_000; c.SpoolDir = "" })
+	b := newFixture(t, func(c *Config) { c.MemoryBytes = 20_000; c.SpoolDir = "" })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g

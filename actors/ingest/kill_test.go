@@ -87,7 +87,7 @@ func produce(service *Service, s wire.SourceID, next int) {
 
 // reader counts frames down as they come, and remembers them.
 type reader struct {
-	*bed
+	*fixture
 	seen map[string]int
 }
 
@@ -119,13 +119,13 @@ func TestIngestSurvivesKillAtAnyPoint(t *testing.T) {
 	t.Parallel()
 	const lives = 100
 	dir := t.TempDir()
-	b := newBed(t, func(c *Config) { c.SpoolDir = filepath.Join(dir, "spool") })
+	b := newFixture(t, func(c *Config) { c.SpoolDir = filepath.Join(dir, "spool") })
 	b.stop()
 	r := &reader{b, map[string]int{}}
 	next := map[wire.SourceID]int{"cam-1": 0, "cam-2": 0, "cam-3": 0}
 	for life := 0; life < lives || life < 20*lives && next["cam-1"]+next["cam-2"]+next["cam-3"] < 3*lives; life++ {
-		said := runChild(t, childSpec{dir, b.redis.Members("c1"), next}, b.redis.Servers[0])
-		for line := range strings.Lines(said) {
+		output := runChild(t, childSpec{dir, b.redis.Members("c1"), next}, b.redis.Servers[0])
+		for line := range strings.Lines(output) {
 			var s string
 			var n int
 			if _, err := fmt.Sscanf(line, "%s %d\n", &s, &n); err != nil {
@@ -199,11 +199,11 @@ func runChild(t *testing.T, spec childSpec, server *redistest.Server) string {
 		}
 		cmd.Process.Kill()
 	}()
-	said, err := io.ReadAll(lines)
+	output, err := io.ReadAll(lines)
 	if err != nil {
 		t.Error(err)
 	}
 	<-done
 	cmd.Wait()
-	return string(said)
+	return string(output)
 }

@@ -45,7 +45,7 @@ func TestMemoryFreesSlotAndWaitersAfterPanic(t *testing.T) {
 // has been in the spool.
 func TestSpooledCountsAreAnnouncedAsTheyWereSet(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	one, two := int64(1), int64(2)
 	target := b.target("rack-1")
 	target.RefCount, target.Destination = &one, &gate{Destination: b.memory, refuse: wire.Errorf(wire.CodeUnavailable, "it is down")}

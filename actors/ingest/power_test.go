@@ -52,7 +52,7 @@ func (d *slowDisk) left() map[string][]byte {
 func TestDurableFramesSurvivePowerCut(t *testing.T) {
 	t.Parallel()
 	disk := &slowDisk{synced: map[string][]byte{}}
-	b := newBed(t, func(c *Config) { c.open = disk.open })
+	b := newFixture(t, func(c *Config) { c.open = disk.open })
 	b.redis.Servers[0].Kill()
 	const n = 30
 	left := disk.left()

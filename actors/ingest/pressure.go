@@ -224,13 +224,13 @@ func (p *pressure) publish(ctx context.Context, what pauseKey, command wire.Rout
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	sent := false
-	var there []Messenger
+	var present []Messenger
 	for _, t := range route.Targets {
 		if m, ok := t.Destination.(Messenger); ok && !dead[m] {
-			there = append(there, m)
+			present = append(present, m)
 		}
 	}
-	for _, m := range there {
+	for _, m := range present {
 		all.Go(func() {
 			err := m.Publish(ctx, wire.RoutingChannel(what.source), body)
 			mu.Lock()

@@ -13,7 +13,7 @@ import (
 )
 
 // subscribed waits until the service hears messages on the bed's cluster.
-func (b *bed) subscribed() {
+func (b *fixture) subscribed() {
 	b.t.Helper()
 	b.eventually("messages are heard", func() error {
 		if n, err := b.rdb().PubSubNumPat(b.t.Context()).Result(); err != nil || n == 0 {
@@ -23,14 +23,14 @@ func (b *bed) subscribed() {
 	})
 }
 
-func (b *bed) say(message string) {
+func (b *fixture) say(message string) {
 	b.t.Helper()
 	if err := b.rdb().Publish(b.t.Context(), wire.RoutingChannel(source), message).Err(); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *bed) paused(want bool) {
+func (b *fixture) paused(want bool) {
 	b.t.Helper()
 	b.eventually(fmt.Sprint("paused is ", want), func() error {
 		if b.service.pressure.paused(source, "rack-1") != want {
@@ -42,7 +42,7 @@ func (b *bed) paused(want bool) {
 
 func TestBackPressureIsObeyed(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.take(master, frame(source, 0))
 	b.subscribed()
 	n := 1
@@ -101,7 +101,7 @@ func TestBackPressureIsObeyed(t *testing.T) {
 // the same address.
 func TestBackPressurePassesAfterARestart(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.take(master, frame(source, 0))
 	b.subscribed()
 	b.redis.Servers[0].Kill()
@@ -115,7 +115,7 @@ func TestBackPressurePassesAfterARestart(t *testing.T) {
 
 func TestBackPressureWithoutASpoolRefuses(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpoolDir = "" })
+	b := newFixture(t, func(c *Config) { c.SpoolDir = "" })
 	b.take(master, frame(source, 0))
 	b.subscribed()
 	b.say(`{"command":"bp_source_on","payload":{}}`)
@@ -128,7 +128,7 @@ func TestBackPressureWithoutASpoolRefuses(t *testing.T) {
 
 func TestBackPressureIsSent(t *testing.T) {
 	t.Parallel()
-	b, other := newBed(t, nil), newBed(t, nil)
+	b, other := newFixture(t, nil), newFixture(t, nil)
 	b.routes.set(source, Settings{}, b.target("rack-1"), other.target("rack-2"))
 	sub := other.rdb().Subscribe(t.Context(), wire.RoutingChannel(source))
 	defer sub.Close()

@@ -16,7 +16,7 @@ func (p interruptiblePipe) Interrupt() { p.Close() }
 // A sender may wait for each result before it sends the next frame.
 func TestFailedStreamDoesNotWaitForSender(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	r, w := io.Pipe()
 	f := frame("unmapped", 1)
 	go f.Write(w)

@@ -17,7 +17,7 @@ import (
 // The cut picture borrows memory beyond the budget, and the whole ones lie in its buffer.
 func TestStreamRecoversWhileMemoryIsFull(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.MemoryBytes = 64 << 10 })
+	b := newFixture(t, func(c *Config) { c.MemoryBytes = 64 << 10 })
 	stream := slices.Concat([]byte("P5 1000 1000 255\n"), make([]byte, 200_000), bytes.Repeat(picture(), 3))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -30,7 +30,7 @@ func TestStreamRecoversWhileMemoryIsFull(t *testing.T) {
 // A closed pool unmaps every released buffer, so a stale slice in the scanner crashes.
 func TestScanningNeverUsesReleasedMemory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.service.memory.pool.close()
 	var photo bytes.Buffer
 	noise := image.NewGray(image.Rect(0, 0, 400, 400))

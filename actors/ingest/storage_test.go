@@ -38,7 +38,7 @@ func TestFramesGoToStorage(t *testing.T) {
 	}
 	store := objects.New(backend)
 	t.Cleanup(func() { store.Close() })
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	archive := Target{Name: OfFrameDB("archive"), Storage: true, Destination: NewStorage(store)}
 	b.routes.set(source, Settings{Target: "archive"}, archive)
 	has := func(f ingest.Frame) error {

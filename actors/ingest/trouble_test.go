@@ -17,7 +17,7 @@ import (
 
 func TestIngestWithDestinationDown(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	g := &gate{Destination: b.memory}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -75,7 +75,7 @@ func TestIngestWithDestinationDown(t *testing.T) {
 
 func TestIngestWithSlowDestination(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpillAfter = 100 * time.Millisecond })
+	b := newFixture(t, func(c *Config) { c.SpillAfter = 100 * time.Millisecond })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -102,7 +102,7 @@ func TestIngestWithSlowDestination(t *testing.T) {
 
 func TestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.MemoryBytes = 40_000; c.SpoolDir = "" })
+	b := newFixture(t, func(c *Config) { c.MemoryBytes = 40_000; c.SpoolDir = "" })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -140,7 +140,7 @@ func TestMemoryIsBounded(t *testing.T) {
 
 func TestIngestWithoutSpool(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpoolDir = "" })
+	b := newFixture(t, func(c *Config) { c.SpoolDir = "" })
 	r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, 1)}, Options{Level: durable})
 	if err != nil || r[0].Error == nil || r[0].Error.Field != "level" {
 		t.Errorf("durable: %+v, %v", r, err)
@@ -156,7 +156,7 @@ func TestIngestWithoutSpool(t *testing.T) {
 
 func TestFullSpoolRefusesAndRecovers(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpoolBytes = 50_000 })
+	b := newFixture(t, func(c *Config) { c.SpoolBytes = 50_000 })
 	b.redis.Servers[0].Kill()
 	taken := 0
 	var refused *wire.Error
@@ -195,7 +195,7 @@ func TestFullSpoolRefusesAndRecovers(t *testing.T) {
 
 func TestShutdownHandlesFramesInMemory(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.FlushFor = 50 * time.Millisecond; c.SpillAfter = time.Hour })
+	b := newFixture(t, func(c *Config) { c.FlushFor = 50 * time.Millisecond; c.SpillAfter = time.Hour })
 	g := &gate{Destination: b.memory, closed: make(chan struct{})}
 	target := b.target("rack-1")
 	target.Destination = g
@@ -241,7 +241,7 @@ func TestShutdownAnswersAdmittedCalls(t *testing.T) {
 		t.Run(string(s), func(t *testing.T) {
 			t.Parallel()
 			r := &late{source: s, asked: make(chan struct{}), answer: make(chan struct{})}
-			b := newBed(t, func(c *Config) {
+			b := newFixture(t, func(c *Config) {
 				r.Router = c.Router
 				c.Router, c.SpoolDir, c.FlushFor = r, "", 20*time.Second
 			})
@@ -311,12 +311,12 @@ func TestShutdownAnswersAdmittedCalls(t *testing.T) {
 
 func TestSpoolFollowsMovedSource(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, nil)
+	b := newFixture(t, nil)
 	b.redis.Servers[0].Kill()
 	for n := range 10 {
 		b.take(master, frame(source, n))
 	}
-	other := newBed(t, nil)
+	other := newFixture(t, nil)
 	b.routes.set(source, Settings{}, other.target("rack-1"))
 	b.idle()
 	for n := range 10 {
@@ -328,7 +328,7 @@ func TestSpoolFollowsMovedSource(t *testing.T) {
 
 func TestTagsAreIndependent(t *testing.T) {
 	t.Parallel()
-	b, other := newBed(t, nil), newBed(t, nil)
+	b, other := newFixture(t, nil), newFixture(t, nil)
 	b.routes.set(source, Settings{}, b.target("rack-1"), other.target("rack-2"))
 	if r := b.take(master, frame(source, 0))[0]; r.Level != master {
 		t.Errorf("%+v", r)
@@ -353,7 +353,7 @@ func TestTagsAreIndependent(t *testing.T) {
 
 func TestReplicatedLevelWaitsForReplica(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.ReplicaTimeout, c.SpillAfter = 5*time.Second, time.Hour })
+	b := newFixture(t, func(c *Config) { c.ReplicaTimeout, c.SpillAfter = 5*time.Second, time.Hour })
 	pair := redistest.StartCluster(t, 2)
 	c := frames.New(frames.Config{Password: redistest.Password}, "c2", pair.Members("c2"))
 	t.Cleanup(func() { c.Close() })
@@ -386,7 +386,7 @@ func TestReplicatedLevelWaitsForReplica(t *testing.T) {
 // still drain.
 func TestReplicaRequirementExceedsCluster(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.ReplicaTimeout = 10 * time.Millisecond })
+	b := newFixture(t, func(c *Config) { c.ReplicaTimeout = 10 * time.Millisecond })
 	target := b.target("rack-1")
 	two := ingest.Level{Promise: ingest.Replicated, Replicas: 2}
 	b.routes.set(source, Settings{}, target)
@@ -412,7 +412,7 @@ func TestReplicaRequirementExceedsCluster(t *testing.T) {
 
 func TestReceivedFramesWaitWhenTheSpoolIsFull(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, func(c *Config) { c.SpoolBytes = 20_000 })
+	b := newFixture(t, func(c *Config) { c.SpoolBytes = 20_000 })
 	g := &gate{Destination: b.memory, closed: make(chan struct{}), refuse: wire.Errorf(wire.CodeUnavailable, "it is down")}
 	closed := g.closed
 	target := b.target("rack-1")

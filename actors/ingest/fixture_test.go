@@ -61,8 +61,8 @@ func (r *routes) set(s wire.SourceID, settings Settings, targets ...Target) {
 	r.all[s] = Route{settings, targets}
 }
 
-// bed is a service with one cluster of Redis behind it.
-type bed struct {
+// fixture is a service with one cluster of Redis behind it.
+type fixture struct {
 	t       testing.TB
 	redis   *redistest.Cluster
 	client  *redis.Client // of its server
@@ -75,10 +75,10 @@ type bed struct {
 	stop    func()
 }
 
-// newBed starts a service; change may change its configuration first.
-func newBed(t testing.TB, change func(*Config)) *bed {
+// newFixture starts a service; change may change its configuration first.
+func newFixture(t testing.TB, change func(*Config)) *fixture {
 	t.Helper()
-	b := &bed{t: t, redis: redistest.StartCluster(t, 1), routes: &routes{}}
+	b := &fixture{t: t, redis: redistest.StartCluster(t, 1), routes: &routes{}}
 	b.client = b.redis.Servers[0].Client()
 	b.cluster = frames.New(frames.Config{Password: redistest.Password, RetryFor: 300 * time.Millisecond}, "c1", b.redis.Members("c1"))
 	t.Cleanup(func() { b.cluster.Close() })
@@ -92,12 +92,12 @@ func newBed(t testing.TB, change func(*Config)) *bed {
 	return b
 }
 
-func (b *bed) target(tag wire.NodeTag) Target {
+func (b *fixture) target(tag wire.NodeTag) Target {
 	return Target{Name: OfTag(tag), NodeTag: tag, BackPressure: true, Destination: b.memory}
 }
 
 // start starts a service with the bed's configuration.
-func (b *bed) start() {
+func (b *fixture) start() {
 	b.t.Helper()
 	b.reg = prometheus.NewRegistry()
 	b.cfg.Registerer = b.reg
@@ -122,14 +122,14 @@ func (b *bed) start() {
 	b.eventually("the service runs", func() error { return s.live() })
 }
 
-func (b *bed) eventually(what string, f func() error) {
+func (b *fixture) eventually(what string, f func() error) {
 	b.t.Helper()
 	polltest.Until(b.t, what, f)
 }
 
 // memoryIsReleased waits until all memory is released. A partition may still hold frames after
 // Ingest returns.
-func (b *bed) memoryIsReleased() {
+func (b *fixture) memoryIsReleased() {
 	b.t.Helper()
 	b.eventually("all memory is given back", func() error {
 		if used := b.service.memory.inUse(); used != 0 {
@@ -140,7 +140,7 @@ func (b *bed) memoryIsReleased() {
 }
 
 // spoolingEnds waits until frames are written directly, a moment after the spool is empty.
-func (b *bed) spoolingEnds() {
+func (b *fixture) spoolingEnds() {
 	b.t.Helper()
 	b.eventually("frames are written directly again", func() error {
 		if st := b.service.Status(); st.Spooling != 0 || len(st.Trouble) != 0 {
@@ -150,7 +150,7 @@ func (b *bed) spoolingEnds() {
 	})
 }
 
-func (b *bed) rdb() *redis.Client { return b.client }
+func (b *fixture) rdb() *redis.Client { return b.client }
 
 // frame is frame n of a source, with its number as data.
 func frame(s wire.SourceID, n int) ingest.Frame {
@@ -160,7 +160,7 @@ func frame(s wire.SourceID, n int) ingest.Frame {
 }
 
 // take ingests and fails unless every frame was taken.
-func (b *bed) take(level ingest.Level, fs ...ingest.Frame) []ingest.Result {
+func (b *fixture) take(level ingest.Level, fs ...ingest.Frame) []ingest.Result {
 	b.t.Helper()
 	results, err := b.service.Ingest(b.t.Context(), source, fs, Options{Level: level})
 	if err != nil {
@@ -175,7 +175,7 @@ func (b *bed) take(level ingest.Level, fs ...ingest.Frame) []ingest.Result {
 }
 
 // has returns nil when Redis has the whole frame with this count.
-func (b *bed) has(f ingest.Frame, count string) error {
+func (b *fixture) has(f ingest.Frame, count string) error {
 	ctx := b.t.Context()
 	rdb := b.rdb()
 	if got, err := rdb.Get(ctx, f.Key.Count()).Result(); err != nil || got != count {
@@ -190,7 +190,7 @@ func (b *bed) has(f ingest.Frame, count string) error {
 }
 
 // nothingDropped fails when anything that was acknowledged was given up.
-func (b *bed) nothingDropped() {
+func (b *fixture) nothingDropped() {
 	b.t.Helper()
 	if n := b.metric("dropped_frames_total"); n != 0 {
 		b.t.Errorf("%v frames were dropped", n)
@@ -198,7 +198,7 @@ func (b *bed) nothingDropped() {
 }
 
 // metric is the sum of a counter or gauge over its labels.
-func (b *bed) metric(name string) float64 {
+func (b *fixture) metric(name string) float64 {
 	b.t.Helper()
 	families, err := b.reg.Gather()
 	if err != nil {
@@ -216,7 +216,7 @@ func (b *bed) metric(name string) float64 {
 }
 
 // idle waits until nothing is in memory or on disk.
-func (b *bed) idle() {
+func (b *fixture) idle() {
 	b.t.Helper()
 	b.eventually("everything is written", func() error {
 		if bl := b.service.Backlog(source); bl.MemoryFrames > 0 || bl.SpoolFrames > 0 {
