@@ -15,7 +15,7 @@ import (
 )
 
 func TestCameraRunsOnlyWhileItsOwnerIsConfirmed(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	var staleness atomic.Int64
 	b.cfg.FFmpeg, b.cfg.Staleness = filepath.Join(t.TempDir(), "absent"), func() time.Duration { return time.Duration(staleness.Load()) }
 	b.do(state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}}})

@@ -110,7 +110,7 @@ func (w *clusterWriter) note(source wire.SourceID, sizes []string, at time.Time)
 		of = map[string]time.Time{}
 		w.learned[source] = of
 	}
-	maps.DeleteFunc(of, func(_ string, told time.Time) bool { return at.Sub(told) >= learnAgain })
+	maps.DeleteFunc(of, func(_ string, reported time.Time) bool { return at.Sub(reported) >= learnAgain })
 	for _, size := range sizes {
 		of[size] = at
 	}

@@ -32,7 +32,7 @@ func (m manualRestarts) HandleFailure(_ *actor.ActorSystem, parent actor.Supervi
 // The bed has no object store, so a write to a persistent instance panics. It does so before
 // the actors have started.
 func TestDestinationIsUnavailableUntilItsActorRestarts(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	d := b.destinations.persistent(b.state.View(), "archive")
 	lane := frames.Lane{Frames: []frames.LaneFrame{{Pairs: []frames.Pair{{Key: "cam?0?0__1__8x8", Value: []byte("data")}}}}}
 	if _, err := d.Store(t.Context(), lane, frames.PutOptions{}); !errors.Is(err, wire.ErrUnavailable) {

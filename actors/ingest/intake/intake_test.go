@@ -18,16 +18,16 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// bed is a store, and an Intake of node n1 over it.
-type bed struct {
+// fixture is a store, and an Intake of node n1 over it.
+type fixture struct {
 	*Intake
 	t     *testing.T
 	state *state.State
 	index uint64
 }
 
-func newBed(t *testing.T) *bed {
-	b := &bed{t: t, state: state.New()}
+func newFixture(t *testing.T) *fixture {
+	b := &fixture{t: t, state: state.New()}
 	sentinels := sentinel.New(sentinel.Config{})
 	b.Intake = New(Config{
 		Node: "n1", View: b.state.View, Sentinels: sentinels, Logger: slog.New(slog.DiscardHandler),
@@ -42,7 +42,7 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-func (b *bed) do(cmd state.Command) {
+func (b *fixture) do(cmd state.Command) {
 	b.t.Helper()
 	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
 	if err != nil {
@@ -55,7 +55,7 @@ func (b *bed) do(cmd state.Command) {
 }
 
 func TestRouteFollowsTheStore(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	var failure *wire.Error
 	if _, err := b.Route("nobody"); !errors.As(err, &failure) || failure.Code != wire.CodeNotFound || failure.Field != "source" {
 		t.Errorf("an unknown source: %v", err)
@@ -99,7 +99,7 @@ func TestRouteFollowsTheStore(t *testing.T) {
 }
 
 func TestInputsBelongToLocalNode(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.do(state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{
 		Queue:     &wire.IngestQueue{Kind: wire.QueueStream, Cluster: "c1", Key: "q", Group: "g"},
 		Directory: &wire.IngestDirectory{Node: "n1", Path: "/in", Pattern: "*.jpg", Done: "/out"},
@@ -118,7 +118,7 @@ func TestInputsBelongToLocalNode(t *testing.T) {
 
 // A source that writes nowhere is in trouble before its first frame comes.
 func TestInputsReportProblems(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	for _, f := range []*ingest.Fetcher{
 		{Source: "nobody", Input: ingest.Input{Kind: ingest.InputDirectory, Path: "/in"}},
 		{Source: "cam", Input: ingest.Input{Kind: ingest.InputList, Cluster: "c1", Key: "q"}},
