@@ -130,7 +130,7 @@ func (d *Dir) Next(n int) ([]File, error) {
 	now := d.cfg.Now()
 	for name, f := range d.waiting {
 		if !now.Before(f.due) {
-			d.look(name, f, now)
+			d.checkComplete(name, f, now)
 		}
 	}
 	if len(d.waiting) == 0 {
@@ -313,8 +313,8 @@ func (d *Dir) folder(name string, now time.Time) {
 	}
 }
 
-// look finds out whether a file is complete.
-func (d *Dir) look(name string, f *file, now time.Time) {
+// checkComplete finds out whether a file is complete.
+func (d *Dir) checkComplete(name string, f *file, now time.Time) {
 	info, err := os.Lstat(d.Path(name))
 	if err != nil {
 		d.Gone(name)
