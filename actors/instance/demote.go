@@ -80,9 +80,9 @@ func (w *worker) caughtUp(ctx context.Context, a Failover) error {
 	if err != nil {
 		return err
 	}
-	for _, heir := range a.Heirs {
+	for _, nextMaster := range a.Heirs {
 		for {
-			has, err := offset(heir)
+			has, err := offset(nextMaster)
 			if err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func (w *worker) caughtUp(ctx context.Context, a Failover) error {
 				break
 			}
 			if !retry.Sleep(ctx, 10*time.Millisecond) {
-				return wire.Errorf(wire.CodeUnavailable, "%s is still %d bytes behind the master after %v", address(heir), all-has, catchUp)
+				return wire.Errorf(wire.CodeUnavailable, "%s is still %d bytes behind the master after %v", address(nextMaster), all-has, catchUp)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func (p *planner) failover() bool {
 
 // handOver plans a failover from a running master to a synced replica.
 func (p *planner) handOver() bool {
-	return p.start(Failover{Sentinels: p.forLivingMaster(), Pause: p.master, Heirs: p.heirs(), Fence: p.needsFence(p.masterMember())})
+	return p.start(Failover{Sentinels: p.forLivingMaster(), Pause: p.master, Heirs: p.successors(), Fence: p.needsFence(p.masterMember())})
 }
 
 // start plans f if a suitable Sentinel exists and no failover is in progress.

@@ -56,22 +56,22 @@ func (p *planner) refusal(to wire.FrameDBID) error {
 	if p.Cluster.Replicas == 1 {
 		return wire.Errorf(wire.CodeConflict, "cluster %q has one member, so no other can become master: add one with framedb cluster scale %s --replicas 2", name, name)
 	}
-	heir := p.member(to)
-	if to != "" && (heir == nil || p.leaves(heir)) {
+	nextMaster := p.member(to)
+	if to != "" && (nextMaster == nil || p.leaves(nextMaster)) {
 		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "cluster %q has no member %q: give one of %s", name, to, strings.Join(p.memberIDs(), ", ")))
 	}
 	master := p.masterMember()
 	if master == nil {
 		return wire.Errorf(wire.CodeUnavailable, "cluster %q has no master that all its Sentinels agree on: try again when framedb cluster info %s says that it is ready", name, name)
 	}
-	if heir == master {
+	if nextMaster == master {
 		return nil
 	}
-	if heir != nil && !heir.inSync(p.master) {
-		_, reason := p.health(heir)
+	if nextMaster != nil && !nextMaster.inSync(p.master) {
+		_, reason := p.health(nextMaster)
 		return wire.InField("to", wire.Errorf(wire.CodeConflict, "member %q is not in sync with the master: %s; try again when framedb cluster info %s says that it is healthy", to, reason, name))
 	}
-	if to == "" && len(p.heirs()) == 0 {
+	if to == "" && len(p.successors()) == 0 {
 		return wire.Errorf(wire.CodeConflict, "no replica of cluster %q is in sync with the master: try again when framedb cluster info %s says that one is healthy", name, name)
 	}
 	return nil
@@ -108,8 +108,8 @@ func (p *planner) barred(m *Member) bool {
 	return !m.inSync(p.master)
 }
 
-// heirs are the members that may become master by a hand-over.
-func (p *planner) heirs() []wire.Endpoint {
+// successors are the members that may become master by a hand-over.
+func (p *planner) successors() []wire.Endpoint {
 	var all []wire.Endpoint
 	for i := range p.Seen.Members {
 		if m := &p.Seen.Members[i]; m.inSync(p.master) && !p.barred(m) {

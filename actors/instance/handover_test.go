@@ -17,9 +17,9 @@ func ask(to, from wire.FrameDBID) func(*Input) {
 
 // barredBut gives every replica but one the priority 0, and lets the Sentinels
 // know it.
-func barredBut(in *Input, heir int) {
+func barredBut(in *Input, nextMaster int) {
 	for i := range in.Seen.Members {
-		if m := &in.Seen.Members[i]; i != heir && m.Info.Role == wire.RoleReplica {
+		if m := &in.Seen.Members[i]; i != nextMaster && m.Info.Role == wire.RoleReplica {
 			m.Info.Settings.Priority = 0
 		}
 	}
@@ -114,7 +114,7 @@ func TestPlanDemotes(t *testing.T) {
 
 func TestMasterTenureLastsUntilOldMasterFollows(t *testing.T) {
 	t.Parallel()
-	in := well(3)
+	in := healthy(3)
 	if got := MakePlan(*in).Reign; got != (Reign{redisAt(0), 3}) {
 		t.Errorf("reign is %v", got)
 	}
@@ -161,7 +161,7 @@ func TestHandoverIsDecided(t *testing.T) {
 		{"nothing is seen", 3, func(in *Input) { ask("", "")(in); in.Seen.Err = errCould }, true, wire.CodeUnavailable, errCould.Error()},
 	}
 	for _, c := range cases {
-		in := well(c.n)
+		in := healthy(c.n)
 		c.given(in)
 		d := MakePlan(*in).Handover
 		if d.Over != c.over || (d.Err != nil) != (c.code != "") {

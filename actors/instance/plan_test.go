@@ -19,8 +19,8 @@ var (
 	errCould = errors.New("could not see")
 )
 
-// well returns a healthy cluster of n members with member 0 as master.
-func well(n int) *Input {
+// healthy returns a healthy cluster of n members with member 0 as master.
+func healthy(n int) *Input {
 	spec := wire.ClusterSpec{NodeTag: "tag", Replicas: n, Quorum: n/2 + 1}
 	spec.ApplyDefaults()
 	in := &Input{
@@ -177,7 +177,7 @@ func run(t *testing.T, cases []planCase) {
 	t.Helper()
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			in := well(c.n)
+			in := healthy(c.n)
 			if c.given != nil {
 				c.given(in)
 			}

@@ -26,7 +26,7 @@ type Counts struct {
 // newCounter returns the actor that maintains a cluster's reference counts.
 func newCounter(cfg Config) *service {
 	return &service{cfg: cfg, work: func(ctx context.Context, cluster *frames.Cluster) error {
-		rules := ruleBook{cluster: cfg.Cluster}
+		rules := sweepRules{cluster: cfg.Cluster}
 		return refcount.New(refcount.Config{
 			Cluster: cfg.Cluster, Frames: cluster, Sweeper: frames.NewSweeper(cluster, cfg.Counts.Sweep),
 			Sources: func() map[wire.SourceID]frames.SourceRule { return rules.read(cfg.Store.View()) },

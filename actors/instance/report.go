@@ -83,9 +83,9 @@ func Crashed(row wire.Cluster, stored []wire.Instance, reason string) Report {
 
 // phase returns the phase after old. A cluster stays in PhaseCreating until it is healthy
 // for the first time.
-func phase(old wire.Phase, well bool) wire.Phase {
+func phase(old wire.Phase, healthy bool) wire.Phase {
 	switch {
-	case well:
+	case healthy:
 		return wire.PhaseReady
 	case old == wire.PhaseCreating, old == wire.PhaseRemoving:
 		return old

@@ -27,7 +27,7 @@ func TestPhaseFollowsObservation(t *testing.T) {
 		{"being removed", wire.PhaseRemoving, sick, wire.PhaseRemoving},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := well(3)
+			in := healthy(3)
 			in.Cluster.Status.Phase = c.old
 			if c.given != nil {
 				c.given(in)
@@ -41,7 +41,7 @@ func TestPhaseFollowsObservation(t *testing.T) {
 
 func TestReportOfMembers(t *testing.T) {
 	t.Parallel()
-	in := well(4)
+	in := healthy(4)
 	in.Seen.Members[1].Info.Syncing = true
 	in.Seen.Members[2].InfoErr = errCould
 	in.Seen.Members[3].stop()
@@ -75,7 +75,7 @@ func TestReportOfMembers(t *testing.T) {
 
 func TestUnchangedReportDoesNotDiffer(t *testing.T) {
 	t.Parallel()
-	in := well(3)
+	in := healthy(3)
 	r := MakePlan(*in).Report
 	in.Stored = slices.Clone(r.Instances)
 	in.Stored[1].ModifyIndex = 77
@@ -95,7 +95,7 @@ func TestUnchangedReportDoesNotDiffer(t *testing.T) {
 
 func TestFailedObservationKeepsReport(t *testing.T) {
 	t.Parallel()
-	in := well(2)
+	in := healthy(2)
 	in.Stored = MakePlan(*in).Report.Instances
 	in.Seen = Observation{Err: errCould}
 	r := MakePlan(*in).Report
@@ -118,7 +118,7 @@ func TestObservedGeneration(t *testing.T) {
 		{"a member has not left", func(in *Input) { shrink(in, 2); demoted(in); in.Past.Applied = 2 }, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := well(3)
+			in := healthy(3)
 			in.Cluster.Generation = 2
 			c.given(in)
 			if got := MakePlan(*in).Report.Status.ObservedGeneration; got != c.want {
@@ -131,7 +131,7 @@ func TestObservedGeneration(t *testing.T) {
 func TestBlameSetsDegradedReason(t *testing.T) {
 	t.Parallel()
 	failure := wire.Errorf(wire.CodeUnavailable, "redis-server is not installed")
-	r := MakePlan(*well(3)).Report
+	r := MakePlan(*healthy(3)).Report
 	r.Blame(SentinelReset{Member: "x-redis-node-1"}, errors.New("refused"))
 	if want := "could not reset the Sentinel of x-redis-node-1: refused"; r.Status.Reason != want || r.Status.Phase != wire.PhaseDegraded {
 		t.Errorf("%s: %q, want degraded: %q", r.Status.Phase, r.Status.Reason, want)

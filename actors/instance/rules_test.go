@@ -12,7 +12,7 @@ import (
 
 // anyInput is a cluster in which anything may be wrong.
 func anyInput(t *rapid.T) *Input {
-	in := well(rapid.IntRange(1, 5).Draw(t, "members"))
+	in := healthy(rapid.IntRange(1, 5).Draw(t, "members"))
 	n := len(in.Seen.Members)
 	promote(in, rapid.IntRange(0, n-1).Draw(t, "master"))
 	if want := rapid.IntRange(1, n).Draw(t, "replicas"); want < n {
@@ -95,15 +95,15 @@ func checkRule(t *rapid.T, p *planner, a Action) {
 		if named.Redis.Running != (a.Pause == named.redis()) {
 			t.Fatalf("a failover with %v held", a.Pause)
 		}
-		checkHeirs(t, p, a)
+		checkSuccessors(t, p, a)
 	case Apply:
 		stays := p.agreed && named != nil && named.Answers() && named.Ordinal < a.Spec.Replicas
 		if a.Spec.Replicas < p.present() && !stays {
 			t.Fatalf("members are ended while the master is unknown or among them")
 		}
 	case Follow:
-		old, heir := p.Seen.at(a.Redis), p.Seen.at(a.Master)
-		if old == heir || !old.saysMaster() || !heir.saysMaster() || a.Master != p.Seen.newest().Master || a.Redis != p.Past.Reign.Master ||
+		old, nextMaster := p.Seen.at(a.Redis), p.Seen.at(a.Master)
+		if old == nextMaster || !old.saysMaster() || !nextMaster.saysMaster() || a.Master != p.Seen.newest().Master || a.Redis != p.Past.Reign.Master ||
 			slices.ContainsFunc(p.Seen.Members, func(m Member) bool { return m.Sentinel.Running && m.Says.Err != nil }) {
 			t.Fatalf("%v is to follow %v, which did not take over from it", a.Redis, a.Master)
 		}
@@ -132,9 +132,9 @@ func checkRule(t *rapid.T, p *planner, a Action) {
 	}
 }
 
-// checkHeirs checks that every replica that the Sentinels may choose stays and has the
+// checkSuccessors checks that every replica that the Sentinels may choose stays and has the
 // highest offset.
-func checkHeirs(t *rapid.T, p *planner, f Failover) {
+func checkSuccessors(t *rapid.T, p *planner, f Failover) {
 	most := int64(-1)
 	for i := range p.Seen.Members {
 		if m := &p.Seen.Members[i]; m.Answers() && m.follows(p.master) && !m.Info.Syncing && m.Info.Offset != neverSynced {
@@ -144,8 +144,8 @@ func checkHeirs(t *rapid.T, p *planner, f Failover) {
 	for i := range p.Seen.Members {
 		if m := &p.Seen.Members[i]; slices.Contains(f.Sentinels, m.sentinel()) {
 			for _, replica := range choice(&m.Says) {
-				heir := p.Seen.at(replica.Endpoint)
-				if heir == nil || p.leaves(heir) || !heir.Answers() || f.Pause.Port == 0 && heir.Info.Offset < most {
+				nextMaster := p.Seen.at(replica.Endpoint)
+				if nextMaster == nil || p.leaves(nextMaster) || !nextMaster.Answers() || f.Pause.Port == 0 && nextMaster.Info.Offset < most {
 					t.Fatalf("%s may become master", address(replica.Endpoint))
 				}
 			}

@@ -34,7 +34,7 @@ func TestSingleMemberRestartsWithSurgeMember(t *testing.T) {
 		{"it leaves", 2, nil, "apply(1,g1)", ""},
 		{"it makes room for a deleted master", 2, given{down(0), down(1)}, "apply(1,g1)", ""},
 	} {
-		in := well(c.members)
+		in := healthy(c.members)
 		in.MaySurge, in.Cluster.Replicas, in.Cluster.Quorum = true, 1, 1
 		for _, change := range c.given {
 			change(in)

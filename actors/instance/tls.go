@@ -21,9 +21,9 @@ import (
 //
 // A renewal consists of steps 2 and 4.
 
-// tlsPatience is how long a step waits for a server that does not answer. The switch then
+// tlsTimeout is how long a step waits for a server that does not answer. The switch then
 // goes on without it, because no failover is possible in the middle.
-const tlsPatience = 30 * time.Second
+const tlsTimeout = 30 * time.Second
 
 // The parameters that show a Redis' protocol and certificate.
 const (
@@ -176,7 +176,7 @@ func (p *planner) allAnswer() bool {
 // awaitsServer reports whether the next step waits for a server that may be back soon, or
 // for the end of a failover.
 func (p *planner) awaitsServer() bool {
-	return (!p.allAnswer() || p.Seen.failingOver()) && p.Now.Sub(p.Past.tls.stepAt) < tlsPatience
+	return (!p.allAnswer() || p.Seen.failingOver()) && p.Now.Sub(p.Past.tls.stepAt) < tlsTimeout
 }
 
 // renewSentinel restarts one Sentinel whose Redis has a newer certificate.

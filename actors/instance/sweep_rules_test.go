@@ -11,19 +11,19 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// A cached ruleBook returns the same rules as a new one.
+// A cached sweepRules returns the same rules as a new one.
 func TestRuleCacheDropsChangedEntries(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		h, _ := atWork(t)
 		h.do(state.CreateClusters{Names: []wire.ClusterName{"y"}, Spec: wire.ClusterSpec{NodeTag: "tag", Replicas: 1, Quorum: 1}})
-		book := ruleBook{cluster: "x"}
+		book := sweepRules{cluster: "x"}
 		for range rapid.IntRange(1, 30).Draw(rt, "steps") {
 			if cmd := anyChange(rt, h.State.View()); cmd != nil {
 				h.do(cmd)
 			}
 			if rapid.Bool().Draw(rt, "read") {
-				fresh := ruleBook{cluster: "x"}
+				fresh := sweepRules{cluster: "x"}
 				if got, want := book.read(h.State.View()), fresh.read(h.State.View()); !reflect.DeepEqual(got, want) {
 					rt.Fatalf("got %v, want %v", got, want)
 				}

@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// ruleBook caches the per-source rules for the reference count service. A cluster may have
+// sweepRules caches the per-source rules for the reference count service. A cluster may have
 // a million sources, so it rereads only the changed ones.
-type ruleBook struct {
+type sweepRules struct {
 	cluster wire.ClusterName
 
 	mu                   sync.Mutex
@@ -27,7 +27,7 @@ type ruleBook struct {
 }
 
 // read returns the rules of the sources that have any. The returned map is never modified.
-func (b *ruleBook) read(view *state.View) map[wire.SourceID]frames.SourceRule {
+func (b *sweepRules) read(view *state.View) map[wire.SourceID]frames.SourceRule {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mappings, ingestions := view.TableIndex(wire.TableMappings), view.TableIndex(wire.TableIngestions)
@@ -51,7 +51,7 @@ func (b *ruleBook) read(view *state.View) map[wire.SourceID]frames.SourceRule {
 
 // sourceRule combines the sizes of a mapping's metadata and of the source's ingestion. It
 // includes the retention unless the frames go to another target.
-func (b *ruleBook) sourceRule(view *state.View, m *wire.Mapping) (rule frames.SourceRule, ruled bool) {
+func (b *sweepRules) sourceRule(view *state.View, m *wire.Mapping) (rule frames.SourceRule, ruled bool) {
 	if in, found := view.Ingestion(m.Source); found {
 		rule.Sizes = slices.Clone(in.Sizes)
 		if in.Target == "" {
