@@ -33,8 +33,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// bed has the persistent instance "archive", and plays a camera's ffmpeg.
-type bed struct {
+// fixture has the persistent instance "archive", and plays a camera's ffmpeg.
+type fixture struct {
 	*testing.T
 	cfg      Config
 	database *sqlstore.Backend
@@ -42,7 +42,7 @@ type bed struct {
 	zero     time.Time // of the first
 }
 
-func newBed(t *testing.T, server *mysqltest.Server, videos [][]byte) *bed {
+func newFixture(t *testing.T, server *mysqltest.Server, videos [][]byte) *fixture {
 	connector, err := sqlstore.Connector(server.Database())
 	check(t, err)
 	database, err := sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector})
@@ -54,21 +54,21 @@ func newBed(t *testing.T, server *mysqltest.Server, videos [][]byte) *bed {
 	if result := s.Apply(1, command); result.Err != nil {
 		t.Fatal(result.Err)
 	}
-	return &bed{T: t, database: database, videos: videos, zero: time.Now().Add(-time.Minute).Truncate(time.Second), cfg: Config{
+	return &fixture{T: t, database: database, videos: videos, zero: time.Now().Add(-time.Minute).Truncate(time.Second), cfg: Config{
 		Node: "n", Dir: filepath.Join(t.TempDir(), "recorder"), View: s.View, Logger: slog.New(slog.DiscardHandler),
 		Store: func(wire.FrameDBID) *objects.Store { return objects.New(database) },
 	}}
 }
 
 // run runs r until the test ends.
-func (b *bed) run(r *Recorder, quota Quota) {
+func (b *fixture) run(r *Recorder, quota Quota) {
 	var running sync.WaitGroup
 	running.Go(func() { r.Run(b.Context(), Groups{}, quota) })
 	b.Cleanup(running.Wait)
 }
 
 // film writes the first n segments of a connection.
-func (b *bed) film(r *Recorder, to wire.IngestRecord, n int) video.Recording {
+func (b *fixture) film(r *Recorder, to wire.IngestRecord, n int) video.Recording {
 	c, err := r.Begin("gate", to)
 	check(b.T, err)
 	c.Clock(90_000, b.zero.Add(time.Second))
@@ -79,7 +79,7 @@ func (b *bed) film(r *Recorder, to wire.IngestRecord, n int) video.Recording {
 }
 
 // awaitStored waits until the instance has exactly the segments of these seconds, and none waits.
-func (b *bed) awaitStored(want ...int) {
+func (b *fixture) awaitStored(want ...int) {
 	b.Helper()
 	polltest.Until(b, "the segments are stored", func() error {
 		found, _ := recording.Find(b.Context(), []recording.Instance{{Store: b.cfg.Store(""), Patience: time.Minute}}, "gate", wire.Period{}, time.Now())
@@ -94,7 +94,7 @@ func (b *bed) awaitStored(want ...int) {
 	})
 }
 
-func (b *bed) awaitFinding(r *Recorder, text string) {
+func (b *fixture) awaitFinding(r *Recorder, text string) {
 	b.Helper()
 	polltest.Until(b, "the finding "+text, polltest.Holds(func() bool {
 		return slices.ContainsFunc(r.Findings(), func(f wire.Finding) bool { return strings.Contains(f.What, text) })
@@ -110,18 +110,18 @@ func TestRecorder(t *testing.T) {
 		videos = append(videos, data)
 	}
 	server := mysqltest.Start(t)
-	for name, test := range map[string]func(*bed){
+	for name, test := range map[string]func(*fixture){
 		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
 		"expiry": testExpiry, "trimming": testTrimming,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(newBed(t, server, videos))
+			test(newFixture(t, server, videos))
 		})
 	}
 }
 
-func testLeftovers(b *bed) {
+func testLeftovers(b *fixture) {
 	killed := New(b.cfg)
 	b.film(killed, wire.IngestRecord{Instance: "archive"}, 3)
 	killed.measure() // closes all but the last
@@ -132,7 +132,7 @@ func testLeftovers(b *bed) {
 	b.awaitStored(0, 1, 2)
 }
 
-func testFull(b *bed) {
+func testFull(b *fixture) {
 	_, err := b.database.SetRoom(b.Context(), sqlstore.Disk{})
 	check(b.T, err)
 	r, quota := New(b.cfg), spool.NewQuota(1<<20)
@@ -156,7 +156,7 @@ func testFull(b *bed) {
 	polltest.Until(b, "only the loss is left", polltest.Holds(func() bool { used, _ := quota.Used(); return used == 1<<20 && len(r.Findings()) == 1 }))
 }
 
-func testRemoved(b *bed) {
+func testRemoved(b *fixture) {
 	r := New(b.cfg)
 	b.film(r, wire.IngestRecord{Instance: "gone"}, 1).End()
 	r.Flush(b.Context())
@@ -164,7 +164,7 @@ func testRemoved(b *bed) {
 	b.awaitStored()
 }
 
-func testExpiry(b *bed) {
+func testExpiry(b *fixture) {
 	r := New(b.cfg)
 	b.film(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 3).End()
 	r.waiting[0].written = time.Now().Add(-2 * time.Hour)
@@ -177,7 +177,7 @@ func testExpiry(b *bed) {
 	}
 }
 
-func testTrimming(b *bed) {
+func testTrimming(b *fixture) {
 	var used float64
 	size := float64(len(b.videos[2])+len(b.videos[3])+1) / 0.9
 	b.cfg.Usage = func(context.Context, *wire.PersistentInstance) (float64, float64, error) { return used, size, nil }
