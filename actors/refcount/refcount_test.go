@@ -36,19 +36,19 @@ var fast = refcount.Timing{
 
 func key(n int) wire.FrameKey { return wire.NewFrameKey("cam-1", 1, 2, uint64(n)) }
 
-// bed is a Redis cluster. Each service opens its own connections to it.
-type bed struct {
+// fixture is a Redis cluster. Each service opens its own connections to it.
+type fixture struct {
 	*redistest.Cluster
 	t testing.TB
 }
 
-func (b bed) open() *frames.Cluster {
+func (b fixture) open() *frames.Cluster {
 	c := frames.New(frames.Config{Password: redistest.Password, RetryFor: time.Second}, "c1", b.Members("c1"))
 	b.t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func (b bed) old() *redis.Client {
+func (b fixture) old() *redis.Client {
 	s := b.Master()
 	rdb := redis.NewClient(&redis.Options{Addr: s.Addr(), Password: redistest.Password, DB: frames.DeleteQueueDB, Protocol: 2})
 	b.t.Cleanup(func() { rdb.Close() })
@@ -56,7 +56,7 @@ func (b bed) old() *redis.Client {
 }
 
 // run runs a service until the test ends, or stop is called, which waits.
-func (b bed) run(reg prometheus.Registerer, sources func() map[wire.SourceID]frames.SourceRule) (stop func()) {
+func (b fixture) run(reg prometheus.Registerer, sources func() map[wire.SourceID]frames.SourceRule) (stop func()) {
 	c := b.open()
 	var counters *refcount.Counters
 	if reg != nil {
@@ -87,7 +87,7 @@ func (b bed) run(reg prometheus.Registerer, sources func() map[wire.SourceID]fra
 	return stop
 }
 
-func (b bed) put(n int, count string, sizes ...string) {
+func (b fixture) put(n int, count string, sizes ...string) {
 	b.t.Helper()
 	pairs := []any{key(n).Count(), count}
 	for _, s := range sizes {
@@ -99,7 +99,7 @@ func (b bed) put(n int, count string, sizes ...string) {
 }
 
 // wants waits until exactly these frames are there, with these counts.
-func (b bed) wants(what string, want map[int]string) {
+func (b fixture) wants(what string, want map[int]string) {
 	b.t.Helper()
 	rdb := b.Master().Client()
 	polltest.Until(b.t, what, func() error {
@@ -131,7 +131,7 @@ func sources() map[wire.SourceID]frames.SourceRule {
 
 func TestServiceProcessesAllPendingWork(t *testing.T) {
 	t.Parallel()
-	b := bed{redistest.StartCluster(t, 1), t}
+	b := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := b.Master().Client(), b.old()
 	b.put(1, "2", "8x8") // an entry of the list
 	b.put(2, "1", "8x8") // of the stream
@@ -198,7 +198,7 @@ func differs(got, want map[string]float64) error {
 
 func TestRetentionFollowsSource(t *testing.T) {
 	t.Parallel()
-	b := bed{redistest.StartCluster(t, 1), t}
+	b := fixture{redistest.StartCluster(t, 1), t}
 	for n := range 20 {
 		b.put(n, "5", "8x8")
 	}
@@ -218,7 +218,7 @@ func TestRetentionFollowsSource(t *testing.T) {
 // repeatedly.
 func TestConcurrentOwnersCountOnce(t *testing.T) {
 	t.Parallel()
-	b := bed{redistest.StartCluster(t, 1), t}
+	b := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := b.Master().Client(), b.old()
 	const each = 400
 	for n := range 4 {
@@ -250,7 +250,7 @@ func TestConcurrentOwnersCountOnce(t *testing.T) {
 
 func TestServiceFollowsFailover(t *testing.T) {
 	t.Parallel()
-	b := bed{redistest.StartCluster(t, 3), t}
+	b := fixture{redistest.StartCluster(t, 3), t}
 	reg := prometheus.NewRegistry()
 	b.put(1, "9", "8x8")
 	b.run(reg, sources)
@@ -284,7 +284,7 @@ func TestServiceFollowsFailover(t *testing.T) {
 
 func TestMetricsConflictIsReportedImmediately(t *testing.T) {
 	t.Parallel()
-	b := bed{redistest.StartCluster(t, 1), t}
+	b := fixture{redistest.StartCluster(t, 1), t}
 	reg := prometheus.NewRegistry()
 	stop := b.run(reg, nil)
 	polltest.Until(t, "it runs", func() error {
