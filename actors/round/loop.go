@@ -163,7 +163,7 @@ func (l *Loop[T]) job() (end done[T]) {
 		answer(waiting, l.answer(end.Outcome))
 	}()
 	end.result, end.Outcome = l.cfg.Do(l.ctx)
-	l.cfg.Record.told(end.Untold)
+	l.cfg.Record.recordReport(end.Untold)
 	return end
 }
 

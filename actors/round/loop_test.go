@@ -84,14 +84,14 @@ func TestPokesDuringRoundCoalesce(t *testing.T) {
 	r.end(Outcome{Err: errors.New("the round before")})
 	<-r.ended
 	<-r.began
-	untold := errors.New("untold")
-	r.end(Outcome{Ready: true, Untold: untold})
+	reportErr := errors.New("untold")
+	r.end(Outcome{Ready: true, Untold: reportErr})
 	for _, answer := range []<-chan error{first, second} {
 		if err := <-answer; err != nil {
 			t.Errorf("they heard of another round: %v", err)
 		}
 	}
-	if <-r.ended; !errors.Is(r.record.Untold(), untold) {
+	if <-r.ended; !errors.Is(r.record.Untold(), reportErr) {
 		t.Errorf("untold is %v", r.record.Untold())
 	}
 	select {

@@ -9,11 +9,11 @@ import (
 type Record struct {
 	turn Turn
 
-	mu      sync.Mutex
-	wake    func()       // guarded by mu: pokes the actor; may be nil
-	woken   bool         // guarded by mu: a poke is pending
-	waiting []chan error // guarded by mu: callers that wait for the next round
-	untold  error        // guarded by mu: why the last report is not in the store
+	mu        sync.Mutex
+	wake      func()       // guarded by mu: pokes the actor; may be nil
+	woken     bool         // guarded by mu: a poke is pending
+	waiting   []chan error // guarded by mu: callers that wait for the next round
+	reportErr error        // guarded by mu: why the last report is not in the store
 }
 
 // Turn is the lock that allows one job per item. It outlives the record, so that an item
@@ -92,15 +92,15 @@ func answer(waiting []chan error, err error) {
 	}
 }
 
-func (r *Record) told(untold error) {
+func (r *Record) recordReport(reportErr error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.untold = untold
+	r.reportErr = reportErr
 }
 
 // Untold returns the reason why the last report was not stored, or nil.
 func (r *Record) Untold() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.untold
+	return r.reportErr
 }
