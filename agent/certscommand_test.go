@@ -34,7 +34,7 @@ func TestAgentRunsWithIssuedCertificates(t *testing.T) {
 	p.env = tlsEnv(own)
 	p.up()
 	p.awaitStatus(6, "the certificate of agent", " expires at ")
-	p.says("https://"+p.addr, "FRAMEDB_CACERT")
+	p.waitForFinding("https://"+p.addr, "FRAMEDB_CACERT")
 
 	err := check(io.Discard, Config{TLSCertFile: own.Cert, TLSKeyFile: issued(dir, "b.example").Key, TLSCAFile: own.CA})
 	if err == nil || wire.AsError(err).Field != certs.KeyField {

@@ -249,10 +249,10 @@ func TestStableAddressOutlivesAgentAndForwarder(t *testing.T) {
 	t.Log("a failover without an agent")
 	p.kill()
 	sentinel := p.plainClient(net.JoinHostPort(direct.ServiceIP, strconv.Itoa(direct.SentinelPort)))
-	heir := p.plainClient(p.redisSocket("c-redis-node-1"))
+	successor := p.plainClient(p.redisSocket("c-redis-node-1"))
 	sentinel.until("SENTINEL SET mymaster down-after-milliseconds 2000 failover-timeout 5000", "+OK")
 	p.plainClient(p.redisSocket("c-redis-node-0")).do("SHUTDOWN NOSAVE NOW")
-	heir.putFrame(2)
+	successor.putFrame(2)
 	c.seeFrame(2)
 	c.putFrame(3)
 

@@ -121,14 +121,14 @@ func consumersOutliveTheirAgent(t *testing.T) {
 		t.Errorf("groups %+v, %v", list.Groups, err)
 	}
 	eventually(t, func() error {
-		told := p.metrics()
+		exposition := p.metrics()
 		for _, metric := range []string{"frames_total", "redelivered_total", "lag_seconds", "lag_frames", "pending_frames", "pending_seconds"} {
-			if !strings.Contains(told, "\nframedb_group_"+metric+`{cluster="c1",group="recorder"`) {
+			if !strings.Contains(exposition, "\nframedb_group_"+metric+`{cluster="c1",group="recorder"`) {
 				return fmt.Errorf("framedb_group_%s is not told", metric)
 			}
 		}
 		for _, line := range []string{`announced_total{by="writer",cluster="c1",source="cam-1"} 10`, `last_frame_seconds{cluster="c1",source="cam-1"}`} {
-			if !strings.Contains(told, "\nframedb_group_source_"+line) {
+			if !strings.Contains(exposition, "\nframedb_group_source_"+line) {
 				return fmt.Errorf("framedb_group_source_%s is missing", line)
 			}
 		}

@@ -38,8 +38,8 @@ func TestDiskFullAtTheDataDirectory(t *testing.T) {
 		p := newProc(t)
 		p.attr = isolated()
 		p.env = []string{tmpfsEnv + "=8k"}
-		if said := p.fails(); !strings.Contains(said, "free space") {
-			t.Errorf("the agent says\n%s", said)
+		if reported := p.fails(); !strings.Contains(reported, "free space") {
+			t.Errorf("the agent says\n%s", reported)
 		}
 	})
 	t.Run("while running", func(t *testing.T) {

@@ -232,8 +232,8 @@ func TestStartupErrorsNameRemedy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			p := newProc(t)
 			p.env = c.env
-			if said := p.fails(c.args...); !strings.Contains(said, c.want) {
-				t.Errorf("the agent says\n%s\nwhich lacks %q", said, c.want)
+			if reported := p.fails(c.args...); !strings.Contains(reported, c.want) {
+				t.Errorf("the agent says\n%s\nwhich lacks %q", reported, c.want)
 			}
 		})
 	}

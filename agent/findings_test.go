@@ -76,7 +76,7 @@ func TestStatusAndDoctorSeeAllNodes(t *testing.T) {
 	both := func(words ...string) {
 		t.Helper()
 		n1.awaitStatus(6, words...)
-		n1.says(n1.socketAddr(), words...)
+		n1.waitForFinding(n1.socketAddr(), words...)
 	}
 	both("agents n1 and n3 have different Redis passwords", "password_file")
 	n3.term()

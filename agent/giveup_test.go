@@ -18,13 +18,13 @@ func TestNodeRemoveRecreatesClusterAndReportsLoss(t *testing.T) {
 		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
 	}
 	s.awaitAll()
-	lost, heir := s.procs[0], s.procs[1]
-	heir.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "tag-1", "replicas": 1, "quorum": 1, "backup": true}`)
+	lost, successor := s.procs[0], s.procs[1]
+	successor.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "tag-1", "replicas": 1, "quorum": 1, "backup": true}`)
 	lost.kill()
 	lost.stopRedis()
 	remove := func(want int, words ...string) {
 		polltest.Until(t, "node remove", func() error {
-			status, answer := heir.call(http.MethodDelete, "/v1/nodes/n1", "")
+			status, answer := successor.call(http.MethodDelete, "/v1/nodes/n1", "")
 			if status != want {
 				return fmt.Errorf("%d %v", status, answer)
 			}
@@ -32,10 +32,10 @@ func TestNodeRemoveRecreatesClusterAndReportsLoss(t *testing.T) {
 		})
 	}
 	remove(http.StatusConflict, `none can take over cluster "c"`)
-	heir.change(http.MethodPut, "/v1/nodes/n2/label", `{"label": "tag-1"}`)
+	successor.change(http.MethodPut, "/v1/nodes/n2/label", `{"label": "tag-1"}`)
 	remove(http.StatusOK)
-	heir.awaitStatus(6, " ready ", "cluster c was recreated empty on node n2", "its data was on node n1")
-	if at := metric(t, heir, `framedb_cluster_data_lost_timestamp_seconds{cluster="c"}`); at == "" {
+	successor.awaitStatus(6, " ready ", "cluster c was recreated empty on node n2", "its data was on node n1")
+	if at := metric(t, successor, `framedb_cluster_data_lost_timestamp_seconds{cluster="c"}`); at == "" {
 		t.Error("the loss has no metric")
 	}
 }

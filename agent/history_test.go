@@ -26,9 +26,9 @@ import (
 const (
 	// historyClients share historyKeys mappings. Fewer keys cause more contention.
 	historyClients, historyKeys = 8, 6
-	// historyPace is how often a client begins an operation, historyPatience how
+	// historyPace is how often a client begins an operation, historyTimeout how
 	// long it waits for one answer.
-	historyPace, historyPatience = 20 * time.Millisecond, time.Second
+	historyPace, historyTimeout = 20 * time.Millisecond, time.Second
 	// historyLoad is how many operations come before a fault.
 	historyLoad = 100
 )
@@ -113,7 +113,7 @@ func (h *history) work(ctx context.Context, n int) {
 // ask runs an operation. It returns the value read, whether the outcome is known, and
 // whether the operation took effect.
 func (h *history) ask(at *proc, v visit) (value int, known, done bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), historyPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), historyTimeout)
 	defer cancel()
 	method, path, body := http.MethodGet, fmt.Sprintf("/v1/sources/%s?consistent", h.source(v.key)), ""
 	if v.writes {
@@ -190,11 +190,11 @@ func (h *history) finish(during string) {
 	case porcupine.Unknown:
 		h.t.Errorf("%s: the history of %d operations could not be checked in time", during, len(h.ops))
 	case porcupine.Illegal:
-		var told strings.Builder
+		var exposition strings.Builder
 		for _, o := range h.ops {
-			fmt.Fprintf(&told, "%12d %12d %+v %v\n", o.Call, o.Return, o.Input, o.Output)
+			fmt.Fprintf(&exposition, "%12d %12d %+v %v\n", o.Call, o.Return, o.Input, o.Output)
 		}
-		h.t.Errorf("%s: not linearizable:\n%s", during, &told)
+		h.t.Errorf("%s: not linearizable:\n%s", during, &exposition)
 	}
 }
 

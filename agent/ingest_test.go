@@ -196,7 +196,7 @@ func TestIngestAcceptsEveryInput(t *testing.T) {
 		return nil
 	})
 	p.dashboardIsDrawn()
-	if told := p.metrics(); !strings.Contains(told, `framedb_refcount_decrements_total{by="http",cluster="c"} 7`) {
+	if exposition := p.metrics(); !strings.Contains(exposition, `framedb_refcount_decrements_total{by="http",cluster="c"} 7`) {
 		t.Error("7 decrements over HTTP are not told")
 	}
 	p.term()
@@ -228,14 +228,14 @@ func (p *proc) dashboardIsDrawn() {
 	if err := json.Unmarshal(text, &board); err != nil || board.Title == "" || board.UID == "" || len(board.Panels) < 10 {
 		p.t.Fatalf("the dashboard has %d panels: %v", len(board.Panels), err)
 	}
-	told := []byte(p.metrics())
+	exposition := []byte(p.metrics())
 	name := regexp.MustCompile(`(?:framedb|go|process)_[a-z0-9_]+`)
 	for _, panel := range board.Panels {
 		for _, target := range panel.Targets {
 			for _, metric := range name.FindAllString(target.Expr, -1) {
 				base := strings.TrimSuffix(metric, "_bucket")
 				// A counter with labels appears only after its first increment.
-				if !bytes.Contains(told, []byte("\n"+metric)) && !bytes.Contains(told, []byte("# TYPE "+base+" ")) && !lateMetrics[metric] {
+				if !bytes.Contains(exposition, []byte("\n"+metric)) && !bytes.Contains(exposition, []byte("# TYPE "+base+" ")) && !lateMetrics[metric] {
 					p.t.Errorf("panel %q draws %s, which the agent does not tell", panel.Title, metric)
 				}
 			}

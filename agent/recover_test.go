@@ -47,9 +47,9 @@ func TestRecoverStoppedAgent(t *testing.T) {
 			t.Errorf("%v: %v", c.args, err)
 		}
 	}
-	said, err := recoverIn(t, p.dir, "--voter", "n1=127.0.0.1:5001")
-	if err != nil || !strings.Contains(said, "now:    n1 at 127.0.0.1:5001 votes") {
-		t.Fatalf("%v\n%s", err, said)
+	reported, err := recoverIn(t, p.dir, "--voter", "n1=127.0.0.1:5001")
+	if err != nil || !strings.Contains(reported, "now:    n1 at 127.0.0.1:5001 votes") {
+		t.Fatalf("%v\n%s", err, reported)
 	}
 	p.up()
 	eventually(t, func() error {

@@ -28,21 +28,21 @@ import (
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
-// runBed is a source of its own in a pipeline.
-type runBed struct {
+// runFixture is a source of its own in a pipeline.
+type runFixture struct {
 	*pipeline
 	t      *testing.T
 	source wire.SourceID
 }
 
-func (p *pipeline) runBed(t *testing.T) *runBed {
-	b := &runBed{p, t, wire.SourceID(strings.ToLower(filepath.Base(t.Name())))}
+func (p *pipeline) runFixture(t *testing.T) *runFixture {
+	b := &runFixture{p, t, wire.SourceID(strings.ToLower(filepath.Base(t.Name())))}
 	_, err := p.db.Client().CreateMapping(t.Context(), b.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true,"ref_count":1}`)})
 	b.must(err)
 	return b
 }
 
-func (b *runBed) must(err error) {
+func (b *runFixture) must(err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
@@ -50,19 +50,19 @@ func (b *runBed) must(err error) {
 }
 
 // fails checks an error's kind and words.
-func (b *runBed) fails(err, kind error, words ...string) {
+func (b *runFixture) fails(err, kind error, words ...string) {
 	b.t.Helper()
 	if !errors.Is(err, kind) || containsAll(err.Error(), words...) != nil {
 		b.t.Fatalf("got %v, want %v with %q", err, kind, words)
 	}
 }
 
-func (b *runBed) group(name string) wire.GroupName {
+func (b *runFixture) group(name string) wire.GroupName {
 	return wire.GroupName(b.source) + "-" + wire.GroupName(name)
 }
 
 // join starts a consumer with UntilEnd. The empty name gives a private group.
-func (b *runBed) join(group string, in client.Consume) *client.Consumer {
+func (b *runFixture) join(group string, in client.Consume) *client.Consumer {
 	b.t.Helper()
 	if in.Sources, in.UntilEnd = append(in.Sources, string(b.source)), true; group != "" {
 		in.Group = b.group(group)
@@ -75,7 +75,7 @@ func (b *runBed) join(group string, in client.Consume) *client.Consumer {
 	return c
 }
 
-func (b *runBed) start(groups ...string) *client.Run {
+func (b *runFixture) start(groups ...string) *client.Run {
 	b.t.Helper()
 	var opts client.RunOptions
 	for _, g := range groups {
@@ -121,33 +121,33 @@ func drain(c *client.Consumer, first int) (int, error) {
 	return first, nil
 }
 
-func (b *runBed) wantAll(c *client.Consumer, first, n int) {
+func (b *runFixture) wantAll(c *client.Consumer, first, n int) {
 	b.t.Helper()
 	if next, err := drain(c, first); next != n || err != nil {
 		b.t.Fatalf("the consumer ended at frame %d of %d: %v", next, n, err)
 	}
 }
 
-func (b *runBed) cluster() *frames.Cluster {
+func (b *runFixture) cluster() *frames.Cluster {
 	c, _, err := b.db.Cluster(b.t.Context(), b.source)
 	b.must(err)
 	return c
 }
 
-func (b *runBed) redis() *redis.Client {
+func (b *runFixture) redis() *redis.Client {
 	rdb, err := b.cluster().Redis(b.t.Context())
 	b.must(err)
 	return rdb
 }
 
-func (b *runBed) awaitWaiting(group string, n int64) {
+func (b *runFixture) awaitWaiting(group string, n int64) {
 	b.t.Helper()
 	polltest.Until(b.t, fmt.Sprint(n, " frames wait"), polltest.Holds(func() bool {
 		return b.redis().LLen(b.t.Context(), frames.WaitingKey(b.group(group), b.source)).Val() == n
 	}))
 }
 
-func (b *runBed) awaitRun() {
+func (b *runFixture) awaitRun() {
 	b.t.Helper()
 	polltest.Until(b.t, "the source has a run", polltest.Holds(func() bool {
 		has, _ := b.cluster().HasRun(b.t.Context(), b.source)
@@ -156,7 +156,7 @@ func (b *runBed) awaitRun() {
 }
 
 // age sets a time in the state of the run back to 1970, once the run has it.
-func (b *runBed) age(field string) {
+func (b *runFixture) age(field string) {
 	b.t.Helper()
 	const script = `local text, n = (redis.call('HGET', KEYS[1], ARGV[1]) or ''):gsub('"' .. ARGV[2] .. '":%d+', '"' .. ARGV[2] .. '":1')
 		if n > 0 then redis.call('HSET', KEYS[1], ARGV[1], text) end return n`
@@ -166,7 +166,7 @@ func (b *runBed) age(field string) {
 }
 
 // command runs framedb ingest or framedb consume for the source, in the background.
-func (b *runBed) command(line string, code int, words ...string) (wait func()) {
+func (b *runFixture) command(line string, code int, words ...string) (wait func()) {
 	line = strings.NewReplacer("SOURCE", string(b.source)).Replace(line)
 	var running errgroup.Group
 	running.Go(func() error { return b.execute(b.t.Context(), line, code, words...) })
@@ -183,19 +183,19 @@ func TestRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, test := range map[string]func(*runBed){
+	for name, test := range map[string]func(*runFixture){
 		"Pauses": runPauses, "Defaults": runAwaitsDefaults, "Refusals": runRefusals, "LateConsumer": runEndIsNotForLateConsumers,
 		"Sources": runsOfSeveralSources, "FailedFrame": runWithFailedFrame, "Abandoned": runWithoutConsumer, "Unmapped": runOfUnmappedSource,
 		"Foreign": runWithForeignWriter, "Videos": runOfVideos, "BadFiles": runOfBadFiles, "Large": runOfLargeVideo, "Killed": runOfKilledWriter,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(p.runBed(t))
+			test(p.runFixture(t))
 		})
 	}
 }
 
-func runPauses(b *runBed) {
+func runPauses(b *runFixture) {
 	_, err := b.db.Client().CreateGroup(b.t.Context(), wire.CreateGroup{Name: b.group("slow"), Sources: []string{string(b.source)}, KeepLast: 10})
 	b.must(err)
 	slow, viewer := b.join("slow", client.Consume{}), b.join("", client.Consume{})
@@ -230,7 +230,7 @@ func runPauses(b *runBed) {
 	b.command("group list", 0, "ended")()
 }
 
-func runAwaitsDefaults(b *runBed) {
+func runAwaitsDefaults(b *runFixture) {
 	_, err := b.db.Client().CreateGroup(b.t.Context(), wire.CreateGroup{Name: b.group("declared"), Sources: []string{string(b.source)}})
 	b.must(err)
 	b.join("gone", client.Consume{}).Close()
@@ -261,7 +261,7 @@ func runAwaitsDefaults(b *runBed) {
 	b.must(writing.Wait())
 }
 
-func runRefusals(b *runBed) {
+func runRefusals(b *runFixture) {
 	start := func(source wire.SourceID) error {
 		_, err := b.db.Run(b.t.Context(), source, client.RunOptions{})
 		return err
@@ -284,7 +284,7 @@ func runRefusals(b *runBed) {
 	}
 }
 
-func runEndIsNotForLateConsumers(b *runBed) {
+func runEndIsNotForLateConsumers(b *runFixture) {
 	first := b.join("g", client.Consume{})
 	b.start("g").Abort(errors.New("the first run"))
 	_, err := drain(first, 0)
@@ -296,7 +296,7 @@ func runEndIsNotForLateConsumers(b *runBed) {
 	b.must(wait())
 }
 
-func runsOfSeveralSources(b *runBed) {
+func runsOfSeveralSources(b *runFixture) {
 	other := *b
 	other.source += "-2"
 	_, err := b.db.Client().CreateMapping(b.t.Context(), other.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true}`)})
@@ -308,7 +308,7 @@ func runsOfSeveralSources(b *runBed) {
 	b.must(wait())
 }
 
-func runWithFailedFrame(b *runBed) {
+func runWithFailedFrame(b *runFixture) {
 	bad, good := b.join("bad", client.Consume{}), b.join("good", client.Consume{})
 	_, wait := putAll(b.start(), 2)
 	for range frames.MaxFailures {
@@ -324,7 +324,7 @@ func runWithFailedFrame(b *runBed) {
 	b.fails(wait(), client.ErrRunFailed, "failedframe-bad")
 }
 
-func runWithoutConsumer(b *runBed) {
+func runWithoutConsumer(b *runFixture) {
 	waiting := b.command("ingest --source SOURCE --wait-for nobody -", 1, "waiting for a consumer of group nobody", "ten minutes")
 	b.age("created")
 	waiting()
@@ -338,7 +338,7 @@ func runWithoutConsumer(b *runBed) {
 	b.awaitWaiting("g", 1) // keep_last applies again
 }
 
-func runOfUnmappedSource(b *runBed) {
+func runOfUnmappedSource(b *runFixture) {
 	c := b.join("g", client.Consume{})
 	run := b.start()
 	b.must(run.Put(numbered(0)))
@@ -354,7 +354,7 @@ func runOfUnmappedSource(b *runBed) {
 	b.fails(err, client.ErrRunFailed) // from the writer's agent or the cluster's owner
 }
 
-func runWithForeignWriter(b *runBed) {
+func runWithForeignWriter(b *runFixture) {
 	b.join("g", client.Consume{})
 	run, batch := b.start(), make([]ingest.Frame, 300)
 	for i := range batch {
@@ -376,13 +376,13 @@ func folder(t *testing.T, files map[string][]byte) string {
 	return dir
 }
 
-func (b *runBed) video(spec videotest.Spec) []byte {
+func (b *runFixture) video(spec videotest.Spec) []byte {
 	data, err := os.ReadFile(videotest.File(b.t, spec))
 	b.must(err)
 	return data
 }
 
-func runOfVideos(b *runBed) {
+func runOfVideos(b *runFixture) {
 	dir := folder(b.t, map[string][]byte{
 		"clip2.mp4": b.video(videotest.Spec{Frames: 10, FPS: 10}), "clip10.mkv": b.video(videotest.Spec{Frames: 10, FPS: 10, First: 10, Name: "v.mkv"}),
 	})
@@ -404,7 +404,7 @@ func runOfVideos(b *runBed) {
 	}
 }
 
-func runOfBadFiles(b *runBed) {
+func runOfBadFiles(b *runFixture) {
 	whole := b.video(videotest.Spec{Frames: 100, Args: []string{"-movflags", "+faststart"}})
 	dir := folder(b.t, map[string][]byte{
 		"cut.mp4": whole[:len(whole)*2/3], "text.mp4": []byte("hello"), "empty.mkv": nil,
@@ -429,7 +429,7 @@ func runOfBadFiles(b *runBed) {
 }
 
 // runOfLargeVideo sends four times the cluster's memory to two groups. One consumer dies.
-func runOfLargeVideo(b *runBed) {
+func runOfLargeVideo(b *runFixture) {
 	const total = 4*(16<<20)/(320*240*3) + 1
 	b.command("source reassign SOURCE c2", 0)()
 	file, out := videotest.File(b.t, videotest.Spec{Frames: total}), b.t.TempDir()
@@ -467,7 +467,7 @@ const clientEnv = "FRAMEDB_TEST_CLIENT"
 
 func clientChild(ctx context.Context) int { return cli.Execute(ctx, cli.NewRoot("test")) }
 
-func runOfKilledWriter(b *runBed) {
+func runOfKilledWriter(b *runFixture) {
 	c := b.join("g", client.Consume{})
 	writer := exec.Command(os.Args[0], "--addr", b.socketAddr(), "ingest", "--source", string(b.source), videotest.File(b.t, videotest.Spec{Frames: 200}))
 	writer.Env = append(os.Environ(), childEnv+"=1", clientEnv+"=1")
@@ -491,7 +491,7 @@ func runOfKilledWriter(b *runBed) {
 
 func TestRunOutlastsItsAgentButNotItsRedis(t *testing.T) {
 	t.Parallel()
-	b := newPipeline(t).runBed(t)
+	b := newPipeline(t).runFixture(t)
 	c := b.join("g", client.Consume{})
 	_, wait := putAll(b.start(), 150)
 	b.awaitWaiting("g", wire.RunWindow)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// says waits until `framedb doctor` reports a problem that contains all the words.
-func (p *proc) says(addr string, words ...string) {
+// waitForFinding waits until `framedb doctor` reports a problem that contains all the words.
+func (p *proc) waitForFinding(addr string, words ...string) {
 	p.t.Helper()
 	eventually(p.t, func() error {
 		out, err := runDoctor(p.t, addr)
@@ -35,7 +35,7 @@ func TestDuplicateNodeNameIsRejected(t *testing.T) {
 	listen := net.JoinHostPort(second.host, "5000")
 	second.start("--node-name", "worker", "--join", net.JoinHostPort(first.host, "5002"), "--listen", listen)
 	for _, addr := range []string{"http://" + first.addr, "http://" + listen} {
-		first.says(addr, "two agents are named worker", first.host, second.host, "--node-name")
+		first.waitForFinding(addr, "two agents are named worker", first.host, second.host, "--node-name")
 	}
 	if status, answer := first.call(http.MethodPut, "/v1/nodes/worker/label", `{"label": "gpu"}`); status != 200 {
 		t.Errorf("the first one takes no changes: %d %v", status, answer)
@@ -53,15 +53,15 @@ func TestRecoverRejectsReturningVoters(t *testing.T) {
 		p.term()
 	}
 	n1 := s.procs[0]
-	if said, err := recoverIn(t, n1.dir, "--voter", "n1="+net.JoinHostPort(n1.host, "5001"), "--lost"); err != nil {
-		t.Fatalf("%v\n%s", err, said)
+	if reported, err := recoverIn(t, n1.dir, "--voter", "n1="+net.JoinHostPort(n1.host, "5001"), "--lost"); err != nil {
+		t.Fatalf("%v\n%s", err, reported)
 	}
 	s.up(0)
 	s.start(1)
 	s.start(2)
 	lost := "http://" + net.JoinHostPort(s.procs[1].host, "5000")
-	n1.says(lost, "declared lost", "empty")
-	n1.says("http://"+n1.addr, "agent n2", "agent n3", "declared lost", "empty")
+	n1.waitForFinding(lost, "declared lost", "empty")
+	n1.waitForFinding("http://"+n1.addr, "agent n2", "agent n3", "declared lost", "empty")
 	s.procs[1].addr = net.JoinHostPort(s.procs[1].host, "5000")
 	if status, answer := s.procs[1].call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "after"}`); status < 400 {
 		t.Errorf("a lost agent acknowledged a change: %d %v", status, answer)

@@ -137,8 +137,8 @@ func TestRecoverAfterAddressChangeAndMajorityLoss(t *testing.T) {
 		return nil
 	})
 	n1.term()
-	if said, err := recoverIn(t, n1.dir, "--voter", "n1="+net.JoinHostPort(n1.host, "5001"), "--lost"); err != nil {
-		t.Fatalf("%v\n%s", err, said)
+	if reported, err := recoverIn(t, n1.dir, "--voter", "n1="+net.JoinHostPort(n1.host, "5001"), "--lost"); err != nil {
+		t.Fatalf("%v\n%s", err, reported)
 	}
 	s.up(0)
 	s.has("moved", 0)

@@ -141,8 +141,8 @@ func (s secured) refuses(ca string) {
 		"one without a certificate":         {Certs: s.trust(ca)},
 		"one without TLS":                   {},
 	} {
-		if said := s.introduces(&n, raft); said != "" {
-			s.t.Errorf("Raft's port answers %s: %q", who, said)
+		if reported := s.introduces(&n, raft); reported != "" {
+			s.t.Errorf("Raft's port answers %s: %q", who, reported)
 		}
 	}
 }
@@ -168,9 +168,9 @@ func (s secured) introduces(n *certs.Network, raft string) string {
 	if _, err := conn.Write([]byte("FDB\x01C\x07framedb\x01x\x00\x00")); err != nil {
 		return ""
 	}
-	said := make([]byte, 1)
-	read, _ := conn.Read(said)
-	return fmt.Sprintf("%x", said[:read])
+	reported := make([]byte, 1)
+	read, _ := conn.Read(reported)
+	return fmt.Sprintf("%x", reported[:read])
 }
 
 func TestTLSFilesAreGivenTogether(t *testing.T) {
@@ -187,7 +187,7 @@ func TestTLSFilesAreGivenTogether(t *testing.T) {
 	p := newProc(t)
 	p.env = []string{"FRAMEDB_TLS_CERT_FILE=" + files.Cert, "FRAMEDB_TLS_KEY_FILE=" + files.Key,
 		"FRAMEDB_TLS_CA_FILE=" + certstest.New(t).File(t.TempDir())}
-	if said := p.fails(); !strings.Contains(said, "tls_cert_file") || !strings.Contains(said, "unknown authority") {
-		t.Errorf("the agent says %s", said)
+	if reported := p.fails(); !strings.Contains(reported, "tls_cert_file") || !strings.Contains(reported, "unknown authority") {
+		t.Errorf("the agent says %s", reported)
 	}
 }

@@ -30,7 +30,7 @@ func TestTokenAuthenticationAndRotation(t *testing.T) {
 	p.env = []string{"FRAMEDB_API_TOKENS_FILE=" + write("tokens", "rita reader reader-0123456789\nada admin "+former)}
 	p.up()
 
-	framedb := func(args ...string) (code int, said string) {
+	framedb := func(args ...string) (code int, reported string) {
 		var out bytes.Buffer
 		root := cli.NewRoot("test")
 		root.SetArgs(append(args, "--addr", p.addr))
@@ -39,15 +39,15 @@ func TestTokenAuthenticationAndRotation(t *testing.T) {
 		return cli.Execute(t.Context(), root), out.String()
 	}
 	label := []string{"node", "label", "n1", "gpu"}
-	if code, said := framedb("status"); code == 0 || !strings.Contains(said, client.EnvTokenFile) {
-		t.Errorf("without a token: %d %s", code, said)
+	if code, reported := framedb("status"); code == 0 || !strings.Contains(reported, client.EnvTokenFile) {
+		t.Errorf("without a token: %d %s", code, reported)
 	}
 	t.Setenv(client.EnvTokenFile, write("reader", "reader-0123456789\n"))
-	if code, said := framedb("status"); code != 0 {
-		t.Errorf("a reader's status: %d %s", code, said)
+	if code, reported := framedb("status"); code != 0 {
+		t.Errorf("a reader's status: %d %s", code, reported)
 	}
-	if code, said := framedb(label...); code == 0 || !strings.Contains(said, "role admin") {
-		t.Errorf("a reader's change: %d %s", code, said)
+	if code, reported := framedb(label...); code == 0 || !strings.Contains(reported, "role admin") {
+		t.Errorf("a reader's change: %d %s", code, reported)
 	}
 
 	own := write("own", former)
