@@ -105,11 +105,11 @@ func leftOn(st *wire.Status, name wire.NodeName) string {
 		spare := others(func(m *wire.Member) bool {
 			return slices.Contains(m.Tags, c.NodeTag) && !slices.Contains(c.Placement, m.Name)
 		})
-		heir := others(func(m *wire.Member) bool { return slices.Contains(c.Placement, m.Name) })
+		successor := others(func(m *wire.Member) bool { return slices.Contains(c.Placement, m.Name) })
 		switch ordinal := slices.Index(c.Placement, name); {
 		case ordinal >= 0 && spare:
 			has = append(has, "a member of cluster "+string(c.Name))
-		case ordinal >= 0 && heir && c.Status.Master == c.Name.Member(ordinal):
+		case ordinal >= 0 && successor && c.Status.Master == c.Name.Member(ordinal):
 			has = append(has, "the master of cluster "+string(c.Name))
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// recorderPatience is how long ingestion set waits for the group of a recording.
-const recorderPatience = 3 * time.Second
+// recorderTimeout is how long ingestion set waits for the group of a recording.
+const recorderTimeout = 3 * time.Second
 
 // noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
 // waits for the recording's group, so that a script's next frames are recorded.
@@ -21,7 +21,7 @@ func (s *session) noteRecording(ctx context.Context, in *wire.Ingestion) {
 	if in.Target == "" && !byGroup {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, recorderPatience)
+	ctx, cancel := context.WithTimeout(ctx, recorderTimeout)
 	defer cancel()
 	source, err := s.client.Source(ctx, in.Source)
 	hasGroups := slices.ContainsFunc(source.Routes, func(m wire.Route) bool { return wire.HasGroups(m.Metadata) })

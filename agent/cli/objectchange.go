@@ -173,7 +173,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.key + strings.TrimPrefix(string(o.Key), src.key))
 		m := moved{Object: string(dst.id) + "/" + string(key), From: string(src.id) + "/" + string(o.Key)}
-		if there := stored[key]; hasSum(o) && there.Sum == o.Sum && there.Size == o.Size {
+		if existing := stored[key]; hasSum(o) && existing.Sum == o.Sum && existing.Size == o.Size {
 			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
 			t.count(o.Size)
 			t.end(m, nil)
