@@ -19,9 +19,9 @@ var groups = [...]wire.GroupName{"demo-detector", "demo-recorder"}
 // per consumer.
 const readers = 2 * len(groups) * groupSize
 
-// patience is how long a run waits for the next event. Until the writer is ready it waits
+// eventTimeout is how long a run waits for the next event. Until the writer is ready it waits
 // ten times as long, because the writer first encodes its pictures.
-const patience = 30 * time.Second
+const eventTimeout = 30 * time.Second
 
 // run holds the programs of a run and their events. Only one goroutine uses it.
 type run struct {
@@ -35,12 +35,12 @@ type run struct {
 	written  bool // the writer has ended
 
 	framedb, redis *tally
-	patience       time.Duration
+	eventTimeout   time.Duration
 }
 
 func newRun(o Options, tag wire.NodeTag, id uint64) *run {
 	return &run{
-		Options: o, messages: make(chan message, 1000), framedb: newTally(), redis: newTally(), patience: patience,
+		Options: o, messages: make(chan message, 1000), framedb: newTally(), redis: newTally(), eventTimeout: eventTimeout,
 		part: Part{Source: o.Source, NodeTag: tag, Run: id, Input: o.Input, Frames: o.Frames, FPS: o.FPS},
 	}
 }
@@ -72,9 +72,9 @@ func (r *run) play(ctx context.Context) error {
 		}
 	}
 	for !r.written || !r.framedb.complete() || !r.redis.complete() {
-		silence := 10 * patience
+		silence := 10 * eventTimeout
 		if r.writing {
-			silence = r.patience
+			silence = r.eventTimeout
 		}
 		select {
 		case s := <-r.messages:

@@ -44,7 +44,7 @@ func act(t *testing.T, fault string, s *fakeStore) (Report, error) {
 	o.Frames, o.Program = 20, []string{os.Args[0], Actor, fault}
 	r := newRun(o, "node-1", 7)
 	if fault == "lost" {
-		r.patience = time.Second
+		r.eventTimeout = time.Second
 	}
 	return r.do(t.Context(), s)
 }

@@ -131,7 +131,7 @@ func TestCleanupRemovesOnlyCreatedResources(t *testing.T) {
 			if !slices.Equal(tc.scene.changes, tc.changes) {
 				t.Errorf("changed %v\n want %v", tc.scene.changes, tc.changes)
 			}
-			if said := strings.Contains(strings.Join(notes, "\n"), "stay"); said != tc.keep {
+			if output := strings.Contains(strings.Join(notes, "\n"), "stay"); output != tc.keep {
 				t.Errorf("notes: %q", notes)
 			}
 		})
