@@ -77,7 +77,7 @@ func Examine(ctx context.Context, cfg Config) ([]Finding, error) {
 		return nil, err
 	}
 	defer c.Close()
-	seen := look(ctx, &cfg, c)
+	seen := gatherFacts(ctx, &cfg, c)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

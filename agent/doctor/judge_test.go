@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// well returns the facts of three healthy agents.
-func well() *facts {
+// healthyFacts returns the facts of three healthy agents.
+func healthyFacts() *facts {
 	second := offset{-500 * time.Millisecond, 500 * time.Millisecond}
 	f := &facts{here: true, sockets: &socketDir{path: "/s", mode: os.ModeDir | os.ModeSticky | 0o777, tags: 1}, members: map[wire.NodeName]member{}}
 	f.status = wire.Status{Node: "n1", Version: "v1", Driver: "kubernetes", Leader: "n1",
@@ -59,7 +59,7 @@ func (f *facts) forks(overcommit int, maxMemory int64) {
 
 func TestJudgePassesHealthyDeployment(t *testing.T) {
 	checks := map[Check]bool{}
-	for _, finding := range judge(well()) {
+	for _, finding := range judge(healthyFacts()) {
 		checks[finding.Check] = true
 		if finding.Verdict != OK || finding.Remedy != "" {
 			t.Errorf("%+v", finding)
@@ -147,7 +147,7 @@ func TestJudge(t *testing.T) {
 		{"degraded", func(f *facts) { f.status.Degraded = []string{"cluster alpha: no master"} }, CheckFrameDBs, Wrong, "no master"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := well()
+			f := healthyFacts()
 			c.fault(f)
 			f.findings = findings.OfStatus(&f.status, f.status.Degraded)
 			found := 0
@@ -171,7 +171,7 @@ func TestJudge(t *testing.T) {
 // A refused connection means a stopped agent, not a firewall.
 func TestRefusedPortIsNotBlamedOnFirewall(t *testing.T) {
 	for err, remedy := range map[error]string{syscall.ECONNREFUSED: "Start the agent", context.DeadlineExceeded: "open the port"} {
-		f := well()
+		f := healthyFacts()
 		f.set("n2", func(m *member) { m.raft = fmt.Errorf("dial: %w", err) })
 		found := judge(f)
 		i := slices.IndexFunc(found, func(f Finding) bool { return f.Verdict == Wrong })
@@ -182,7 +182,7 @@ func TestRefusedPortIsNotBlamedOnFirewall(t *testing.T) {
 }
 
 func TestJudgeReportsLostMajority(t *testing.T) {
-	f := well()
+	f := healthyFacts()
 	f.die("n2", "n3")
 	f.status.Leader = ""
 	f.findings = findings.OfStatus(&f.status, nil)
@@ -199,7 +199,7 @@ func TestJudgeReportsLostMajority(t *testing.T) {
 
 // A check that could not query the API server is not reported as wrong.
 func TestJudgeWithoutAPIServer(t *testing.T) {
-	f := well()
+	f := healthyFacts()
 	f.kube = &kubeFacts{err: errors.New("no cluster")}
 	for _, finding := range judge(f) {
 		if finding.Verdict == Wrong {
@@ -225,7 +225,7 @@ func TestAgentThatRequiresTokenIsUnknown(t *testing.T) {
 }
 
 func TestProcessDriverNeedsNoModeAndNoLabels(t *testing.T) {
-	f := well()
+	f := healthyFacts()
 	f.kube, f.status.Driver = nil, "process"
 	f.sockets.mode = os.ModeDir | 0o750
 	for _, finding := range judge(f) {

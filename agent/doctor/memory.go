@@ -19,7 +19,7 @@ type memoryFacts struct {
 
 const overcommitFile = "/proc/sys/vm/overcommit_memory"
 
-func lookAtMemory() *memoryFacts {
+func inspectMemory() *memoryFacts {
 	m := memoryFacts{total: process.MachineMemory()}
 	text, err := os.ReadFile(overcommitFile)
 	if err == nil {

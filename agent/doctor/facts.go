@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// lookTimeout limits one request, which takes milliseconds on a healthy network.
-	lookTimeout = 3 * time.Second
+	// inspectTimeout limits one request, which takes milliseconds on a healthy network.
+	inspectTimeout = 3 * time.Second
 	// kubeTimeout limits all requests to the Kubernetes API server together.
 	kubeTimeout = 30 * time.Second
 	// maxLooks bounds the members that are asked at once.
@@ -92,17 +92,17 @@ type kubeFacts struct {
 	operatorErr     error
 }
 
-func look(ctx context.Context, cfg *Config, c *client.Client) *facts {
+func gatherFacts(ctx context.Context, cfg *Config, c *client.Client) *facts {
 	f := &facts{members: map[wire.NodeName]member{}}
 	driver := cfg.Driver
-	f.lookAtTLS(cfg)
+	f.inspectTLS(cfg)
 	if f.unreached = c.Ping(ctx); f.unreached == nil {
 		f.running = true
 		f.status, f.unreached = c.Status(ctx)
 	}
 	if f.unreached == nil {
 		driver = f.status.Driver
-		f.lookAtAgents(ctx, c, cfg.GossipLabel)
+		f.inspectAgents(ctx, c, cfg.GossipLabel)
 	} else if driver != kubernetesDriver {
 		_, _, f.programs = process.Programs(cfg.RedisServer, cfg.RedisSentinel)
 	}
@@ -112,7 +112,7 @@ func look(ctx context.Context, cfg *Config, c *client.Client) *facts {
 	return f
 }
 
-func (f *facts) lookAtTLS(cfg *Config) {
+func (f *facts) inspectTLS(cfg *Config) {
 	if cfg.TLS.CA == "" {
 		return
 	}
@@ -128,13 +128,13 @@ func (f *facts) lookAtTLS(cfg *Config) {
 	}
 }
 
-func (f *facts) lookAtAgents(ctx context.Context, c *client.Client, label string) {
+func (f *facts) inspectAgents(ctx context.Context, c *client.Client, label string) {
 	f.raft, _ = c.Raft(ctx) // without it the Raft ports are not probed
 	f.nodes, f.nodesErr = c.Nodes(ctx)
 	f.here = dial(ctx, "unix", f.status.Socket) == nil
 	if f.here {
-		f.sockets = lookAtSockets(ctx, f.status.SocketDir)
-		f.memory = lookAtMemory()
+		f.sockets = inspectSockets(ctx, f.status.SocketDir)
+		f.memory = inspectMemory()
 	}
 	f.findings, f.findingsErr = findings.Fetch(ctx, c, &f.status)
 	f.askMembers(ctx, label)
@@ -178,7 +178,7 @@ func dial(ctx context.Context, network, addr string) error {
 	if addr == "" && network != "unix" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {
@@ -191,14 +191,14 @@ func probeGossip(ctx context.Context, addr, label string) error {
 	if addr == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	return cluster.Probe(ctx, addr, label)
 }
 
 // askReady returns why an agent is not ready ("" if it is) and its clock offset.
 func (f *facts) askReady(ctx context.Context, addr string) (why string, clock offset, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
 	if err != nil {
@@ -239,7 +239,7 @@ func clockOf(date string, asked, answered time.Time) (offset, error) {
 	return offset{least: at.Sub(answered), most: at.Add(time.Second).Sub(asked)}, nil
 }
 
-func lookAtSockets(ctx context.Context, dir string) *socketDir {
+func inspectSockets(ctx context.Context, dir string) *socketDir {
 	d := &socketDir{path: dir, dead: map[wire.NodeTag]error{}}
 	info, err := os.Stat(dir)
 	if err != nil {
