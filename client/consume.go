@@ -210,16 +210,16 @@ func (c *Consumer) Batches(n int, linger time.Duration) iter.Seq2[[]*Frame, erro
 				return
 			}
 			if !yield(batch, nil) {
-				c.giveBack()
+				c.releaseHeld()
 				return
 			}
 		}
 	}
 }
 
-// giveBack releases to the group, for redelivery, the frames that the next request would
+// releaseHeld releases to the group, for redelivery, the frames that the next request would
 // have acknowledged.
-func (c *Consumer) giveBack() {
+func (c *Consumer) releaseHeld() {
 	c.mu.Lock()
 	last := c.last
 	c.last = nil
@@ -285,7 +285,7 @@ func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Fr
 			return nil, ctx.Err()
 		}
 	}
-	c.giveBack() // the cancellation may have interrupted the work on them
+	c.releaseHeld() // the cancellation may have interrupted the work on them
 	return nil, cmp.Or(ctx.Err(), c.ended())
 }
 

@@ -232,16 +232,16 @@ func (l *consumerConn) ask(ctx context.Context, r wire.ConsumeRequest) ([]*Frame
 var errAbandoned = errors.New("the consumer is changing agents")
 
 // tell sends a request that takes no frames, and waits for its response for at most patience.
-func (l *consumerConn) tell(r wire.ConsumeRequest, patience time.Duration) {
+func (l *consumerConn) tell(r wire.ConsumeRequest, waitLimit time.Duration) {
 	w, err := l.send(r)
 	defer close(w.gone)
-	if err != nil || patience == 0 {
+	if err != nil || waitLimit == 0 {
 		return
 	}
 	select {
 	case <-w.result:
 	case <-l.broken:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 	}
 }
 

@@ -133,7 +133,7 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 			continue
 		}
 		for i := range results {
-			if d, there := before[results[i].Key]; there && results[i].Missing {
+			if d, present := before[results[i].Key]; present && results[i].Missing {
 				results[i] = d
 			}
 		}

@@ -30,7 +30,7 @@ func TestLoanSurvivesOverwrite(t *testing.T) {
 	program := sharedmem.New(s.socket, func() string { return "" })
 	defer program.Close()
 	reader := s.hold(program)
-	look := func(l *framecache.Loan, letter byte) {
+	inspect := func(l *framecache.Loan, letter byte) {
 		t.Helper()
 		view, err := program.At(t.Context(), l.Location())
 		if err != nil {
@@ -55,8 +55,8 @@ func TestLoanSurvivesOverwrite(t *testing.T) {
 	one := awaitLoan(first)
 	write('b', second)
 	two := awaitLoan(second)
-	look(one, 'a')
-	look(two, 'b')
+	inspect(one, 'a')
+	inspect(two, 'b')
 	two.End()
 	two.End()
 	if lend(reader, first) != nil {

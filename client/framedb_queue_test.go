@@ -136,11 +136,11 @@ func TestFullChannelBlocksAndCloseRunsCallbacks(t *testing.T) {
 	p.addCluster(t, "c1", 1)
 	p.write(cam, "tag-a", "c1", "")
 	db := p.open(t)
-	begun, goOn := make(chan struct{}), make(chan struct{})
+	begun, proceed := make(chan struct{}), make(chan struct{})
 	var calls, failed atomic.Int64
 	var once sync.Once
 	callback := func(r client.FramesResult) {
-		once.Do(func() { close(begun); <-goOn })
+		once.Do(func() { close(begun); <-proceed })
 		calls.Add(1)
 		if r.Err != nil {
 			failed.Add(1)
@@ -173,7 +173,7 @@ func TestFullChannelBlocksAndCloseRunsCallbacks(t *testing.T) {
 		}
 		return nil
 	})
-	close(goOn)
+	close(proceed)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}

@@ -136,12 +136,12 @@ type views struct {
 func (v *views) of(ctx context.Context, agents *agents) *sharedmem.Client {
 	v.mu.Lock()
 	known := v.agent
-	look := known == nil && !v.closed && sharedmem.Supported && !time.Now().Before(v.next)
-	if look {
+	inspect := known == nil && !v.closed && sharedmem.Supported && !time.Now().Before(v.next)
+	if inspect {
 		v.next = time.Now().Add(localAgentRetry) // concurrent callers skip the search, which may take a second
 	}
 	v.mu.Unlock()
-	if !look {
+	if !inspect {
 		return known
 	}
 	local, err := agents.current(ctx)

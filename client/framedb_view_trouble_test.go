@@ -14,9 +14,9 @@ import (
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
-// look returns what a view shows now, "" if the frame is missing, and whether it is
+// inspect returns what a view shows now, "" if the frame is missing, and whether it is
 // in shared memory.
-func (s *sharing) look(db *client.FrameDB, opts client.ViewOptions, key string) (text string, shared bool) {
+func (s *sharing) inspect(db *client.FrameDB, opts client.ViewOptions, key string) (text string, shared bool) {
 	s.t.Helper()
 	view, err := db.ViewFrames(s.t.Context(), cam, []string{key}, opts)
 	if err != nil {
@@ -39,7 +39,7 @@ func TestViewsAfterAFailover(t *testing.T) {
 		return now.Set(t.Context(), key, "after", 0).Err()
 	})
 	polltest.Until(t, "the new master's frame in shared memory", func() error {
-		text, shared := s.look(db, client.ViewOptions{}, key)
+		text, shared := s.inspect(db, client.ViewOptions{}, key)
 		if text != "after" || !shared {
 			return fmt.Errorf("%q, shared: %v", text, shared)
 		}
@@ -50,7 +50,7 @@ func TestViewsAfterAFailover(t *testing.T) {
 		if err := now.Set(t.Context(), key, want, 0).Err(); err != nil {
 			t.Fatal(err)
 		}
-		if text, _ := s.look(db, client.ViewOptions{Fresh: true}, key); text != want {
+		if text, _ := s.inspect(db, client.ViewOptions{Fresh: true}, key); text != want {
 			t.Fatalf("got %q, want %q", text, want)
 		}
 	}
@@ -91,7 +91,7 @@ func TestViewsAfterRedisClosesConnections(t *testing.T) {
 		}
 		want := fmt.Sprint("version ", n)
 		s.set(key, []byte(want))
-		if text, _ := s.look(db, client.ViewOptions{Fresh: true}, key); text != want {
+		if text, _ := s.inspect(db, client.ViewOptions{Fresh: true}, key); text != want {
 			t.Fatalf("got %q, want %q", text, want)
 		}
 		s.view(db, client.ViewOptions{}, key).Release()
@@ -122,7 +122,7 @@ func TestViewsIgnoreAgentWithDifferentMaster(t *testing.T) {
 		return nil
 	})
 	for _, fresh := range []bool{false, true} {
-		if text, shared := s.look(db, client.ViewOptions{Fresh: fresh}, key); text != "right" || shared {
+		if text, shared := s.inspect(db, client.ViewOptions{Fresh: fresh}, key); text != "right" || shared {
 			t.Errorf("got %q, shared: %v", text, shared)
 		}
 	}
@@ -144,7 +144,7 @@ func TestViewsHideExpiredFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.look(db, client.ViewOptions{Fresh: true}, key)
+		s.inspect(db, client.ViewOptions{Fresh: true}, key)
 		// Accessing the key would make Redis remove it.
 		polltest.Until(t, "a later frame has expired", func() error {
 			if s.redis.Exists(t.Context(), later).Val() == 1 {
@@ -152,7 +152,7 @@ func TestViewsHideExpiredFrames(t *testing.T) {
 			}
 			return nil
 		})
-		if text, _ := s.look(db, client.ViewOptions{Fresh: true}, key); text != "" {
+		if text, _ := s.inspect(db, client.ViewOptions{Fresh: true}, key); text != "" {
 			t.Errorf("%q is still seen", text)
 		}
 	}
@@ -166,7 +166,7 @@ func TestRefusedClientReadsFromRedis(t *testing.T) {
 	db, key := s.open(), frame(1).Data("8x8")
 	s.set(key, []byte("frame"))
 	for range 3 {
-		if text, shared := s.look(db, client.ViewOptions{}, key); text != "frame" || shared {
+		if text, shared := s.inspect(db, client.ViewOptions{}, key); text != "frame" || shared {
 			t.Errorf("got %q, shared: %v", text, shared)
 		}
 	}
