@@ -50,7 +50,7 @@ func TestKindsOfDecrementsAreNotMixedUp(t *testing.T) {
 			keys = appendText(keys, batch[p.at(i)].Key)
 		}
 		key := tokenKey(token, p.groups, keys)
-		if other, there := seen[key]; there {
+		if other, present := seen[key]; present {
 			t.Errorf("%+v has the key of %+v", batch, other)
 		}
 		seen[key] = batch

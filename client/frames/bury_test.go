@@ -37,7 +37,7 @@ func TestDeleteKeepsKeysChangedSinceScan(t *testing.T) {
 		"data", data(7), count(7), // it is an object now
 		"data", data(8), count(8), // it is gone
 	}
-	reply, err := c.run(t.Context(), fnBury, true, nil, args)
+	reply, err := c.run(t.Context(), fnDeleteOrphans, true, nil, args)
 	if got := fmt.Sprint(numbers(reply, 2)); err != nil || got != "[2 3]" {
 		t.Errorf("leftovers and keys are %s (%v), want [2 3]", got, err)
 	}

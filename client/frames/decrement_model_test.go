@@ -35,7 +35,7 @@ func TestDecrementMatchesModel(t *testing.T) {
 				m.put(n, count)
 			case 1:
 				n := base + rapid.IntRange(0, 7).Draw(rt, "frame")
-				if _, there := m.counts[n]; there {
+				if _, present := m.counts[n]; present {
 					rdb.Decr(ctx, key(n).Count())
 					m.counts[n]--
 				}
@@ -90,9 +90,9 @@ func (m *model) apply(batch []wire.Decrement) []wire.Decremented {
 		k, _ := wire.ParseCountKey(d.Key)
 		n := int(k.Number)
 		r := wire.Decremented{Key: d.Key}
-		count, there := m.counts[n]
+		count, present := m.counts[n]
 		switch {
-		case !there:
+		case !present:
 			r.Missing = true
 		case count > d.By:
 			m.counts[n] = count - d.By
@@ -114,14 +114,14 @@ func (m *model) apply(batch []wire.Decrement) []wire.Decremented {
 func (m *model) compare(rt *rapid.T, rdb *redis.Client, base int) {
 	for n := base; n < base+8; n++ {
 		got, err := rdb.Get(context.Background(), key(n).Count()).Int64()
-		want, there := m.counts[n]
-		if there != (err == nil) || got != want {
-			rt.Fatalf("count %d is %d (%v), want %d, %v", n, got, err, want, there)
+		want, present := m.counts[n]
+		if present != (err == nil) || got != want {
+			rt.Fatalf("count %d is %d (%v), want %d, %v", n, got, err, want, present)
 		}
 		for _, size := range []string{"8x8", "4x4"} {
 			data := key(n).Data(size)
-			if there := rdb.Exists(context.Background(), data).Val() == 1; there != m.data[data] {
-				rt.Fatalf("%s is there: %v, want %v", data, there, m.data[data])
+			if present := rdb.Exists(context.Background(), data).Val() == 1; present != m.data[data] {
+				rt.Fatalf("%s is there: %v, want %v", data, present, m.data[data])
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (s *search) run(ctx context.Context, cn *conn) error {
 	}
 	s.found = nil
 	for some := range slices.Chunk(s.counts, 100) {
-		if err := cn.within(ctx, func() error { return s.look(cn, some) }); err != nil {
+		if err := cn.within(ctx, func() error { return s.inspect(cn, some) }); err != nil {
 			return err
 		}
 	}
@@ -99,9 +99,9 @@ func (s *search) step(cn *conn, cursor string) (next string, err error) {
 	return next, nil
 }
 
-// look finds the unmarked frames and their sizes. Writers set all keys of a frame
+// inspect finds the unmarked frames and their sizes. Writers set all keys of a frame
 // atomically, so a frame with a count is complete.
-func (s *search) look(cn *conn, some []wire.FrameKey) error {
+func (s *search) inspect(cn *conn, some []wire.FrameKey) error {
 	n := 0
 	for _, f := range some {
 		cn.Command("PEXPIRETIME", f.Count())

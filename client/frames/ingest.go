@@ -129,7 +129,7 @@ func newStoring(lanes []Lane, opts PutOptions) (*storing, error) {
 // run stores the new frames in an optimistic transaction and retries on conflicts.
 func (s *storing) run(cn *conn) error {
 	for range maxConflicts {
-		known, err := s.look(cn)
+		known, err := s.inspect(cn)
 		if err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (s *storing) subscribe(ctx context.Context) error {
 	return nil
 }
 
-// look watches the keys and reads them, followed by the applied index for each of s.groups.
-func (s *storing) look(cn *conn) ([]any, error) {
+// inspect watches the keys and reads them, followed by the applied index for each of s.groups.
+func (s *storing) inspect(cn *conn) ([]any, error) {
 	cn.Command(append([]string{"WATCH"}, s.watched...)...)
 	read := append([]string{"MGET"}, s.watched...)
 	for _, g := range s.groups {

@@ -124,7 +124,7 @@ func (c *Cluster) ReleaseLease(ctx context.Context, id LeaseID) (GivenBack, erro
 //
 // Errors: ErrOutcomeUnknown.
 func (c *Cluster) LapseLease(ctx context.Context) (GivenBack, error) {
-	return c.releaseStep(ctx, fnLapse)
+	return c.releaseStep(ctx, fnExpire)
 }
 
 // releaseStep calls a function that releases part of a lease; see give_back in hold.lua.

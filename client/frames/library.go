@@ -54,25 +54,25 @@ var sweepScript string
 type function string
 
 const (
-	fnDecrement function = "decrement"
-	fnPurge     function = "purge"
-	fnRetain    function = "retain"
-	fnTake      function = "take"
-	fnRenew     function = "renew"
-	fnPutBack   function = "put_back"
-	fnRelease   function = "release"
-	fnLapse     function = "lapse"
-	fnLeases    function = "list"
-	fnWaiting   function = "waiting"
-	fnSettle    function = "settle"
-	fnReject    function = "reject"
-	fnDelete    function = "delete"
-	fnBury      function = "bury"
+	fnDecrement     function = "decrement"
+	fnPurge         function = "purge"
+	fnRetain        function = "retain"
+	fnTake          function = "take"
+	fnRenew         function = "renew"
+	fnPutBack       function = "put_back"
+	fnRelease       function = "release"
+	fnExpire        function = "lapse"
+	fnLeases        function = "list"
+	fnWaiting       function = "waiting"
+	fnSettle        function = "settle"
+	fnReject        function = "reject"
+	fnDelete        function = "delete"
+	fnDeleteOrphans function = "bury"
 )
 
 func functions() []function {
 	return []function{fnDecrement, fnPurge, fnRetain, fnTake, fnRenew, fnPutBack, fnRelease,
-		fnLapse, fnLeases, fnWaiting, fnSettle, fnReject, fnDelete, fnBury}
+		fnExpire, fnLeases, fnWaiting, fnSettle, fnReject, fnDelete, fnDeleteOrphans}
 }
 
 // whenFull reports whether f may run when Redis is out of memory. This must be true for

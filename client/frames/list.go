@@ -189,7 +189,7 @@ func (p *page) describePart(cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, e
 			}
 		}
 		for _, size := range p.sizes[k] {
-			there, err := shortReply(cn)
+			present, err := shortReply(cn)
 			if err != nil {
 				return nil, err
 			}
@@ -197,7 +197,7 @@ func (p *page) describePart(cn *conn, keys []wire.FrameKey) ([]wire.FrameInfo, e
 			if err != nil {
 				return nil, err
 			}
-			if there == int64(1) {
+			if present == int64(1) {
 				info.Sizes[size], _ = length.(int64)
 			}
 		}

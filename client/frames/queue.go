@@ -75,8 +75,8 @@ func (c *Cluster) waitingInStream(ctx context.Context, q Queue, limit int) ([]En
 	var entries []Entry
 	err := c.counted(ctx, true, func(cn *conn) error {
 		entries = nil
-		there, err := cn.Do("EXISTS", q.Key)
-		if err != nil || there == int64(0) {
+		present, err := cn.Do("EXISTS", q.Key)
+		if err != nil || present == int64(0) {
 			return err
 		}
 		n := strconv.Itoa(limit)

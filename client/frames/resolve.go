@@ -115,8 +115,8 @@ func (c *Cluster) local(ctx context.Context, master wire.Endpoint, runID string,
 			return nil // another machine
 		}
 		l := newLink(master, m.Socket, c.cfg.Password, c.cfg.PoolSize, c.dial)
-		cn, there, err := l.dial(ctx)
-		if err == nil && there != runID {
+		cn, present, err := l.dial(ctx)
+		if err == nil && present != runID {
 			cn.Close()
 			err = errNotMaster
 		}

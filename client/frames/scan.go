@@ -63,7 +63,7 @@ func (r *round) step(cn *conn, cursor string) (next string, err error) {
 	if next == "" {
 		return "", resp.ErrProtocol
 	}
-	return next, r.look(cn, &some)
+	return next, r.inspect(cn, &some)
 }
 
 // keysOfFrames collects the frame keys of one step.
@@ -98,9 +98,9 @@ func numbered(frame wire.FrameKey) bool {
 	return one && two
 }
 
-// look reads the counts, checks whether each count has data, and reads the lengths that
+// inspect reads the counts, checks whether each count has data, and reads the lengths that
 // retention needs. These reads share one round trip.
-func (r *round) look(cn *conn, some *keysOfFrames) error {
+func (r *round) inspect(cn *conn, some *keysOfFrames) error {
 	for _, d := range some.data {
 		r.learn(d.frame.Source(), d.size)
 	}
@@ -159,13 +159,13 @@ type partialFrame struct {
 
 func (r *round) checkCounts(counts []wire.FrameKey, values, exist []any) (partial []partialFrame) {
 	for i, frame := range counts {
-		value, there := values[i].(string)
+		value, present := values[i].(string)
 		n, err := strconv.ParseInt(value, 10, 64)
 		bare := exist[i] == int64(0)
 		note := func() {
 			r.noteCount(frame)
 			switch {
-			case !there || err != nil: // deleted meanwhile, or not an integer
+			case !present || err != nil: // deleted meanwhile, or not an integer
 			case n <= 0:
 				r.suspect(frame.Count(), LeftSpent, frame, value)
 			case bare:

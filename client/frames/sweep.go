@@ -18,8 +18,8 @@ const (
 	defaultPause = 2 * time.Millisecond
 	// maxSuspects limits a Sweeper's suspects to about 15 MB. The rest wait for a later round.
 	maxSuspects = 100_000
-	// buryAtOnce bounds the orphans deleted in one step, to about a millisecond of work.
-	buryAtOnce = 100
+	// deleteBatch bounds the orphans deleted in one step, to about a millisecond of work.
+	deleteBatch = 100
 )
 
 // SweepConfig configures a [Sweeper].
@@ -188,7 +188,7 @@ func (r *round) suspect(key string, kind Leftover, frame wire.FrameKey, value st
 		return
 	}
 	now := suspect{kind: kind, frame: frame, value: value, since: r.cfg.Now()}
-	if before, there := r.Sweeper.suspects[key]; there && before.kind == kind && before.value == value {
+	if before, present := r.Sweeper.suspects[key]; present && before.kind == kind && before.value == value {
 		now.since = before.since
 	}
 	r.suspects[key] = now
@@ -217,7 +217,7 @@ func (r *round) due() []string {
 
 // deleteOrphans deletes the due keys in small steps.
 func (r *round) deleteOrphans(ctx context.Context, due []string) error {
-	for part := range slices.Chunk(due, buryAtOnce) {
+	for part := range slices.Chunk(due, deleteBatch) {
 		var args []string
 		for _, key := range part {
 			s := r.suspects[key]
@@ -233,7 +233,7 @@ func (r *round) deleteOrphans(ctx context.Context, due []string) error {
 			args = append(args, string(s.kind), key, s.value, strconv.Itoa(len(data)))
 			args = append(args, data...)
 		}
-		reply, err := r.c.run(ctx, fnBury, true, nil, args)
+		reply, err := r.c.run(ctx, fnDeleteOrphans, true, nil, args)
 		if err != nil {
 			return err
 		}

@@ -115,9 +115,9 @@ func (m *machine) step() {
 		id := m.lease()
 		_, err := m.c.ReleaseLease(ctx, id)
 		m.must(err)
-		m.w.giveBack(id)
+		m.w.releaseLease(id)
 	case 11:
-		m.lapse()
+		m.expireLeases()
 	case 12:
 		m.oldClient()
 	case 13:
@@ -211,8 +211,8 @@ func (m *machine) renew() {
 	}
 }
 
-// lapse expires a lease, and may let two agents release it.
-func (m *machine) lapse() {
+// expireLeases expires a lease, and may let two agents release it.
+func (m *machine) expireLeases() {
 	id := m.lease()
 	if l := m.w.leases[id]; l != nil {
 		m.must(m.rdb.ZAddXX(m.t.Context(), "framedb:leases", redis.Z{Score: 1, Member: string(id)}).Err())
@@ -228,7 +228,7 @@ func (m *machine) lapse() {
 			}
 		}
 	})
-	m.w.lapse()
+	m.w.expireLeases()
 }
 
 // agents runs the same operation as two concurrent agents.
@@ -365,7 +365,7 @@ func (m *machine) end() {
 			}
 		}
 	})
-	m.w.lapse()
+	m.w.expireLeases()
 	m.drain()
 	m.sweep()
 	m.compare()

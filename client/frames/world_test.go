@@ -50,9 +50,9 @@ func (w *world) unlink(n int, sizes []string) (gone int64) {
 // drop counts one frame down; without sizes all go.
 func (w *world) drop(n int, by int64, sizes []string) wire.Decremented {
 	r := wire.Decremented{Key: key(n).Count()}
-	count, there := w.counts[n]
+	count, present := w.counts[n]
 	switch {
-	case !there:
+	case !present:
 		r.Missing = true
 	case count > by:
 		w.counts[n] -= by
@@ -135,8 +135,8 @@ func (w *world) putBack(id frames.LeaseID, batch []wire.Decrement) []wire.Decrem
 	return out
 }
 
-// giveBack ends a lease.
-func (w *world) giveBack(id frames.LeaseID) {
+// releaseLease ends a lease.
+func (w *world) releaseLease(id frames.LeaseID) {
 	if l := w.leases[id]; l != nil {
 		for n, by := range l.held {
 			w.drop(n, by, nil)
@@ -145,10 +145,10 @@ func (w *world) giveBack(id frames.LeaseID) {
 	}
 }
 
-func (w *world) lapse() {
+func (w *world) expireLeases() {
 	for _, id := range slices.Collect(maps.Keys(w.leases)) {
 		if w.leases[id].lapsed {
-			w.giveBack(id)
+			w.releaseLease(id)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (w *world) sweep() {
 	}
 	for name := range w.data {
 		k, _, _ := wire.ParseDataKey(name)
-		if _, there := w.counts[int(k.Number)]; !there {
+		if _, present := w.counts[int(k.Number)]; !present {
 			delete(w.data, name)
 		}
 	}
