@@ -53,5 +53,5 @@ func (s *Scanner) missedPicture(atEnd bool) error {
 // repeat the marker after padding, which does not count.
 func endsLikeJPEG(b []byte) bool {
 	data, found := bytes.CutSuffix(bytes.TrimRight(b, "\x00\r\n"), []byte{0xff, eoi})
-	return found && len(data)-bytes.Count(data, []byte{0})-bytes.Count(data, []byte{0xff}) > look
+	return found && len(data)-bytes.Count(data, []byte{0})-bytes.Count(data, []byte{0xff}) > sniffLen
 }

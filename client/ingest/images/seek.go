@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// look is the number of bytes needed to detect a format.
-	look = 32
+	// sniffLen is the number of bytes needed to detect a format.
+	sniffLen = 32
 	// maxBefore is how many bytes before a picture are kept, to find its multipart header.
 	maxBefore = 1 << 10
 	// maxLead bounds the bytes before the first picture of a stream.
@@ -69,13 +69,13 @@ func (s *Scanner) ahead() (b []byte, last bool) {
 	}
 	if s.pos < len(s.data) {
 		s.begin = s.pos
-		if len(s.data)-s.pos < look && s.loadBetween(look) == nil {
-			s.load(look + s.r.Buffered())
+		if len(s.data)-s.pos < sniffLen && s.loadBetween(sniffLen) == nil {
+			s.load(sniffLen + s.r.Buffered())
 		}
 		return s.data[s.pos:], s.err != nil && s.r.Buffered() == 0
 	}
 	s.releaseWindow() // it is consumed, and the next read may block
-	s.peek(look)
+	s.peek(sniffLen)
 	return s.peek(s.r.Buffered()), s.err != nil
 }
 
@@ -97,7 +97,7 @@ func (s *Scanner) pass(b []byte) {
 func find(b []byte, last bool) (int, Format) {
 	end := len(b)
 	if !last {
-		end = max(1, len(b)-look+1)
+		end = max(1, len(b)-sniffLen+1)
 	}
 	for i := range end {
 		if format := formatOf(b[i:]); format != "" {
@@ -141,7 +141,7 @@ func formatOf(b []byte) Format {
 // isCutStart reports whether b, the rest of a stream, is only the first few bytes of
 // a picture.
 func isCutStart(b []byte) bool {
-	if len(b) >= look {
+	if len(b) >= sniffLen {
 		return false
 	}
 	for _, start := range []string{"\xff\xd8\xff", string(pngStart), "GIF89a", "GIF87a", "RIFF", "P5", "P6"} {
