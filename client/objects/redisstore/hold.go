@@ -51,7 +51,7 @@ func (b *Backend) hold(ctx context.Context, m *meta, off int64) (visible bool, e
 // lookAndHold is like look, but also holds an object that has more than one block.
 func (b *Backend) lookAndHold(ctx context.Context, key objects.Key) (found, error) {
 	for range maxTries {
-		f, err := b.look(ctx, key)
+		f, err := b.stat(ctx, key)
 		if err != nil || f.meta == nil || f.meta.info.Size <= BlockSize {
 			return f, err
 		}

@@ -193,16 +193,16 @@ func (b *Backend) describe(ctx context.Context, rdb *redis.Client, keys []object
 	all := make([]described, len(keys))
 	for i, key := range keys {
 		m, err := parseMeta(key, hashes[i].Val())
-		there := alive[i].Val() > 0
+		present := alive[i].Val() > 0
 		switch {
-		case there && sizes[i].Err() != nil: // not a string
+		case present && sizes[i].Err() != nil: // not a string
 		case err != nil || hashes[i].Err() != nil:
-			all[i] = described{objects.Info{Key: key, Damaged: true}, true, !there}
-		case !there && m != nil && m.parts > 0:
+			all[i] = described{objects.Info{Key: key, Damaged: true}, true, !present}
+		case !present && m != nil && m.parts > 0:
 			all[i] = described{m.info, true, true}
-		case there && m != nil && m.parts == 0 && m.info.Size == sizes[i].Val():
+		case present && m != nil && m.parts == 0 && m.info.Size == sizes[i].Val():
 			all[i] = described{m.info, true, m.wasLarge}
-		case there:
+		case present:
 			all[i] = described{objects.Info{Key: key, Size: sizes[i].Val(), Foreign: true}, true, false}
 		}
 	}

@@ -24,8 +24,8 @@ type found struct {
 // head is how much of a value of unknown size is read at first, in bytes.
 const head = 128 << 10
 
-// look reads a key's metadata and first block.
-func (b *Backend) look(ctx context.Context, key objects.Key) (f found, err error) {
+// stat reads a key's metadata and first block.
+func (b *Backend) stat(ctx context.Context, key objects.Key) (f found, err error) {
 	n := int64(head)
 	err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
 		for {
