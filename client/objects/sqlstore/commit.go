@@ -137,7 +137,7 @@ func (h *held) check(ctx context.Context, cond objects.Condition) error {
 }
 
 func (h *held) state(ctx context.Context) (state, error) {
-	r := row{there: true}
+	r := row{present: true}
 	err := h.tx.StmtContext(ctx, h.b.stmt.lockRow).QueryRowContext(ctx, string(h.key)).Scan(&r.padded, &r.size, &r.crc)
 	if errors.Is(err, sql.ErrNoRows) {
 		r, err = row{}, nil

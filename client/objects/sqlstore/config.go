@@ -39,13 +39,13 @@ type Config struct {
 
 // Timeouts and defaults of connections.
 const (
-	dialTimeout     = 5 * time.Second
-	answerTimeout   = 30 * time.Second
-	idleTimeout     = 2 * time.Minute
-	lifeTime        = 10 * time.Minute // limits how long a connection stays with a former primary
-	lockWait        = "5"              // seconds
-	defaultPoolSize = 8
-	defaultPatience = 15 * time.Second
+	dialTimeout      = 5 * time.Second
+	answerTimeout    = 30 * time.Second
+	idleTimeout      = 2 * time.Minute
+	lifeTime         = 10 * time.Minute // limits how long a connection stays with a former primary
+	lockWait         = "5"              // seconds
+	defaultPoolSize  = 8
+	defaultWaitLimit = 15 * time.Second
 )
 
 // Connector reads a DSN of github.com/go-sql-driver/mysql, which must name the
@@ -120,7 +120,7 @@ type server struct {
 	db        *sql.DB
 	limits    Limits
 	exclusive bool
-	patience  time.Duration
+	waitLimit time.Duration
 	log       *slog.Logger
 	bufs      buffers.Pool
 	clock     clock
@@ -144,7 +144,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 		cfg.PoolSize = defaultPoolSize
 	}
 	if cfg.Patience == 0 {
-		cfg.Patience = defaultPatience
+		cfg.Patience = defaultWaitLimit
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -154,7 +154,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetMaxIdleConns(cfg.PoolSize)
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(lifeTime)
-	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, patience: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
+	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
 	if err := b.prepare(ctx); err != nil {
 		db.Close()
 		return nil, err

@@ -228,8 +228,8 @@ func (b *Backend) sizeForeign(ctx context.Context, page *objects.Page) error {
 		}
 	}
 	page.Objects = slices.DeleteFunc(page.Objects, func(o objects.Info) bool {
-		_, there := sizes[string(o.Key)]
-		return o.Foreign && !there // deleted meanwhile
+		_, present := sizes[string(o.Key)]
+		return o.Foreign && !present // deleted meanwhile
 	})
 	for i := range page.Objects {
 		if o := &page.Objects[i]; o.Foreign {

@@ -62,10 +62,10 @@ func (m *meta) info(key objects.Key) objects.Info {
 
 // row describes a row of data_table without its data.
 type row struct {
-	there  bool
-	padded bool // see isPadded
-	size   int64
-	crc    uint32
+	present bool
+	padded  bool // see isPadded
+	size    int64
+	crc     uint32
 }
 
 // state is the kind of object stored under a key.
@@ -90,12 +90,12 @@ func resolve(m *meta, r row, now int64) state {
 		return absent
 	case m.damaged:
 		return broken
-	case r.there && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:
+	case r.present && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:
 		if m.expired(now) {
 			return absent
 		}
 		return whole
-	case r.there && !r.padded:
+	case r.present && !r.padded:
 		return foreign
 	case m.exists() && m.chunks > 0 && !m.expired(now):
 		return parts

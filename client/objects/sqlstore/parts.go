@@ -163,7 +163,7 @@ func (o *partsObject) partSize(n int) int64 {
 
 // missing returns the reason why a load is incomplete.
 func (o *partsObject) missing(ctx context.Context, damaged bool) error {
-	f, err := o.b.look(ctx, o.info.Key)
+	f, err := o.b.statRow(ctx, o.info.Key)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ func TestResolve(t *testing.T) {
 	inRow := meta{version: version{1}, size: 5, crc: 7}
 	inParts := meta{version: version{1}, size: 5, chunks: 1, chunkSize: 9}
 	expires := func(m meta) meta { m.expires = 100; return m }
-	same, other, shorter := row{there: true, size: 5, crc: 7}, row{there: true, size: 5, crc: 8}, row{there: true, size: 4, crc: 7}
+	same, other, shorter := row{present: true, size: 5, crc: 7}, row{present: true, size: 5, crc: 8}, row{present: true, size: 4, crc: 7}
 	padded := func(r row) row { r.padded = true; return r }
 	for _, c := range []struct {
 		name string

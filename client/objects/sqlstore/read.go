@@ -22,13 +22,13 @@ type found struct {
 	buf  *buffers.Buffer // holds data; may be nil
 }
 
-// look reads a key's metadata and its row's size and CRC-32 in one statement.
-func (b *Backend) look(ctx context.Context, key objects.Key) (found, error) {
+// statRow reads a key's metadata and its row's size and CRC-32 in one statement.
+func (b *Backend) statRow(ctx context.Context, key objects.Key) (found, error) {
 	var f found
 	err := b.withRetries(ctx, "look", func(ctx context.Context) error {
 		f = found{}
 		var text []byte
-		err := b.stmt.stat.QueryRowContext(ctx, []byte(key), string(key)).Scan(&f.now, &text, &f.row.there, &f.row.padded, &f.row.size, &f.row.crc)
+		err := b.stmt.stat.QueryRowContext(ctx, []byte(key), string(key)).Scan(&f.now, &text, &f.row.present, &f.row.padded, &f.row.size, &f.row.crc)
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (b *Backend) lookData(ctx context.Context, key objects.Key) (found, error) 
 		if !errors.Is(err, sql.ErrNoRows) {
 			return f, err
 		}
-		if f, err = b.look(ctx, key); err != nil || !f.row.there {
+		if f, err = b.statRow(ctx, key); err != nil || !f.row.present {
 			return f, err
 		}
 		// The row was created between the two statements.
@@ -67,7 +67,7 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f found, err er
 			return cmp.Or(rows.Err(), sql.ErrNoRows)
 		}
 		var text, data sql.RawBytes
-		r := row{there: true}
+		r := row{present: true}
 		if err := rows.Scan(&text, &data, &r.padded); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (b *Backend) keepRow(data []byte) (kept []byte, pooled *buffers.Buffer) {
 // Stat compares the row's size and CRC-32, computed by the server, with the metadata. It
 // fetches the bytes only of a foreign row, to compute the checksum.
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
-	f, err := b.look(ctx, key)
+	f, err := b.statRow(ctx, key)
 	if err != nil {
 		return objects.Info{}, err
 	}
@@ -138,7 +138,7 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 		sum := objects.SumOf(f.data)
 		claimed := f.meta.exists() && f.meta.chunks == 0
 		stored := claimed && f.meta.sum == sum && f.meta.size == int64(len(f.data))
-		if !f.row.there || f.row.padded && !stored {
+		if !f.row.present || f.row.padded && !stored {
 			if f.row = (row{}); resolve(&f.meta, f.row, f.now) == absent {
 				return nil, notFound(key)
 			}

@@ -30,7 +30,7 @@ type waiting func() bool
 // if ctx has no deadline.
 func (b *Backend) waiting(ctx context.Context) waiting {
 	_, bounded := ctx.Deadline()
-	end := time.Now().Add(b.patience)
+	end := time.Now().Add(b.waitLimit)
 	return func() bool { return ctx.Err() == nil && (bounded || time.Now().Before(end)) }
 }
 
@@ -38,7 +38,7 @@ func (b *Backend) waiting(ctx context.Context) waiting {
 func (b *Backend) finishing(ctx context.Context) (context.Context, context.CancelFunc) {
 	until, bounded := ctx.Deadline()
 	if !bounded {
-		until = time.Now().Add(b.patience)
+		until = time.Now().Add(b.waitLimit)
 	}
 	return context.WithDeadline(context.WithoutCancel(ctx), until.Add(commitWithin))
 }

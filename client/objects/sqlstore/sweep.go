@@ -103,7 +103,7 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 			return 0, err
 		}
 		dropMetas = append(dropMetas, []byte(m.key))
-		if r := rows[m.key]; r.there && resolve(&m.meta, r, now) == absent {
+		if r := rows[m.key]; r.present && resolve(&m.meta, r, now) == absent {
 			dropRows = append(dropRows, m.key)
 		}
 	}
@@ -127,7 +127,7 @@ func (b *Backend) lockRows(ctx context.Context, tx *sql.Tx, metas []listed) (map
 	defer rows.Close()
 	found := map[string]row{}
 	for rows.Next() {
-		key, r := "", row{there: true}
+		key, r := "", row{present: true}
 		if err := rows.Scan(&key, &r.size, &r.crc); err != nil {
 			return nil, err
 		}
@@ -279,16 +279,16 @@ func (b *Backend) dropStale(ctx context.Context, metas []listed, s *objects.Swep
 	if err != nil {
 		return err
 	}
-	there := map[string]bool{}
+	present := map[string]bool{}
 	for _, k := range rows {
-		there[k] = true
+		present[k] = true
 	}
 	for _, m := range metas {
 		if m.damaged {
 			b.log.Warn("the metadata of an object is damaged: replace or delete the object", "key", m.key)
 			continue
 		}
-		if there[m.key] == (m.chunks == 0) {
+		if present[m.key] == (m.chunks == 0) {
 			continue
 		}
 		done, err := b.tidy(ctx, objects.Key(m.key))
