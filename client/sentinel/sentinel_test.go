@@ -135,13 +135,13 @@ func TestWatchReportsFailoversAndReconnects(t *testing.T) {
 	cluster := redistest.StartCluster(t, 2)
 	c := newClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	told := make(chan struct{}, 1000)
+	notified := make(chan struct{}, 1000)
 	ended := make(chan error, 1)
-	go func() { ended <- c.Watch(ctx, cluster.Sentinels(), func() { told <- struct{}{} }) }()
+	go func() { ended <- c.Watch(ctx, cluster.Sentinels(), func() { notified <- struct{}{} }) }()
 	wait := func(what string) {
 		t.Helper()
 		select {
-		case <-told:
+		case <-notified:
 		case <-time.After(time.Minute):
 			t.Fatalf("not told of %s", what)
 		}
@@ -152,7 +152,7 @@ func TestWatchReportsFailoversAndReconnects(t *testing.T) {
 	wait("the failover")
 	wait("the failover by the other Sentinel")
 	select {
-	case <-told:
+	case <-notified:
 		t.Error("told once more, of nothing")
 	default:
 	}
@@ -171,18 +171,18 @@ func TestWatchReportsReplacedMaster(t *testing.T) {
 	c := newClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	told := make(chan string, 1000)
+	notified := make(chan string, 1000)
 	ended := make(chan error, 1)
 	go func() {
-		ended <- c.WatchFailovers(ctx, cluster.Sentinels(), func() { told <- "changed" }, func(old wire.Endpoint, promoted bool) {
-			told <- fmt.Sprint(old, promoted)
+		ended <- c.WatchFailovers(ctx, cluster.Sentinels(), func() { notified <- "changed" }, func(old wire.Endpoint, promoted bool) {
+			notified <- fmt.Sprint(old, promoted)
 		})
 	}()
 	old := cluster.Servers[0].Endpoint
 	wait := func(want string) {
 		t.Helper()
 		select {
-		case got := <-told:
+		case got := <-notified:
 			if got != want {
 				t.Fatalf("told of %q, want %q", got, want)
 			}
@@ -206,11 +206,11 @@ func TestWatchKeepsAQuietSentinel(t *testing.T) {
 	// It is pinged, and has the silence to answer: on a loaded machine that takes
 	// longer.
 	for silence := 300 * time.Millisecond; ; silence *= 2 {
-		told, stop := watchWith(t, silence, cluster, nil)
-		<-told
+		notified, stop := watchWith(t, silence, cluster, nil)
+		<-notified
 		kept := false
 		select {
-		case <-told:
+		case <-notified:
 		case <-time.After(5 * silence):
 			kept = true
 		}
@@ -228,9 +228,9 @@ func TestWatchLeavesAHungSentinel(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	failed := make(logSignal, 1)
-	told, stop := watchWith(t, 300*time.Millisecond, cluster, slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	notified, stop := watchWith(t, 300*time.Millisecond, cluster, slog.New(slog.NewTextHandler(failed, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	defer stop()
-	<-told
+	<-notified
 	cluster.Sentry[0].Pause()
 	for range 2 { // the first failure may date from before the connection
 		select {
@@ -241,7 +241,7 @@ func TestWatchLeavesAHungSentinel(t *testing.T) {
 	}
 	cluster.Sentry[0].Resume()
 	select {
-	case <-told:
+	case <-notified:
 	case <-time.After(time.Minute):
 		t.Error("a Sentinel that hung was not connected to anew")
 	}
@@ -259,15 +259,15 @@ func (s logSignal) Write(line []byte) (int, error) {
 }
 
 // watchWith watches until stop.
-func watchWith(t *testing.T, silence time.Duration, cluster *redistest.Cluster, log *slog.Logger) (told chan struct{}, stop func()) {
+func watchWith(t *testing.T, silence time.Duration, cluster *redistest.Cluster, log *slog.Logger) (notified chan struct{}, stop func()) {
 	c := sentinel.New(sentinel.Config{Password: redistest.Password, Logger: log})
 	t.Cleanup(func() { c.Close() })
 	sentinel.SetSilence(c, silence)
 	ctx, cancel := context.WithCancel(t.Context())
-	told = make(chan struct{}, 1000)
+	notified = make(chan struct{}, 1000)
 	ended := make(chan error, 1)
-	go func() { ended <- c.Watch(ctx, cluster.Sentinels(), func() { told <- struct{}{} }) }()
-	return told, func() { cancel(); <-ended }
+	go func() { ended <- c.Watch(ctx, cluster.Sentinels(), func() { notified <- struct{}{} }) }()
+	return notified, func() { cancel(); <-ended }
 }
 
 func TestFailoverRefusalsAreTyped(t *testing.T) {
