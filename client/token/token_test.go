@@ -55,7 +55,7 @@ func showing(t *testing.T, text string) (c *http.Client, path string) {
 	return c, path
 }
 
-func post(t *testing.T, c *http.Client, url string, body io.Reader) (status int, said string) {
+func post(t *testing.T, c *http.Client, url string, body io.Reader) (status int, output string) {
 	t.Helper()
 	res, err := c.Post(url, "text/plain", body)
 	if err != nil {
@@ -74,8 +74,8 @@ func TestTokenIsRereadAfterRejection(t *testing.T) {
 	agent := &knows{token: "first"}
 	url := proctest.Serve(t, agent).URL
 	c, path := showing(t, "\ufeff\r\nfirst\r\n")
-	if status, said := post(t, c, url, strings.NewReader("body")); status != 200 || said != "body" {
-		t.Fatalf("%d %q", status, said)
+	if status, output := post(t, c, url, strings.NewReader("body")); status != 200 || output != "body" {
+		t.Fatalf("%d %q", status, output)
 	}
 	agent.token = "second"
 	agent.asked.Store(0)
@@ -83,8 +83,8 @@ func TestTokenIsRereadAfterRejection(t *testing.T) {
 		t.Errorf("a file that is as it was: %d, asked %d times", status, agent.asked.Load())
 	}
 	write(t, path, "second")
-	if status, said := post(t, c, url, strings.NewReader("body")); status != 200 || said != "body" {
-		t.Errorf("after a change: %d %q", status, said)
+	if status, output := post(t, c, url, strings.NewReader("body")); status != 200 || output != "body" {
+		t.Errorf("after a change: %d %q", status, output)
 	}
 	agent.token = "third"
 	write(t, path, "third")
@@ -92,18 +92,18 @@ func TestTokenIsRereadAfterRejection(t *testing.T) {
 	if status, _ := post(t, c, url, once()); status != 401 {
 		t.Errorf("a body that is gone was sent again: %d", status)
 	}
-	if status, said := post(t, c, url, once()); status != 200 || said != "body" {
-		t.Errorf("the next one: %d %q", status, said)
+	if status, output := post(t, c, url, once()); status != 200 || output != "body" {
+		t.Errorf("the next one: %d %q", status, output)
 	}
 }
 
 func TestTokenIsNotSentOnRedirect(t *testing.T) {
 	elsewhere := &knows{}
-	there := proctest.Serve(t, elsewhere).URL
-	url := proctest.Serve(t, http.RedirectHandler(there, http.StatusTemporaryRedirect)).URL
+	otherURL := proctest.Serve(t, elsewhere).URL
+	url := proctest.Serve(t, http.RedirectHandler(otherURL, http.StatusTemporaryRedirect)).URL
 	c, _ := showing(t, "secret")
 	_, err := c.Get(url)
-	if err == nil || !strings.Contains(err.Error(), "redirect to "+there) || strings.Contains(err.Error(), "secret") {
+	if err == nil || !strings.Contains(err.Error(), "redirect to "+otherURL) || strings.Contains(err.Error(), "secret") {
 		t.Errorf("got %v", err)
 	}
 	if elsewhere.asked.Load() != 0 {
