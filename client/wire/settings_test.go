@@ -42,12 +42,12 @@ func TestSettingsMatchRedis(t *testing.T) {
 				t.Errorf("Redis refuses %s %q: %v", name, value, err)
 				continue
 			}
-			said, err := redis.ConfigGet(t.Context(), name).Result()
-			if err != nil || !wire.SameSetting(name, said[name], value) {
-				t.Errorf("%s %q reads %v, %v", name, value, said, err)
+			output, err := redis.ConfigGet(t.Context(), name).Result()
+			if err != nil || !wire.SameSetting(name, output[name], value) {
+				t.Errorf("%s %q reads %v, %v", name, value, output, err)
 			}
-			if said[name] != examples[name][0] && wire.SameSetting(name, said[name], examples[name][0]) && value != examples[name][0] {
-				t.Errorf("%s: %q is taken for %q", name, said[name], examples[name][0])
+			if output[name] != examples[name][0] && wire.SameSetting(name, output[name], examples[name][0]) && value != examples[name][0] {
+				t.Errorf("%s: %q is taken for %q", name, output[name], examples[name][0])
 			}
 		}
 	}
