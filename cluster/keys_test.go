@@ -155,9 +155,9 @@ func TestKeysChangeWhileAgentsRun(t *testing.T) {
 }
 
 func TestInvalidKeyFileKeepsKeys(t *testing.T) {
-	var said bytes.Buffer
+	var output bytes.Buffer
 	file := keyFile(t, key1)
-	k, err := openKeyring(file, slog.New(slog.NewTextHandler(&said, nil)))
+	k, err := openKeyring(file, slog.New(slog.NewTextHandler(&output, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,15 +165,15 @@ func TestInvalidKeyFileKeepsKeys(t *testing.T) {
 		writeFile(t, file, "verysecret")
 		k.reload()
 	}
-	if n := strings.Count(said.String(), "level=WARN"); n != 1 || strings.Contains(said.String(), "secret") {
-		t.Errorf("said %d times: %s", n, said.String())
+	if n := strings.Count(output.String(), "level=WARN"); n != 1 || strings.Contains(output.String(), "secret") {
+		t.Errorf("said %d times: %s", n, output.String())
 	}
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
 	k.reload()
-	if !bytes.Equal(k.ring.GetPrimaryKey(), key1) || strings.Count(said.String(), "level=WARN") != 2 {
-		t.Errorf("the key is %q; said %s", k.ring.GetPrimaryKey(), said.String())
+	if !bytes.Equal(k.ring.GetPrimaryKey(), key1) || strings.Count(output.String(), "level=WARN") != 2 {
+		t.Errorf("the key is %q; said %s", k.ring.GetPrimaryKey(), output.String())
 	}
 	writeKeys(t, file, key2)
 	k.reload()

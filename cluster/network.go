@@ -45,12 +45,12 @@ func listen(cfg Config, conf *memberlist.Config) (*network, error) {
 		return nil, bindError(cfg.Bind, err)
 	}
 	bind.Port = t.GetAutoBindPort()
-	told, err := advertised(cfg.Advertise, bind)
+	announced, err := advertised(cfg.Advertise, bind)
 	if err != nil {
 		return nil, errors.Join(err, t.Shutdown())
 	}
 	conf.BindAddr, conf.BindPort = bind.IP.String(), bind.Port
-	conf.AdvertiseAddr, conf.AdvertisePort = told.IP.String(), told.Port
+	conf.AdvertiseAddr, conf.AdvertisePort = announced.IP.String(), announced.Port
 	ctx, cancel := context.WithCancel(context.Background())
 	return &network{t, ctx, cancel}, nil
 }
@@ -121,7 +121,7 @@ func bindError(bind string, err error) error {
 
 // advertised returns the address to advertise for an agent that listens on bound.
 func advertised(advertise string, bound *net.TCPAddr) (*net.TCPAddr, error) {
-	told := *bound
+	announced := *bound
 	if advertise != "" {
 		given, err := resolve("advertise", advertise)
 		if err != nil {
@@ -130,16 +130,16 @@ func advertised(advertise string, bound *net.TCPAddr) (*net.TCPAddr, error) {
 		if given.IP == nil || given.IP.IsUnspecified() {
 			return nil, wire.InField("advertise", wire.Errorf(wire.CodeInvalidArgument, "%q: give a specific address at which other agents can reach this one", advertise))
 		}
-		told.IP = given.IP
+		announced.IP = given.IP
 		if given.Port != 0 {
-			told.Port = given.Port
+			announced.Port = given.Port
 		}
-		return &told, nil
+		return &announced, nil
 	}
 	if bound.IP.IsUnspecified() {
-		told.IP = reachable(ownAddrs(), bound.IP.To4() == nil).AsSlice()
+		announced.IP = reachable(ownAddrs(), bound.IP.To4() == nil).AsSlice()
 	}
-	return &told, nil
+	return &announced, nil
 }
 
 // ownAddrs returns this machine's addresses in interface order.

@@ -47,9 +47,9 @@ func TestAdvertised(t *testing.T) {
 			t.Errorf("%q: got %v, %v, want %s", advertise, got, err, want)
 		}
 	}
-	told, err := advertised("", &net.TCPAddr{IP: net.IPv4zero, Port: 7946})
-	if err != nil || told.IP.IsUnspecified() || told.Port != 7946 {
-		t.Errorf("on all addresses: got %v, %v", told, err)
+	announced, err := advertised("", &net.TCPAddr{IP: net.IPv4zero, Port: 7946})
+	if err != nil || announced.IP.IsUnspecified() || announced.Port != 7946 {
+		t.Errorf("on all addresses: got %v, %v", announced, err)
 	}
 }
 
