@@ -180,5 +180,5 @@ func TestDeletedObjectsAreRecreated(t *testing.T) {
 
 	// All of it at once, frames with it, is a cluster that begins anew.
 	must(t, "-n", namespace, "delete", "statefulsets,services,configmaps,secrets,poddisruptionbudgets", "-l", "release="+name, "--wait=false")
-	beginsAnew(t, name, pods)
+	startsOver(t, name, pods)
 }

@@ -76,10 +76,10 @@ func (c cameras) find(t *testing.T) {
 	}
 }
 
-func (c cameras) look(node string) (entry, error) { return c.ask(node, "/") }
+func (c cameras) sample(node string) (entry, error) { return c.ask(node, "/") }
 
-// anew resets a camera's counters.
-func (c cameras) anew(node string) error {
+// reset resets a camera's counters.
+func (c cameras) reset(node string) error {
 	_, err := c.ask(node, "/?anew=true")
 	return err
 }
@@ -94,16 +94,16 @@ func (c cameras) ask(node, path string) (e entry, err error) {
 	return e, json.NewDecoder(resp.Body).Decode(&e)
 }
 
-// goOn returns a check that a camera has written and read more frames since this call, the
+// keepWriting returns a check that a camera has written and read more frames since this call, the
 // last one from the master.
-func (c cameras) goOn(t *testing.T, node, master string) func() error {
+func (c cameras) keepWriting(t *testing.T, node, master string) func() error {
 	t.Helper()
-	before, err := c.look(node)
+	before, err := c.sample(node)
 	if err != nil {
 		before = entry{}
 	}
 	return func() error {
-		now, err := c.look(node)
+		now, err := c.sample(node)
 		switch {
 		case err != nil:
 			return err

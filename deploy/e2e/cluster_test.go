@@ -170,13 +170,13 @@ func TestClusterSurvivesLossOfAllPods(t *testing.T) {
 	before := podUIDs(t, name)
 	began := time.Now()
 	must(t, "-n", namespace, "delete", "pods", "-l", "release="+name, "--wait=false")
-	beginsAnew(t, name, before)
+	startsOver(t, name, before)
 	t.Logf("all pods deleted → ready in %v", time.Since(began).Round(100*time.Millisecond))
 }
 
-// beginsAnew waits until a cluster of three has only new pods and accepts writes. Its
+// startsOver waits until a cluster of three has only new pods and accepts writes. Its
 // status alone may still describe the old pods.
-func beginsAnew(t *testing.T, name string, before map[string]bool) {
+func startsOver(t *testing.T, name string, before map[string]bool) {
 	t.Helper()
 	eventually(t, 2*time.Minute, name+" begins anew", func() error {
 		for id := range podUIDs(t, name) {

@@ -91,7 +91,7 @@ func (s *scene) masterKilled(t *testing.T) {
 	m := master(t, faultCluster)
 	on := nodeOf(t, m)
 	s.fault(t, excused{}, func(*plane) {
-		if e, err := s.cameras.look(on); err != nil || filepath.Base(e.Socket) != m+".sock" || podOf(e.Master.Host) != m {
+		if e, err := s.cameras.sample(on); err != nil || filepath.Base(e.Socket) != m+".sock" || podOf(e.Master.Host) != m {
 			t.Errorf("the camera on the master's node has not read by its socket: %v, %v", e, err)
 		}
 		kill(t, process(t, m, "redis-server"), syscall.SIGKILL)
@@ -105,7 +105,7 @@ func (s *scene) failedOver(t *testing.T, was string, nodes []string) {
 	began := time.Now()
 	for _, n := range nodes {
 		_, err := poll(2*time.Minute, func() error {
-			e, err := s.cameras.look(n)
+			e, err := s.cameras.sample(n)
 			if err == nil && (podOf(e.Master.Host) == was || e.Master.Host == "") {
 				err = fmt.Errorf("it reads from %q; it failed to %s", e.Master.Host, e.Failed)
 			}
@@ -165,7 +165,7 @@ func (s *scene) powerCycled(t *testing.T) {
 		s.failedOver(t, m, s.others(on))
 		eventually(t, 2*time.Minute, "the camera of "+on+" answers at its new address", func() error {
 			s.cameras.find(t)
-			_, err := s.cameras.look(on)
+			_, err := s.cameras.sample(on)
 			return err
 		})
 	})
@@ -198,7 +198,7 @@ func (s *scene) linkCut(t *testing.T) {
 			}
 		})
 		eventually(t, time.Minute, "the camera behind the cut has not written for longer than a failover takes", func() error {
-			e, err := s.cameras.look(far)
+			e, err := s.cameras.sample(far)
 			if err == nil && e.LongestStop < longestStop {
 				err = errors.New(e.String())
 			}

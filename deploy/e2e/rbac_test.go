@@ -225,7 +225,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 		must(t, "apply", "--server-side", "-f", crds)
 		must(t, "wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
 		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "left", "node_tag": "`+tag+`", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}}`)
-		says(t, id, "creating", "TiDB Operator has not looked at its PDGroup yet")
+		waitForPhase(t, id, "creating", "TiDB Operator has not looked at its PDGroup yet")
 		volume(storageNamespace, "data-left-tikv", "framedb/storage: "+id)
 		volume(storageNamespace, "somebodys", "framedb/storage: another")
 		mustAPI(t, "DELETE", "/v1/storage/"+id+"?wait=1s", "")

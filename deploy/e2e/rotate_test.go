@@ -22,7 +22,7 @@ func TestPasswordIsRotated(t *testing.T) {
 	const name = "cluster-rotate"
 	newCluster(t, name, 3)
 	m := master(t, name)
-	comes, stays := &writer{host: memberHost(name, m), anew: true}, &writer{host: memberHost(name, m)}
+	comes, stays := &writer{host: memberHost(name, m), reset: true}, &writer{host: memberHost(name, m)}
 	for _, w := range []*writer{comes, stays} {
 		w.begin(t, password)
 	}
@@ -54,7 +54,7 @@ func TestPasswordIsRotated(t *testing.T) {
 	eventually(t, time.Minute, "the cluster is ready", ready(name, 3))
 	for _, w := range []*writer{comes, stays} {
 		written, failed := w.end()
-		t.Logf("connecting anew each time %v: %d written, %d failed: %v", w.anew, written, len(failed), failed)
+		t.Logf("connecting anew each time %v: %d written, %d failed: %v", w.reset, written, len(failed), failed)
 		if len(failed) > 0 || written < 100 {
 			t.Errorf("writes failed, or there were none")
 		}
@@ -175,8 +175,8 @@ func (c *connection) do(command string) error {
 
 // writer is an application that writes all the time, and says what failed.
 type writer struct {
-	host string
-	anew bool // connects for each write
+	host  string
+	reset bool // connects for each write
 
 	stop chan struct{}
 	done sync.WaitGroup
@@ -231,7 +231,7 @@ func (w *writer) write(c *connection) (*connection, error) {
 	password, starts := w.password, w.starts
 	w.starts = false
 	w.mu.Unlock()
-	if c != nil && (w.anew || starts) {
+	if c != nil && (w.reset || starts) {
 		c.Close()
 		c = nil
 	}

@@ -29,16 +29,16 @@ type excused struct{ cameras, agents []string }
 // durations only with E2E_MEASURE, which needs an idle machine.
 func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 	t.Helper()
-	s.well(t)
+	s.waitHealthy(t)
 	for n := range s.cameras {
-		eventually(t, time.Minute, "the camera of "+n+" begins anew", func() error { return s.cameras.anew(n) })
+		eventually(t, time.Minute, "the camera of "+n+" begins anew", func() error { return s.cameras.reset(n) })
 	}
 	p := watchPlane(t, faultCluster)
 	goAndComeBack(p)
-	s.well(t)
+	s.waitHealthy(t)
 	p.stop()
 	for _, n := range slices.Sorted(maps.Keys(s.cameras)) {
-		e, err := s.cameras.look(n)
+		e, err := s.cameras.sample(n)
 		t.Logf("camera of %s: %v", n, e)
 		if err != nil || e.Lost+e.Changed > 0 {
 			t.Errorf("the camera of %s: %d frames lost, %d changed: %v", n, e.Lost, e.Changed, err)
@@ -57,8 +57,8 @@ func (s *scene) fault(t *testing.T, but excused, goAndComeBack func(*plane)) {
 	}
 }
 
-// well waits until agents, cluster and cameras are healthy.
-func (s *scene) well(t *testing.T) {
+// waitHealthy waits until agents, cluster and cameras are healthy.
+func (s *scene) waitHealthy(t *testing.T) {
 	t.Helper()
 	for _, ip := range nodeIPs() {
 		eventually(t, time.Minute, "the agent of "+ip+" sees all", func() error {
@@ -84,9 +84,9 @@ func (s *scene) well(t *testing.T) {
 	m := master(t, faultCluster)
 	local := nodeOf(t, m)
 	for n := range s.cameras {
-		eventually(t, time.Minute, "the camera of "+n+" goes on", s.cameras.goOn(t, n, m))
+		eventually(t, time.Minute, "the camera of "+n+" goes on", s.cameras.keepWriting(t, n, m))
 		eventually(t, time.Minute, "the camera of "+n+" reads by the socket where there is one", func() error {
-			e, err := s.cameras.look(n)
+			e, err := s.cameras.sample(n)
 			if err == nil && (e.Socket != "") != (local == n) {
 				err = fmt.Errorf("the master is on %s: %v", local, e)
 			}
@@ -130,15 +130,15 @@ func inPlace(want map[string]bool) error {
 	if err != nil {
 		return err
 	}
-	there := map[string]bool{}
+	present := map[string]bool{}
 	for _, f := range found {
 		n, _, _ := strings.Cut(strings.TrimPrefix(f, os.Getenv("KUBELAB_RUN")+"/nodes/"), "/")
 		if name := filepath.Base(f); !strings.HasPrefix(name, "agent.sock") { // also agent.sock.shm
-			there["node"+n+"/"+name] = true
+			present["node"+n+"/"+name] = true
 		}
 	}
-	if !maps.Equal(there, want) {
-		return fmt.Errorf("there are the sockets %v, want %v", slices.Sorted(maps.Keys(there)), slices.Sorted(maps.Keys(want)))
+	if !maps.Equal(present, want) {
+		return fmt.Errorf("there are the sockets %v, want %v", slices.Sorted(maps.Keys(present)), slices.Sorted(maps.Keys(want)))
 	}
 	return nil
 }

@@ -17,11 +17,11 @@ import (
 	"time"
 )
 
-// seedCommands are the seed's curl commands as they are written there, in an
+// compatCommands are the seed's curl commands as they are written there, in an
 // order in which each has something to answer; with each stands what is
 // documented of its result: ANY is anything but null, and more fields may be
 // there.
-var seedCommands = []struct{ name, command, result string }{
+var compatCommands = []struct{ name, command, result string }{
 	{"1. API to Create a Cluster", `curl -X POST http://<cluster-config-url>:5000/cluster/createCluster \
 -H "Content-Type: application/json" \
 -d '{
@@ -120,7 +120,7 @@ func TestCompatCommands(t *testing.T) {
 	}
 	mustAPI(t, "POST", "/v1/sources/source-123/mappings", `{"node_tag": "node-1"}`)
 	host := regexp.MustCompile(`<[a-z-]+-url>`)
-	for _, c := range seedCommands {
+	for _, c := range compatCommands {
 		t.Run(c.name, func(t *testing.T) {
 			answer := shell(t, host.ReplaceAllString(c.command, nodeIPs()[0]))
 			var want any

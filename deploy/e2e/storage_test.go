@@ -48,8 +48,8 @@ func showStorage(id string) (s storage, err error) {
 	return s, err
 }
 
-// says waits until the FrameDB reports the phase and the reason.
-func says(t *testing.T, id, phase, reason string) (s storage) {
+// waitForPhase waits until the FrameDB reports the phase and the reason.
+func waitForPhase(t *testing.T, id, phase, reason string) (s storage) {
 	t.Helper()
 	eventually(t, 90*time.Second, fmt.Sprintf("%s is %s, %q", id, phase, reason), func() (err error) {
 		s, err = showStorage(id)
@@ -79,8 +79,8 @@ func inStorage(t *testing.T, args ...string) string {
 	return must(t, append([]string{"-n", storageNamespace}, args...)...)
 }
 
-// operatorSays writes the status of a group whose servers all run.
-func operatorSays(t *testing.T, kind, id string) {
+// setOperatorStatus writes the status of a group whose servers all run.
+func setOperatorStatus(t *testing.T, kind, id string) {
 	t.Helper()
 	var o struct {
 		Metadata struct{ Generation int }
@@ -104,10 +104,10 @@ func operatorSays(t *testing.T, kind, id string) {
 	inStorage(t, "patch", kind, id, "--subresource=status", "--type=merge", "-p", string(status))
 }
 
-func operatorSaysAll(t *testing.T, id string) {
+func setOperatorStatusAll(t *testing.T, id string) {
 	t.Helper()
 	for _, kind := range []string{"pdgroups", "tikvgroups", "tidbgroups"} {
-		operatorSays(t, kind, id)
+		setOperatorStatus(t, kind, id)
 	}
 }
 
@@ -217,17 +217,17 @@ func TestPersistentInstance(t *testing.T) {
 	// Without the operator it says so; with it, it goes on by itself.
 	mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "disk", "node_tag": "node-1", "storage_size": "20Gi", "replicas": {"pd": 1, "tikv": 1, "tidb": 1}, "parameters": {"tikv": {"log": {"level": "warn"}}}}`)
 	t.Cleanup(func() { api("DELETE", "/v1/storage/"+id+"?wait=1s", "") })
-	says(t, id, "creating", "install TiDB Operator v2")
+	waitForPhase(t, id, "creating", "install TiDB Operator v2")
 	must(t, "apply", "--server-side", "-f", crds) // the real ones are too large for apply by the client
 	must(t, "wait", "--for=condition=Established", "crd", "--all", "--timeout=30s")
-	says(t, id, "creating", "TiDB Operator has not looked at its PDGroup yet")
+	waitForPhase(t, id, "creating", "TiDB Operator has not looked at its PDGroup yet")
 	if got := len(ofStorage(t, id)); got != 7 {
 		t.Errorf("there are %d objects, want 7: %v", got, ofStorage(t, id))
 	}
 
 	// The operator's word is not enough: somebody has to answer.
-	operatorSaysAll(t, id)
-	says(t, id, "creating", "does not answer yet")
+	setOperatorStatusAll(t, id)
+	waitForPhase(t, id, "creating", "does not answer yet")
 	leadTo(t, id, db.port)
 	db.start(inStorage(t, "get", "configmap", id, "-o", `jsonpath={.data.bootstrap-sql}`))
 	s := isReady(t, id)
@@ -240,8 +240,8 @@ func TestPersistentInstance(t *testing.T) {
 	t.Run("scale", func(t *testing.T) {
 		inStorage(t, "patch", "tikvgroup", id, "--type=merge", "-p", `{"spec":{"template":{"spec":{"resources":{"memory":"8Gi"}}}}}`)
 		mustAPI(t, "PATCH", "/v1/storage/"+id+"?wait=1s", `{"replicas": {"tikv": 3}, "storage_size": "30Gi"}`)
-		says(t, id, "degraded", "TiDB Operator has not looked at its TiKVGroup yet")
-		operatorSaysAll(t, id)
+		waitForPhase(t, id, "degraded", "TiDB Operator has not looked at its TiKVGroup yet")
+		setOperatorStatusAll(t, id)
 		if s := isReady(t, id); s.Status.Ready.TiKV != 3 {
 			t.Errorf("scaled: %+v", s)
 		}
@@ -286,7 +286,7 @@ func TestPersistentInstance(t *testing.T) {
 		inStorage(t, "create", "configmap", other, "--from-literal=k=v")
 		t.Cleanup(func() { kubectl("-n", storageNamespace, "delete", "configmap", other) })
 		mustAPI(t, "POST", "/v1/storage?wait=1s", `{"framedb_id": "theirs", "node_tag": "node-1"}`)
-		says(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB did not create")
+		waitForPhase(t, other, "creating", "there is a ConfigMap theirs in namespace framedb-storage that FrameDB did not create")
 		mustAPI(t, "DELETE", "/v1/storage/"+other+"?wait=1s", "")
 		eventually(t, time.Minute, "it is forgotten", func() error {
 			if _, err := showStorage(other); err == nil {
