@@ -24,17 +24,17 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// bed is a forwarder in front of one Redis and its Sentinel.
-type bed struct {
+// fixture is a forwarder in front of one Redis and its Sentinel.
+type fixture struct {
 	t               testing.TB
 	redis, sentinel *redistest.Server
 	addr, file      string
 	stopped         chan struct{}
 }
 
-func newBed(t testing.TB) *bed {
+func newFixture(t testing.TB) *fixture {
 	l := proctest.Listen(t)
-	b := &bed{t: t, addr: l.Addr().String(), file: filepath.Join(t.TempDir(), "forwarder.conf"), stopped: make(chan struct{})}
+	b := &fixture{t: t, addr: l.Addr().String(), file: filepath.Join(t.TempDir(), "forwarder.conf"), stopped: make(chan struct{})}
 	b.newMaster()
 	go func() {
 		defer close(b.stopped)
@@ -47,20 +47,20 @@ func newBed(t testing.TB) *bed {
 }
 
 // newMaster starts servers and puts them into the file. Previous ones keep running.
-func (b *bed) newMaster() {
+func (b *fixture) newMaster() {
 	b.redis = redistest.Start(b.t)
 	b.sentinel = redistest.StartSentinel(b.t, b.redis.Endpoint, 2, redistest.Password)
 	b.configure(redistest.Password, b.redis.Endpoint)
 }
 
-func (b *bed) configure(password string, members ...wire.Endpoint) {
+func (b *fixture) configure(password string, members ...wire.Endpoint) {
 	text, _ := json.Marshal(Config{Password: password, Members: members, Sentinels: []wire.Endpoint{b.sentinel.Endpoint}})
 	must(b.t, os.WriteFile(b.file+".new", text, 0o600))
 	must(b.t, os.Rename(b.file+".new", b.file))
 }
 
 // send opens a connection and sends the password and one command.
-func (b *bed) send(command string) *net.TCPConn {
+func (b *fixture) send(command string) *net.TCPConn {
 	conn, err := net.Dial("tcp", b.addr)
 	must(b.t, err)
 	b.t.Cleanup(func() { conn.Close() })
@@ -69,7 +69,7 @@ func (b *bed) send(command string) *net.TCPConn {
 	return conn.(*net.TCPConn)
 }
 
-func (b *bed) expect(conn net.Conn, reply string) {
+func (b *fixture) expect(conn net.Conn, reply string) {
 	b.t.Helper()
 	want := "+OK\r\n" + reply + "\r\n"
 	got := make([]byte, len(want))
@@ -78,7 +78,7 @@ func (b *bed) expect(conn net.Conn, reply string) {
 	}
 }
 
-func (b *bed) expectEnd(conn net.Conn) {
+func (b *fixture) expectEnd(conn net.Conn) {
 	b.t.Helper()
 	if rest, err := io.ReadAll(conn); err != nil || len(rest) > 0 {
 		b.t.Fatalf("got %q, %v; want the end of the connection", rest, err)
@@ -100,7 +100,7 @@ func must(t testing.TB, err error) {
 
 func TestBytesArriveUnchanged(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	rdb := client(t, b.addr)
 	for _, size := range []int{0, 1, 300 << 10, 24 << 20} {
 		frame := make([]byte, size)
@@ -118,7 +118,7 @@ func TestBytesArriveUnchanged(t *testing.T) {
 
 func TestClientsLeaveAFormerMaster(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	conn := b.send("INCR n")
 	b.expect(conn, ":1")
 	b.newMaster()
@@ -128,7 +128,7 @@ func TestClientsLeaveAFormerMaster(t *testing.T) {
 
 func TestConnectionWaitsForMaster(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.redis.Kill()
 	conn := b.send("PING")
 	b.redis.Restart()
@@ -137,14 +137,14 @@ func TestConnectionWaitsForMaster(t *testing.T) {
 
 func TestMasterIsFoundWithoutSentinels(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.sentinel.Kill()
 	b.expect(b.send("PING"), "+PONG")
 }
 
 func TestLookupsFollowFile(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.configure("another password", b.redis.Endpoint)
 	masters, err := newTracker(b.file, slog.New(slog.DiscardHandler))
 	must(t, err)
@@ -166,7 +166,7 @@ func TestLookupsFollowFile(t *testing.T) {
 
 func TestForwarderStopsWhenClusterIsGone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.expect(b.send("PING"), "+PONG")
 	b.redis.Kill()
 	must(t, os.Remove(b.file))
@@ -180,9 +180,9 @@ func TestForwarderStopsWhenClusterIsGone(t *testing.T) {
 // BenchmarkForwarder compares one client that talks to Redis directly with one
 // that goes through the forwarder.
 func BenchmarkForwarder(b *testing.B) {
-	bed, ctx := newBed(b), context.Background()
+	fixture, ctx := newFixture(b), context.Background()
 	compare := func(name string, size int, do func(*redis.Client) error) {
-		for _, way := range [][2]string{{"direct", bed.redis.Addr()}, {"forwarded", bed.addr}} {
+		for _, way := range [][2]string{{"direct", fixture.redis.Addr()}, {"forwarded", fixture.addr}} {
 			b.Run(name+"/"+way[0], func(b *testing.B) {
 				rdb := client(b, way[1])
 				b.SetBytes(int64(size))
@@ -196,7 +196,7 @@ func BenchmarkForwarder(b *testing.B) {
 	for _, size := range []int{300 << 10, 1920 * 1080 * 3} {
 		frame := make([]byte, size)
 		key := fmt.Sprintf("%dKiB", size>>10)
-		must(b, bed.redis.Client().Set(ctx, key, frame, 0).Err())
+		must(b, fixture.redis.Client().Set(ctx, key, frame, 0).Err())
 		compare("SET-"+key, size, func(rdb *redis.Client) error { return rdb.Set(ctx, key, frame, 0).Err() })
 		compare("GET-"+key, size, func(rdb *redis.Client) error { return rdb.Get(ctx, key).Err() })
 	}
