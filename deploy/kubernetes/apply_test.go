@@ -20,7 +20,7 @@ import (
 )
 
 // objectNames lists a cluster's objects.
-func (b *bed) objectNames() []string {
+func (b *fixture) objectNames() []string {
 	b.t.Helper()
 	var all []string
 	add := func(kind string, err error, items ...string) {
@@ -64,7 +64,7 @@ var alphasObjects = []string{
 }
 
 func TestApplyMakesTheObjectsOnce(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := spec(3)
 	s.EnableMetrics = true
 	b.apply("alpha", s)
@@ -84,7 +84,7 @@ func TestApplyMakesTheObjectsOnce(t *testing.T) {
 }
 
 func TestHealthyClusterCausesNoAPIRequests(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	if b.fake == nil {
 		t.Skip("requests are counted at the fake API server only")
 	}
@@ -113,7 +113,7 @@ func TestHealthyClusterCausesNoAPIRequests(t *testing.T) {
 }
 
 func TestFailedObservationIsAnError(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	if b.fake == nil {
 		t.Skip("only the fake API server can be made to fail")
 	}
@@ -138,7 +138,7 @@ func TestFailedObservationIsAnError(t *testing.T) {
 }
 
 func TestDeletedObjectIsRecreated(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
 	b.say("alpha", 0, follows(0), knows(0, 1))
@@ -182,7 +182,7 @@ func TestDeletedObjectIsRecreated(t *testing.T) {
 }
 
 func TestClusterPasswordIsLearnedFromMembers(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
 	b.say("alpha", 0, follows(0), knows(0, 1))
@@ -201,7 +201,7 @@ func TestClusterPasswordIsLearnedFromMembers(t *testing.T) {
 }
 
 func TestApplyKeepsUserAdditions(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	ns := b.cfg.Namespace
 	theirs := coreac.Service("alpha-redis", ns).WithAnnotations(map[string]string{"team": "vision"}).
@@ -223,7 +223,7 @@ func TestApplyKeepsUserAdditions(t *testing.T) {
 }
 
 func TestApplyRevertsForeignChanges(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	if b.fake != nil {
 		t.Skip("the fake API server counts no versions: the lab runs this")
 	}
@@ -249,7 +249,7 @@ func TestApplyRevertsForeignChanges(t *testing.T) {
 }
 
 func TestRemoveLeavesNothing(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := spec(2)
 	s.EnableMetrics = true
 	b.apply("alpha", s)
@@ -286,7 +286,7 @@ func TestRemoveLeavesNothing(t *testing.T) {
 }
 
 func TestInvalidSpecIsRefusedBeforeAPIRequests(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	bad := spec(3)
 	bad.Quorum = 4
 	if err := b.Apply(b.ctx, "alpha", bad); !errors.Is(err, wire.ErrInvalidArgument) {
@@ -301,7 +301,7 @@ func TestInvalidSpecIsRefusedBeforeAPIRequests(t *testing.T) {
 }
 
 func TestClustersOfTheFirstFrameDBAreFound(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	set, err := b.api.AppsV1().StatefulSets(b.cfg.Namespace).Get(b.ctx, "alpha-redis-node", metav1.GetOptions{})
 	if err != nil {
@@ -328,7 +328,7 @@ func TestClustersOfTheFirstFrameDBAreFound(t *testing.T) {
 // Without the replacement, the other tool's fields would remain in the template. The pods
 // keep running.
 func TestForeignStatefulSetIsReplaced(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	sets := b.api.AppsV1().StatefulSets(b.cfg.Namespace)
 	get := func() *appsv1.StatefulSet {

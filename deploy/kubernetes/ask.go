@@ -182,7 +182,7 @@ func neverConnected(master map[string]string) bool {
 func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wire.Endpoint, spec *wire.ClusterSpec) error {
 	p := rdb.Pipeline()
 	p.Do(ctx, "SENTINEL", "REMOVE", wire.MasterName) // usually fails, because no master is monitored yet
-	told := []*redis.Cmd{
+	reported := []*redis.Cmd{
 		p.Do(ctx, "SENTINEL", "MONITOR", wire.MasterName, master.Host, master.Port, spec.Quorum),
 		p.Do(ctx, "SENTINEL", "SET", wire.MasterName, "auth-user", sentinelUser, "auth-pass", peer,
 			"down-after-milliseconds", spec.DownAfter, "failover-timeout", spec.FailoverTimeout, "parallel-syncs", spec.ParallelSyncs),
@@ -190,7 +190,7 @@ func watchMaster(ctx context.Context, rdb *redis.Client, peer string, master wir
 		p.Do(ctx, "SENTINEL", "DEBUG", "INFO-PERIOD", 1000),
 	}
 	_, _ = p.Exec(ctx) // the commands' errors are checked individually below
-	for _, cmd := range told {
+	for _, cmd := range reported {
 		if err := cmd.Err(); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ func podNamed(name string, labels map[string]string) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "framedb", Labels: labels}}
 }
 
-func setNamed(t *testing.T, b *bed, name wire.ClusterName) *appsv1.StatefulSet {
+func setNamed(t *testing.T, b *fixture, name wire.ClusterName) *appsv1.StatefulSet {
 	t.Helper()
 	b.apply(name, spec(1))
 	set, err := b.api.AppsV1().StatefulSets(b.cfg.Namespace).Get(b.ctx, setName(name), metav1.GetOptions{})

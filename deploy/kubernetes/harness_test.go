@@ -38,8 +38,8 @@ const kubeconfigVariable = "FRAMEDB_TEST_KUBECONFIG"
 
 const password = "deployment-secret"
 
-// bed is a driver with an API server and scripted Redis servers.
-type bed struct {
+// fixture is a driver with an API server and scripted Redis servers.
+type fixture struct {
 	*Driver
 	t       *testing.T
 	ctx     context.Context
@@ -51,11 +51,11 @@ type bed struct {
 	away    atomic.Bool  // the fake fails
 }
 
-func newBed(t *testing.T) *bed {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, servers: &scripted{members: map[string]seen{}}}
+	b := &fixture{t: t, ctx: ctx, servers: &scripted{members: map[string]seen{}}}
 	namespace := "framedb"
 	if config := os.Getenv(kubeconfigVariable); config != "" {
 		b.api, b.client, namespace = realAPI(t, ctx, config)
@@ -66,19 +66,19 @@ func newBed(t *testing.T) *bed {
 	return b
 }
 
-// newFakeBed always uses client-go's fake. It is for tests that must not change a real API
+// newFakeFixture always uses client-go's fake. It is for tests that must not change a real API
 // server's objects, such as its nodes.
-func newFakeBed(t *testing.T) *bed {
+func newFakeFixture(t *testing.T) *fixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	b := &bed{t: t, ctx: ctx, servers: &scripted{members: map[string]seen{}}}
+	b := &fixture{t: t, ctx: ctx, servers: &scripted{members: map[string]seen{}}}
 	b.fakeAPI()
 	b.Driver = b.driver("framedb")
 	return b
 }
 
-func (b *bed) fakeAPI() {
+func (b *fixture) fakeAPI() {
 	b.fake = fake.NewClientset()
 	b.api, b.client = b.fake, fakeClient{b.fake}
 	b.fake.PrependWatchReactor("*", b.openWatch)
@@ -87,7 +87,7 @@ func (b *bed) fakeAPI() {
 
 // openWatch counts the fake's watches, because the fake loses changes between a list and
 // its watch.
-func (b *bed) openWatch(a clienttesting.Action) (bool, watch.Interface, error) {
+func (b *fixture) openWatch(a clienttesting.Action) (bool, watch.Interface, error) {
 	defer b.watches.Add(1)
 	opts := a.(clienttesting.WatchActionImpl).ListOptions
 	w, err := b.fake.Tracker().Watch(a.GetResource(), a.GetNamespace(), opts)
@@ -95,7 +95,7 @@ func (b *bed) openWatch(a clienttesting.Action) (bool, watch.Interface, error) {
 }
 
 // watching waits until the driver's watches are open.
-func (b *bed) watching() {
+func (b *fixture) watching() {
 	b.t.Helper()
 	b.eventually("the watches are open", func() error {
 		if n := b.watches.Load(); b.fake != nil && n < 6 {
@@ -106,7 +106,7 @@ func (b *bed) watching() {
 }
 
 // driver returns another driver for the same API server.
-func (b *bed) driver(namespace string) *Driver {
+func (b *fixture) driver(namespace string) *Driver {
 	b.t.Helper()
 	dir, err := os.MkdirTemp("", "fdb") // t.TempDir is too long for sockets
 	if err != nil {
@@ -178,7 +178,7 @@ func spec(replicas int) wire.ClusterSpec {
 	return s
 }
 
-func (b *bed) apply(name wire.ClusterName, s wire.ClusterSpec) {
+func (b *fixture) apply(name wire.ClusterName, s wire.ClusterSpec) {
 	b.t.Helper()
 	if err := b.Apply(b.ctx, name, s); err != nil {
 		b.t.Fatal(err)
@@ -186,7 +186,7 @@ func (b *bed) apply(name wire.ClusterName, s wire.ClusterSpec) {
 }
 
 // run marks the members' pods as running. With the fake, it creates them first.
-func (b *bed) run(name wire.ClusterName, ordinals ...int) {
+func (b *fixture) run(name wire.ClusterName, ordinals ...int) {
 	b.t.Helper()
 	pods := b.api.CoreV1().Pods(b.cfg.Namespace)
 	for _, i := range ordinals {
@@ -223,7 +223,7 @@ func runningStatus(ordinal int) corev1.PodStatus {
 
 func podIP(ordinal int) string { return fmt.Sprintf("10.0.0.%d", ordinal+1) }
 
-func (b *bed) deletePod(name wire.ClusterName, ordinal int) {
+func (b *fixture) deletePod(name wire.ClusterName, ordinal int) {
 	b.t.Helper()
 	now := int64(0)
 	err := b.api.CoreV1().Pods(b.cfg.Namespace).Delete(b.ctx, string(name.Member(ordinal)), metav1.DeleteOptions{GracePeriodSeconds: &now})
@@ -233,7 +233,7 @@ func (b *bed) deletePod(name wire.ClusterName, ordinal int) {
 }
 
 // say sets the replies of a member's servers.
-func (b *bed) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
+func (b *fixture) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
 	m := seen{ordinal: ordinal}
 	for _, f := range set {
 		f(&m)
@@ -250,13 +250,13 @@ func (b *bed) say(name wire.ClusterName, ordinal int, set ...func(*seen)) {
 	b.servers.members[podIP(ordinal)] = m
 }
 
-func (b *bed) eventually(what string, f func() error) {
+func (b *fixture) eventually(what string, f func() error) {
 	b.t.Helper()
 	polltest.Until(b.t, what, f)
 }
 
 // watchedNow waits until the driver's watches show what the API server has.
-func (b *bed) watchedNow(name wire.ClusterName, ok func(clusterView) bool) {
+func (b *fixture) watchedNow(name wire.ClusterName, ok func(clusterView) bool) {
 	b.t.Helper()
 	b.watching()
 	b.eventually("the watches show it", func() error {
@@ -268,7 +268,7 @@ func (b *bed) watchedNow(name wire.ClusterName, ok func(clusterView) bool) {
 }
 
 // requests records the requests to the fake API server from now on, except for watches.
-func (b *bed) requests() (count func() []string) {
+func (b *fixture) requests() (count func() []string) {
 	begin := len(b.fake.Actions())
 	return func() []string {
 		var all []string
@@ -282,11 +282,11 @@ func (b *bed) requests() (count func() []string) {
 }
 
 // outage has the fake API server fail from now on.
-func (b *bed) outage() { b.away.Store(true) }
+func (b *fixture) outage() { b.away.Store(true) }
 
 // fail is there from the start: client-go's fake takes no reactor while it is
 // in use.
-func (b *bed) fail(a clienttesting.Action) (bool, runtime.Object, error) {
+func (b *fixture) fail(a clienttesting.Action) (bool, runtime.Object, error) {
 	return b.away.Load() && a.GetVerb() != "watch", nil, apierrors.NewServiceUnavailable("the API server is away")
 }
 
@@ -294,13 +294,13 @@ func (s *scripted) using(redisdial.Dialer) servers { return s }
 
 // scripted implements servers with preset replies.
 type scripted struct {
-	mu      sync.Mutex
-	members map[string]seen // by IP
-	told    []string
-	tells   string // the peer password that they give away
-	peers   map[string]bool
-	takes   redisacl.Logins // of applications, all of them; nil is not asked
-	knows   map[string]bool // the strangers who were introduced
+	mu       sync.Mutex
+	members  map[string]seen // by IP
+	reported []string
+	tells    string // the peer password that they give away
+	peers    map[string]bool
+	takes    redisacl.Logins // of applications, all of them; nil is not asked
+	knows    map[string]bool // the strangers who were introduced
 }
 
 // refusal is an answer of Redis.
@@ -347,14 +347,14 @@ func (s *scripted) note(peer string) {
 func (s *scripted) tell(_ context.Context, ip, _ string, o order, _ *wire.ClusterSpec) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told = append(s.told, ip+": "+o.String())
+	s.reported = append(s.reported, ip+": "+o.String())
 	return nil
 }
 
 func (s *scripted) unguard(_ context.Context, ip, _ string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told = append(s.told, ip+": unguard")
+	s.reported = append(s.reported, ip+": unguard")
 	return nil
 }
 
@@ -376,7 +376,7 @@ func (s *scripted) introduce(_ context.Context, host string, port int, deploymen
 func (s *scripted) admit(_ context.Context, ip, _ string, port int, hashes redisacl.Logins) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told = append(s.told, fmt.Sprintf("%s:%d: takes %d passwords", ip, port, len(hashes)))
+	s.reported = append(s.reported, fmt.Sprintf("%s:%d: takes %d passwords", ip, port, len(hashes)))
 	return nil
 }
 
@@ -392,7 +392,7 @@ func (s *scripted) peerPassword(_ context.Context, host, deployment string) (str
 func (s *scripted) heard() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	told := s.told
-	s.told = nil
-	return told
+	reported := s.reported
+	s.reported = nil
+	return reported
 }

@@ -39,7 +39,7 @@ func TestForeignServersAreIntroduced(t *testing.T) {
 	sentinel := startTheirs(t, theirs.ip)
 	sentinel.eventually("it runs", func() bool { return sentinel.cli("-p", "26379", "ping") == "PONG" })
 	theirs.cli("set", "frame", "kept")
-	d := &Driver{log: newBed(t).log}
+	d := &Driver{log: newFixture(t).log}
 	strange := func() (both [2]bool) {
 		var m seen
 		return [2]bool{
@@ -80,7 +80,7 @@ func TestForeignServersAreIntroduced(t *testing.T) {
 
 // The introduction restarts nothing.
 func TestApplyIntroducesForeignServers(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(2))
 	b.watching()
 	b.run("alpha", 0, 1)

@@ -38,8 +38,8 @@ func (d *Driver) List(ctx context.Context) ([]deploy.Found, error) {
 // specOf returns the spec that was last applied to a StatefulSet, or infers one if another
 // tool created it. ok is false if the result is invalid, for example without a node tag.
 func specOf(set *appsv1.StatefulSet) (spec wire.ClusterSpec, ok bool) {
-	if said := set.Annotations[specAnnotation]; said != "" {
-		if json.Unmarshal([]byte(said), &spec) == nil && spec.Validate() == nil {
+	if output := set.Annotations[specAnnotation]; output != "" {
+		if json.Unmarshal([]byte(output), &spec) == nil && spec.Validate() == nil {
 			return spec, true
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (b *bed) selected(by map[string]string) (all []wire.FrameDBID) {
+func (b *fixture) selected(by map[string]string) (all []wire.FrameDBID) {
 	b.t.Helper()
 	pods, err := b.api.CoreV1().Pods(b.cfg.Namespace).List(b.ctx, metav1.ListOptions{LabelSelector: labels.Set(by).String()})
 	if err != nil {
@@ -25,7 +25,7 @@ func (b *bed) selected(by map[string]string) (all []wire.FrameDBID) {
 }
 
 // serveMaster does what a round does.
-func (b *bed) serveMaster(d *Driver, master wire.FrameDBID) wire.Endpoint {
+func (b *fixture) serveMaster(d *Driver, master wire.FrameDBID) wire.Endpoint {
 	b.t.Helper()
 	if _, err := d.Observe(b.ctx, "alpha"); err != nil {
 		b.t.Fatal(err)
@@ -38,7 +38,7 @@ func (b *bed) serveMaster(d *Driver, master wire.FrameDBID) wire.Endpoint {
 }
 
 func TestMasterServiceSelectsMaster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(2))
 	b.watching()
 	b.run("alpha", 0, 1)
@@ -66,7 +66,7 @@ func TestMasterServiceSelectsMaster(t *testing.T) {
 
 func TestTagLabelOfFormerOwnerIsRemoved(t *testing.T) {
 	const master = "alpha-redis-node-0"
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	b.watching()
 	b.run("alpha", 0)
@@ -84,7 +84,7 @@ func TestTagLabelOfFormerOwnerIsRemoved(t *testing.T) {
 }
 
 func TestClusterSocketFollowsLabel(t *testing.T) {
-	l := newLinks(&newBed(t).cfg)
+	l := newLinks(&newFixture(t).cfg)
 	for _, c := range []struct{ label, want string }{{isMaster, "alpha-redis-node-1.sock"}, {"", ""}} {
 		l.pods.GetStore().Add(podNamed("alpha-redis-node-1", map[string]string{masterLabel: c.label}))
 		if err := l.align(); err != nil {

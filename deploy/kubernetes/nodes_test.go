@@ -15,7 +15,7 @@ import (
 )
 
 // ownNode is the node of the bed's driver; a real cluster has other ones.
-func (b *bed) ownNode(labels map[string]string) {
+func (b *fixture) ownNode(labels map[string]string) {
 	b.t.Helper()
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: string(b.cfg.Node), Labels: labels}, Status: corev1.NodeStatus{
 		NodeInfo:  corev1.NodeSystemInfo{KubeletVersion: "v1.37.2"},
@@ -45,7 +45,7 @@ func (h *heard) tell(_ context.Context, tag wire.NodeTag) error {
 	return nil
 }
 
-func (h *heard) last(b *bed, want wire.NodeTag) {
+func (h *heard) last(b *fixture, want wire.NodeTag) {
 	b.t.Helper()
 	b.eventually("the tag is told: "+string(want), func() error {
 		h.mu.Lock()
@@ -58,7 +58,7 @@ func (h *heard) last(b *bed, want wire.NodeTag) {
 }
 
 // follow reports the tag on each change and at the given interval.
-func (b *bed) follow(h *heard, every time.Duration) {
+func (b *fixture) follow(h *heard, every time.Duration) {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(b.ctx)
 	done := make(chan error, 1)
@@ -72,7 +72,7 @@ func (b *bed) follow(h *heard, every time.Duration) {
 }
 
 func TestTagFollowsNodeLabel(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	b.ownNode(map[string]string{tagLabel: "node-1", "other": "kept"})
 	var h heard
 	b.follow(&h, time.Hour)
@@ -87,7 +87,7 @@ func TestTagFollowsNodeLabel(t *testing.T) {
 }
 
 func TestFollowTagRetriesAfterError(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	b.ownNode(map[string]string{tagLabel: "node-1"})
 	h := heard{fail: errors.New("no leader")}
 	b.follow(&h, time.Millisecond)
@@ -106,7 +106,7 @@ func TestFollowTagRetriesAfterError(t *testing.T) {
 }
 
 func TestFollowTagIgnoresMissingNode(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	var h heard
 	b.follow(&h, time.Millisecond)
 	b.eventually("the watch is open", func() error {
@@ -130,7 +130,7 @@ func TestFollowTagIgnoresMissingNode(t *testing.T) {
 }
 
 func TestLabelOfMissingNode(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	if _, err := b.LabelNode(b.ctx, "nobody", "node-1"); !errors.Is(err, wire.ErrNotFound) {
 		t.Error(err)
 	}
@@ -141,7 +141,7 @@ func TestLabelOfMissingNode(t *testing.T) {
 }
 
 func TestNodesAndPods(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	b.ownNode(map[string]string{tagLabel: "node-1"})
 	nodes, err := b.Nodes(b.ctx)
 	if err != nil || len(nodes) != 1 {

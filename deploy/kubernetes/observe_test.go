@@ -15,7 +15,7 @@ import (
 )
 
 func TestNewClusterIsAssignedMaster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(3))
 	if d, err := b.Observe(b.ctx, "alpha"); err != nil || !d.Exists || len(d.Members) != 3 || d.Members[0].Redis.Running {
 		t.Fatalf("before there are pods: %+v, %v", d, err)
@@ -36,20 +36,20 @@ func TestNewClusterIsAssignedMaster(t *testing.T) {
 	b.apply("alpha", spec(3))
 	want := []string{"10.0.0.1: member 0 follows", "10.0.0.2: member 1 follows", "10.0.0.3: member 2 follows",
 		"10.0.0.1: the Sentinel of member 0 watches", "10.0.0.2: the Sentinel of member 1 watches", "10.0.0.3: the Sentinel of member 2 watches"}
-	told := b.servers.heard()
-	if len(told) != len(want) {
-		t.Fatalf("told %v", told)
+	reported := b.servers.heard()
+	if len(reported) != len(want) {
+		t.Fatalf("told %v", reported)
 	}
 	host := b.cfg.host("alpha", 0)
 	for i := range want {
-		if !strings.HasPrefix(told[i], want[i]) || !strings.HasSuffix(told[i], host+":6379") {
-			t.Errorf("told %q, want %q … %s", told[i], want[i], host)
+		if !strings.HasPrefix(reported[i], want[i]) || !strings.HasSuffix(reported[i], host+":6379") {
+			t.Errorf("told %q, want %q … %s", reported[i], want[i], host)
 		}
 	}
 }
 
 func TestDriverUsesOnlyClusterPassword(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(1))
 	b.run("alpha", 0)
 	b.say("alpha", 0, is(held, held))
@@ -68,7 +68,7 @@ func TestDriverUsesOnlyClusterPassword(t *testing.T) {
 }
 
 func TestUnresponsiveServerCountsAsRunning(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
 	b.say("alpha", 0, is(silent, silent))
@@ -123,7 +123,7 @@ func TestMembersKeptBeyondReplicaCount(t *testing.T) {
 }
 
 func TestMasterBeyondReplicaCountIsKept(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(3))
 	b.run("alpha", 0, 1, 2)
 	for i := range 3 {
@@ -151,13 +151,13 @@ func TestMasterBeyondReplicaCountIsKept(t *testing.T) {
 	if n := replicas(); n != 2 {
 		t.Errorf("%d members, want 2", n)
 	}
-	if told := b.servers.heard(); !slices.Contains(told, "10.0.0.1: unguard") {
-		t.Errorf("two members would take no writes without each other: told %v", told)
+	if reported := b.servers.heard(); !slices.Contains(reported, "10.0.0.1: unguard") {
+		t.Errorf("two members would take no writes without each other: told %v", reported)
 	}
 }
 
 func TestRestartStopsOnlyDispensableMembers(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
 	b.say("alpha", 0, follows(0), knows(0, 1))
@@ -195,7 +195,7 @@ func TestRestartStopsOnlyDispensableMembers(t *testing.T) {
 }
 
 func TestTagSocketFollowsMark(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.apply("alpha", spec(2))
 	b.run("alpha", 0, 1)
 	marked := func() string {
@@ -238,7 +238,7 @@ func TestTagSocketFollowsMark(t *testing.T) {
 }
 
 func TestLinksFollowThePodsOfTheNode(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	l := newLinks(&b.cfg)
 	mark := func(id wire.FrameDBID, tag string) {
 		cluster, _, _ := id.SplitMember()
@@ -273,7 +273,7 @@ func TestLinksFollowThePodsOfTheNode(t *testing.T) {
 }
 
 func TestSocketsOfDeletedPodsAreRemoved(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	l := newLinks(&b.cfg)
 	dead := sockets.Path(l.dir, "alpha-redis-node-0")
 	listen(t, dead)()
@@ -292,7 +292,7 @@ func TestSocketsOfDeletedPodsAreRemoved(t *testing.T) {
 }
 
 func TestPodsOfAnEarlierSpecificationNeedARestart(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := clusterView{set: setNamed(t, b, "alpha")}
 	s.set.Generation, s.set.Status.ObservedGeneration, s.set.Status.UpdateRevision = 2, 2, "new"
 	for revision, want := range map[string]bool{"old": true, "new": false, "": false} {

@@ -34,7 +34,7 @@ func specWith(t *testing.T, overrides string) wire.ClusterSpec {
 }
 
 func TestOverridesAreAppliedAndRemoved(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	applied := func(overrides string) *appsv1.StatefulSet {
 		t.Helper()
 		s := specWith(t, overrides)
@@ -126,7 +126,7 @@ func FuzzAcceptedOverridesGiveObjects(f *testing.F) {
 }
 
 func TestOutdatedUnboundClaimsAreReplaced(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	claims := b.api.CoreV1().PersistentVolumeClaims(b.cfg.Namespace)
 	for i, c := range []struct{ class, volume string }{{"typo", ""}, {"former", "bound"}, {"", ""}} {
 		p := podNamed(fmt.Sprint("alpha-redis-node-", i), selector("alpha"))

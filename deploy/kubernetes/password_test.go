@@ -16,7 +16,7 @@ import (
 )
 
 func TestAgentsThatStartTogetherShareOnePassword(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	const agents = 8
 	var got [agents]string
 	var starting sync.WaitGroup
@@ -37,7 +37,7 @@ func TestAgentsThatStartTogetherShareOnePassword(t *testing.T) {
 }
 
 func TestPasswordCreationLosesRace(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret, Namespace: b.cfg.Namespace}, Data: map[string][]byte{PasswordKey: []byte("theirs")}}
 	b.fake.PrependReactor("create", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return false, nil, b.fake.Tracker().Add(theirs)
@@ -48,7 +48,7 @@ func TestPasswordCreationLosesRace(t *testing.T) {
 }
 
 func TestUserSecretIsUsed(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret}, Data: map[string][]byte{"passwort": []byte("x")}}
 	secret, err := b.api.CoreV1().Secrets(b.cfg.Namespace).Create(b.ctx, secret, metav1.CreateOptions{})
 	if err != nil {
@@ -67,7 +67,7 @@ func TestUserSecretIsUsed(t *testing.T) {
 }
 
 func TestDeletedSecretIsRestoredFromAgentCopy(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	for _, kept := range []string{"of-before", "another-agents"} {
 		if got, former, err := SharedPassword(b.ctx, b.client, b.cfg.Namespace, kept); err != nil || got != "of-before" || former != "" {
 			t.Errorf("%q, %q, %v", got, former, err)

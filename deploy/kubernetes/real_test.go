@@ -196,11 +196,11 @@ func TestMasterAddressReusedByAnotherCluster(t *testing.T) {
 	replica.seen("redis", servers.redis)
 	replica.start("sh", filepath.Join(replica.dir, startSentinelKey))
 	replica.seen("sentinel", servers.sentinel)
-	for _, told := range []struct {
+	for _, reported := range []struct {
 		*realMember
 		order
 	}{{master, order{promotes: true}}, {replica, order{master: at}}, {replica, order{master: at, sentinel: true}}} {
-		if err := servers.tell(ctx, told.ip, peer, told.order, &s); err != nil {
+		if err := servers.tell(ctx, reported.ip, peer, reported.order, &s); err != nil {
 			t.Fatal(err)
 		}
 	}

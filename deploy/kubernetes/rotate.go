@@ -25,9 +25,9 @@ type passwords struct {
 	log       *slog.Logger
 	secret    cache.SharedIndexInformer // nil: the password is not shared
 
-	mu   sync.Mutex
-	last Passwords // guarded by mu; the last valid content of the Secret
-	told string    // guarded by mu; the last logged problem
+	mu       sync.Mutex
+	last     Passwords // guarded by mu; the last valid content of the Secret
+	reported string    // guarded by mu; the last logged problem
 }
 
 func newPasswords(cfg *Config) *passwords {
@@ -87,10 +87,10 @@ func (p *passwords) tell(err error) {
 	if err != nil {
 		now = err.Error()
 	}
-	if now != "" && now != p.told {
+	if now != "" && now != p.reported {
 		p.log.Warn("the Secret is invalid; keeping the current password", "err", err)
 	}
-	p.told = now
+	p.reported = now
 }
 
 // server identifies a member's Redis or Sentinel.

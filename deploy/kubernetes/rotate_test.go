@@ -19,7 +19,7 @@ import (
 )
 
 // sharing creates the Secret and makes the driver watch it.
-func (b *bed) sharing(data map[string]string) {
+func (b *fixture) sharing(data map[string]string) {
 	b.t.Helper()
 	b.share(data)
 	cfg := b.cfg
@@ -42,7 +42,7 @@ func (b *bed) sharing(data map[string]string) {
 }
 
 // open waits until n watches are open, because the fake loses earlier changes.
-func (b *bed) open(n int32) {
+func (b *fixture) open(n int32) {
 	b.t.Helper()
 	b.eventually("the watches are open", func() error {
 		if got := b.watches.Load(); b.fake != nil && got < n {
@@ -53,7 +53,7 @@ func (b *bed) open(n int32) {
 }
 
 // share writes the Secret.
-func (b *bed) share(data map[string]string) {
+func (b *fixture) share(data map[string]string) {
 	b.t.Helper()
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: PasswordSecret}, StringData: data, Data: map[string][]byte{}}
 	for key, value := range data { // the fake does not move StringData
@@ -70,7 +70,7 @@ func (b *bed) share(data map[string]string) {
 }
 
 // knows waits until the driver accepts exactly these passwords.
-func (b *bed) knows(want ...string) {
+func (b *fixture) knows(want ...string) {
 	b.t.Helper()
 	b.eventually("the passwords are "+strings.Join(want, ", "), func() error {
 		p, err := b.passwords.known()
@@ -84,7 +84,7 @@ func (b *bed) knows(want ...string) {
 // The former password stays valid while it is in the Secret, and the agent's own until the
 // agent restarts.
 func TestPasswordIsRotated(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.sharing(map[string]string{PasswordKey: password})
 	b.knows(password)
 	b.apply("alpha", spec(1))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStuckOutdatedPodsAreReplaced(t *testing.T) {
-	b := newFakeBed(t)
+	b := newFakeFixture(t)
 	b.apply("alpha", spec(3))
 	sets := b.api.AppsV1().StatefulSets(b.cfg.Namespace)
 	set, err := sets.Get(b.ctx, setName("alpha"), metav1.GetOptions{})

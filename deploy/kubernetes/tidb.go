@@ -55,8 +55,8 @@ type TiDB struct {
 	log       *slog.Logger
 	databases databases
 	operator  operator
-	// patience limits the wait for the operator to finish a removal.
-	patience time.Duration
+	// waitLimit limits the wait for the operator to finish a removal.
+	waitLimit time.Duration
 
 	// Canceling ctx stops the watches; running waits for them.
 	ctx     context.Context
@@ -96,7 +96,7 @@ func NewTiDB(cfg TiDBConfig) (*TiDB, error) {
 		return nil, err
 	}
 	t := &TiDB{
-		cfg: cfg, log: cfg.Logger, databases: realDatabases{}, patience: removePatience,
+		cfg: cfg, log: cfg.Logger, databases: realDatabases{}, waitLimit: removeTimeout,
 		watching: map[wire.NodeTag]*tidbWatches{},
 		known:    map[wire.FrameDBID]*tidbCache{},
 	}

@@ -39,9 +39,9 @@ import (
 // of testdata stand in for them.
 const crdsVariable = "FRAMEDB_TEST_TIDB_CRDS"
 
-// tidbBed is a driver, an API server, and a test that stands in for the
+// tidbFixture is a driver, an API server, and a test that stands in for the
 // operator and for TiDB.
-type tidbBed struct {
+type tidbFixture struct {
 	*TiDB
 	t      *testing.T
 	ctx    context.Context
@@ -54,11 +54,11 @@ type tidbBed struct {
 	sql    *scriptedSQL
 }
 
-func newTiDBBed(t *testing.T) *tidbBed {
+func newTiDBBed(t *testing.T) *tidbFixture {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	t.Cleanup(cancel)
-	b := &tidbBed{t: t, ctx: ctx, sql: &scriptedSQL{}}
+	b := &tidbFixture{t: t, ctx: ctx, sql: &scriptedSQL{}}
 	namespace := DefaultStorageNamespace
 	if config := os.Getenv(kubeconfigVariable); config != "" {
 		b.api, b.client, namespace = realAPI(t, ctx, config)
@@ -80,7 +80,7 @@ func newTiDBBed(t *testing.T) *tidbBed {
 }
 
 // fakeAPI is client-go's fake with fields that have owners.
-func (b *tidbBed) fakeAPI() {
+func (b *tidbFixture) fakeAPI() {
 	scheme, lists := runtime.NewScheme(), map[schema.GroupVersionResource]string{}
 	add := func(r schema.GroupVersionResource, kind string) {
 		scheme.AddKnownTypeWithName(r.GroupVersion().WithKind(kind), &unstructured.Unstructured{})
@@ -108,7 +108,7 @@ func (b *tidbBed) fakeAPI() {
 }
 
 // offer has the fake API server know the operator's kinds, or not.
-func (b *tidbBed) offer(kinds bool) {
+func (b *tidbFixture) offer(kinds bool) {
 	list := &metav1.APIResourceList{GroupVersion: operatorAPI.String()}
 	for _, k := range tidbKinds {
 		if k.operators() {
@@ -122,7 +122,7 @@ func (b *tidbBed) offer(kinds bool) {
 	}
 }
 
-func (b *tidbBed) driver(namespace string) *TiDB {
+func (b *tidbFixture) driver(namespace string) *TiDB {
 	b.t.Helper()
 	d, err := NewTiDB(TiDBConfig{
 		TiDBLayout: TiDBLayout{Namespace: namespace}, Client: b.client, Dynamic: b.dyn, Password: password,
@@ -131,13 +131,13 @@ func (b *tidbBed) driver(namespace string) *TiDB {
 		b.t.Fatal(err)
 	}
 	d.databases = b.sql
-	d.patience = 2 * time.Second
+	d.waitLimit = 2 * time.Second
 	b.t.Cleanup(func() { d.Close(context.Background()) })
 	return d
 }
 
 // installCRDs brings the operator's kinds into a real API server, once.
-func (b *tidbBed) installCRDs() {
+func (b *tidbFixture) installCRDs() {
 	b.t.Helper()
 	if o := (operator{api: b.client}); o.check(b.ctx) == nil {
 		return
@@ -180,7 +180,7 @@ func (b *tidbBed) installCRDs() {
 	})
 }
 
-func (b *tidbBed) eventually(what string, f func() error) {
+func (b *tidbFixture) eventually(what string, f func() error) {
 	b.t.Helper()
 	polltest.Until(b.t, what, f)
 }
@@ -191,18 +191,18 @@ func storageSpec(pd, tikv, tidb int) wire.StorageSpec {
 	return s
 }
 
-func (b *tidbBed) apply(id wire.FrameDBID, s wire.StorageSpec) {
+func (b *tidbFixture) apply(id wire.FrameDBID, s wire.StorageSpec) {
 	b.t.Helper()
 	if err := b.ApplyStorage(b.ctx, id, s, deploy.StoragePassword{}); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *tidbBed) objects(k kind) dynamic.ResourceInterface {
+func (b *tidbFixture) objects(k kind) dynamic.ResourceInterface {
 	return b.dyn.Resource(k.resource()).Namespace(b.cfg.Namespace)
 }
 
-func (b *tidbBed) object(id wire.FrameDBID, k kind) *unstructured.Unstructured {
+func (b *tidbFixture) object(id wire.FrameDBID, k kind) *unstructured.Unstructured {
 	b.t.Helper()
 	o, err := b.objects(k).Get(b.ctx, string(id), metav1.GetOptions{})
 	if err != nil {
@@ -212,7 +212,7 @@ func (b *tidbBed) object(id wire.FrameDBID, k kind) *unstructured.Unstructured {
 }
 
 // create makes an object as somebody else does.
-func (b *tidbBed) create(o *unstructured.Unstructured) {
+func (b *tidbFixture) create(o *unstructured.Unstructured) {
 	b.t.Helper()
 	if _, err := b.objects(kind(o.GetKind())).Create(b.ctx, o, metav1.CreateOptions{FieldManager: "kubectl"}); err != nil {
 		b.t.Fatal(err)
@@ -220,7 +220,7 @@ func (b *tidbBed) create(o *unstructured.Unstructured) {
 }
 
 // theirs applies fields of an object as somebody else.
-func (b *tidbBed) theirs(id wire.FrameDBID, k kind, body content) {
+func (b *tidbFixture) theirs(id wire.FrameDBID, k kind, body content) {
 	b.t.Helper()
 	o := &unstructured.Unstructured{Object: body}
 	o.SetAPIVersion(k.apiVersion())
@@ -231,7 +231,7 @@ func (b *tidbBed) theirs(id wire.FrameDBID, k kind, body content) {
 	}
 }
 
-func (b *tidbBed) delete(id wire.FrameDBID, k kind) {
+func (b *tidbFixture) delete(id wire.FrameDBID, k kind) {
 	b.t.Helper()
 	if err := b.objects(k).Delete(b.ctx, string(id), metav1.DeleteOptions{}); err != nil {
 		b.t.Fatal(err)
@@ -239,7 +239,7 @@ func (b *tidbBed) delete(id wire.FrameDBID, k kind) {
 }
 
 // kinds are those of which there is an object under this ID.
-func (b *tidbBed) kinds(id wire.FrameDBID) (all []kind) {
+func (b *tidbFixture) kinds(id wire.FrameDBID) (all []kind) {
 	b.t.Helper()
 	for _, k := range tidbKinds {
 		switch _, err := b.objects(k).Get(b.ctx, string(id), metav1.GetOptions{}); {
@@ -252,8 +252,8 @@ func (b *tidbBed) kinds(id wire.FrameDBID) (all []kind) {
 	return all
 }
 
-// operatorSays writes a status as the operator does.
-func (b *tidbBed) operatorSays(id wire.FrameDBID, k kind, status content) {
+// setOperatorStatus writes a status as the operator does.
+func (b *tidbFixture) setOperatorStatus(id wire.FrameDBID, k kind, status content) {
 	b.t.Helper()
 	o := b.object(id, k)
 	status["observedGeneration"] = o.GetGeneration()
@@ -284,8 +284,8 @@ func condition(kind string, holds bool, message string) content {
 	}
 }
 
-// well is the status of a group of which n servers run, and all are ready.
-func well(n int) content {
+// healthy is the status of a group of which n servers run, and all are ready.
+func healthy(n int) content {
 	return content{
 		"replicas": int64(n), "readyReplicas": int64(n), "updatedReplicas": int64(n), "version": "v8.5.2",
 		"conditions": []any{condition("Ready", true, ""), condition("Synced", true, "")},
@@ -293,16 +293,16 @@ func well(n int) content {
 }
 
 // allWell has the operator say that all is as it is to be.
-func (b *tidbBed) allWell(id wire.FrameDBID, r wire.StorageReplicas) {
+func (b *tidbFixture) allWell(id wire.FrameDBID, r wire.StorageReplicas) {
 	b.t.Helper()
-	b.operatorSays(id, kindCluster, content{"conditions": []any{condition("Available", true, "")}})
-	b.operatorSays(id, kindPD, well(r.PD))
-	b.operatorSays(id, kindTiKV, well(r.TiKV))
-	b.operatorSays(id, kindTiDB, well(r.TiDB))
+	b.setOperatorStatus(id, kindCluster, content{"conditions": []any{condition("Available", true, "")}})
+	b.setOperatorStatus(id, kindPD, healthy(r.PD))
+	b.setOperatorStatus(id, kindTiKV, healthy(r.TiKV))
+	b.setOperatorStatus(id, kindTiDB, healthy(r.TiDB))
 }
 
 // observed waits until the driver sees what is wanted.
-func (b *tidbBed) observed(id wire.FrameDBID, what string, ok func(deploy.Storage) bool) (s deploy.Storage) {
+func (b *tidbFixture) observed(id wire.FrameDBID, what string, ok func(deploy.Storage) bool) (s deploy.Storage) {
 	b.t.Helper()
 	b.eventually(what, func() (err error) {
 		if s, err = b.ObserveStorage(b.ctx, id); err == nil && !ok(s) {
@@ -316,7 +316,7 @@ func (b *tidbBed) observed(id wire.FrameDBID, what string, ok func(deploy.Storag
 func isWell(s deploy.Storage) bool { return s.Exists && s.Reason == "" && !s.NeedsApply && s.Running }
 
 // watching waits until the driver's watches are open.
-func (b *tidbBed) watching() {
+func (b *tidbFixture) watching() {
 	b.t.Helper()
 	b.eventually("the watches are open", func() error {
 		if n := b.open.Load(); int(n) < len(tidbKinds) {
@@ -327,7 +327,7 @@ func (b *tidbBed) watching() {
 }
 
 // requests starts recording requests to the fake API server, except watches.
-func (b *tidbBed) requests() func() []string {
+func (b *tidbFixture) requests() func() []string {
 	begin, asked := len(b.fake.Actions()), len(b.api.(*fake.Clientset).Actions())
 	return func() (all []string) {
 		for _, a := range slices.Concat(b.fake.Actions()[begin:], b.api.(*fake.Clientset).Actions()[asked:]) {

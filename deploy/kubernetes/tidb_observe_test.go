@@ -26,7 +26,7 @@ func seenAs(t *testing.T, change func(map[kind]*unstructured.Unstructured)) depl
 		s.objects[k] = objects[i]
 	}
 	for k, n := range map[kind]int{kindPD: 3, kindTiKV: 3, kindTiDB: 2} {
-		status := well(n)
+		status := healthy(n)
 		status["observedGeneration"] = int64(4)
 		s.objects[k].Object["status"] = status
 		s.objects[k].SetGeneration(4)

@@ -12,10 +12,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The operator stops servers one at a time. removePatience limits how long RemoveStorage
+// The operator stops servers one at a time. removeTimeout limits how long RemoveStorage
 // waits for deleted objects to disappear.
 const (
-	removePatience  = 30 * time.Second
+	removeTimeout   = 30 * time.Second
 	removePollEvery = time.Second
 )
 
@@ -72,8 +72,8 @@ func (t *TiDB) delete(ctx context.Context, id wire.FrameDBID, k kind, uid types.
 
 // ended waits until the objects are gone.
 func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds []kind) error {
-	patience := time.NewTimer(t.patience)
-	defer patience.Stop()
+	waitLimit := time.NewTimer(t.waitLimit)
+	defer waitLimit.Stop()
 	for _, k := range kinds {
 		for s.objects[k] != nil {
 			o, err := t.cfg.Dynamic.Resource(k.resource()).Namespace(t.cfg.Namespace).Get(ctx, string(id), metav1.GetOptions{})
@@ -85,7 +85,7 @@ func (t *TiDB) ended(ctx context.Context, id wire.FrameDBID, s *tidbView, kinds 
 			}
 			select {
 			case <-time.After(removePollEvery):
-			case <-patience.C:
+			case <-waitLimit.C:
 				return wire.Errorf(wire.CodeUnavailable, "its %s is not gone yet: check that TiDB Operator is running, which stops its servers", k)
 			case <-ctx.Done():
 				return ctx.Err()
