@@ -115,7 +115,7 @@ func (a *clusterApply) stays(m *member) bool {
 func (a *clusterApply) observe() error {
 	for _, m := range a.c.members {
 		for _, s := range []server{m.redis(a.Driver), m.sentinel()} {
-			_, runs, err := a.look(a.turn, s)
+			_, runs, err := a.checkServer(a.turn, s)
 			if err != nil {
 				return err
 			}

@@ -251,8 +251,8 @@ func lookUp(path, name string) (string, error) {
 func checkVersion(program string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 45*time.Second) // an overloaded machine needs many seconds
 	defer cancel()
-	said, err := exec.CommandContext(ctx, program, "--version").Output()
-	_, rest, found := strings.Cut(string(said), "v=")
+	output, err := exec.CommandContext(ctx, program, "--version").Output()
+	_, rest, found := strings.Cut(string(output), "v=")
 	if err != nil || !found {
 		return wire.InField("redis_server", wire.Errorf(wire.CodeUnavailable, "%s --version does not print a Redis version: set redis_server to the program", program))
 	}

@@ -76,6 +76,6 @@ func TestSentinelByRedisServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBed(t, func(c *process.Config) { c.RedisSentinel = server })
+	b := newFixture(t, func(c *process.Config) { c.RedisSentinel = server })
 	b.create("alpha", slow(1))
 }

@@ -214,7 +214,7 @@ func (d *Driver) see(name wire.ClusterName) (*cluster, error) {
 }
 
 func (d *Driver) observe(t *turn, c *cluster, s server) (deploy.Process, error) {
-	id, running, err := d.look(t, s)
+	id, running, err := d.checkServer(t, s)
 	if err != nil {
 		return deploy.Process{}, err
 	}
@@ -228,8 +228,8 @@ func (d *Driver) observe(t *turn, c *cluster, s server) (deploy.Process, error) 
 	return p, nil
 }
 
-// look is like find, but also logs and records why a server exited.
-func (d *Driver) look(t *turn, s server) (id identity, running bool, err error) {
+// checkServer is like find, but also logs and records why a server exited.
+func (d *Driver) checkServer(t *turn, s server) (id identity, running bool, err error) {
 	id, running, why, err := d.find(s)
 	if why != "" {
 		d.log.Warn("a server ended", "kind", s.kind, "address", address(s.Endpoint), "why", why, "log", s.log())

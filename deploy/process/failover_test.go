@@ -19,7 +19,7 @@ import (
 )
 
 func TestKilledReplicaComesBackAsReplica(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	pid := b.pid(members[2].Redis)
 	b.kill("alpha", members[2].Redis)
@@ -42,7 +42,7 @@ func TestKilledReplicaComesBackAsReplica(t *testing.T) {
 // TestKilledMasterNeverWipesItsReplicas kills it as soon as it has data, when
 // the Sentinels had no time yet to find the replicas by themselves.
 func TestKilledMasterNeverWipesItsReplicas(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	b.do(members[0].Redis, "SET", "frame", "content")
 	b.hasFrame(members)
@@ -72,7 +72,7 @@ func TestKilledMasterNeverWipesItsReplicas(t *testing.T) {
 }
 
 // hasFrame waits until all members have the key "frame".
-func (b *bed) hasFrame(members []deploy.Member) {
+func (b *fixture) hasFrame(members []deploy.Member) {
 	b.t.Helper()
 	b.eventually(func() error {
 		for _, m := range members {
@@ -86,7 +86,7 @@ func (b *bed) hasFrame(members []deploy.Member) {
 
 // The restarted Sentinels cannot discover the replicas through the dead master.
 func TestMasterAndSentinelsDieTogether(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", spec(3))
 	b.do(members[0].Redis, "SET", "frame", "content")
 	b.hasFrame(members)
@@ -104,7 +104,7 @@ func TestMasterAndSentinelsDieTogether(t *testing.T) {
 }
 
 // killEverything kills all processes of a cluster.
-func (b *bed) killEverything(name wire.ClusterName) {
+func (b *fixture) killEverything(name wire.ClusterName) {
 	b.t.Helper()
 	var all []int
 	for _, pid := range b.pids(name) {
@@ -126,7 +126,7 @@ func (b *bed) killEverything(name wire.ClusterName) {
 }
 
 func TestClusterRecoversAfterAllProcessesDie(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	// Member 1 is master when all die, and is again afterwards.
 	b.do(members[0].Redis, "CONFIG", "SET", "replica-priority", "0")
@@ -162,7 +162,7 @@ func slow(replicas int) wire.ClusterSpec {
 	return s
 }
 
-func (b *bed) failover(name wire.ClusterName, to int) {
+func (b *fixture) failover(name wire.ClusterName, to int) {
 	b.t.Helper()
 	b.eventually(func() error {
 		members := b.observe(name)
@@ -188,7 +188,7 @@ func (b *bed) failover(name wire.ClusterName, to int) {
 }
 
 // epochs are the master's config-epochs as the Sentinels have them.
-func (b *bed) epochs(name wire.ClusterName) []string {
+func (b *fixture) epochs(name wire.ClusterName) []string {
 	b.t.Helper()
 	var epochs []string
 	for _, m := range b.observe(name) {
@@ -201,7 +201,7 @@ func (b *bed) epochs(name wire.ClusterName) []string {
 	return epochs
 }
 
-func (b *bed) sentinelIDs(name wire.ClusterName) map[string]bool {
+func (b *fixture) sentinelIDs(name wire.ClusterName) map[string]bool {
 	b.t.Helper()
 	ids := map[string]bool{}
 	for _, m := range b.observe(name) {
@@ -214,7 +214,7 @@ func (b *bed) sentinelIDs(name wire.ClusterName) map[string]bool {
 }
 
 func TestBackupKeepsFramesWhenEverythingDied(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := slow(3)
 	s.Backup = true
 	members := b.create("alpha", s)
@@ -237,7 +237,7 @@ func TestBackupKeepsFramesWhenEverythingDied(t *testing.T) {
 }
 
 func TestLeavingMasterStaysUntilAnotherIsPromoted(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(2))
 	b.failover("alpha", 1)
 	b.apply("alpha", slow(1))
@@ -257,7 +257,7 @@ func TestLeavingMasterStaysUntilAnotherIsPromoted(t *testing.T) {
 }
 
 func TestMembersAreHeldWhenMasterIsUnknown(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(2))
 	b.killEverything("alpha")
 	for i := range 2 {
@@ -279,7 +279,7 @@ func TestMembersAreHeldWhenMasterIsUnknown(t *testing.T) {
 }
 
 func TestLostSentinelLearnsMasterFromOthers(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	b.do(members[1].Redis, "CONFIG", "SET", "replica-priority", "0")
 	b.failover("alpha", 2)

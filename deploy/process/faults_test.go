@@ -33,7 +33,7 @@ func occupy(t *testing.T, p deploy.Process) net.Listener {
 
 // vacate closes a listener and waits until its port is free. A process that a parallel
 // test has just forked holds the socket until its exec.
-func (b *bed) vacate(l net.Listener) {
+func (b *fixture) vacate(l net.Listener) {
 	l.Close()
 	b.eventually(func() error {
 		conn, err := net.Dial("tcp", l.Addr().String())
@@ -46,7 +46,7 @@ func (b *bed) vacate(l net.Listener) {
 }
 
 func TestPortTakenBeforeStartIsReported(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(2))
 	b.kill("alpha", members[1].Redis)
 	foreign := occupy(t, members[1].Redis)
@@ -67,7 +67,7 @@ func TestPortTakenBeforeStartIsReported(t *testing.T) {
 
 func TestNewMembersSkipTakenPorts(t *testing.T) {
 	var base int
-	b := newBed(t, func(c *process.Config) {
+	b := newFixture(t, func(c *process.Config) {
 		base = occupy(t, deploy.Process{Host: c.Host}).Addr().(*net.TCPAddr).Port
 		c.AnyPort, c.BasePort, c.BaseSentinelPort = false, base, base
 	})
@@ -80,7 +80,7 @@ func TestNewMembersSkipTakenPorts(t *testing.T) {
 // TestForeignProcessGetsNoSignal puts a foreign pid where a server's was: in a
 // pid file of an earlier boot or of an earlier process.
 func TestForeignProcessGetsNoSignal(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(1))
 	b.killEverything("alpha")
 	foreign := exec.CommandContext(b.ctx, "sleep", "100")
@@ -123,7 +123,7 @@ func TestForeignProcessGetsNoSignal(t *testing.T) {
 // TestInterruptedStart: the driver died after the fork, before it could note
 // the pid.
 func TestInterruptedStart(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(2))
 	before := b.pids("alpha")
 	for _, file := range []string{"0/redis.pid", "0/sentinel.pid", "1/redis.pid"} {
@@ -152,7 +152,7 @@ func TestInterruptedStart(t *testing.T) {
 }
 
 func TestInterruptedCreateIsRemovable(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(3))
 	b.killEverything("alpha")
 	// The first Apply wrote only the spec and one member's ports.
@@ -193,7 +193,7 @@ func TestInterruptedCreateIsRemovable(t *testing.T) {
 }
 
 func TestDiskFull(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(1))
 	// Real ENOSPC: the file that is to be written leads to /dev/full.
 	full := func(path string) {
@@ -239,7 +239,7 @@ func brokenRedis(t *testing.T, version, complaint string) string {
 
 func TestServerExitAtStartIsReported(t *testing.T) {
 	broken := brokenRedis(t, "7.0.15", "Fatal: no luck")
-	b := newBed(t, func(c *process.Config) { c.RedisServer = broken })
+	b := newFixture(t, func(c *process.Config) { c.RedisServer = broken })
 	err := b.Apply(b.ctx, "alpha", slow(2))
 	for _, want := range []string{"alpha-redis-node-0", "status 3", "Fatal: no luck", "redis.log"} {
 		if !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), want) {
@@ -257,7 +257,7 @@ func TestServerExitAtStartIsReported(t *testing.T) {
 }
 
 func TestRefusedNamesChangeNothing(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	for _, name := range []wire.ClusterName{"", "../x", "Alpha", wire.ClusterName(strings.Repeat("a", 300))} {
 		_, observed := b.Observe(b.ctx, name)
 		for what, err := range map[string]error{"apply": b.Apply(b.ctx, name, slow(1)), "remove": b.Remove(b.ctx, name), "observe": observed} {
@@ -280,7 +280,7 @@ const envApply = "FRAMEDB_TEST_APPLY"
 // TestDriverKilledAnywhere kills a driver at many points of Apply and Remove. The next
 // driver completes both without duplicating or losing a process.
 func TestDriverKilledAnywhere(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.DieWithParent = false })
+	b := newFixture(t, func(c *process.Config) { c.DieWithParent = false })
 	for i := range 12 {
 		b.killedDuring("apply", time.Duration(i*12)*time.Millisecond)
 		b.open()
@@ -300,7 +300,7 @@ func TestDriverKilledAnywhere(t *testing.T) {
 	}
 }
 
-func (b *bed) killedDuring(what string, after time.Duration) {
+func (b *fixture) killedDuring(what string, after time.Duration) {
 	b.t.Helper()
 	program, err := os.Executable()
 	if err != nil {
@@ -352,7 +352,7 @@ func applyInChild(arguments string) error {
 }
 
 func TestServeTag(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	link := filepath.Join(b.cfg.SocketDir, "Rack_7.b.sock")
 	members := b.create("alpha", slow(2))
 	for _, m := range append(members, members[0]) {

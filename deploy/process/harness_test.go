@@ -37,15 +37,15 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// bed is one directory and the driver that works on it now.
-type bed struct {
+// fixture is one directory and the driver that works on it now.
+type fixture struct {
 	*process.Driver
 	t   *testing.T
 	ctx context.Context
 	cfg process.Config
 }
 
-func newBed(t *testing.T, change ...func(*process.Config)) *bed {
+func newFixture(t *testing.T, change ...func(*process.Config)) *fixture {
 	t.Helper()
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "f")
@@ -53,7 +53,7 @@ func newBed(t *testing.T, change ...func(*process.Config)) *bed {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	b := &bed{t: t, ctx: ctx, cfg: process.Config{
+	b := &fixture{t: t, ctx: ctx, cfg: process.Config{
 		Dir: filepath.Join(dir, "data"), SocketDir: filepath.Join(dir, "s"), Password: password,
 		Node: "node-1", Host: proctest.Loopback(), AnyPort: true, DieWithParent: true,
 	}}
@@ -71,7 +71,7 @@ func newBed(t *testing.T, change ...func(*process.Config)) *bed {
 }
 
 // open replaces the driver, as a restart of the agent does.
-func (b *bed) open() {
+func (b *fixture) open() {
 	b.t.Helper()
 	if b.Driver != nil {
 		if err := b.Close(b.ctx); err != nil {
@@ -85,7 +85,7 @@ func (b *bed) open() {
 	b.Driver = d
 }
 
-func (b *bed) stopAll() {
+func (b *fixture) stopAll() {
 	b.Close(b.ctx)
 	cfg := b.cfg
 	cfg.StopOnClose = true
@@ -105,7 +105,7 @@ func (b *bed) stopAll() {
 	}
 }
 
-func (b *bed) dumpLogs() {
+func (b *fixture) dumpLogs() {
 	if !b.t.Failed() {
 		return
 	}
@@ -119,7 +119,7 @@ func (b *bed) dumpLogs() {
 
 // processes finds the running processes with the bed's directory in their
 // command line, independently of the driver.
-func (b *bed) processes() []int {
+func (b *fixture) processes() []int {
 	var pids []int
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range files {
@@ -145,14 +145,14 @@ func spec(replicas int) wire.ClusterSpec {
 	return s
 }
 
-func (b *bed) apply(name wire.ClusterName, s wire.ClusterSpec) {
+func (b *fixture) apply(name wire.ClusterName, s wire.ClusterSpec) {
 	b.t.Helper()
 	if err := b.Apply(b.ctx, name, s); err != nil {
 		b.t.Fatalf("apply %s: %v", name, err)
 	}
 }
 
-func (b *bed) observe(name wire.ClusterName) []deploy.Member {
+func (b *fixture) observe(name wire.ClusterName) []deploy.Member {
 	b.t.Helper()
 	d, err := b.Observe(b.ctx, name)
 	if err != nil {
@@ -162,7 +162,7 @@ func (b *bed) observe(name wire.ClusterName) []deploy.Member {
 }
 
 // create applies and waits until all replicas are in sync.
-func (b *bed) create(name wire.ClusterName, s wire.ClusterSpec) []deploy.Member {
+func (b *fixture) create(name wire.ClusterName, s wire.ClusterSpec) []deploy.Member {
 	b.t.Helper()
 	b.apply(name, s)
 	b.synced(name, s.Replicas)
@@ -170,7 +170,7 @@ func (b *bed) create(name wire.ClusterName, s wire.ClusterSpec) []deploy.Member 
 }
 
 // synced waits until one master has all the others as its online replicas.
-func (b *bed) synced(name wire.ClusterName, replicas int) deploy.Member {
+func (b *fixture) synced(name wire.ClusterName, replicas int) deploy.Member {
 	b.t.Helper()
 	var master deploy.Member
 	b.eventually(func() error {
@@ -206,7 +206,7 @@ func (b *bed) synced(name wire.ClusterName, replicas int) deploy.Member {
 }
 
 // eventually polls until check returns nil, for at most a minute.
-func (b *bed) eventually(check func() error) {
+func (b *fixture) eventually(check func() error) {
 	b.t.Helper()
 	polltest.Until(b.t, "waiting", check)
 }
@@ -220,13 +220,13 @@ func client(e deploy.Process, password string) *redis.Client {
 	})
 }
 
-func (b *bed) ask(e deploy.Process, args ...any) (string, error) {
+func (b *fixture) ask(e deploy.Process, args ...any) (string, error) {
 	c := client(e, password)
 	defer c.Close()
 	return c.Do(b.ctx, args...).Text()
 }
 
-func (b *bed) do(e deploy.Process, args ...any) string {
+func (b *fixture) do(e deploy.Process, args ...any) string {
 	b.t.Helper()
 	answer, err := b.ask(e, args...)
 	if err != nil {
@@ -236,7 +236,7 @@ func (b *bed) do(e deploy.Process, args ...any) string {
 }
 
 // pid asks the server itself.
-func (b *bed) pid(e deploy.Process) int {
+func (b *fixture) pid(e deploy.Process) int {
 	b.t.Helper()
 	_, rest, _ := strings.Cut(b.do(e, "INFO", "server"), "process_id:")
 	line, _, _ := strings.Cut(rest, "\r\n")
@@ -247,7 +247,7 @@ func (b *bed) pid(e deploy.Process) int {
 	return pid
 }
 
-func (b *bed) pids(name wire.ClusterName) map[string]int {
+func (b *fixture) pids(name wire.ClusterName) map[string]int {
 	b.t.Helper()
 	pids := map[string]int{}
 	for _, m := range b.observe(name) {
@@ -258,7 +258,7 @@ func (b *bed) pids(name wire.ClusterName) map[string]int {
 }
 
 // kill is kill -9, and waits until the driver sees it.
-func (b *bed) kill(name wire.ClusterName, processes ...deploy.Process) {
+func (b *fixture) kill(name wire.ClusterName, processes ...deploy.Process) {
 	b.t.Helper()
 	for _, p := range processes {
 		if err := syscall.Kill(b.pid(p), syscall.SIGKILL); err != nil {
@@ -278,7 +278,7 @@ func (b *bed) kill(name wire.ClusterName, processes ...deploy.Process) {
 }
 
 // sentinelMaster is the address that the Sentinel of a member names.
-func (b *bed) sentinelMaster(ordinal int) []any {
+func (b *fixture) sentinelMaster(ordinal int) []any {
 	b.t.Helper()
 	c := client(b.observe("alpha")[ordinal].Sentinel, password)
 	defer c.Close()

@@ -19,7 +19,7 @@ import (
 )
 
 // lose removes what matches the patterns, below the directory of all clusters.
-func (b *bed) lose(patterns ...string) {
+func (b *fixture) lose(patterns ...string) {
 	b.t.Helper()
 	for _, pattern := range patterns {
 		paths, err := filepath.Glob(filepath.Join(b.cfg.Dir, pattern))
@@ -34,7 +34,7 @@ func (b *bed) lose(patterns ...string) {
 }
 
 // found checks that the driver sees all members running and reports lost files.
-func (b *bed) found(name wire.ClusterName, pids map[string]int) {
+func (b *fixture) found(name wire.ClusterName, pids map[string]int) {
 	b.t.Helper()
 	d, err := b.Observe(b.ctx, name)
 	if err != nil || !d.Exists || !d.FilesLost {
@@ -46,7 +46,7 @@ func (b *bed) found(name wire.ClusterName, pids map[string]int) {
 }
 
 // restored checks that Apply restores the files without restarting a process.
-func (b *bed) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[string]int) {
+func (b *fixture) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[string]int) {
 	b.t.Helper()
 	b.apply(name, s)
 	b.open()
@@ -63,7 +63,7 @@ func (b *bed) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[strin
 }
 
 func TestMasterWithoutItsDirectoryIsFoundAgain(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", spec(3))
 	b.do(members[0].Redis, "SET", "frame", "content")
 	b.hasFrame(members)
@@ -85,7 +85,7 @@ func TestMasterWithoutItsDirectoryIsFoundAgain(t *testing.T) {
 }
 
 func TestClusterWithoutItsDirectoryIsFoundAgain(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", spec(3))
 	pids := b.pids("alpha")
 	b.lose("alpha")
@@ -104,7 +104,7 @@ func TestClusterWithoutItsDirectoryIsFoundAgain(t *testing.T) {
 // TestLostDirectoryOfADeadMaster: with the member's directory its address is
 // gone, which its Sentinel still names.
 func TestLostDirectoryOfADeadMaster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	m := b.create("alpha", slow(1))[0]
 	b.kill("alpha", m.Redis)
 	b.lose("alpha/0")
@@ -118,7 +118,7 @@ func TestLostDirectoryOfADeadMaster(t *testing.T) {
 // TestEmptyMemberDoesNotStartBeforeDataOnDisk: the master that the Sentinels
 // name has lost all, the other member has its append-only file.
 func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := slow(2)
 	s.Backup = true
 	members := b.create("alpha", s)
@@ -136,7 +136,7 @@ func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
 
 // TestLostFilesOfTheCluster loses each cluster-wide file while member 0 is not the master.
 func TestLostFilesOfTheCluster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := slow(3)
 	s.Backup = true
 	b.create("alpha", s)
@@ -174,7 +174,7 @@ func TestLostFilesOfTheCluster(t *testing.T) {
 // Remove stops a second server that uses the member's file, but not a program that only
 // reads it.
 func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(1))
 	conf := filepath.Join(b.cfg.Dir, "alpha", "0", "redis.conf")
 	l := occupy(t, deploy.Process{Host: b.cfg.Host})
@@ -206,7 +206,7 @@ func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
 }
 
 func TestLostSocketIsRestoredByRestart(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(2))
 	b.do(members[0].Redis, "SET", "frame", "content")
 	b.hasFrame(members)
@@ -253,7 +253,7 @@ func TestLostSocketIsRestoredByRestart(t *testing.T) {
 }
 
 func TestReplicaIsNotRestartedWithoutMaster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(2))
 	b.kill("alpha", members[0].Redis)
 	pid := b.pid(members[1].Redis)
@@ -270,7 +270,7 @@ func TestReplicaIsNotRestartedWithoutMaster(t *testing.T) {
 }
 
 func TestLostBackupIsRestoredByRestart(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := slow(2)
 	s.Backup = true
 	members := b.create("alpha", s)
@@ -292,7 +292,7 @@ func TestLostBackupIsRestoredByRestart(t *testing.T) {
 }
 
 // emptySentinels stops all Sentinels and deletes their state.
-func (b *bed) emptySentinels(members []deploy.Member, also ...deploy.Process) {
+func (b *fixture) emptySentinels(members []deploy.Member, also ...deploy.Process) {
 	b.t.Helper()
 	for _, m := range members {
 		also = append(also, m.Sentinel)
@@ -306,7 +306,7 @@ func (b *bed) emptySentinels(members []deploy.Member, also ...deploy.Process) {
 }
 
 func TestSentinelsLearnMasterFromMembers(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", spec(3))
 	b.failover("alpha", 2)
 	members := b.observe("alpha")
@@ -338,7 +338,7 @@ func TestSentinelsLearnMasterFromMembers(t *testing.T) {
 }
 
 func TestMasterIsUnknownWhenMembersDisagree(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	b.emptySentinels(members)
 	b.do(members[1].Redis, "REPLICAOF", "NO", "ONE")

@@ -18,7 +18,7 @@ func inOddDirs(c *process.Config) {
 // TestStorageInOddDirectory: a persistent instance starts, and starts again,
 // wherever its files are.
 func TestStorageInOddDirectory(t *testing.T) {
-	b := newBed(t, inOddDirs)
+	b := newFixture(t, inOddDirs)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
 	server := login(seen, "first")
 	server.Socket = seen.Socket
@@ -33,7 +33,7 @@ func TestStorageInOddDirectory(t *testing.T) {
 
 // TestClusterInOddDirectory: Redis and Sentinel start, and are found again.
 func TestClusterInOddDirectory(t *testing.T) {
-	b := newBed(t, inOddDirs)
+	b := newFixture(t, inOddDirs)
 	s := slow(2)
 	s.Backup = true
 	members := b.create("alpha", s)

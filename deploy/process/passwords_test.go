@@ -15,7 +15,7 @@ import (
 )
 
 // reopen restarts the driver with other passwords and applies them to cluster alpha.
-func (b *bed) reopen(replicas int, own string, others redisacl.Passwords) {
+func (b *fixture) reopen(replicas int, own string, others redisacl.Passwords) {
 	b.t.Helper()
 	b.cfg.Password, b.cfg.Passwords = own, func() redisacl.Passwords { return others }
 	b.open()
@@ -24,7 +24,7 @@ func (b *bed) reopen(replicas int, own string, others redisacl.Passwords) {
 	b.wantOutdated(false)
 }
 
-func (b *bed) wantOutdated(want bool) {
+func (b *fixture) wantOutdated(want bool) {
 	b.t.Helper()
 	if d, err := b.Observe(b.ctx, "alpha"); err != nil || d.FilesLost != want {
 		b.t.Fatalf("needs an Apply: %v, want %v (%v)", d.FilesLost, want, err)
@@ -32,7 +32,7 @@ func (b *bed) wantOutdated(want bool) {
 }
 
 // wantCode logs in and runs commands. Each must fail with code, or succeed if code is empty.
-func (b *bed) wantCode(code string, at deploy.Process, login string, commands ...string) {
+func (b *fixture) wantCode(code string, at deploy.Process, login string, commands ...string) {
 	b.t.Helper()
 	c := client(at, "")
 	defer c.Close()
@@ -55,7 +55,7 @@ func (b *bed) wantCode(code string, at deploy.Process, login string, commands ..
 }
 
 func TestApplicationUserIsLimitedToData(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	m := b.create("alpha", slow(1))[0]
 	const app = "framedb-app first"
 	check := func() {
@@ -85,7 +85,7 @@ func TestApplicationUserIsLimitedToData(t *testing.T) {
 }
 
 func TestFormerPasswordRecoversFromMissedChange(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	m := b.create("alpha", slow(1))[0]
 	b.cfg.Password = "new"
 	b.cfg.Passwords = func() redisacl.Passwords { return redisacl.Passwords{App: []string{"first"}} }
@@ -102,7 +102,7 @@ func TestFormerPasswordRecoversFromMissedChange(t *testing.T) {
 }
 
 func TestServersReachEachOtherAfterAPasswordChange(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.Password = "old" })
+	b := newFixture(t, func(c *process.Config) { c.Password = "old" })
 	b.apply("alpha", slow(2))
 	b.reopen(2, password, redisacl.Passwords{Admin: []string{"old"}})
 	b.do(b.synced("alpha", 2).Redis, "SET", "frame", "content")

@@ -8,11 +8,11 @@ import (
 )
 
 func TestPortTakenByAnotherAgentsDatabase(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	port := b.applyStorage(disk, storageSpec(), secret("first")).Port
 	b.killStorage(disk)
 
-	other := &bed{t: t, ctx: b.ctx, cfg: b.cfg}
+	other := &fixture{t: t, ctx: b.ctx, cfg: b.cfg}
 	dir := filepath.Join(filepath.Dir(b.cfg.Dir), "o")
 	other.cfg.Dir, other.cfg.SocketDir = filepath.Join(dir, "data"), filepath.Join(dir, "s")
 	other.cfg.AnyPort, other.cfg.BaseStoragePort = false, port

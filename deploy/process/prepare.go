@@ -63,7 +63,7 @@ func (a *clusterApply) restore(m *member) error {
 		}
 	}
 	for _, s := range []server{m.redis(a.Driver), m.sentinel()} {
-		id, running, err := a.look(a.turn, s)
+		id, running, err := a.checkServer(a.turn, s)
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ import (
 )
 
 func TestCreateThenRemove(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	if d, err := b.Observe(b.ctx, "alpha"); err != nil || d.Exists {
 		t.Fatalf("before: %+v, %v", d, err)
 	}
@@ -66,7 +66,7 @@ func TestCreateThenRemove(t *testing.T) {
 }
 
 func TestServersAreSetUpAsAsked(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := spec(2)
 	s.MaxMemory, s.MaxMemoryPolicy, s.ParallelSyncs = 64<<20, "allkeys-lru", 2
 	members := b.create("alpha", s)
@@ -90,18 +90,18 @@ func TestServersAreSetUpAsAsked(t *testing.T) {
 		sentinel := client(m.Sentinel, password)
 		defer sentinel.Close()
 		// SENTINEL answers in RESP2 with a flat list of names and values.
-		said := fmt.Sprint(sentinel.Do(b.ctx, "SENTINEL", "MASTER", "mymaster").Val())
+		output := fmt.Sprint(sentinel.Do(b.ctx, "SENTINEL", "MASTER", "mymaster").Val())
 		for _, want := range []string{"num-slaves 1", "num-other-sentinels 1", "quorum 2", "down-after-milliseconds 1500",
 			"failover-timeout 3000", "parallel-syncs 2", fmt.Sprintf("port %d", members[0].Redis.Port)} {
-			if !strings.Contains(said, want) {
-				t.Errorf("the Sentinel of %s says %s, want %s", m.ID, said, want)
+			if !strings.Contains(output, want) {
+				t.Errorf("the Sentinel of %s says %s, want %s", m.ID, output, want)
 			}
 		}
 	}
 }
 
 func TestServersRequirePassword(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	m := b.create("alpha", spec(1))[0]
 	for _, p := range []struct {
 		name string
@@ -119,7 +119,7 @@ func TestServersRequirePassword(t *testing.T) {
 	}
 	for _, pid := range b.processes() {
 		for _, of := range []string{"cmdline", "environ"} {
-			if said, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, of)); err != nil || bytes.Contains(said, []byte(password)) {
+			if output, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, of)); err != nil || bytes.Contains(output, []byte(password)) {
 				t.Errorf("%s of process %d tells the password, or %v", of, pid, err)
 			}
 		}
@@ -135,7 +135,7 @@ func TestServersRequirePassword(t *testing.T) {
 }
 
 func TestNextDriverTakesOver(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", spec(3))
 	before := b.pids("alpha")
 	b.open()
@@ -149,7 +149,7 @@ func TestNextDriverTakesOver(t *testing.T) {
 }
 
 func TestScale(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", slow(1))
 	pid := b.pids("alpha")["alpha-redis-node-0"]
 	b.create("alpha", slow(3))
@@ -169,7 +169,7 @@ func TestScale(t *testing.T) {
 }
 
 func TestClustersMadeAtOnceDoNotCollide(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.AnyPort, c.BasePort, c.BaseSentinelPort = false, 9000, 9000 })
+	b := newFixture(t, func(c *process.Config) { c.AnyPort, c.BasePort, c.BaseSentinelPort = false, 9000, 9000 })
 	names := []wire.ClusterName{"a", "b", "c", "d"}
 	var all sync.WaitGroup
 	for _, name := range names {
@@ -199,7 +199,7 @@ func TestClustersMadeAtOnceDoNotCollide(t *testing.T) {
 }
 
 func TestStopOnClose(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.StopOnClose = true })
+	b := newFixture(t, func(c *process.Config) { c.StopOnClose = true })
 	members := b.create("alpha", slow(3))
 	// A hung server does not hold up the end: it has a grace of 5 s.
 	if err := syscall.Kill(b.pid(members[1].Redis), syscall.SIGSTOP); err != nil {
@@ -221,7 +221,7 @@ func TestStopOnClose(t *testing.T) {
 }
 
 func TestLockWaitEndsWithContext(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(1))
 	if err := syscall.Kill(b.pid(members[0].Redis), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 )
 
 // savedIn reports whether a key is in the one file that was saved in dir.
-func (b *bed) savedIn(dir, key string) bool {
+func (b *fixture) savedIn(dir, key string) bool {
 	b.t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*", "dump.rdb"))
 	if err != nil || len(files) != 1 {
@@ -23,7 +23,7 @@ func (b *bed) savedIn(dir, key string) bool {
 
 // A cluster that is set aside stops, and its data stays on disk.
 func TestQuarantineKeepsData(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(3))
 	b.do(members[0].Redis, "SET", "cam-1?0?0__1__1x1", "frame")
 	dir, err := b.SetAside(b.ctx, "alpha")
@@ -47,7 +47,7 @@ func TestQuarantineKeepsData(t *testing.T) {
 }
 
 func TestQuarantineKeepsNothingOfEmptyCluster(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	b.create("alpha", spec(2))
 	for range 2 {
 		if dir, err := b.SetAside(b.ctx, "alpha"); err != nil || dir != "" {
@@ -61,7 +61,7 @@ func TestQuarantineKeepsNothingOfEmptyCluster(t *testing.T) {
 
 // A member that cannot save, as on a full disk, keeps running with its data.
 func TestQuarantineLeavesMemberThatCannotSaveRunning(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	m := b.create("alpha", spec(1))[0]
 	b.do(m.Redis, "SET", "k", "v")
 	inTheWay := filepath.Join(b.cfg.Dir, "alpha", "0", "dump.rdb", "x")

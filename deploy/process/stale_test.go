@@ -11,7 +11,7 @@ import (
 // A replica that starts while its master is frozen answers with a retryable error until it
 // has synced.
 func TestEmptyReplicaReportsNoFrameAsMissing(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	members := b.create("alpha", slow(2))
 	master, replica := members[0].Redis, members[1].Redis
 	b.do(master, "SET", "frame", "kept")
@@ -42,7 +42,7 @@ func TestEmptyReplicaReportsNoFrameAsMissing(t *testing.T) {
 // The master must start again from its backup. If it waited, Sentinel would
 // promote the empty replica, and the master would copy from that.
 func TestMasterKeepsBackupIfKilledBeforeFirstSync(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := spec(1)
 	s.Backup, s.DownAfter = true, 3_600_000
 	master := b.create("alpha", s)[0].Redis

@@ -30,7 +30,7 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 		return deploy.Storage{}, err
 	}
 	srv := s.server()
-	_, running, err := d.look(t, srv)
+	_, running, err := d.checkServer(t, srv)
 	if err != nil {
 		return deploy.Storage{}, err
 	}

@@ -116,7 +116,7 @@ func (a *storageApply) ensureServer(ctx context.Context) error {
 		return err
 	}
 	srv := a.server()
-	id, running, err := a.look(a.turn, srv)
+	id, running, err := a.checkServer(a.turn, srv)
 	if err != nil {
 		return err
 	}

@@ -89,14 +89,14 @@ echo "Release Version: v8.4.0"
 
 func TestLastErrorOfTiDB(t *testing.T) {
 	t.Parallel()
-	for said, want := range map[string]string{
+	for output, want := range map[string]string{
 		`[2026/12/01 12:01:46.138 +00:00] [FATAL] [terror.go:309] ["unexpected error"] [error="toml: line 4 (last key \"a.b\"): incompatible types"] [stack="x\n\ty.go:1"] [stack="x"]` + "\n": `toml: line 4 (last key "a.b"): incompatible types`,
 		"[2026/12/01 12:01:46.138 +00:00] [FATAL] [main.go:1] [x] [error=broken] [stack=x]\nexit\n":                                                                                            "broken",
 		"[2026/12/01 12:01:46.138 +00:00] [WARN] [main.go:1] [x] [error=no]\ninvalid config x\n":                                                                                               "invalid config x",
 		"panic: unsupported runtime\n\ngoroutine 1:\n\thack.go:41 +0xf\n":                                                                                                                      "panic: unsupported runtime",
 		"": "",
 	} {
-		if got := lastErrorOfTiDB(said); got != want {
+		if got := lastErrorOfTiDB(output); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -184,12 +184,12 @@ func TestStorageCommandLines(t *testing.T) {
 
 func TestLastErrorOfMariaDB(t *testing.T) {
 	t.Parallel()
-	for said, want := range map[string]string{
+	for output, want := range map[string]string{
 		"2026-11-30 19:33:06 0 [Note] x\n2026-11-30 19:33:06 0 [ERROR] /usr/sbin/mariadbd: unknown variable 'foo=1'\n2026-11-30 19:33:06 0 [ERROR] Aborting\n": "/usr/sbin/mariadbd: unknown variable 'foo=1'",
 		"ERROR: 1064  You have an error\n2026-11-30 19:33:06 0 [ERROR] Aborting\n":                                                                             "ERROR: 1064  You have an error",
 		"something else": "something else",
 	} {
-		if got := lastErrorOf(said); got != want {
+		if got := lastErrorOf(output); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

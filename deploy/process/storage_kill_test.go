@@ -19,7 +19,7 @@ import (
 // TestStorageDriverKilledAnywhere kills the program of a driver at many moments
 // of an ApplyStorage and of a RemoveStorage.
 func TestStorageDriverKilledAnywhere(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.DieWithParent = false })
+	b := newFixture(t, func(c *process.Config) { c.DieWithParent = false })
 	for i := range 8 {
 		after := time.Duration(i) * 300 * time.Millisecond
 		b.killedDuring("apply storage", after)
@@ -44,7 +44,7 @@ func TestStorageDriverKilledAnywhere(t *testing.T) {
 // TestStorageLosesNothing kills the database at many points, including right after its
 // first start.
 func TestStorageLosesNothing(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	var kept []objects.Key
 	for i := 0; i < 10 || len(kept) == 0; i++ {
 		server := login(b.applyStorage(disk, storageSpec(), secret("first")), "first")

@@ -153,14 +153,14 @@ func (m mariadb) check(ctx context.Context, s *storage, conf []byte) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, m.path, "--defaults-file="+file, "--datadir="+aside, "--tmpdir="+aside, "--help", "--verbose")
-	said, err := m.run(cmd)
+	output, err := m.run(cmd)
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if diskIsFull(said) {
+	if diskIsFull(output) {
 		return fileError(file, syscall.ENOSPC)
 	}
-	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "MariaDB refuses the parameters: %s", lastErrorOf(said)))
+	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "MariaDB refuses the parameters: %s", lastErrorOf(output)))
 }
 
 // create runs MariaDB's bootstrap, which creates the system tables and exits. The only
@@ -176,20 +176,20 @@ func (m mariadb) create(ctx context.Context, s *storage, _ []byte, dir string) e
 	}
 	cmd := exec.CommandContext(ctx, m.path, args...)
 	cmd.Stdin = io.MultiReader(strings.NewReader("CREATE DATABASE IF NOT EXISTS mysql;\nUSE mysql;\nSET @auth_root_socket=NULL;\n"), bytes.NewReader(script))
-	said, err := m.run(cmd)
+	output, err := m.run(cmd)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case diskIsFull(said):
+	case diskIsFull(output):
 		return fileError(dir, syscall.ENOSPC)
 	}
-	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", m.path, err, lastErrorOf(said))
+	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", m.path, err, lastErrorOf(output))
 }
 
 // run runs a helper program and returns its standard error.
-func (m mariadb) run(cmd *exec.Cmd) (said string, err error) {
+func (m mariadb) run(cmd *exec.Cmd) (output string, err error) {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	err = runHelper(cmd)
@@ -224,15 +224,15 @@ func (m mariadb) systemTables() ([]byte, error) {
 
 var noSpace = regexp.MustCompile(`(?i)no space left on device|errcode: 28\b|errno: ?28\b|OS error 28\b|error number 28\b|failed with error 28\b`)
 
-func diskIsFull(said string) bool { return noSpace.MatchString(said) }
+func diskIsFull(output string) bool { return noSpace.MatchString(output) }
 
 // mariadbPrefix matches the start of an error line, such as "2026-11-30 19:33:06 0 [ERROR]
 // ".
 var mariadbPrefix = regexp.MustCompile(`^[-0-9]+ +[:0-9]+ +\d+ \[ERROR\] `)
 
 // lastErrorOf returns the last error line in MariaDB's output.
-func lastErrorOf(said string) string {
-	lines := strings.Split(strings.TrimSpace(said), "\n")
+func lastErrorOf(output string) string {
+	lines := strings.Split(strings.TrimSpace(output), "\n")
 	for _, line := range slices.Backward(lines) {
 		text := mariadbPrefix.ReplaceAllString(line, "")
 		if text != line && !strings.HasSuffix(text, "Aborting") || strings.HasPrefix(line, "ERROR:") {
@@ -252,11 +252,11 @@ func (s server) lastLoggedError() string {
 	default:
 		return lastLine(s.log())
 	}
-	said, err := tail(s.log(), 16<<10)
+	output, err := tail(s.log(), 16<<10)
 	if err != nil {
 		return "see " + s.log()
 	}
-	return fmt.Sprintf("%q (%s)", lastError(said), s.log())
+	return fmt.Sprintf("%q (%s)", lastError(output), s.log())
 }
 
 func tail(path string, n int64) (string, error) {

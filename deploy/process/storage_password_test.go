@@ -13,13 +13,13 @@ import (
 
 // The former password works until it is removed, and the new one as soon as it is set.
 func TestStoragePasswordChangesUnderLoad(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
 	b.put(login(seen, "first"), "k", "v")
 	pid := b.storagePID(disk)
 
 	var logins sync.RWMutex // held for reading during a login
-	told := "first"         // the password that applications have; guarded by logins
+	reported := "first"     // the password that applications have; guarded by logins
 	var connected atomic.Int64
 	stop := make(chan struct{})
 	var all sync.WaitGroup
@@ -32,7 +32,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 				default:
 				}
 				logins.RLock()
-				server := login(seen, told)
+				server := login(seen, reported)
 				_, err := server.Ask(b.ctx)
 				logins.RUnlock()
 				if err != nil {
@@ -57,7 +57,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 	b.applyStorage(disk, storageSpec(), deploy.StoragePassword{Password: "second's 'quotes\\", Former: "first", Changing: true})
 	more()
 	logins.Lock()
-	told = "second's 'quotes\\"
+	reported = "second's 'quotes\\"
 	logins.Unlock()
 	more()
 	b.applyStorage(disk, storageSpec(), secret("second's 'quotes\\"))
@@ -75,7 +75,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 
 // Apply sets the password, whichever one the database has and whether or not it runs.
 func TestStoragePasswordIsReconciled(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
 	b.put(login(seen, "first"), "k", "v")
 	takes := func(p string) {

@@ -35,7 +35,7 @@ func secret(password string) deploy.StoragePassword {
 	return deploy.StoragePassword{Password: password}
 }
 
-func (b *bed) applyStorage(id wire.FrameDBID, s wire.StorageSpec, p deploy.StoragePassword) deploy.Storage {
+func (b *fixture) applyStorage(id wire.FrameDBID, s wire.StorageSpec, p deploy.StoragePassword) deploy.Storage {
 	b.t.Helper()
 	if err := b.ApplyStorage(b.ctx, id, s, p); err != nil {
 		b.t.Fatalf("apply %s: %v", id, err)
@@ -47,7 +47,7 @@ func (b *bed) applyStorage(id wire.FrameDBID, s wire.StorageSpec, p deploy.Stora
 	return seen
 }
 
-func (b *bed) observeStorage(id wire.FrameDBID) deploy.Storage {
+func (b *fixture) observeStorage(id wire.FrameDBID) deploy.Storage {
 	b.t.Helper()
 	seen, err := b.ObserveStorage(b.ctx, id)
 	if err != nil {
@@ -63,7 +63,7 @@ func login(seen deploy.Storage, password string) sqlstore.Server {
 	}
 }
 
-func (b *bed) store(s sqlstore.Server) *objects.Store {
+func (b *fixture) store(s sqlstore.Server) *objects.Store {
 	b.t.Helper()
 	backend, err := sqlstore.OpenServer(b.ctx, s, sqlstore.Config{PoolSize: 2})
 	if err != nil {
@@ -73,14 +73,14 @@ func (b *bed) store(s sqlstore.Server) *objects.Store {
 	return objects.New(backend)
 }
 
-func (b *bed) put(s sqlstore.Server, key objects.Key, value string) {
+func (b *fixture) put(s sqlstore.Server, key objects.Key, value string) {
 	b.t.Helper()
 	if _, err := b.store(s).Put(b.ctx, key, strings.NewReader(value), objects.PutOptions{}); err != nil {
 		b.t.Fatalf("put %s: %v", key, err)
 	}
 }
 
-func (b *bed) expect(s sqlstore.Server, key objects.Key, value string) {
+func (b *fixture) expect(s sqlstore.Server, key objects.Key, value string) {
 	b.t.Helper()
 	r, err := b.store(s).Get(b.ctx, key, objects.GetOptions{})
 	if err != nil {
@@ -93,7 +93,7 @@ func (b *bed) expect(s sqlstore.Server, key objects.Key, value string) {
 }
 
 // storagePID finds the server in the process table.
-func (b *bed) storagePID(id wire.FrameDBID) int {
+func (b *fixture) storagePID(id wire.FrameDBID) int {
 	b.t.Helper()
 	for _, pid := range b.processes() {
 		cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -106,7 +106,7 @@ func (b *bed) storagePID(id wire.FrameDBID) int {
 }
 
 // killStorage is kill -9, and waits until the driver sees it.
-func (b *bed) killStorage(id wire.FrameDBID) {
+func (b *fixture) killStorage(id wire.FrameDBID) {
 	b.t.Helper()
 	if err := syscall.Kill(b.storagePID(id), syscall.SIGKILL); err != nil {
 		b.t.Fatal(err)
@@ -120,7 +120,7 @@ func (b *bed) killStorage(id wire.FrameDBID) {
 }
 
 func TestStorageLifecycle(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	if seen := b.observeStorage(disk); seen.Exists {
 		t.Fatalf("before it was made it is %+v", seen)
 	}
@@ -171,7 +171,7 @@ func TestStorageLifecycle(t *testing.T) {
 }
 
 func TestTwoStoragesAtOnce(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	done := make(chan error, 2)
 	for _, id := range []wire.FrameDBID{"one", "two"} {
 		go func() { done <- b.ApplyStorage(b.ctx, id, storageSpec(), secret("of-"+string(id))) }()
@@ -191,7 +191,7 @@ func TestTwoStoragesAtOnce(t *testing.T) {
 }
 
 func TestStoragePortTaken(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	seen := b.applyStorage(disk, storageSpec(), secret("first"))
 	b.put(login(seen, "first"), "k", "v")
 	b.killStorage(disk)
@@ -214,7 +214,7 @@ func TestStoragePortTaken(t *testing.T) {
 
 // Parameters that the server rejects are reported and change nothing.
 func TestStorageParameters(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	s := storageSpec()
 	s.Parameters.TiDB = []byte(`{"max_connections": 33, "sql-mode": "ANSI_QUOTES"}`)
 	seen := b.applyStorage(disk, s, secret("first"))
@@ -247,7 +247,7 @@ func TestStorageParameters(t *testing.T) {
 }
 
 func TestStorageDataIsNeverRecreated(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	server := login(b.applyStorage(disk, storageSpec(), secret("first")), "first")
 	b.put(server, "k", "v")
 	b.killStorage(disk)
@@ -267,7 +267,7 @@ func TestStorageDataIsNeverRecreated(t *testing.T) {
 }
 
 func TestStorageDiskFull(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	dir := filepath.Join(b.cfg.Dir, ".storage", "disk-1")
 	full := func(name string) {
 		t.Helper()
@@ -289,7 +289,7 @@ func TestStorageDiskFull(t *testing.T) {
 }
 
 func TestStorageWithoutDatabaseProgram(t *testing.T) {
-	b := newBed(t, func(c *process.Config) { c.MariaDB = "/nowhere/mariadbd" })
+	b := newFixture(t, func(c *process.Config) { c.MariaDB = "/nowhere/mariadbd" })
 	err := b.ApplyStorage(b.ctx, disk, storageSpec(), secret("first"))
 	if !errors.Is(err, wire.ErrUnavailable) || wire.AsError(err).Field != "mariadbd" || !strings.Contains(err.Error(), "apt-get install mariadb-server-core") {
 		t.Errorf("without a program: %v", err)
@@ -303,7 +303,7 @@ func TestStorageWithoutDatabaseProgram(t *testing.T) {
 }
 
 func TestRefusedStorageChangesNothing(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	external := storageSpec()
 	external.External = &wire.ExternalStorage{Address: "db:3306"}
 	external.ApplyDefaults()

@@ -67,18 +67,18 @@ func (t tidb) check(ctx context.Context, s *storage, conf []byte) error {
 		return err
 	}
 	defer os.Remove(file)
-	var said bytes.Buffer
+	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, t.path, "--config="+file, "--config-strict", "-V")
-	cmd.Stdout, cmd.Stderr = &said, &said
+	cmd.Stdout, cmd.Stderr = &output, &output
 	err := runHelper(cmd)
 	var exit *exec.ExitError
 	if ctx.Err() != nil || !errors.As(err, &exit) || !exit.Exited() {
 		return ctx.Err()
 	}
-	if crash := tidbCrash.FindString(said.String()); crash != "" {
+	if crash := tidbCrash.FindString(output.String()); crash != "" {
 		return wire.Errorf(wire.CodeInvalidArgument, "%s crashed at the start (%s): check that this build runs on the machine, or name another one in tidb_server", t.path, crash)
 	}
-	why := strings.ReplaceAll(lastErrorOfTiDB(said.String()), "config file "+file, "the configuration")
+	why := strings.ReplaceAll(lastErrorOfTiDB(output.String()), "config file "+file, "the configuration")
 	return wire.InField("parameters.tidb", wire.Errorf(wire.CodeInvalidArgument, "TiDB refuses the parameters: %s", why))
 }
 
@@ -89,16 +89,16 @@ var tidbFatal = regexp.MustCompile(`(?m)^\[[^]]*\] \[FATAL\].*? \[error=("(?:[^"
 var tidbCrash = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
 
 // lastErrorOfTiDB returns the last fatal error, else the cause of a crash, else the last line.
-func lastErrorOfTiDB(said string) string {
-	if found := tidbFatal.FindAllStringSubmatch(said, -1); len(found) > 0 {
+func lastErrorOfTiDB(output string) string {
+	if found := tidbFatal.FindAllStringSubmatch(output, -1); len(found) > 0 {
 		text := found[len(found)-1][1]
 		if plain, err := strconv.Unquote(text); err == nil {
 			return plain
 		}
 		return text
 	}
-	lines := strings.Split(strings.TrimSpace(said), "\n")
-	return cmp.Or(tidbCrash.FindString(said), lines[len(lines)-1])
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	return cmp.Or(tidbCrash.FindString(output), lines[len(lines)-1])
 }
 
 // create bootstraps a database in dir with a temporary server that listens only on a
@@ -109,11 +109,11 @@ func (t tidb) create(ctx context.Context, s *storage, conf []byte, dir string) e
 	if err := writeFile(file, conf); err != nil {
 		return err
 	}
-	var said bytes.Buffer
+	var output bytes.Buffer
 	made, end := context.WithCancel(ctx)
 	cmd := exec.CommandContext(made, t.path, "--config="+file, "--path="+dir, "--socket=s", "-P=0")
 	cmd.Dir = s.tmp()
-	cmd.Stdout, cmd.Stderr = &said, &said
+	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = restartGrace
 	var looks sync.WaitGroup
@@ -134,8 +134,8 @@ func (t tidb) create(ctx context.Context, s *storage, conf []byte, dir string) e
 		return ctx.Err()
 	case listened && errors.Is(err, context.Canceled): // a clean shutdown
 		return nil
-	case diskIsFull(said.String()):
+	case diskIsFull(output.String()):
 		return fileError(dir, syscall.ENOSPC)
 	}
-	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", t.path, err, lastErrorOfTiDB(said.String()))
+	return wire.Errorf(wire.CodeUnavailable, "%s could not create a database: %v: %s", t.path, err, lastErrorOfTiDB(output.String()))
 }

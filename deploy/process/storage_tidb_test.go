@@ -23,7 +23,7 @@ func TestStorageTiDB(t *testing.T) {
 	if program == "" {
 		t.Skip("set FRAMEDB_TEST_TIDB_SERVER to a tidb-server program")
 	}
-	b := newBed(t, func(c *process.Config) { c.TiDBServer = program })
+	b := newFixture(t, func(c *process.Config) { c.TiDBServer = program })
 	spec := storageSpec()
 	seen := b.applyStorage(disk, spec, secret("first"))
 	server := login(seen, "first")
@@ -89,7 +89,7 @@ func TestStorageTiDBKilledAtFirst(t *testing.T) {
 	if program == "" {
 		t.Skip("set FRAMEDB_TEST_TIDB_SERVER to a tidb-server program")
 	}
-	b := newBed(t, func(c *process.Config) { c.TiDBServer = program })
+	b := newFixture(t, func(c *process.Config) { c.TiDBServer = program })
 	killed := 0
 	for after := 200 * time.Millisecond; after <= 1600*time.Millisecond; after += 200 * time.Millisecond {
 		applied := make(chan error, 1)
@@ -117,7 +117,7 @@ func TestStorageTiDBKilledAtFirst(t *testing.T) {
 }
 
 // onePhase looks how TiDB commits what a Put does, at its largest.
-func (b *bed) onePhase(s sqlstore.Server) {
+func (b *fixture) onePhase(s sqlstore.Server) {
 	b.t.Helper()
 	db, err := sql.Open("mysql", s.DSN())
 	if err != nil {
