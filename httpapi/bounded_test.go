@@ -11,10 +11,10 @@ import (
 )
 
 // asks sends a request and returns its answer, nil when there is none in time.
-func asks(t *testing.T, c net.Conn, patience time.Duration) *http.Response {
+func asks(t *testing.T, c net.Conn, waitLimit time.Duration) *http.Response {
 	t.Helper()
 	fmt.Fprint(c, "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
-	c.SetReadDeadline(time.Now().Add(patience))
+	c.SetReadDeadline(time.Now().Add(waitLimit))
 	res, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 
 // storeIngest knows the sources that are mapped.
 type storeIngest struct {
-	door
+	fakeIngest
 	store *store
 }
 

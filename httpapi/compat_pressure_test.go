@@ -27,9 +27,9 @@ func TestCompatBackpressureMessages(t *testing.T) {
 		{"nodeDisable", `{"nodeTag":"node-1"}`, `{"command":"bp_off","payload":{"nodeTag":"node-1"}}`, []wire.SourceID{"cam", "cam-2"}},
 		{"instanceEnable", `{"framedb":"real"}`, `{"command":"bp_on","payload":{"nodeTag":"node-1"}}`, []wire.SourceID{"cam", "cam-2"}},
 	} {
-		told := result[map[string]int](t, a.post("/backpressure/"+step.path, step.body))
-		if told["sources"] != len(step.sources) {
-			t.Errorf("%s: %v", step.path, told)
+		reported := result[map[string]int](t, a.post("/backpressure/"+step.path, step.body))
+		if reported["sources"] != len(step.sources) {
+			t.Errorf("%s: %v", step.path, reported)
 		}
 		got := map[string]bool{}
 		for range step.sources {

@@ -304,7 +304,7 @@ func newAPI(t testing.TB, change ...func(*httpapi.Config)) *api {
 		a.cfg.Objects = opened
 	}
 	if a.cfg.Ingest == nil {
-		a.cfg.Ingest = &door{known: "cam-1"}
+		a.cfg.Ingest = &fakeIngest{known: "cam-1"}
 	}
 	server, err := httpapi.New(a.cfg)
 	if err != nil {

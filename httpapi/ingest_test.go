@@ -22,8 +22,8 @@ import (
 	"github.com/framedb/framedb/httpapi"
 )
 
-// door stands in for the service that takes frames in; it keeps what it took.
-type door struct {
+// fakeIngest stands in for the service that takes frames in; it keeps what it took.
+type fakeIngest struct {
 	known wire.SourceID
 	full  bool // there is no memory
 	older bool // there is an agent of an older version
@@ -40,9 +40,9 @@ type door struct {
 	sizes int   // of the frame that came with the most
 }
 
-var _ httpapi.Ingest = (*door)(nil)
+var _ httpapi.Ingest = (*fakeIngest)(nil)
 
-func (d *door) Known(source wire.SourceID) error {
+func (d *fakeIngest) Known(source wire.SourceID) error {
 	if source != d.known {
 		return wire.InField("source", wire.Errorf(wire.CodeNotFound, "source %q has no mapping", source))
 	}
@@ -50,7 +50,7 @@ func (d *door) Known(source wire.SourceID) error {
 }
 
 type held struct {
-	d *door
+	d *fakeIngest
 	n int64
 }
 
@@ -72,14 +72,14 @@ func (h *held) Grow(b []byte, n int) ([]byte, error) {
 	return append(make([]byte, 0, n), b...), nil
 }
 
-func (d *door) add(n int64) {
+func (d *fakeIngest) add(n int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.holds += n
 	d.most = max(d.most, d.holds)
 }
 
-func (d *door) Hold(n int64) (httpapi.Hold, error) {
+func (d *fakeIngest) Hold(n int64) (httpapi.Hold, error) {
 	if d.full {
 		e := wire.Errorf(wire.CodeOverloaded, "the memory is full")
 		e.RetryAfter = 1e9
@@ -89,7 +89,7 @@ func (d *door) Hold(n int64) (httpapi.Hold, error) {
 	return &held{d, n}, nil
 }
 
-func (d *door) Take(_ context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, h httpapi.Hold) ([]ingest.Result, error) {
+func (d *fakeIngest) Take(_ context.Context, source wire.SourceID, frames []ingest.Frame, level ingest.Level, h httpapi.Hold) ([]ingest.Result, error) {
 	defer h.Release()
 	results := make([]ingest.Result, len(frames))
 	for i := range frames {
@@ -98,7 +98,7 @@ func (d *door) Take(_ context.Context, source wire.SourceID, frames []ingest.Fra
 	return results, nil
 }
 
-func (d *door) one(source wire.SourceID, f ingest.Frame, level ingest.Level) ingest.Result {
+func (d *fakeIngest) one(source wire.SourceID, f ingest.Frame, level ingest.Level) ingest.Result {
 	d.mu.Lock()
 	d.sizes = max(d.sizes, len(f.Sizes))
 	d.mu.Unlock()
@@ -115,7 +115,7 @@ func (d *door) one(source wire.SourceID, f ingest.Frame, level ingest.Level) ing
 	return ingest.Result{Frame: fmt.Sprintf("cam-1?0?0__%d", len(d.took)), Level: ingest.Level{Promise: ingest.Master}}
 }
 
-func (d *door) FromStream(_ context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
+func (d *fakeIngest) FromStream(_ context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	dec := ingest.NewDecoder(r)
 	for {
 		n, err := dec.Next()
@@ -139,7 +139,7 @@ func (d *door) FromStream(_ context.Context, source wire.SourceID, r io.Reader, 
 	}
 }
 
-func (d *door) FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
+func (d *fakeIngest) FromImages(ctx context.Context, source wire.SourceID, r io.Reader, level ingest.Level, each func(ingest.Result) error) error {
 	scanner := images.NewScanner(r, 0)
 	for {
 		img, err := scanner.Next()
@@ -159,15 +159,15 @@ func (d *door) FromImages(ctx context.Context, source wire.SourceID, r io.Reader
 	}
 }
 
-func (d *door) KeepSubfolders() bool { return !d.older }
+func (d *fakeIngest) KeepSubfolders() bool { return !d.older }
 
-func (d *door) IngestStatus() wire.IngestStatus {
+func (d *fakeIngest) IngestStatus() wire.IngestStatus {
 	return wire.IngestStatus{Node: "n1", Lanes: []wire.IngestLane{{Source: "cam-1", Target: "tag:node-1", Frames: 7}, {Source: "cam-2", Target: "tag:node-1"}},
 		Inputs: []wire.IngestInput{{Source: "cam-1", Directory: &wire.IngestDirectory{Node: "n1", Path: "/in"}, Trouble: "no such directory"}, {Source: "cam-2"}}}
 }
 
-func ingestAPI(t *testing.T) (*api, *door) {
-	d := &door{known: "cam-1"}
+func ingestAPI(t *testing.T) (*api, *fakeIngest) {
+	d := &fakeIngest{known: "cam-1"}
 	return newAPI(t, func(c *httpapi.Config) { c.Ingest = d }).populate(), d
 }
 
@@ -194,7 +194,7 @@ func form(parts ...string) string {
 
 const formType = "multipart/form-data; boundary=B"
 
-func (d *door) taken(t *testing.T) []ingest.Frame {
+func (d *fakeIngest) taken(t *testing.T) []ingest.Frame {
 	t.Helper()
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -18,13 +18,13 @@ import (
 type counters struct {
 	forgotten []wire.ClusterName
 	mu        sync.Mutex
-	told      []string
+	reported  []string
 }
 
 func (c *counters) Decremented(cluster wire.ClusterName, by string, results []wire.Decremented) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.told = append(c.told, fmt.Sprint(cluster, " ", by, " ", results))
+	c.reported = append(c.reported, fmt.Sprint(cluster, " ", by, " ", results))
 }
 
 func (c *counters) Forget(cluster wire.ClusterName, _ ...string) {
@@ -70,10 +70,10 @@ func TestDecrementsAreCounted(t *testing.T) {
 	<-ended
 	want := []string{"real http", "real socket", "real socket"}
 	var got []string
-	for _, line := range c.told {
+	for _, line := range c.reported {
 		got = append(got, strings.Join(strings.Fields(line)[:2], " "))
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("told were %q, want %q", c.told, want)
+		t.Errorf("told were %q, want %q", c.reported, want)
 	}
 }

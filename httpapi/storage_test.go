@@ -91,14 +91,14 @@ func TestStorageIsCreatedOnce(t *testing.T) {
 func TestPasswordsAreNotShown(t *testing.T) {
 	a := newAPI(t).populate()
 	const secret = "a-secret-of-a-disk"
-	told := a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","password":"`+secret+`"}`).want(t, 201).body
-	told += a.do("PATCH", "/v1/storage/disk", `{"password":"`+secret+`2"}`).want(t, 200).body
-	told += a.post("/framedb/persistent-instances/disk/update", `{"password":"`+secret+`3"}`).want(t, 200).body
+	reported := a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","password":"`+secret+`"}`).want(t, 201).body
+	reported += a.do("PATCH", "/v1/storage/disk", `{"password":"`+secret+`2"}`).want(t, 200).body
+	reported += a.post("/framedb/persistent-instances/disk/update", `{"password":"`+secret+`3"}`).want(t, 200).body
 	for _, path := range []string{"/v1/storage", "/v1/storage/disk", "/v1/status", "/v1/instances/disk", "/framedb/persistent-instances"} {
-		told += a.get(path).want(t, 200).body
+		reported += a.get(path).want(t, 200).body
 	}
-	told += a.do("PATCH", "/v1/storage/disk", `{"password":"`+secret+` with a space"}`).want(t, 400).body
-	if strings.Contains(told, secret) || strings.Contains(a.log.String(), secret) {
+	reported += a.do("PATCH", "/v1/storage/disk", `{"password":"`+secret+` with a space"}`).want(t, 400).body
+	if strings.Contains(reported, secret) || strings.Contains(a.log.String(), secret) {
 		t.Errorf("the password is shown")
 	}
 	if s, _ := a.store.View().Secret("disk"); s.Password != secret+"3" {
@@ -271,13 +271,13 @@ func TestDegradedStorageIsReported(t *testing.T) {
 		a.actors.degraded = actorsSay
 		a.store.must(t, state.ReportUnattended{Item: state.Item{Storage: "disk-1"}, Epoch: 1, Reason: "the disk is full"})
 		s := decoded[wire.Status](t, a.get("/v1/status").want(t, 200))
-		told := 0
+		reported := 0
 		for _, reason := range s.Degraded {
 			if reason == want {
-				told++
+				reported++
 			}
 		}
-		if told != 1 || len(s.Storage) != 1 || s.Storage[0].Status.Engine != wire.EngineMariaDB {
+		if reported != 1 || len(s.Storage) != 1 || s.Storage[0].Status.Engine != wire.EngineMariaDB {
 			t.Errorf("%s: degraded %q, want %q once; storage %+v", node, s.Degraded, want, s.Storage)
 		}
 	}

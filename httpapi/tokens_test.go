@@ -202,14 +202,14 @@ func TestTokensAreReplaced(t *testing.T) {
 	for _, bad := range []string{"", "rob reader " + next + "\nrob reader x"} {
 		rewrite(t, file, bad)
 		tokens.Reload()
-		if told := degraded(); !strings.Contains(told, file) {
-			t.Errorf("%q: nobody hears of it: %s", bad, told)
+		if reported := degraded(); !strings.Contains(reported, file) {
+			t.Errorf("%q: nobody hears of it: %s", bad, reported)
 		}
 	}
 	rewrite(t, file, tokenFile)
 	tokens.Reload()
-	if told := degraded(); strings.Contains(told, file) || asks(next) != 401 {
-		t.Errorf("a token that was taken out is good, or what is mended is not: %s", told)
+	if reported := degraded(); strings.Contains(reported, file) || asks(next) != 401 {
+		t.Errorf("a token that was taken out is good, or what is mended is not: %s", reported)
 	}
 	if strings.Contains(a.log.String(), next) || strings.Count(a.log.String(), "cannot reload") != 2 {
 		t.Errorf("the log has a token, or not what is wrong: %s", a.log)
@@ -290,11 +290,11 @@ func TestCrossOriginRequestIsRejectedDespiteToken(t *testing.T) {
 // here.
 func TestTokensAreForwarded(t *testing.T) {
 	other, _, otherFile := withTokens(t, tokenFile)
-	there := strings.TrimPrefix(other.tcp(), "http://")
+	present := strings.TrimPrefix(other.tcp(), "http://")
 	a, _, _ := withTokens(t, tokenFile, func(cfg *httpapiConfig) {
 		cfg.Members = func() []wire.Member { return []wire.Member{{Name: "n1", Alive: true}, {Name: "n2", Alive: true}} }
 	})
-	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2", Address: there}})
+	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2", Address: present}})
 	sync := func(ctx context.Context, headers ...string) answer {
 		req := httptest.NewRequestWithContext(ctx, "POST", "/v1/sync", strings.NewReader(`{"adopt":false}`))
 		for i := 0; i < len(headers); i += 2 {

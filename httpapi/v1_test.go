@@ -221,7 +221,7 @@ func TestBriefStatus(t *testing.T) {
 		brief := decoded[map[string]json.RawMessage](t, a.get("/v1/status"+q).want(t, 200))
 		for name, value := range whole {
 			left := name == "clusters" || name == "storage" || name == "degraded" || name == "shared_tags"
-			if got, told := brief[name]; told == left || told && string(got) != string(value) {
+			if got, reported := brief[name]; reported == left || reported && string(got) != string(value) {
 				t.Errorf("%s: %s is %s", q, name, got)
 			}
 		}
