@@ -42,8 +42,8 @@ const (
 	maxSearches = 8
 	maxVideos   = 4
 	// One page of a listing may take patience, or less for an instance that is known to be down.
-	patience     = 5 * time.Second
-	downPatience = time.Second
+	waitLimit   = 5 * time.Second
+	downTimeout = time.Second
 )
 
 // Service has the handlers, which the table of routes in package httpapi names.
@@ -83,9 +83,9 @@ func (s *Service) find(ctx context.Context, r request) (wire.Recording, error) {
 	defer hold.Release()
 	var instances []recording.Instance
 	for _, p := range s.cfg.Store.View().PersistentInstances() {
-		in := recording.Instance{ID: p.ID, Store: s.cfg.Objects.Store(p.ID), Patience: patience}
+		in := recording.Instance{ID: p.ID, Store: s.cfg.Objects.Store(p.ID), Patience: waitLimit}
 		if p.Status.Phase != wire.PhaseReady {
-			in.Patience = downPatience
+			in.Patience = downTimeout
 		}
 		instances = append(instances, in)
 	}
