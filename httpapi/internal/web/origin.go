@@ -83,12 +83,12 @@ func hostname(host string) string {
 // checkDeployment rejects a request that is meant for another deployment. That happens
 // when this agent reuses the address of one of that deployment's agents.
 func (s *Server) checkDeployment(r *http.Request) error {
-	meant := r.Header.Get(wire.HeaderDeployment)
-	if meant == "" {
+	intended := r.Header.Get(wire.HeaderDeployment)
+	if intended == "" {
 		return nil
 	}
-	if ours := s.cfg.Deployment(); ours != "" && ours != meant {
-		return wire.Errorf(wire.CodeWrongDeployment, "this agent belongs to deployment %s, but the request is for %s: use another agent", ours, meant)
+	if ours := s.cfg.Deployment(); ours != "" && ours != intended {
+		return wire.Errorf(wire.CodeWrongDeployment, "this agent belongs to deployment %s, but the request is for %s: use another agent", ours, intended)
 	}
 	return nil
 }
