@@ -205,11 +205,11 @@ func (m *backupRun) finish(ctx context.Context, begin time.Time) (Report, error)
 		}
 		// The head already exists. Either another run wrote it, or this run wrote it and the
 		// response was lost.
-		there, err := m.place.readHead(ctx, m.id, h.Name)
+		present, err := m.place.readHead(ctx, m.id, h.Name)
 		if err != nil {
 			return Report{}, err
 		}
-		if there.Run != m.run {
+		if present.Run != m.run {
 			return Report{}, exists(m.id, h.Name)
 		}
 	}

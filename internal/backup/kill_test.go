@@ -171,23 +171,23 @@ func killBackups(t *testing.T, p plan) {
 	for n, round := 0, 0; n < kills(21); round++ {
 		all := fill(t, store, fmt.Sprint("round", round))
 		p.Backup = backup.Name(fmt.Sprint("backup-", round))
-		there := false
-		for tries := 0; tries < 9 && !there; tries++ {
+		present := false
+		for tries := 0; tries < 9 && !present; tries++ {
 			done := killed(t, p)
 			if !done {
 				n++
 			}
-			there = slices.Contains(names(t, repo), p.Backup) // the child may have died after writing the head
-			if done && !there {
+			present = slices.Contains(names(t, repo), p.Backup) // the child may have died after writing the head
+			if done && !present {
 				t.Fatal("a backup that was acknowledged is not there")
 			}
-			if !there && tries%3 == 1 {
+			if !present && tries%3 == 1 {
 				refill(t, store, all, fmt.Sprint(round, tries))
 			}
 		}
 		_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: p.Backup})
-		if (wire.CodeOf(err) == wire.CodeAlreadyExists) != there || err != nil && !there {
-			t.Fatalf("there %v, then %v", there, err)
+		if (wire.CodeOf(err) == wire.CodeAlreadyExists) != present || err != nil && !present {
+			t.Fatalf("there %v, then %v", present, err)
 		}
 		verify(t, repo, p.Backup)
 		to, _ := newRedis(t)

@@ -178,9 +178,9 @@ func (x *restoreRun) object(ctx context.Context, e Entry, read *int64) (outcome,
 			return expired, nil
 		}
 	}
-	there, err := x.store.Stat(ctx, e.Key)
+	present, err := x.store.Stat(ctx, e.Key)
 	switch {
-	case err == nil && alike(there, e.Info):
+	case err == nil && alike(present, e.Info):
 		return same, nil
 	case err == nil && !x.opts.Overwrite:
 		return kept, nil
@@ -204,15 +204,15 @@ const expirySlack = 10 * time.Second
 
 // alike reports whether an existing object matches its backup. Foreign values have no
 // metadata to compare.
-func alike(there, want objects.Info) bool {
-	if there.Sum != want.Sum || there.Size != want.Size {
+func alike(present, want objects.Info) bool {
+	if present.Sum != want.Sum || present.Size != want.Size {
 		return false
 	}
 	if want.Foreign {
 		return true
 	}
-	off := there.Expires.Sub(want.Expires).Abs()
-	return there.ContentType == want.ContentType && maps.Equal(there.User, want.User) && off <= expirySlack
+	off := present.Expires.Sub(want.Expires).Abs()
+	return present.ContentType == want.ContentType && maps.Equal(present.User, want.User) && off <= expirySlack
 }
 
 // pieceReader reads an object from S3. It verifies each piece before returning any of its

@@ -76,8 +76,8 @@ func (j Job) backup(ctx context.Context) (Report, error) {
 	if wire.CodeOf(err) != wire.CodeAlreadyExists {
 		return report, err
 	}
-	if there, found, ferr := j.made(ctx); found || ferr != nil {
-		return there, ferr
+	if present, found, ferr := j.made(ctx); found || ferr != nil {
+		return present, ferr
 	}
 	return Report{}, err // a backup of another kind has this name
 }

@@ -149,9 +149,9 @@ func (v *survey) use(ctx context.Context, p place, h head) error {
 // plan returns the pieces to mark, the pieces to delete, and the obsolete marks and
 // heartbeats (relative to dir). It is pure.
 func (v survey) plan(abandoned, grace time.Duration) (toMark, toDrop []piece, done []string) {
-	there := map[piece]bool{}
+	present := map[piece]bool{}
 	for _, pc := range v.pieces {
-		there[pc] = true
+		present[pc] = true
 	}
 	marked := map[piece]bool{}
 	for _, m := range v.marks {
@@ -159,9 +159,9 @@ func (v survey) plan(abandoned, grace time.Duration) (toMark, toDrop []piece, do
 		served := ripe
 		for _, pc := range m.pieces {
 			switch {
-			case ripe && there[pc] && !v.used[pc] && !marked[pc]:
+			case ripe && present[pc] && !v.used[pc] && !marked[pc]:
 				toDrop = append(toDrop, pc)
-			case there[pc] && v.used[pc]:
+			case present[pc] && v.used[pc]:
 				// A backup began to use the piece before it was marked. Keep the mark until that backup is
 				// deleted: another sweep may already have read it.
 				served = false
