@@ -19,7 +19,7 @@ type found struct {
 }
 
 // snapshot reads all frames from Redis.
-func (b *bed) snapshot(ctx context.Context) (map[wire.FrameKey]*found, error) {
+func (b *fixture) snapshot(ctx context.Context) (map[wire.FrameKey]*found, error) {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
 		return nil, err
@@ -41,10 +41,10 @@ func (b *bed) snapshot(ctx context.Context) (map[wire.FrameKey]*found, error) {
 			return nil, err
 		}
 		for i, key := range part {
-			text, there := values[i].(string)
-			if k, ok := wire.ParseCountKey(key); ok && there {
+			text, present := values[i].(string)
+			if k, ok := wire.ParseCountKey(key); ok && present {
 				of(k).count = text
-			} else if k, size, ok := wire.ParseDataKey(key); ok && there {
+			} else if k, size, ok := wire.ParseDataKey(key); ok && present {
 				of(k).data[size] = []byte(text)
 			}
 		}
@@ -67,7 +67,7 @@ func (f *frame) whole(got *found) error {
 
 // world is the combined model of all workers after a round.
 type world struct {
-	*bed
+	*fixture
 	workers []*worker
 	counts  map[*frame]int64 // sum of each frame's shares
 	byKey   map[wire.FrameKey]*frame
@@ -76,8 +76,8 @@ type world struct {
 	slots   map[wire.FrameKey]*frame
 }
 
-func newWorld(b *bed, workers []*worker) *world {
-	w := &world{bed: b, workers: workers, counts: map[*frame]int64{}, byKey: map[wire.FrameKey]*frame{},
+func newWorld(b *fixture, workers []*worker) *world {
+	w := &world{fixture: b, workers: workers, counts: map[*frame]int64{}, byKey: map[wire.FrameKey]*frame{},
 		unsure: map[wire.FrameKey]bool{}, spent: map[wire.FrameKey]bool{}, slots: map[wire.FrameKey]*frame{}}
 	for _, one := range workers {
 		for _, s := range one.inbox.take() {
@@ -116,27 +116,27 @@ func (w *world) standing(got map[wire.FrameKey]*found, eraChanged bool) error {
 	now := w.now()
 	var wrong []error
 	for f, n := range w.counts {
-		there := got[f.key]
+		present := got[f.key]
 		switch {
 		case n <= 0 || w.unsure[f.key]:
-		case there == nil && f.certain(now):
+		case present == nil && f.certain(now):
 			wrong = append(wrong, fmt.Errorf("VIOLATION: %s with %d uses is gone", f, n))
-		case there == nil:
+		case present == nil:
 			w.stats.lost.Add(1)
 		default:
-			if err := f.whole(there); err != nil {
+			if err := f.whole(present); err != nil {
 				wrong = append(wrong, err)
-			} else if !eraChanged && there.count != fmt.Sprint(n) {
-				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, there.count, n))
+			} else if !eraChanged && present.count != fmt.Sprint(n) {
+				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, present.count, n))
 			}
 		}
 	}
 	for k, f := range w.slots {
-		there := got[k]
-		if there == nil && f.certain(now) {
+		present := got[k]
+		if present == nil && f.certain(now) {
 			wrong = append(wrong, fmt.Errorf("VIOLATION: %s is gone", f))
-		} else if there != nil && (f.certain(now) || !f.anyVersion(there)) {
-			wrong = append(wrong, f.whole(there))
+		} else if present != nil && (f.certain(now) || !f.anyVersion(present)) {
+			wrong = append(wrong, f.whole(present))
 		}
 	}
 	return errors.Join(append(wrong, w.unnamed(got, now, false))...)
@@ -157,14 +157,14 @@ func (f *frame) anyVersion(got *found) bool {
 // may be missing.
 func (w *world) unnamed(got map[wire.FrameKey]*found, now moment, all bool) error {
 	times := map[string]int{}
-	for k, there := range got {
+	for k, present := range got {
 		if k.Source() != anon {
 			continue
 		}
-		if there.count != "1" || len(there.data) != 1 {
-			return fmt.Errorf("VIOLATION: %s is there in half: count %q, %d sizes", k, there.count, len(there.data))
+		if present.count != "1" || len(present.data) != 1 {
+			return fmt.Errorf("VIOLATION: %s is there in half: count %q, %d sizes", k, present.count, len(present.data))
 		}
-		times[string(there.data[allSizes[0]])]++
+		times[string(present.data[allSizes[0]])]++
 	}
 	var wrong []error
 	for _, one := range w.workers {
@@ -200,25 +200,25 @@ func (w *world) unnamed(got map[wire.FrameKey]*found, now moment, all bool) erro
 func (w *world) exact(got map[wire.FrameKey]*found, swept bool) error {
 	var wrong []error
 	for f, n := range w.counts {
-		if there := got[f.key]; n > 0 && !w.unsure[f.key] && there == nil {
+		if present := got[f.key]; n > 0 && !w.unsure[f.key] && present == nil {
 			wrong = append(wrong, fmt.Errorf("VIOLATION: %s with %d uses is gone", f, n))
 		}
 	}
-	for k, there := range got {
+	for k, present := range got {
 		f := w.byKey[k]
 		switch slot := w.slots[k]; {
 		case k.Source() == anon || w.unsure[k] || !swept && w.spent[k]:
 		case slot != nil:
-			wrong = append(wrong, slot.whole(there))
-			if there.count != "1" {
-				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s", slot, there.count))
+			wrong = append(wrong, slot.whole(present))
+			if present.count != "1" {
+				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s", slot, present.count))
 			}
 		case f == nil || w.counts[f] <= 0:
-			wrong = append(wrong, fmt.Errorf("VIOLATION: %s is there with count %q and %v, and should be gone", k, there.count, slices.Collect(maps.Keys(there.data))))
+			wrong = append(wrong, fmt.Errorf("VIOLATION: %s is there with count %q and %v, and should be gone", k, present.count, slices.Collect(maps.Keys(present.data))))
 		default:
-			wrong = append(wrong, f.whole(there))
-			if there.count != fmt.Sprint(w.counts[f]) {
-				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, there.count, w.counts[f]))
+			wrong = append(wrong, f.whole(present))
+			if present.count != fmt.Sprint(w.counts[f]) {
+				wrong = append(wrong, fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, present.count, w.counts[f]))
 			}
 		}
 	}
@@ -246,33 +246,33 @@ func (w *world) resolve(got map[wire.FrameKey]*found, eraChanged bool) error {
 
 func (one *worker) resolve(m maybe, got map[wire.FrameKey]*found, eraChanged bool) error {
 	for _, f := range m.made {
-		f.st.Store(&standing{when: one.bed.now(), level: master})
+		f.st.Store(&standing{when: one.fixture.now(), level: master})
 		if f.source == anon {
-			for k, there := range got {
-				if k.Source() == anon && bytes.Equal(there.data[f.sizes[0]], f.data(f.sizes[0])) {
+			for k, present := range got {
+				if k.Source() == anon && bytes.Equal(present.data[f.sizes[0]], f.data(f.sizes[0])) {
 					one.anon = append(one.anon, f)
 				}
 			}
 			continue
 		}
-		there := got[f.key]
-		if there == nil {
+		present := got[f.key]
+		if present == nil {
 			continue
 		}
-		if err := f.whole(there); err != nil {
+		if err := f.whole(present); err != nil {
 			return err
 		}
-		if there.count != fmt.Sprint(f.count) {
-			return fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, there.count, f.count)
+		if present.count != fmt.Sprint(f.count) {
+			return fmt.Errorf("VIOLATION: %s has the count %s, want %d", f, present.count, f.count)
 		}
 		one.hold(f).n = f.count
 	}
 	done := 0
 	for i, h := range m.holds {
-		count, there := int64(0), got[h.f.key]
-		if there != nil {
-			fmt.Sscan(there.count, &count)
-			if err := h.f.whole(there); err != nil {
+		count, present := int64(0), got[h.f.key]
+		if present != nil {
+			fmt.Sscan(present.count, &count)
+			if err := h.f.whole(present); err != nil {
 				return err
 			}
 		}

@@ -38,7 +38,7 @@ type counted struct {
 	alone  bool // all frames exist, and the worker holds all their references
 
 	applied []bool
-	said    string
+	output  string
 }
 
 // newCounted builds a batch for holds. by returns the amount for each.
@@ -46,7 +46,7 @@ func (w *worker) newCounted(r *rand.Rand, what change, v via, holds []*hold, by 
 	w.tokens++
 	c := &counted{
 		what: what, via: v, source: holds[0].f.source, holds: holds, alone: true, applied: make([]bool, len(holds)),
-		token: wire.RequestID(fmt.Sprintf("%d-%d-%d", w.bed.checks, w.id, w.tokens)),
+		token: wire.RequestID(fmt.Sprintf("%d-%d-%d", w.fixture.checks, w.id, w.tokens)),
 	}
 	for _, h := range holds {
 		d := wire.Decrement{Key: h.f.key.Count(), By: by(h)}
@@ -54,7 +54,7 @@ func (w *worker) newCounted(r *rand.Rand, what change, v via, holds []*hold, by 
 			d.Sizes = h.f.sizes
 		}
 		c.batch = append(c.batch, d)
-		c.alone = c.alone && w.own(h) && h.f.visible(w.bed.now())
+		c.alone = c.alone && w.own(h) && h.f.visible(w.fixture.now())
 	}
 	return &record{count: c}
 }
@@ -76,13 +76,13 @@ func (c *counted) once(ctx context.Context, w *worker, rec *record, when moment)
 	if err != nil {
 		return err
 	}
-	now := w.bed.now()
-	said := fmt.Sprint(missing, left, gone)
-	if c.said != "" && c.said != said && (rec.fenced || rec.when.era == now.era) {
-		return fmt.Errorf("VIOLATION: %s was repeated and says another thing\nfirst %s\nnow   %s", c, c.said, said)
+	now := w.fixture.now()
+	output := fmt.Sprint(missing, left, gone)
+	if c.output != "" && c.output != output && (rec.fenced || rec.when.era == now.era) {
+		return fmt.Errorf("VIOLATION: %s was repeated and says another thing\nfirst %s\nnow   %s", c, c.output, output)
 	}
-	first := c.said == ""
-	c.said = said
+	first := c.output == ""
+	c.output = output
 	for i, h := range c.holds {
 		if first && when.era == now.era {
 			if err := c.judge(i, missing[i], left, gone, when); err != nil {
@@ -275,14 +275,16 @@ func (w *worker) lease(r *rand.Rand) error {
 // actOld simulates an eviction or a client of the first FrameDB. That client decrements
 // directly in Redis, and then unlinks the keys, leaves that to others, or dies first.
 func (w *worker) actOld(r *rand.Rand) error {
-	holds := w.some(r, 1, func(h *hold) bool { return w.own(h) && h.n == h.f.count && h.extra == 0 && h.f.visible(w.bed.now()) })
+	holds := w.some(r, 1, func(h *hold) bool {
+		return w.own(h) && h.n == h.f.count && h.extra == 0 && h.f.visible(w.fixture.now())
+	})
 	if len(holds) == 0 {
 		return nil
 	}
 	f := holds[0].f
-	s := spent{f: f, when: w.bed.now()}
+	s := spent{f: f, when: w.fixture.now()}
 	delete(w.holds, f)
-	ctx := w.bed.t.Context()
+	ctx := w.fixture.t.Context()
 	err := w.spend(ctx, r, f)
 	s.sure = err == nil
 	w.spent = append(w.spent, s)
@@ -313,7 +315,7 @@ func (w *worker) spend(ctx context.Context, r *rand.Rand, f *frame) error {
 	case 3:
 		return rdb.Unlink(ctx, data...).Err()
 	case 4:
-		old, err := w.bed.oldClient(ctx)
+		old, err := w.fixture.oldClient(ctx)
 		if err != nil {
 			return err
 		}

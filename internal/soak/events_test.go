@@ -20,8 +20,8 @@ import (
 
 // failover performs a planned failover. If to is empty, any replica may be chosen. It
 // retries until it succeeds, because members may be down or syncing.
-func (b *bed) failover(ctx context.Context, to wire.FrameDBID) error {
-	return eventually("a planned failover to "+string(to), patience, func() error {
+func (b *fixture) failover(ctx context.Context, to wire.FrameDBID) error {
+	return eventually("a planned failover to "+string(to), waitTimeout, func() error {
 		before, err := b.api.Cluster(ctx, "c")
 		if err != nil {
 			return err
@@ -39,7 +39,7 @@ func (b *bed) failover(ctx context.Context, to wire.FrameDBID) error {
 
 // restartMaster fails over, restarts the former master as a replica, and promotes it again
 // at the same address.
-func (b *bed) restartMaster(ctx context.Context) error {
+func (b *fixture) restartMaster(ctx context.Context) error {
 	row, err := b.api.Cluster(ctx, "c")
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (b *bed) restartMaster(ctx context.Context) error {
 	if err := b.failover(ctx, ""); err != nil {
 		return err
 	}
-	err = eventually("the client follows the failover", patience, func() error {
+	err = eventually("the client follows the failover", waitTimeout, func() error {
 		now, err := b.masterPID(ctx)
 		if now == pid {
 			return fmt.Errorf("process %d is still its master", pid)
@@ -69,7 +69,7 @@ func (b *bed) restartMaster(ctx context.Context) error {
 }
 
 // fill makes the master refuse writes for a while, as if its memory were full.
-func (b *bed) fill(ctx context.Context, while time.Duration) error {
+func (b *fixture) fill(ctx context.Context, while time.Duration) error {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (g *gossip) change() error {
 			}
 		}
 		for i, n := range g.nodes {
-			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), patience, func() error { return hasKeys(n) }); err != nil {
+			if err := eventually(fmt.Sprintf("agent %d has the keys %v", i, step), waitTimeout, func() error { return hasKeys(n) }); err != nil {
 				return err
 			}
 		}
@@ -135,8 +135,8 @@ func hasKeys(a *agenttest.Agent) error {
 
 // together returns nil if both agents see each other and the cluster's owner has not
 // changed.
-func (b *bed) together(ctx context.Context) error {
-	err := eventually("both agents are alive", patience, func() error {
+func (b *fixture) together(ctx context.Context) error {
+	err := eventually("both agents are alive", waitTimeout, func() error {
 		status, err := b.api.Status(ctx)
 		if err != nil {
 			return err

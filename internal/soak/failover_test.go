@@ -18,7 +18,7 @@ import (
 // load runs producers that write through the agent and directly to Redis, at the levels
 // master and replicated:1.
 type load struct {
-	b    *bed
+	b    *fixture
 	ctx  context.Context
 	stop context.CancelFunc
 	work sync.WaitGroup
@@ -29,7 +29,7 @@ type load struct {
 	errs    []error                   // guarded by mu
 }
 
-func newLoad(b *bed) *load {
+func newLoad(b *fixture) *load {
 	l := &load{b: b, acked: map[ingest.Level][]*frame{}, reached: map[ingest.Level]int{}}
 	l.ctx, l.stop = context.WithCancel(b.t.Context())
 	for i, level := range []ingest.Level{master, replicated, master, replicated} {
@@ -53,7 +53,7 @@ func (l *load) produce(id uint64, level ingest.Level, direct bool) error {
 			batch, fs = append(batch, f), append(fs, f.wire())
 			n++
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), waitTimeout)
 		results, err := l.store(ctx, fs, level, direct)
 		for ; err != nil && passes(err) && ctx.Err() == nil; results, err = l.store(ctx, fs, level, direct) {
 		}
@@ -93,7 +93,7 @@ func (l *load) more(level ingest.Level, n int) error {
 		return l.reached[level]
 	}
 	before := count()
-	return eventually(fmt.Sprintf("%d more frames at %s", n, level), patience, func() error {
+	return eventually(fmt.Sprintf("%d more frames at %s", n, level), waitTimeout, func() error {
 		if got := count() - before; got < n {
 			return fmt.Errorf("%d", got)
 		}
@@ -103,7 +103,7 @@ func (l *load) more(level ingest.Level, n int) error {
 
 // pauseReplicas disconnects and pauses all replicas. The returned function resumes them
 // with the data they had received.
-func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
+func (b *fixture) pauseReplicas(ctx context.Context) (func(), error) {
 	master, err := b.masterPID(ctx)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (b *bed) pauseReplicas(ctx context.Context) (func(), error) {
 // Replicated frames survive the master's death. Unreplicated frames are lost completely,
 // and reads report them as missing.
 func TestIngestSurvivesMasterKill(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -161,8 +161,8 @@ func TestIngestSurvivesMasterKill(t *testing.T) {
 	lost := map[ingest.Level]int{}
 	for level, all := range l.acked {
 		for _, f := range all {
-			if there := got[f.key]; there != nil {
-				must(f.whole(there))
+			if present := got[f.key]; present != nil {
+				must(f.whole(present))
 			} else {
 				lost[level]++
 				must(b.missing(ctx, f))
@@ -179,7 +179,7 @@ func TestIngestSurvivesMasterKill(t *testing.T) {
 }
 
 // missing returns nil if reads report the frame as missing.
-func (b *bed) missing(ctx context.Context, f *frame) error {
+func (b *fixture) missing(ctx context.Context, f *frame) error {
 	batch, err := b.db.GetFramesFrom(ctx, f.source, []string{f.key.Data(f.sizes[0])})
 	if err != nil {
 		return err

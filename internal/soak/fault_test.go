@@ -57,7 +57,7 @@ func (p *progress) reach(part int64) {
 }
 
 // strike injects a fault. The agent is running when it returns.
-func (b *bed) strike(ctx context.Context, r *rand.Rand, what fault, p *progress) error {
+func (b *fixture) strike(ctx context.Context, r *rand.Rand, what fault, p *progress) error {
 	p.reach(r.Int64N(128))
 	moment := func(most int) { <-time.After(time.Duration(r.IntN(most)) * time.Microsecond) }
 	moment(5000)
@@ -104,7 +104,7 @@ func (b *bed) strike(ctx context.Context, r *rand.Rand, what fault, p *progress)
 
 // strikeSpool suspends the master until frames are spooled or a time limit passes. It
 // kills the agent at that point or, if inDrain is true, while the spool drains.
-func (b *bed) strikeSpool(ctx context.Context, r *rand.Rand, inDrain bool, most time.Duration) error {
+func (b *fixture) strikeSpool(ctx context.Context, r *rand.Rand, inDrain bool, most time.Duration) error {
 	pid, err := b.masterPID(ctx)
 	if err != nil {
 		return err

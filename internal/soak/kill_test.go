@@ -21,7 +21,7 @@ const lives = 24
 // camera writes successive versions of one key. If order is preserved, a reader never sees
 // the version decrease.
 type camera struct {
-	b      *bed
+	b      *fixture
 	source wire.SourceID
 	acked  atomic.Int64 // frames
 	read   atomic.Int64 // the last version
@@ -89,7 +89,7 @@ func (c *camera) watch(ctx context.Context, stop <-chan struct{}) error {
 // TestIngestSurvivesAgentKill kills the agent in the middle of batches, of spool
 // writes and of drains: what it acknowledged is stored once, and in order.
 func TestIngestSurvivesAgentKill(t *testing.T) {
-	b := newBed(t)
+	b := newFixture(t)
 	ctx := t.Context()
 	stop := make(chan struct{})
 	cameras := []*camera{{b: b, source: cam1}, {b: b, source: cam2}}
@@ -103,7 +103,7 @@ func TestIngestSurvivesAgentKill(t *testing.T) {
 	for life := range lives {
 		taken := func() int64 { return cameras[0].acked.Load() + cameras[1].acked.Load() }
 		enough := taken() + r.Int64N(60)
-		err := eventually("frames are taken", patience, func() error {
+		err := eventually("frames are taken", waitTimeout, func() error {
 			if n := taken(); n < enough {
 				return fmt.Errorf("%d of %d", n, enough)
 			}

@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 // restarts and fills the master, and rotates gossip keys. Use -rapid.seed to repeat the
 // plan of a failed run.
 func TestSystemUnderRandomFaults(t *testing.T) {
-	b := newBed(t)
-	m := &machine{bed: b}
+	b := newFixture(t)
+	m := &machine{fixture: b}
 	if text := os.Getenv(soakEnv); text != "" {
 		m.soak(t, text)
 		return
@@ -65,7 +65,7 @@ func (m *machine) soak(t *testing.T, text string) {
 		if t.Failed() {
 			violations = 1 // the run stops at the first violation
 		}
-		fmt.Printf("%v: %s; %d violations\n", time.Since(start).Round(time.Second), &m.bed.stats, violations)
+		fmt.Printf("%v: %s; %d violations\n", time.Since(start).Round(time.Second), &m.fixture.stats, violations)
 	}
 	ticker := time.NewTicker(time.Minute)
 	ended := make(chan struct{})

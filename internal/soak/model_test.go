@@ -48,7 +48,7 @@ type standing struct {
 // moment is a snapshot of the kill counters bed.era and bed.life.
 type moment struct{ era, life int64 }
 
-func (b *bed) now() moment { return moment{b.era.Load(), b.life.Load()} }
+func (b *fixture) now() moment { return moment{b.era.Load(), b.life.Load()} }
 
 // data is the frame in one size: bytes that no other frame, size or version has.
 func (f *frame) data(size string) []byte {

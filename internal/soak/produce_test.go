@@ -41,7 +41,7 @@ type produced struct {
 // workers.
 func (w *worker) newFrame(r *rand.Rand, source wire.SourceID, level ingest.Level) (*frame, []share) {
 	w.made++
-	f := &frame{key: wire.NewFrameKey(source, uint64(w.id), w.bed.checks, w.made), source: source, asked: level}
+	f := &frame{key: wire.NewFrameKey(source, uint64(w.id), w.fixture.checks, w.made), source: source, asked: level}
 	f.sizes = allSizes[r.IntN(len(allSizes)):]
 	if w.made%3 == 0 {
 		f.owner = w
@@ -82,7 +82,7 @@ func (w *worker) produce(r *rand.Rand) error {
 		}
 		p.frames, shares = append(p.frames, f), append(shares, s)
 	}
-	w.bed.stats.frames.Add(int64(n))
+	w.fixture.stats.frames.Add(int64(n))
 	sent, err := w.send(r, &record{made: p})
 	if err != nil {
 		return err
@@ -105,10 +105,10 @@ func (w *worker) produce(r *rand.Rand) error {
 // through one agent, because order is guaranteed only per agent.
 func (w *worker) overwrite(r *rand.Rand) error {
 	n := r.IntN(len(w.slots))
-	f := &frame{key: wire.NewFrameKey(cam1, uint64(w.id), 1<<40+w.bed.checks, uint64(n)), source: cam1, sizes: allSizes, count: 1, version: w.versions[n]}
+	f := &frame{key: wire.NewFrameKey(cam1, uint64(w.id), 1<<40+w.fixture.checks, uint64(n)), source: cam1, sizes: allSizes, count: 1, version: w.versions[n]}
 	f.asked = []ingest.Level{received, master, replicated, durable}[r.IntN(4)]
 	w.versions[n]++
-	w.bed.stats.frames.Add(1)
+	w.fixture.stats.frames.Add(1)
 	rec := &record{made: &produced{via: viaAgent, source: cam1, frames: []*frame{f}}}
 	if _, err := w.sendAll(rec); err != nil {
 		return err
@@ -123,10 +123,10 @@ func (w *worker) unnamed(r *rand.Rand) error {
 	level := []ingest.Level{received, master, replicated, durable}[r.IntN(4)]
 	for range 1 + r.IntN(3) {
 		w.made++
-		id := wire.RequestID(fmt.Sprintf("%d.%d.%d", w.bed.checks, w.id, w.made))
+		id := wire.RequestID(fmt.Sprintf("%d.%d.%d", w.fixture.checks, w.id, w.made))
 		p.frames = append(p.frames, &frame{source: anon, id: id, sizes: allSizes[:1], count: 1, asked: level})
 	}
-	w.bed.stats.frames.Add(int64(len(p.frames)))
+	w.fixture.stats.frames.Add(int64(len(p.frames)))
 	sent, err := w.send(r, &record{made: p})
 	if err == nil && !sent {
 		w.maybes = append(w.maybes, maybe{made: p.frames})
@@ -142,7 +142,7 @@ func (p *produced) once(ctx context.Context, w *worker, when moment) error {
 	if err != nil {
 		return err
 	}
-	if w.bed.now().era != when.era {
+	if w.fixture.now().era != when.era {
 		when.era = -1 // it is unknown which master has them
 	}
 	for i, f := range p.frames {

@@ -16,7 +16,7 @@ import (
 
 // machine runs a sequence of scenarios (worlds) on one test bed.
 type machine struct {
-	*bed
+	*fixture
 	all  []*worker
 	seen [kinds]bool // faults injected so far
 }
@@ -41,7 +41,7 @@ func (m *machine) check(rt *rapid.T) {
 			plans[i] = draw.Draw(rt, "plan")
 		}
 		// rapid prefers small numbers, so it draws only the seed.
-		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), m.bed.checks<<8+round))
+		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), m.fixture.checks<<8+round))
 		strike := m.next(r)
 		if err := m.round(ctx, plans, strike, r); err != nil {
 			rt.Fatalf("a round with fault %d: %v", strike, err)
@@ -76,7 +76,7 @@ func (m *machine) late() []fault {
 
 // begin starts a fresh world, even if the previous one failed.
 func (m *machine) begin(ctx context.Context) error {
-	m.bed.checks++
+	m.fixture.checks++
 	if err := errors.Join(m.ready(ctx), m.quiet(ctx)); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (m *machine) begin(ctx context.Context) error {
 		}
 	}
 	for i := range workers {
-		w, err := newWorker(m.bed, i)
+		w, err := newWorker(m.fixture, i)
 		m.all = append(m.all, w)
 		if err != nil {
 			return err
@@ -139,7 +139,7 @@ func (m *machine) compare(ctx context.Context, start moment) error {
 	if err != nil {
 		return err
 	}
-	if err := newWorld(m.bed, m.all).standing(got, eraChanged); err != nil {
+	if err := newWorld(m.fixture, m.all).standing(got, eraChanged); err != nil {
 		return fmt.Errorf("after deaths, before anything is repeated: %w", err)
 	}
 	if err := m.repeat(eraChanged, lifeChanged, settle); err != nil {
@@ -151,11 +151,11 @@ func (m *machine) compare(ctx context.Context, start moment) error {
 	if got, err = m.snapshot(ctx); err != nil {
 		return err
 	}
-	w := newWorld(m.bed, m.all)
+	w := newWorld(m.fixture, m.all)
 	if err := w.resolve(got, eraChanged); err != nil {
 		return err
 	}
-	if err := newWorld(m.bed, m.all).exact(got, false); err != nil {
+	if err := newWorld(m.fixture, m.all).exact(got, false); err != nil {
 		return fmt.Errorf("before the sweep: %w", err)
 	}
 	if err := sweepTwice(ctx, m.cluster); err != nil {
@@ -164,7 +164,7 @@ func (m *machine) compare(ctx context.Context, start moment) error {
 	if got, err = m.snapshot(ctx); err != nil {
 		return err
 	}
-	if err := newWorld(m.bed, m.all).exact(got, true); err != nil {
+	if err := newWorld(m.fixture, m.all).exact(got, true); err != nil {
 		return fmt.Errorf("after the sweep: %w", err)
 	}
 	return m.settled(ctx)

@@ -21,7 +21,7 @@ import (
 // crashes. While it runs, other goroutines may access only its inbox.
 type worker struct {
 	id      int
-	bed     *bed
+	fixture *fixture
 	all     []*worker
 	api     *client.Client
 	db      *client.FrameDB
@@ -43,8 +43,8 @@ type worker struct {
 	versions []int
 }
 
-func newWorker(b *bed, id int) (*worker, error) {
-	w := &worker{id: id, bed: b, holds: map[*frame]*hold{}, slots: make([]*record, 3), versions: []int{1, 1, 1}}
+func newWorker(b *fixture, id int) (*worker, error) {
+	w := &worker{id: id, fixture: b, holds: map[*frame]*hold{}, slots: make([]*record, 3), versions: []int{1, 1, 1}}
 	w.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", b.Socket())
 	}}}
@@ -54,10 +54,10 @@ func newWorker(b *bed, id int) (*worker, error) {
 // connect creates new clients, as a restarted program would.
 func (w *worker) connect() error {
 	var err error
-	if w.api, w.db, err = w.bed.open(); err != nil {
+	if w.api, w.db, err = w.fixture.open(); err != nil {
 		return err
 	}
-	w.cluster, _, err = w.db.Cluster(w.bed.t.Context(), cam1)
+	w.cluster, _, err = w.db.Cluster(w.fixture.t.Context(), cam1)
 	return err
 }
 
@@ -82,9 +82,9 @@ var actions = []func(*worker, *rand.Rand) error{
 // run performs one action for each random number in plan. It stops if the master dies,
 // because earlier actions must then be verified first.
 func (w *worker) run(plan []uint64, done func()) error {
-	era := w.bed.era.Load()
+	era := w.fixture.era.Load()
 	for i, seed := range plan {
-		if w.bed.era.Load() != era {
+		if w.fixture.era.Load() != era {
 			return nil
 		}
 		for _, s := range w.inbox.take() {
@@ -94,7 +94,7 @@ func (w *worker) run(plan []uint64, done func()) error {
 		if err := actions[r.IntN(len(actions))](w, r); err != nil {
 			return fmt.Errorf("worker %d: %w", w.id, err)
 		}
-		w.bed.stats.steps.Add(1)
+		w.fixture.stats.steps.Add(1)
 		done()
 	}
 	return nil
@@ -133,8 +133,8 @@ func (w *worker) send(r *rand.Rand, rec *record) (sent bool, err error) {
 		return w.sendAll(rec)
 	}
 	w.crashes = false
-	w.bed.stats.clients.Add(1)
-	ctx, cancel := context.WithCancel(w.bed.t.Context())
+	w.fixture.stats.clients.Add(1)
+	ctx, cancel := context.WithCancel(w.fixture.t.Context())
 	death := time.AfterFunc(time.Duration(r.IntN(4000))*time.Microsecond, cancel)
 	err = w.once(ctx, rec)
 	death.Stop()
@@ -149,7 +149,7 @@ func (w *worker) send(r *rand.Rand, rec *record) (sent bool, err error) {
 		}
 	}
 	if err != nil && r.IntN(3) == 0 && rec.mayBeLost() {
-		w.bed.stats.maybe.Add(1)
+		w.fixture.stats.maybe.Add(1)
 		return false, nil
 	}
 	return w.sendAll(rec)
@@ -172,7 +172,7 @@ func (w *worker) sendAll(rec *record) (bool, error) {
 
 // until retries a call while it fails with a transient error.
 func (w *worker) until(call func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(w.bed.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.fixture.t.Context(), waitTimeout)
 	defer cancel()
 	for {
 		err := call(ctx)
@@ -188,7 +188,7 @@ func (w *worker) until(call func(context.Context) error) error {
 
 // once sends the request once and updates the model.
 func (w *worker) once(ctx context.Context, rec *record) error {
-	when := w.bed.now()
+	when := w.fixture.now()
 	var err error
 	if rec.made != nil {
 		err = rec.made.once(ctx, w, when)
@@ -215,7 +215,7 @@ func (w *worker) retry(r *rand.Rand) error {
 	if time.Since(rec.sent) > 5*time.Minute || rec.made != nil && rec.made.frames[0].version > 0 {
 		return nil // tokens expire after ten minutes, and an older version would overwrite a newer one
 	}
-	w.bed.stats.retries.Add(1)
+	w.fixture.stats.retries.Add(1)
 	return w.until(func(ctx context.Context) error { return w.once(ctx, rec) })
 }
 
@@ -239,7 +239,7 @@ func (w *worker) read(r *rand.Rand) error {
 			keys, of, sizes = append(keys, h.f.key.Data(s)), append(of, h.f), append(sizes, s)
 		}
 	}
-	before := w.bed.now()
+	before := w.fixture.now()
 	if r.IntN(4) == 0 {
 		data, err := w.readByAgent(of[0].source, keys[0])
 		return errors.Join(err, w.saw(of[0], sizes[0], data, data == nil, before))
@@ -273,7 +273,7 @@ func (w *worker) readByAgent(source wire.SourceID, key string) (data []byte, err
 // saw checks the result of a read.
 func (w *worker) saw(f *frame, size string, data []byte, missing bool, before moment) error {
 	switch {
-	case missing && f.visible(before) && f.visible(w.bed.now()):
+	case missing && f.visible(before) && f.visible(w.fixture.now()):
 		return fmt.Errorf("VIOLATION: %s is missing in size %s, and was acknowledged", f, size)
 	case !missing && !bytes.Equal(data, f.data(size)):
 		return fmt.Errorf("VIOLATION: %s has wrong bytes in size %s: %.80q", f, size, data)

@@ -40,12 +40,12 @@ const (
 	decrStream  = "framedb:decr:stream"
 )
 
-// patience limits every wait. It is generous because the machine may be busy.
-const patience = 2 * time.Minute
+// waitTimeout limits every wait. It is generous because the machine may be busy.
+const waitTimeout = 2 * time.Minute
 
-// bed is an agent with one cluster of three members, and a client of each kind. A
+// fixture is an agent with one cluster of three members, and a client of each kind. A
 // second agent could take the cluster over, and must not.
-type bed struct {
+type fixture struct {
 	*agenttest.Agent
 	t       *testing.T
 	gossip  *gossip
@@ -77,7 +77,7 @@ func (s *stats) String() string {
 		s.planned.Load(), s.restarts.Load(), s.full.Load(), s.keys.Load(), s.lost.Load())
 }
 
-func newBed(t *testing.T) *bed {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	g := &gossip{files: []string{t.TempDir() + "/keys", t.TempDir() + "/keys"}}
 	for i := range g.files {
@@ -85,7 +85,7 @@ func newBed(t *testing.T) *bed {
 			t.Fatal(err)
 		}
 	}
-	b := &bed{t: t, Agent: startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[0]), gossip: g}
+	b := &fixture{t: t, Agent: startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[0]), gossip: g}
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -101,7 +101,7 @@ func newBed(t *testing.T) *bed {
 	must(err)
 	b.name = status.Node
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 3, Quorum: 2}
-	_, err = b.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, patience)
+	_, err = b.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, waitTimeout)
 	must(err)
 	// Start the second agent only after the cluster has an owner.
 	other := startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1], "FRAMEDB_NODE_NAME=zz-other", "FRAMEDB_EXPECT=0",
@@ -151,8 +151,8 @@ func eventually(what string, within time.Duration, f func() error) error {
 }
 
 // open creates new clients.
-func (b *bed) open() (*client.Client, *client.FrameDB, error) {
-	db, err := client.Open(b.t.Context(), client.Config{Addrs: []string{"unix://" + b.Socket()}, AddrsOnly: true, RetryFor: patience})
+func (b *fixture) open() (*client.Client, *client.FrameDB, error) {
+	db, err := client.Open(b.t.Context(), client.Config{Addrs: []string{"unix://" + b.Socket()}, AddrsOnly: true, RetryFor: waitTimeout})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -161,7 +161,7 @@ func (b *bed) open() (*client.Client, *client.FrameDB, error) {
 
 // teach registers all sizes with the cluster, as happens when an agent first ingests a
 // source's frames.
-func (b *bed) teach(ctx context.Context) error {
+func (b *fixture) teach(ctx context.Context) error {
 	for _, s := range sources {
 		f := ingest.Frame{Key: wire.NewFrameKey(s, 0, 0, 0)}
 		for _, size := range allSizes {
@@ -185,15 +185,15 @@ func (b *bed) teach(ctx context.Context) error {
 }
 
 // fence waits until all earlier writes have reached every member.
-func (b *bed) fence(ctx context.Context) error {
-	return eventually("all members have everything", patience, func() error {
+func (b *fixture) fence(ctx context.Context) error {
+	return eventually("all members have everything", waitTimeout, func() error {
 		return b.cluster.Put(ctx, []frames.Pair{{Key: "fence", Value: []byte("x")}}, frames.PutOptions{Replicas: 2, ReplicaTimeout: 5 * time.Second})
 	})
 }
 
 // ready returns when the cluster has all of its members, in sync.
-func (b *bed) ready(ctx context.Context) error {
-	return eventually("the cluster is ready", patience, func() error {
+func (b *fixture) ready(ctx context.Context) error {
+	return eventually("the cluster is ready", waitTimeout, func() error {
 		c, err := b.api.Cluster(ctx, "c")
 		if err == nil && c.Status.Phase != wire.PhaseReady {
 			err = fmt.Errorf("it is %s: %s", c.Status.Phase, c.Status.Reason)
@@ -214,8 +214,8 @@ func (b *bed) ready(ctx context.Context) error {
 }
 
 // quiet expires all leases and waits until no work is pending in the agent or in queues.
-func (b *bed) quiet(ctx context.Context) error {
-	return eventually("nothing is on its way", patience, func() error {
+func (b *fixture) quiet(ctx context.Context) error {
+	return eventually("nothing is on its way", waitTimeout, func() error {
 		st, err := b.api.IngestStatus(ctx, "")
 		if err != nil {
 			return err
@@ -232,7 +232,7 @@ func (b *bed) quiet(ctx context.Context) error {
 	})
 }
 
-func (b *bed) idle(ctx context.Context) error {
+func (b *fixture) idle(ctx context.Context) error {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
 		return err
@@ -278,7 +278,7 @@ func (b *bed) idle(ctx context.Context) error {
 }
 
 // oldClient is connected to the database of the first FrameDB's delete queue.
-func (b *bed) oldClient(ctx context.Context) (*redis.Client, error) {
+func (b *fixture) oldClient(ctx context.Context) (*redis.Client, error) {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
 		return nil, err
@@ -289,7 +289,7 @@ func (b *bed) oldClient(ctx context.Context) (*redis.Client, error) {
 }
 
 // masterPID is the process of the master.
-func (b *bed) masterPID(ctx context.Context) (int, error) {
+func (b *fixture) masterPID(ctx context.Context) (int, error) {
 	rdb, err := b.cluster.Redis(ctx)
 	if err != nil {
 		return 0, err
@@ -308,7 +308,7 @@ func (b *bed) masterPID(ctx context.Context) (int, error) {
 }
 
 // killAgent kills the agent and starts it again.
-func (b *bed) killAgent() error {
+func (b *fixture) killAgent() error {
 	b.life.Add(1)
 	b.Kill()
 	b.life.Add(1)
@@ -317,7 +317,7 @@ func (b *bed) killAgent() error {
 }
 
 // killMaster kills the master's process. Unreplicated writes are lost.
-func (b *bed) killMaster(ctx context.Context) error {
+func (b *fixture) killMaster(ctx context.Context) error {
 	pid, err := b.masterPID(ctx)
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func (b *bed) killMaster(ctx context.Context) error {
 }
 
 // killReplica kills a replica's process.
-func (b *bed) killReplica(ctx context.Context) error {
+func (b *fixture) killReplica(ctx context.Context) error {
 	master, err := b.masterPID(ctx)
 	if err != nil {
 		return err
