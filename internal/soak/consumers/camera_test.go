@@ -16,7 +16,7 @@ import (
 
 // networkCamera is the source "gate" in a cluster that each of three agents may own.
 type networkCamera struct {
-	*bed
+	*fixture
 	t      *testing.T
 	api    *client.Client
 	server *videotest.Camera
@@ -24,7 +24,7 @@ type networkCamera struct {
 }
 
 func newNetworkCamera(t *testing.T) *networkCamera {
-	c := &networkCamera{bed: newBed(t, 3, agenttest.Binary()), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
+	c := &networkCamera{fixture: newFixture(t, 3, agenttest.Binary()), t: t, server: videotest.NewCamera(t, videotest.Spec{Frames: 3000, FPS: 5}, ""), last: -1}
 	c.api = c.connect(t, "node-0:80", "node-1:80", "node-2:80")
 	_, err := c.api.CreateCluster(t.Context(), wire.CreateCluster{Name: "any", ClusterSpec: wire.ClusterSpec{NodeTag: "any", Replicas: 1, Quorum: 1}}, polltest.Patience)
 	must(t, err)

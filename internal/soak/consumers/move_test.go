@@ -34,7 +34,7 @@ func at(node wire.NodeName) func(wire.Group) bool {
 // The steps share a deployment. Each logs how long it took; docs/figures.md has those times.
 func TestConsumerChangesAgents(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, 3, agenttest.Binary())
+	b := newFixture(t, 3, agenttest.Binary())
 	addrs := []string{"unix://" + b.agents[0].Socket(), "node-1:80", "node-2:80"}
 	remote := b.connect(t, addrs[1:]...)
 	t.Run("rolling restart", func(t *testing.T) { rollingRestartMissesNothing(t, b.camera(t, "rolling"), b.connect(t, addrs...)) })

@@ -24,7 +24,7 @@ import (
 
 func TestConsumerAtOneAgent(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, 1, agenttest.Binary())
+	b := newFixture(t, 1, agenttest.Binary())
 	for name, test := range map[string]func(*testing.T, *camera){
 		"canceled": canceledContextCostsNoFrame, "sigterm": sigtermCostsNoFrame, "closed": closeAfterAnErrorCounts, "outage": shortOutageCostsNoFrame,
 		"idle": endedLoopFreesItsSources, "groupless": agentWithoutGroupsIsPassedOver, "viewer": slowViewerGetsNewFrames,
@@ -40,7 +40,7 @@ func TestConsumerAtOneAgent(t *testing.T) {
 func TestConsumerAtAnOlderAgent(t *testing.T) {
 	t.Parallel()
 	_, release := agenttest.Release(t)
-	b := newBed(t, 1, release)
+	b := newFixture(t, 1, release)
 	shortOutageCostsNoFrame(t, b.camera(t, "outage"))
 
 	cam := b.camera(t, "canceled")

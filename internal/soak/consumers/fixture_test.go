@@ -23,14 +23,14 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// bed is a deployment whose first agent owns its only cluster.
-type bed struct {
+// fixture is a deployment whose first agent owns its only cluster.
+type fixture struct {
 	agents []*agenttest.Agent
 	db     *client.FrameDB
 }
 
-func newBed(t *testing.T, agents int, binary string) *bed {
-	b := &bed{}
+func newFixture(t *testing.T, agents int, binary string) *fixture {
+	b := &fixture{}
 	password := filepath.Join(t.TempDir(), "password")
 	must(t, os.WriteFile(password, []byte("consumers"), 0o600))
 	var peers []string
@@ -68,7 +68,7 @@ func must(t *testing.T, err error) {
 
 // connect returns a client that knows these addresses. The host node-N leads to that agent,
 // as if it ran on another machine.
-func (b *bed) connect(t *testing.T, addrs ...string) *client.Client {
+func (b *fixture) connect(t *testing.T, addrs ...string) *client.Client {
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		var i int
 		if _, err := fmt.Sscanf(addr, "node-%d:80", &i); err == nil {
@@ -84,12 +84,12 @@ func (b *bed) connect(t *testing.T, addrs ...string) *client.Client {
 
 // camera is a source with a group of the same name.
 type camera struct {
-	*bed
+	*fixture
 	t    *testing.T
 	name string
 }
 
-func (b *bed) camera(t *testing.T, name string) *camera {
+func (b *fixture) camera(t *testing.T, name string) *camera {
 	_, err := b.db.Client().CreateMapping(t.Context(), wire.SourceID(name), wire.CreateMapping{NodeTag: "tag-0", Metadata: []byte(`{"groups":true,"ref_count":1}`)})
 	must(t, err)
 	cam := &camera{b, t, name}
