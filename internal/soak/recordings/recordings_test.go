@@ -37,16 +37,16 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// bed is an agent with the sources "gate" and "again", and the persistent instance "archive".
-type bed struct {
+// fixture is an agent with the sources "gate" and "again", and the persistent instance "archive".
+type fixture struct {
 	*testing.T
 	agent    *agenttest.Agent
 	database *mysqltest.Server
 	client   *client.Client
 }
 
-func newBed(t *testing.T, env ...string) *bed {
-	b := &bed{T: t, agent: agenttest.New(t, env...), database: mysqltest.Start(t)}
+func newFixture(t *testing.T, env ...string) *fixture {
+	b := &fixture{T: t, agent: agenttest.New(t, env...), database: mysqltest.Start(t)}
 	check(t, b.agent.Start())
 	check(t, b.agent.WaitReady())
 	var err error
@@ -61,7 +61,7 @@ func newBed(t *testing.T, env ...string) *bed {
 }
 
 // framedb runs a command, and returns its output and its exit code.
-func (b *bed) framedb(line string) (string, int) {
+func (b *fixture) framedb(line string) (string, int) {
 	ctx, cancel := context.WithTimeout(b.Context(), polltest.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, b.agent.Binary, strings.Fields(line)...)
@@ -70,19 +70,19 @@ func (b *bed) framedb(line string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-func (b *bed) wants(code int, line, text string) {
+func (b *fixture) wants(code int, line, text string) {
 	b.Helper()
 	if out, got := b.framedb(line); got != code || !strings.Contains(out, text) {
 		b.Fatalf("framedb %s: exit code %d, want %d and %q:\n%s", line, got, code, text, out)
 	}
 }
 
-func (b *bed) must(line string) {
+func (b *fixture) must(line string) {
 	b.Helper()
 	b.wants(0, line, "")
 }
 
-func (b *bed) consume(source string, untilEnd bool) *client.Consumer {
+func (b *fixture) consume(source string, untilEnd bool) *client.Consumer {
 	c, err := b.client.Consume(b.Context(), client.Consume{Sources: []string{source}, Group: wire.GroupName(source), KeepLast: 1000, UntilEnd: untilEnd})
 	check(b.T, err)
 	b.Cleanup(func() { c.Close() })
@@ -97,7 +97,7 @@ type shown struct {
 }
 
 // take returns n frames, or those up to the end of a run.
-func (b *bed) take(c *client.Consumer, n int) (all []shown) {
+func (b *fixture) take(c *client.Consumer, n int) (all []shown) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), polltest.Patience)
 	defer cancel()
@@ -117,7 +117,7 @@ func between(from, to time.Time) string {
 }
 
 // replay returns the frames that a group gets from a replay.
-func (b *bed) replay(period string) []shown {
+func (b *fixture) replay(period string) []shown {
 	b.Helper()
 	c := b.consume("again", true)
 	defer c.Close()
@@ -132,7 +132,7 @@ func (b *bed) replay(period string) []shown {
 }
 
 // get returns the numbers that the MP4 of a period shows.
-func (b *bed) get(period string) (numbers []int) {
+func (b *fixture) get(period string) (numbers []int) {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "clip.mp4")
 	b.must("recording get gate" + period + path)
@@ -148,7 +148,7 @@ func (b *bed) get(period string) (numbers []int) {
 	return numbers
 }
 
-func (b *bed) awaitRecorded(at time.Time) {
+func (b *fixture) awaitRecorded(at time.Time) {
 	b.Helper()
 	polltest.Until(b, "the frame is recorded", func() error {
 		_, err := b.client.Recording(b.Context(), "gate", wire.Period{From: at, To: at.Add(time.Millisecond)}, false)
@@ -159,7 +159,7 @@ func (b *bed) awaitRecorded(at time.Time) {
 // The instance is down while a group consumes the camera, and the agent is killed with an open segment.
 func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.database.Settle()
 	camera := videotest.NewCamera(t, videotest.Spec{Frames: 5000}, "")
 	consumer := b.consume("gate", false)
@@ -204,7 +204,7 @@ func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
 
 func TestFramesAreRecordedByAGroup(t *testing.T) {
 	t.Parallel()
-	b := newBed(t)
+	b := newFixture(t)
 	b.wants(0, "ingestion set gate --target archive", "give only --record archive")
 	b.wants(0, "ingestion set unmapped --record archive", "framedb source map unmapped --groups")
 	b.must("ingestion set gate --record archive")
@@ -252,7 +252,7 @@ func TestRecordingFollowsTheOwner(t *testing.T) {
 	t.Parallel()
 	password := filepath.Join(t.TempDir(), "password")
 	check(t, os.WriteFile(password, []byte("recordings"), 0o600))
-	b := newBed(t, "FRAMEDB_PASSWORD_FILE="+password)
+	b := newFixture(t, "FRAMEDB_PASSWORD_FILE="+password)
 	other := agenttest.New(t, "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_NODE_NAME=other", "FRAMEDB_NODE_TAG=node-2", "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+b.agent.Gossip())
 	check(t, other.Start())
 	check(t, other.WaitReady())
