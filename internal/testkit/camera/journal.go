@@ -61,13 +61,13 @@ func (j *journal) failed(what string, err error) {
 	j.entry.Failed = what + ": " + err.Error()
 }
 
-// look returns the statistics, and resets them if anew is true.
-func (j *journal) look(anew bool) Entry {
+// sample returns the statistics, and resets them if anew is true.
+func (j *journal) sample(reset bool) Entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.stopLocked()
 	e := j.entry
-	if anew {
+	if reset {
 		j.entry, j.acked = Entry{Master: e.Master, Socket: e.Socket}, time.Now()
 	}
 	return e

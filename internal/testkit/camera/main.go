@@ -62,7 +62,7 @@ func open(ctx context.Context, log *slog.Logger) (*client.FrameDB, error) {
 // serve answers GET / with the journal. GET /?anew=true also resets it.
 func serve(log *slog.Logger, j *journal) {
 	err := http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		now := j.look(r.URL.Query().Get("anew") != "")
+		now := j.sample(r.URL.Query().Get("anew") != "")
 		if err := json.NewEncoder(w).Encode(now); err != nil {
 			log.Warn("who asked did not wait", "err", err)
 		}
