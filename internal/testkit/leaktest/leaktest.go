@@ -13,17 +13,17 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long goroutines may take to end after the tests. goleak waits less than
+// exitTimeout is how long goroutines may take to end after the tests. goleak waits less than
 // half a second. That is too short on a busy machine, and for go-redis' reconnect loop to
 // notice a closed pool. Only a failing run waits this long.
-const patience = time.Minute
+const exitTimeout = time.Minute
 
 // Main runs the tests and exits with their code, or with 1 if they pass but leak
 // goroutines.
 func Main(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
-		if err := find(patience); err != nil {
+		if err := find(exitTimeout); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = 1
 		}
@@ -31,8 +31,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-func find(patience time.Duration) error {
-	for deadline := time.Now().Add(patience); ; {
+func find(exitTimeout time.Duration) error {
+	for deadline := time.Now().Add(exitTimeout); ; {
 		runtime.GC() // client-go stops its certificate reloader when the client is collected
 		err := goleak.Find()
 		if err == nil || time.Now().After(deadline) {
