@@ -28,10 +28,10 @@ var _ net.Conn = (*conn)(nil)
 
 // pair returns both ends of a new connection, or nil if from has been killed.
 func (n *Network) pair(from *host, to *listener) (near, far *conn) {
-	there, back := newStream(n, way{from.name, to.host}), newStream(n, way{to.host, from.name})
+	found, back := newStream(n, way{from.name, to.host}), newStream(n, way{to.host, from.name})
 	dialler := address(from.name + ":0")
-	near = &conn{net: n, host: from.name, local: dialler, remote: to.addr, in: back, out: there}
-	far = &conn{net: n, host: to.host, local: to.addr, remote: dialler, in: there, out: back}
+	near = &conn{net: n, host: from.name, local: dialler, remote: to.addr, in: back, out: found}
+	far = &conn{net: n, host: to.host, local: to.addr, remote: dialler, in: found, out: back}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if from.dead {

@@ -238,11 +238,11 @@ func (h *host) way(addr string) (l *listener, wait time.Duration, changed <-chan
 	if l = n.listeners[addr]; l == nil {
 		return nil, 0, nil
 	}
-	there, back := way{h.name, l.host}, way{l.host, h.name}
-	if n.isCutLocked(there) || n.isCutLocked(back) {
+	found, back := way{h.name, l.host}, way{l.host, h.name}
+	if n.isCutLocked(found) || n.isCutLocked(back) {
 		return l, -1, n.changed
 	}
-	return l, n.delay[there] + n.delay[back], n.changed
+	return l, n.delay[found] + n.delay[back], n.changed
 }
 
 func (h *host) open(ctx context.Context, l *listener) (net.Conn, error) {
