@@ -52,13 +52,13 @@ type Camera struct {
 	// Record is called before each RTSP connection. It may be nil, or return nil.
 	Record func() Recording
 
-	patience time.Duration // 0 means the constant
-	latest   time.Time     // of the latest frame
+	pictureTimeout time.Duration // 0 means the constant
+	latest         time.Time     // of the latest frame
 }
 
 const (
-	// patience is how long a camera may send no picture. The first may take twice as long.
-	patience = 10 * time.Second
+	// pictureTimeout is how long a camera may send no picture. The first may take twice as long.
+	pictureTimeout = 10 * time.Second
 	// loginPause follows a refused login, because cameras lock accounts after a few attempts.
 	loginPause = time.Minute
 )
@@ -102,11 +102,11 @@ func (c *Camera) connect(ctx context.Context) *Failure {
 		return failureOf(err, "")
 	}
 	defer d.Close()
-	silence := cmp.Or(c.patience, patience)
+	silence := cmp.Or(c.pictureTimeout, pictureTimeout)
 	if c.Options.FPS > 0 {
 		silence = max(silence, time.Duration(3*float64(time.Second)/c.Options.FPS))
 	}
-	watchdog := time.AfterFunc(2*cmp.Or(c.patience, patience), func() { stop(&Failure{Cause: CauseNoPictures}) })
+	watchdog := time.AfterFunc(2*cmp.Or(c.pictureTimeout, pictureTimeout), func() { stop(&Failure{Cause: CauseNoPictures}) })
 	defer watchdog.Stop()
 	var first time.Time
 	for clock := new(clock); ; {

@@ -71,7 +71,7 @@ func (w *watched) number(f Frame, size int) int {
 func TestCameraResumesAfterEachFailure(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, login)
-	w := watch(t, server.URL()+"?token=s3cret", login, Camera{patience: 4 * time.Second})
+	w := watch(t, server.URL()+"?token=s3cret", login, Camera{pictureTimeout: 4 * time.Second})
 	w.await("")
 	server.Frozen.Store(true)
 	w.await(CauseNoPictures)

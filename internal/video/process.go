@@ -58,8 +58,8 @@ type process struct {
 	err  error    // set when done is closed
 }
 
-// stdinPatience is how long an ended process waits for a read of its stdin to return.
-const stdinPatience = 5 * time.Second
+// stdinTimeout is how long an ended process waits for a read of its stdin to return.
+const stdinTimeout = 5 * time.Second
 
 func (p *process) start(ctx context.Context) error {
 	path, err := Find(p.program)
@@ -69,7 +69,7 @@ func (p *process) start(ctx context.Context) error {
 	ctx, p.kill = context.WithCancel(ctx)
 	cmd := exec.CommandContext(ctx, path, p.args...) // SIGKILL, since a waiting ffmpeg survives SIGTERM
 	cmd.Env = []string{}                             // no proxies, no report files
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = p.stdin, p.stdout, &p.log, p.extra, stdinPatience
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = p.stdin, p.stdout, &p.log, p.extra, stdinTimeout
 	tieToParent(cmd)
 	p.done = make(chan struct{})
 	started := make(chan error)
