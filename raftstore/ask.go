@@ -45,15 +45,15 @@ func (a *rpcService) Status(_ struct{}, reply *StatusReply) error {
 func (m *membership) status() StatusReply {
 	r := m.currentRecord()
 	leader, addr := m.s.leaderNow()
-	said := StatusReply{
+	reported := StatusReply{
 		DataID: m.s.DataID(), Expect: m.s.cfg.Expect, HasState: m.s.hasState(),
 		Cluster: r.Cluster, Abandoned: r.Abandoned, Former: r.Former,
 		Leader: leader, LeaderAddr: addr, Applied: m.s.View().Index(), DiskFull: m.s.DiskFull() != nil,
 	}
 	if r.Promise != nil {
-		said.Promise = r.Promise.ID
+		reported.Promise = r.Promise.ID
 	}
-	return said
+	return reported
 }
 
 // leaderNow returns the leader's name and host:port, or empty strings if it is unknown.
@@ -72,7 +72,7 @@ func (m *membership) ask(ctx context.Context, to Peer, method string, args, repl
 
 // askAll fetches the status of each peer. The result omits peers that did not answer.
 func (m *membership) askAll(ctx context.Context, peers []Peer) map[wire.NodeName]StatusReply {
-	said := map[wire.NodeName]StatusReply{}
+	reported := map[wire.NodeName]StatusReply{}
 	var mu sync.Mutex
 	each(peers, func(p Peer) {
 		var reply StatusReply
@@ -82,9 +82,9 @@ func (m *membership) askAll(ctx context.Context, peers []Peer) map[wire.NodeName
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		said[p.Name] = reply
+		reported[p.Name] = reply
 	})
-	return said
+	return reported
 }
 
 // each runs f for all peers, maxAsked at a time, and waits.
@@ -124,9 +124,9 @@ func (m *membership) findLeader() (Peer, bool) {
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 		some = some[:1+min(len(rest), maxSampled)]
 	}
-	for _, said := range m.askAll(m.life, some) {
-		if said.Leader != "" && said.Leader != m.s.cfg.Node {
-			return Peer{Name: said.Leader, Addr: said.LeaderAddr}, true
+	for _, reported := range m.askAll(m.life, some) {
+		if reported.Leader != "" && reported.Leader != m.s.cfg.Node {
+			return Peer{Name: reported.Leader, Addr: reported.LeaderAddr}, true
 		}
 	}
 	return Peer{}, false

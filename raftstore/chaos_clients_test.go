@@ -21,7 +21,7 @@ const (
 	// tryTimeout limits one attempt, and patience all attempts of an operation. Half of the
 	// operations are not retried, so that more outcomes stay unknown.
 	tryTimeout = time.Second
-	patience   = 8 * time.Second
+	waitLimit  = 8 * time.Second
 	// retryPause is between tries.
 	retryPause = 20 * time.Millisecond
 	// keys is how many mappings the clients work on; fewer contend more.
@@ -134,13 +134,13 @@ func (w *clients) run(client int, r *rand.Rand) {
 
 // do runs one operation. Retries go to random nodes with the same request ID.
 func (w *clients) do(o op, r *rand.Rand) {
-	ctx, cancel := context.WithTimeout(w.chaos.ctx, patience)
+	ctx, cancel := context.WithTimeout(w.chaos.ctx, waitLimit)
 	defer cancel()
 	o.outcome = wasUndone
-	told := request{id: o.id}
+	notified := request{id: o.id}
 	o.call = time.Since(w.start)
 	patient := r.IntN(2) == 0
-	for ctx.Err() == nil && !told.answered && (patient || o.tries == 0) {
+	for ctx.Err() == nil && !notified.answered && (patient || o.tries == 0) {
 		nodes := w.chaos.all()
 		at := nodes[r.IntN(len(nodes))]
 		o.tries++
@@ -150,28 +150,28 @@ func (w *clients) do(o op, r *rand.Rand) {
 				break
 			}
 		} else {
-			err = w.write(ctx, at, o, &told)
+			err = w.write(ctx, at, o, &notified)
 		}
-		if !told.answered {
+		if !notified.answered {
 			w.chaos.pass(retryPause)
 		}
-		told.uncertain = told.uncertain || isUncertain(err)
+		notified.uncertain = notified.uncertain || isUncertain(err)
 	}
-	w.note(o, told)
+	w.note(o, notified)
 }
 
 // note records a finished operation. A read already contains its result.
-func (w *clients) note(o op, told request) {
+func (w *clients) note(o op, notified request) {
 	o.end = time.Since(w.start)
 	switch {
 	case o.kind == "read":
-	case told.answered && told.result.Err == nil:
+	case notified.answered && notified.result.Err == nil:
 		var m wire.Mapping
-		_ = json.Unmarshal(told.result.Value, &m)
+		_ = json.Unmarshal(notified.result.Value, &m)
 		o.outcome, o.row = wasDone, rowOf(&m)
-	case told.answered:
-		o.outcome, o.row = wasRefused, string(told.result.Err.Code)
-	case told.uncertain:
+	case notified.answered:
+		o.outcome, o.row = wasRefused, string(notified.result.Err.Code)
+	case notified.uncertain:
 		o.outcome = wasUnknown
 	}
 	if o.outcome == wasDone || o.outcome == wasRefused {
@@ -181,11 +181,11 @@ func (w *clients) note(o op, told request) {
 	defer w.mu.Unlock()
 	w.ops = append(w.ops, o)
 	if o.kind != "read" {
-		w.requests = append(w.requests, told)
+		w.requests = append(w.requests, notified)
 	}
 }
 
-func (w *clients) write(ctx context.Context, at *node, o op, told *request) error {
+func (w *clients) write(ctx context.Context, at *node, o op, notified *request) error {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	var answer state.Result
@@ -196,10 +196,10 @@ func (w *clients) write(ctx context.Context, at *node, o op, told *request) erro
 	var refusal *wire.Error
 	switch {
 	case err == nil:
-		told.answered, told.result = true, answer
+		notified.answered, notified.result = true, answer
 	case errors.As(err, &refusal) && isRefusal(refusal.Code):
 		answer.Err = refusal
-		told.answered, told.result = true, answer
+		notified.answered, notified.result = true, answer
 	}
 	return err
 }

@@ -81,14 +81,14 @@ func TestLostResponseIsUnknownAndAppliedOnce(t *testing.T) {
 	follower := c.followers()[0].store()
 	propose(t, c.ctx, follower, "", create("a"))
 	c.messages.set(messageFaults{only: "Apply", dropAnswer: 1})
-	told := request{id: "r1"}
+	notified := request{id: "r1"}
 	c.until("a lost answer is reported as unknown", func() bool {
-		_, err := c.followers()[0].store().Propose(c.ctx, told.id, mapping("s1"))
+		_, err := c.followers()[0].store().Propose(c.ctx, notified.id, mapping("s1"))
 		return isUncertain(err)
 	})
 	c.messages.set(messageFaults{only: "Apply", duplicate: 1})
-	told.answered, told.result = true, propose(t, c.ctx, c.followers()[1].store(), told.id, mapping("s1"))
-	c.check([]request{told})
+	notified.answered, notified.result = true, propose(t, c.ctx, c.followers()[1].store(), notified.id, mapping("s1"))
+	c.check([]request{notified})
 }
 
 // A duplicate of a refused request is refused again, even if it could succeed by then.
@@ -97,17 +97,17 @@ func TestRefusedRequestStaysRefused(t *testing.T) {
 	c := newChaos(t, 3, false)
 	follower := c.followers()[0].store()
 	propose(t, c.ctx, follower, "", create("a"))
-	told := request{id: "r1", answered: true}
-	res, err := proposeRetrying(c.ctx, follower, told.id, removal("s1"))
+	notified := request{id: "r1", answered: true}
+	res, err := proposeRetrying(c.ctx, follower, notified.id, removal("s1"))
 	if wire.CodeOf(err) != wire.CodeNotFound {
 		t.Fatalf("removed what is not there: %v", err)
 	}
-	told.result = res
+	notified.result = res
 	propose(t, c.ctx, follower, "", mapping("s1"))
-	if _, err := proposeRetrying(c.ctx, follower, told.id, removal("s1")); wire.CodeOf(err) != wire.CodeNotFound {
+	if _, err := proposeRetrying(c.ctx, follower, notified.id, removal("s1")); wire.CodeOf(err) != wire.CodeNotFound {
 		t.Errorf("the second time: %v", err)
 	}
-	c.check([]request{told})
+	c.check([]request{notified})
 }
 
 // TestClockSkewForgetsNoRequest: age alone is no reason to forget.
@@ -117,11 +117,11 @@ func TestClockSkewForgetsNoRequest(t *testing.T) {
 	nodes := c.all()
 	nodes[1].skew.Store(int64(24 * time.Hour))
 	propose(t, c.ctx, nodes[0].store(), "", create("a"))
-	told := request{id: "r1", answered: true, result: propose(t, c.ctx, nodes[0].store(), "r1", mapping("s1"))}
+	notified := request{id: "r1", answered: true, result: propose(t, c.ctx, nodes[0].store(), "r1", mapping("s1"))}
 	propose(t, c.ctx, nodes[1].store(), "r2", mapping("s2"))
 	propose(t, c.ctx, nodes[0].store(), "r3", removal("s1"))
-	if again := propose(t, c.ctx, nodes[2].store(), told.id, mapping("s1")); again.Index != told.result.Index {
-		t.Errorf("done at %d, and again at %d", told.result.Index, again.Index)
+	if again := propose(t, c.ctx, nodes[2].store(), notified.id, mapping("s1")); again.Index != notified.result.Index {
+		t.Errorf("done at %d, and again at %d", notified.result.Index, again.Index)
 	}
-	c.check([]request{told})
+	c.check([]request{notified})
 }

@@ -293,7 +293,7 @@ func (f *fleet) check(acknowledged ...wire.ClusterName) {
 				f.t.Errorf("%s has lost %s, which was acknowledged", name, c)
 			}
 		}
-		ids[s.membership.currentRecord().belongs()] = true
+		ids[s.membership.currentRecord().deploymentID()] = true
 	}
 	if len(ids) != 1 || ids[""] {
 		f.t.Errorf("there are these clusters: %v", ids)

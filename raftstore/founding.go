@@ -59,13 +59,13 @@ func (m *membership) found() {
 	}
 	first := m.askAll(m.life, others[:forerunners])
 	for _, p := range others[:forerunners] {
-		if said, ok := first[p.Name]; !ok || said.Expect > 1 {
+		if reported, ok := first[p.Name]; !ok || reported.Expect > 1 {
 			return // that agent is the founder
 		}
 	}
-	said := m.askAll(m.life, others)
+	reported := m.askAll(m.life, others)
 	for _, p := range others {
-		s, ok := said[p.Name]
+		s, ok := reported[p.Name]
 		if !ok {
 			m.log.Warn("cannot bootstrap the deployment: an agent that may have data does not answer on its Raft port; check the firewall and its TLS settings", "agent", p.Name, "addr", p.Addr)
 			return
@@ -75,7 +75,7 @@ func (m *membership) found() {
 			return
 		}
 	}
-	m.foundWith(m.plan(others, said))
+	m.foundWith(m.plan(others, reported))
 }
 
 // quiet reports whether gossip's member list has been stable for half an interval. Right
@@ -93,14 +93,14 @@ func (m *membership) quiet(others []Peer) bool {
 }
 
 // plan returns a founding by this node and the first Expect-1 other agents.
-func (m *membership) plan(others []Peer, said map[wire.NodeName]StatusReply) Founding {
+func (m *membership) plan(others []Peer, reported map[wire.NodeName]StatusReply) Founding {
 	n := m.s.cfg.Expect
 	f := Founding{
 		ID: rand.Text(), Voters: oddUpTo(min(n, m.s.cfg.MaxVoters)),
 		Members: []Member{{Name: m.s.cfg.Node, Addr: m.s.Addr(), DataID: m.s.DataID()}},
 	}
 	for _, p := range others[:n-1] {
-		f.Members = append(f.Members, Member{Name: p.Name, Addr: p.Addr, DataID: said[p.Name].DataID})
+		f.Members = append(f.Members, Member{Name: p.Name, Addr: p.Addr, DataID: reported[p.Name].DataID})
 	}
 	return f
 }
@@ -152,7 +152,7 @@ func (m *membership) allPromise(f Founding) bool {
 func (m *membership) bootstrap(f Founding) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.record.belongs() != f.ID {
+	if m.record.deploymentID() != f.ID {
 		return wire.Errorf(wire.CodeConflict, "the bootstrap was abandoned")
 	}
 	if err := m.s.logs.forgetVotes(); err != nil {
@@ -192,8 +192,8 @@ func (m *membership) withdraw() {
 
 // reconsider releases this node's promise if the founding can no longer succeed.
 func (m *membership) reconsider(f Founding) {
-	said := m.askAll(m.life, m.alive(f.Members))
-	if said[f.founder().Name].DataID == f.founder().DataID {
+	reported := m.askAll(m.life, m.alive(f.Members))
+	if reported[f.founder().Name].DataID == f.founder().DataID {
 		m.lost = time.Time{}
 	} else if m.lost.IsZero() {
 		m.lost = time.Now()
@@ -201,8 +201,8 @@ func (m *membership) reconsider(f Founding) {
 	if !m.lost.IsZero() && time.Since(m.lost) >= m.s.cfg.Membership.FounderLost {
 		m.abandon(f)
 	}
-	said[m.s.cfg.Node] = m.status()
-	if f.isOver(said) {
+	reported[m.s.cfg.Node] = m.status()
+	if f.isOver(reported) {
 		m.release(f)
 	}
 }
@@ -223,7 +223,7 @@ func (m *membership) alive(members []Member) []Peer {
 func (m *membership) abandon(f Founding) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.record.belongs() != f.ID {
+	if m.record.deploymentID() != f.ID {
 		return
 	}
 	err := m.leaveLocked()
@@ -248,7 +248,7 @@ func (m *membership) leaveLocked() error {
 		return nil
 	}
 	conflict := wire.Errorf(wire.CodeConflict, "this agent already has data from the deployment that it helped to bootstrap")
-	return errors.Join(conflict, m.s.port.SetCluster(m.life, m.record.belongs()))
+	return errors.Join(conflict, m.s.port.SetCluster(m.life, m.record.deploymentID()))
 }
 
 // release drops the promise to f, which is over, so that this node can join another

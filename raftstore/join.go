@@ -53,7 +53,7 @@ func (m *membership) admit(ctx context.Context, args *JoinArgs) (string, error) 
 	if err := args.validate(); err != nil {
 		return "", err
 	}
-	ours := m.currentRecord().belongs()
+	ours := m.currentRecord().deploymentID()
 	blank := args.Cluster == "" || args.Promised && args.Cluster != ours
 	switch {
 	case !m.s.isLeader():
@@ -115,7 +115,7 @@ func (m *membership) askToJoin(leader Peer) error {
 	defer conn.Close()
 	for {
 		r := m.currentRecord()
-		args := &JoinArgs{Name: m.s.cfg.Node, Addr: m.s.Addr(), Cluster: r.belongs(), Promised: r.Cluster == ""}
+		args := &JoinArgs{Name: m.s.cfg.Node, Addr: m.s.Addr(), Cluster: r.deploymentID(), Promised: r.Cluster == ""}
 		var reply JoinReply
 		if err := conn.Call(ctx, "Join", args, &reply); err != nil {
 			return err

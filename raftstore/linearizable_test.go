@@ -270,13 +270,13 @@ func standForElection(old, by, elected *node) error {
 // it.
 func (w *clients) once(at *node, o op) error {
 	o.key, o.outcome, o.tries, o.call = "s0", wasUndone, 1, time.Since(w.start)
-	told := request{id: o.id}
+	notified := request{id: o.id}
 	var err error
 	if o.kind == "read" {
 		err = w.read(w.chaos.ctx, at, &o)
 	} else {
-		err = w.write(w.chaos.ctx, at, o, &told)
+		err = w.write(w.chaos.ctx, at, o, &notified)
 	}
-	w.note(o, told)
+	w.note(o, notified)
 	return err
 }

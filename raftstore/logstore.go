@@ -28,10 +28,10 @@ type logStore struct {
 	lock *os.File // dir itself
 	log  *wal.Log
 
-	keeping sync.Mutex // held while kept is replaced
-	kept    *atomic.Pointer[kept]
+	keeping      sync.Mutex // held while kept is replaced
+	nodeMetadata *atomic.Pointer[nodeMetadata]
 	// founding collects the writes while the method atomically runs. It is nil otherwise.
-	founding *kept
+	founding *nodeMetadata
 
 	// write runs one write. Tests replace it to inject faults.
 	write func(func() error) error
@@ -76,7 +76,7 @@ func (s *logStore) do(write func() error) error {
 func (s *logStore) stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
 // node is the name of the node that dir belongs to.
-func (s *logStore) node() wire.NodeName { return s.kept.Load().Node }
+func (s *logStore) node() wire.NodeName { return s.nodeMetadata.Load().Node }
 
 func (s *logStore) close() error { return errors.Join(s.log.Close(), unlockDir(s.lock)) }
 
@@ -175,7 +175,7 @@ func openLogStore(dir string, node wire.NodeName, written func(time.Duration)) (
 		return nil, err
 	}
 	s := &logStore{
-		dir: dir, lock: lock, kept: new(atomic.Pointer[kept]),
+		dir: dir, lock: lock, nodeMetadata: new(atomic.Pointer[nodeMetadata]),
 		write: func(write func() error) error { return write() }, written: written,
 		growth: newGrowth(), full: new(atomic.Pointer[wire.Error]), stopping: make(chan struct{}),
 	}
@@ -207,7 +207,7 @@ func makeLog(dir string, node wire.NodeName) error {
 	if err := checkNew(dir); err != nil {
 		return err
 	}
-	b, err := newKept(node).encode()
+	b, err := newNodeMetadata(node).encode()
 	if err != nil {
 		return err
 	}
@@ -224,11 +224,11 @@ func makeLog(dir string, node wire.NodeName) error {
 
 // claim loads the metadata and rejects a log that belongs to another node.
 func (s *logStore) claim(node wire.NodeName) error {
-	k, err := decodeKept(s.log.Kept())
+	k, err := decodeNodeMetadata(s.log.Kept())
 	if err != nil {
 		return err
 	}
-	s.kept.Store(k)
+	s.nodeMetadata.Store(k)
 	if node != "" && k.Node != node {
 		return wire.Errorf(wire.CodeConflict, "%s belongs to node %q, not %q: start with that node name, or give this node a data directory of its own", s.dir, k.Node, node)
 	}

@@ -248,7 +248,7 @@ func TestStableValuesPersist(t *testing.T) {
 func TestUnknownLogFormatIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := openLog(t, dir)
-	if err := s.keep(func(k *kept) { k.Format = 2 }); err != nil {
+	if err := s.keep(func(k *nodeMetadata) { k.Format = 2 }); err != nil {
 		t.Fatal(err)
 	}
 	closeLog(t, s)

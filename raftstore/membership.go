@@ -108,7 +108,7 @@ func (m *membership) round() {
 		m.setRefused(nil)
 	default:
 		m.failures++
-		m.look()
+		m.inspect()
 	}
 	m.lookForRivals()
 }
@@ -141,8 +141,8 @@ func (m *membership) isLeaving() bool {
 	return m.leaving
 }
 
-// look joins the leader if it finds one, and otherwise works on founding a cluster.
-func (m *membership) look() {
+// inspect joins the leader if it finds one, and otherwise works on founding a cluster.
+func (m *membership) inspect() {
 	if leader, ok := m.findLeader(); ok {
 		m.join(leader)
 		return
@@ -167,10 +167,10 @@ func (m *membership) currentRecord() record {
 func (m *membership) arrived() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.record.Cluster != "" || m.record.belongs() == "" {
+	if m.record.Cluster != "" || m.record.deploymentID() == "" {
 		return
 	}
-	if err := m.setRecordLocked(m.record.join(m.record.belongs())); err != nil {
+	if err := m.setRecordLocked(m.record.join(m.record.deploymentID())); err != nil {
 		m.log.Warn("cannot store the deployment ID", "err", err)
 	}
 }
@@ -182,7 +182,7 @@ func (m *membership) setRecordLocked(r record) error {
 		return err
 	}
 	m.record = r
-	return m.s.port.SetCluster(m.life, r.belongs())
+	return m.s.port.SetCluster(m.life, r.deploymentID())
 }
 
 // hasState reports whether Raft has an entry or a snapshot. A term alone does not count,

@@ -10,13 +10,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// keptFormat is the format version of kept and of everything else in Dir.
-const keptFormat = 1
+// metadataFormat is the format version of kept and of everything else in Dir.
+const metadataFormat = 1
 
-// kept is the node's metadata, stored in the log as JSON. Values are immutable: an update
+// nodeMetadata is the node's metadata, stored in the log as JSON. Values are immutable: an update
 // replaces the whole value.
-type kept struct {
-	Format int           `json:"format"` // keptFormat
+type nodeMetadata struct {
+	Format int           `json:"format"` // metadataFormat
 	Node   wire.NodeName `json:"node"`
 	// ID identifies Dir. It is generated when Dir is initialized.
 	ID string `json:"id"`
@@ -30,45 +30,47 @@ type kept struct {
 	First [][]byte `json:"first,omitempty"`
 }
 
-func newKept(node wire.NodeName) *kept { return &kept{Format: keptFormat, Node: node, ID: rand.Text()} }
+func newNodeMetadata(node wire.NodeName) *nodeMetadata {
+	return &nodeMetadata{Format: metadataFormat, Node: node, ID: rand.Text()}
+}
 
-func (k *kept) clone() *kept {
+func (k *nodeMetadata) clone() *nodeMetadata {
 	next := *k
 	next.Stable = maps.Clone(k.Stable)
 	next.First = slices.Clip(k.First)
 	return &next
 }
 
-func (k *kept) set(key string, value []byte) {
+func (k *nodeMetadata) set(key string, value []byte) {
 	if k.Stable == nil {
 		k.Stable = map[string][]byte{}
 	}
 	k.Stable[key] = clone(value)
 }
 
-// encode is the inverse of decodeKept.
-func (k *kept) encode() ([]byte, error) { return json.Marshal(k) }
+// encode is the inverse of decodeNodeMetadata.
+func (k *nodeMetadata) encode() ([]byte, error) { return json.Marshal(k) }
 
-func decodeKept(b []byte) (*kept, error) {
-	k := new(kept)
+func decodeNodeMetadata(b []byte) (*nodeMetadata, error) {
+	k := new(nodeMetadata)
 	if err := json.Unmarshal(b, k); err != nil {
 		return nil, fmt.Errorf("decode the log's metadata: %w", err)
 	}
-	if k.Format != keptFormat {
-		return nil, fmt.Errorf("the log has format %d; this agent knows %d: upgrade it", k.Format, keptFormat)
+	if k.Format != metadataFormat {
+		return nil, fmt.Errorf("the log has format %d; this agent knows %d: upgrade it", k.Format, metadataFormat)
 	}
 	return k, nil
 }
 
 // keep updates and stores the metadata.
-func (s *logStore) keep(change func(*kept)) error {
+func (s *logStore) keep(change func(*nodeMetadata)) error {
 	if s.founding != nil {
 		change(s.founding)
 		return nil
 	}
 	s.keeping.Lock()
 	defer s.keeping.Unlock()
-	next := s.kept.Load().clone()
+	next := s.nodeMetadata.Load().clone()
 	change(next)
 	b, err := next.encode()
 	if err != nil {
@@ -77,20 +79,20 @@ func (s *logStore) keep(change func(*kept)) error {
 	if err := s.do(func() error { return s.log.Keep(b) }); err != nil {
 		return err
 	}
-	s.kept.Store(next)
+	s.nodeMetadata.Store(next)
 	return nil
 }
 
 // atomically stores all writes of f, or none of them.
 func (s *logStore) atomically(f func(*logStore) error) error {
-	next := s.kept.Load().clone()
+	next := s.nodeMetadata.Load().clone()
 	s.founding = next
 	err := f(s)
 	s.founding = nil
 	if err != nil {
 		return err
 	}
-	if err := s.keep(func(k *kept) { *k = *next }); err != nil {
+	if err := s.keep(func(k *nodeMetadata) { *k = *next }); err != nil {
 		return err
 	}
 	return s.finishFounding()
@@ -98,7 +100,7 @@ func (s *logStore) atomically(f func(*logStore) error) error {
 
 // finishFounding copies pending initial entries into the log.
 func (s *logStore) finishFounding() error {
-	first := s.kept.Load().First
+	first := s.nodeMetadata.Load().First
 	if len(first) == 0 {
 		return nil
 	}
@@ -112,14 +114,14 @@ func (s *logStore) finishFounding() error {
 	if err != nil {
 		return err
 	}
-	return s.keep(func(k *kept) { k.First = nil })
+	return s.keep(func(k *nodeMetadata) { k.First = nil })
 }
 
 // record returns what putRecord stored, or the zero record.
-func (s *logStore) record() record { return s.kept.Load().Belongs }
+func (s *logStore) record() record { return s.nodeMetadata.Load().Belongs }
 
-func (s *logStore) putRecord(r record) error { return s.keep(func(k *kept) { k.Belongs = r }) }
+func (s *logStore) putRecord(r record) error { return s.keep(func(k *nodeMetadata) { k.Belongs = r }) }
 
 // forgetVotes drops the term and the vote. Only a founder calls it, before it bootstraps:
 // Raft refuses to bootstrap a node that has a term, which a failed founding may have left.
-func (s *logStore) forgetVotes() error { return s.keep(func(k *kept) { k.Stable = nil }) }
+func (s *logStore) forgetVotes() error { return s.keep(func(k *nodeMetadata) { k.Stable = nil }) }

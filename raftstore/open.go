@@ -105,12 +105,12 @@ func Open(cfg Config) (_ *Store, err error) {
 		MaxRPCsInFlight: transportInFlight, Timeout: transportTimeout, Logger: s.log,
 	})
 	undo = func() { _ = s.transport.Close(); _ = s.port.Close(); _ = s.logs.close() }
-	belongs, err := s.start(raftConfig(cfg.Node, s.log), snaps)
+	deploymentID, err := s.start(raftConfig(cfg.Node, s.log), snaps)
 	if err != nil {
 		return nil, err
 	}
 	s.nudge = newNudge(s.raft)
-	s.leader, s.membership = newLeaderLink(s), newMembership(s, belongs)
+	s.leader, s.membership = newLeaderLink(s), newMembership(s, deploymentID)
 	if s.calls, err = s.port.Serve(&rpcService{s}); err != nil {
 		return nil, errors.Join(err, s.raft.Shutdown().Error(), s.logs.close())
 	}
@@ -150,7 +150,7 @@ func raftConfig(node wire.NodeName, log *raftLogger) *raft.Config {
 
 // start bootstraps a single-node cluster if required, and starts Raft on the log.
 func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
-	belongs := s.logs.record()
+	deploymentID := s.logs.record()
 	last, err := s.logs.LastIndex()
 	if err != nil {
 		return record{}, fmt.Errorf("look for Raft state: %w", err)
@@ -162,47 +162,47 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	s.logs.grown(shots)
 	switch state := last > 0 || len(shots) > 0; {
 	case !state:
-		belongs, err = s.begin(belongs, conf, snaps)
-	case belongs.belongs() == "": // a single-node log written before clusters had names
-		belongs = belongs.join(rand.Text())
-		err = s.logs.putRecord(belongs)
+		deploymentID, err = s.begin(deploymentID, conf, snaps)
+	case deploymentID.deploymentID() == "": // a single-node log written before clusters had names
+		deploymentID = deploymentID.join(rand.Text())
+		err = s.logs.putRecord(deploymentID)
 	}
 	if err != nil {
 		return record{}, err
 	}
-	if err := s.port.SetCluster(context.Background(), belongs.belongs()); err != nil {
+	if err := s.port.SetCluster(context.Background(), deploymentID.deploymentID()); err != nil {
 		return record{}, err
 	}
 	s.raft, err = newRaft(conf, fsm{s.state}, s.logs, snaps, s.cfg.hooks.transport(s.transport))
-	return belongs, err
+	return deploymentID, err
 }
 
 // begin prepares a node without Raft state. If the node was a founder, it stopped before
 // it bootstrapped, so its founding is withdrawn.
-func (s *Store) begin(belongs record, conf *raft.Config, snaps *snapshots) (record, error) {
-	if p := belongs.Promise; p != nil && p.founder().DataID == s.DataID() {
-		belongs = belongs.release()
-		if err := s.logs.putRecord(belongs); err != nil {
+func (s *Store) begin(deploymentID record, conf *raft.Config, snaps *snapshots) (record, error) {
+	if p := deploymentID.Promise; p != nil && p.founder().DataID == s.DataID() {
+		deploymentID = deploymentID.release()
+		if err := s.logs.putRecord(deploymentID); err != nil {
 			return record{}, err
 		}
 	}
-	if s.cfg.Expect != 1 || belongs.Cluster != "" || belongs.Promise != nil {
-		return belongs, nil
+	if s.cfg.Expect != 1 || deploymentID.Cluster != "" || deploymentID.Promise != nil {
+		return deploymentID, nil
 	}
-	belongs = belongs.join(rand.Text())
-	return belongs, s.bootstrap(belongs, conf, snaps)
+	deploymentID = deploymentID.join(rand.Text())
+	return deploymentID, s.bootstrap(deploymentID, conf, snaps)
 }
 
 // bootstrap founds a single-node cluster. Raft writes the term and the first entry
 // separately, and a crash in between would leave the node with state but no configuration
 // forever. bootstrap therefore combines both in one write.
-func (s *Store) bootstrap(belongs record, conf *raft.Config, snaps *snapshots) error {
+func (s *Store) bootstrap(deploymentID record, conf *raft.Config, snaps *snapshots) error {
 	voters := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: conf.LocalID, Address: s.transport.LocalAddr(),
 	}}}
 	err := s.logs.atomically(func(logs *logStore) error {
 		return errors.Join(
-			logs.forgetVotes(), logs.putRecord(belongs),
+			logs.forgetVotes(), logs.putRecord(deploymentID),
 			raft.BootstrapCluster(conf, logs, logs, snaps, s.transport, voters),
 		)
 	})

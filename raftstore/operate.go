@@ -61,9 +61,9 @@ func (s *Store) Answers(ctx context.Context, name wire.NodeName) bool {
 	if to.Addr == "" {
 		return false
 	}
-	var said StatusReply
-	err := s.membership.ask(ctx, to, "Status", struct{}{}, &said)
-	return err == nil && said.Cluster != "" && said.Cluster == s.Deployment()
+	var reported StatusReply
+	err := s.membership.ask(ctx, to, "Status", struct{}{}, &reported)
+	return err == nil && reported.Cluster != "" && reported.Cluster == s.Deployment()
 }
 
 // addrOf returns an agent's address from gossip, or else from Raft's configuration. It

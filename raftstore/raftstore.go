@@ -201,4 +201,4 @@ func (s *Store) Addr() string { return s.port.Addr() }
 func (s *Store) Deployment() string { return s.logs.record().Cluster }
 
 // DataID returns the ID that was generated with Dir. It never changes.
-func (s *Store) DataID() string { return s.logs.kept.Load().ID }
+func (s *Store) DataID() string { return s.logs.nodeMetadata.Load().ID }

@@ -96,9 +96,9 @@ func (m *membership) lives(name wire.NodeName, peers map[wire.NodeName]Peer) boo
 
 // keepsUp asks an agent whether it follows this leader closely.
 func (m *membership) keepsUp(ctx context.Context, name wire.NodeName) bool {
-	var said StatusReply
-	err := m.ask(ctx, m.s.directory.get()[name], "Status", struct{}{}, &said)
-	return err == nil && said.HasState && said.Leader == m.s.cfg.Node && said.Applied+maxBehind >= m.s.View().Index()
+	var reported StatusReply
+	err := m.ask(ctx, m.s.directory.get()[name], "Status", struct{}{}, &reported)
+	return err == nil && reported.HasState && reported.Leader == m.s.cfg.Node && reported.Applied+maxBehind >= m.s.View().Index()
 }
 
 // do makes a change and waits until it is committed.

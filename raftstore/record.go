@@ -57,8 +57,8 @@ type record struct {
 	Superseded string `json:"superseded,omitempty"`
 }
 
-// belongs returns the cluster whose Raft connections this node accepts, or "".
-func (r record) belongs() string {
+// deploymentID returns the cluster whose Raft connections this node accepts, or "".
+func (r record) deploymentID() string {
 	switch {
 	case r.Cluster != "":
 		return r.Cluster
@@ -111,14 +111,14 @@ func (r record) join(cluster string) record {
 
 // isOver reports whether f can no longer succeed: its founder has withdrawn it, or a
 // majority of its voters has abandoned it.
-func (f *Founding) isOver(said map[wire.NodeName]StatusReply) bool {
-	founder := said[f.founder().Name]
+func (f *Founding) isOver(reported map[wire.NodeName]StatusReply) bool {
+	founder := reported[f.founder().Name]
 	if founder.DataID == f.founder().DataID && founder.Cluster == "" && founder.Promise != f.ID {
 		return true
 	}
 	abandoned := 0
 	for _, v := range f.voters() {
-		if s := said[v.Name]; s.DataID == v.DataID && slices.Contains(s.Abandoned, f.ID) {
+		if s := reported[v.Name]; s.DataID == v.DataID && slices.Contains(s.Abandoned, f.ID) {
 			abandoned++
 		}
 	}

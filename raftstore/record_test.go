@@ -32,7 +32,7 @@ type attempt struct {
 
 func (a *settler) dataID() string { return "of " + string(a.name) }
 
-func (a *settler) said() StatusReply {
+func (a *settler) reported() StatusReply {
 	s := StatusReply{DataID: a.dataID(), HasState: a.state, Cluster: a.record.Cluster, Abandoned: a.record.Abandoned}
 	if a.record.Promise != nil {
 		s.Promise = a.record.Promise.ID
@@ -116,7 +116,7 @@ func (w *world) bootstrap(t *rapid.T) {
 	if f.ID == "" || slices.Contains(f.granted, false) {
 		return
 	}
-	if a := w.named(f.founder().Name); a.dataID() == f.founder().DataID && a.record.belongs() == f.ID {
+	if a := w.named(f.founder().Name); a.dataID() == f.founder().DataID && a.record.deploymentID() == f.ID {
 		f.begun, a.state = true, true
 	}
 }
@@ -145,13 +145,13 @@ func (w *world) release(t *rapid.T) {
 	if a.state || a.record.Promise == nil || a.record.Promise.founder().DataID == a.dataID() {
 		return
 	}
-	said := map[wire.NodeName]StatusReply{a.name: a.said()}
+	reported := map[wire.NodeName]StatusReply{a.name: a.reported()}
 	for _, other := range w.agents {
 		if rapid.Bool().Draw(t, "reached") {
-			said[other.name] = other.said()
+			reported[other.name] = other.reported()
 		}
 	}
-	if a.record.Promise.isOver(said) {
+	if a.record.Promise.isOver(reported) {
 		a.record = a.record.release()
 	}
 }
@@ -163,7 +163,7 @@ func (w *world) receive(t *rapid.T) {
 		return
 	}
 	for _, m := range f.Members {
-		if a := w.named(m.Name); a.record.belongs() == f.ID && rapid.Bool().Draw(t, "reached") {
+		if a := w.named(m.Name); a.record.deploymentID() == f.ID && rapid.Bool().Draw(t, "reached") {
 			a.state = true
 			a.record = a.record.join(f.ID)
 		}
@@ -174,7 +174,7 @@ func (w *world) receive(t *rapid.T) {
 func (w *world) supporters(f *attempt) int {
 	n := 0
 	for _, v := range f.voters() {
-		if a := w.named(v.Name); a.dataID() == v.DataID && a.record.belongs() == f.ID {
+		if a := w.named(v.Name); a.dataID() == v.DataID && a.record.deploymentID() == f.ID {
 			n++
 		}
 	}

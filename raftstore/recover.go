@@ -112,15 +112,15 @@ type recovery struct {
 }
 
 func (r *recovery) run() (Recovery, error) {
-	belongs := r.logs.record()
-	done, err := r.look()
+	deploymentID := r.logs.record()
+	done, err := r.inspect()
 	if err != nil {
 		return Recovery{}, err
 	}
 	if err := r.check(done); err != nil {
 		return Recovery{}, err
 	}
-	after := r.belongsAfter(belongs)
+	after := r.recordAfterRecovery(deploymentID)
 	if err := raft.RecoverCluster(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans, r.configuration()); err != nil {
 		return Recovery{}, fmt.Errorf("recover %s: %w", r.cfg.Dir, explainWriteError(r.logs.dir, err))
 	}
@@ -134,8 +134,8 @@ func (r *recovery) run() (Recovery, error) {
 
 func (r *recovery) raftConfig() *raft.Config { return raftConfig(r.logs.node(), r.log) }
 
-// look reads the last entry and the current configuration.
-func (r *recovery) look() (Recovery, error) {
+// inspect reads the last entry and the current configuration.
+func (r *recovery) inspect() (Recovery, error) {
 	found := Recovery{Node: r.logs.node()}
 	last, err := r.logs.LastIndex()
 	if err != nil {
@@ -208,11 +208,11 @@ func (r *recovery) configuration() raft.Configuration {
 	return c
 }
 
-// belongsAfter returns the record after recovery. With Lost, the cluster gets a new name,
+// recordAfterRecovery returns the record after recovery. With Lost, the cluster gets a new name,
 // because returning voters could otherwise elect one of themselves as its leader. All
 // listed agents derive the same name, and a retry does not change it.
-func (r *recovery) belongsAfter(before record) record {
-	after := before.join(before.belongs())
+func (r *recovery) recordAfterRecovery(before record) record {
+	after := before.join(before.deploymentID())
 	after.Superseded = ""
 	if !r.cfg.Lost {
 		return after
@@ -226,8 +226,8 @@ func (r *recovery) belongsAfter(before record) record {
 	if before.Recovered == list && r.logs.isEmpty() {
 		return after // Raft has not run since the last recovery
 	}
-	after.Former = append(slices.Clip(before.Former), before.belongs())
-	sum := sha256.Sum256([]byte(before.belongs() + list))
+	after.Former = append(slices.Clip(before.Former), before.deploymentID())
+	sum := sha256.Sum256([]byte(before.deploymentID() + list))
 	after.Recovered, after.Cluster = list, base32.StdEncoding.EncodeToString(sum[:])[:26]
 	return after
 }

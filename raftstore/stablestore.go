@@ -14,12 +14,12 @@ const diskFullRetry = 250 * time.Millisecond
 
 // Set stores a stable value.
 func (s *logStore) Set(key, value []byte) error {
-	return s.keep(func(k *kept) { k.set(string(key), value) })
+	return s.keep(func(k *nodeMetadata) { k.set(string(key), value) })
 }
 
 // Get returns nil for a key that is not there.
 func (s *logStore) Get(key []byte) ([]byte, error) {
-	return clone(s.kept.Load().Stable[string(key)]), nil
+	return clone(s.nodeMetadata.Load().Stable[string(key)]), nil
 }
 
 // SetUint64 stores a term. Raft panics if that fails, which would also stop the agent from

@@ -111,26 +111,26 @@ func (m *membership) meet(timeout time.Duration, peers []Peer) {
 	}
 	ctx, cancel := context.WithTimeout(m.life, timeout)
 	defer cancel()
-	said := m.askAll(ctx, peers)
+	reported := m.askAll(ctx, peers)
 	for _, p := range peers {
-		if s, ok := said[p.Name]; ok {
+		if s, ok := reported[p.Name]; ok {
 			m.judge(p, s)
 		}
 	}
 }
 
 // judge finds out whether this node, or the other one, was declared lost.
-func (m *membership) judge(p Peer, said StatusReply) {
+func (m *membership) judge(p Peer, reported StatusReply) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.record
 	switch {
-	case r.Cluster == "" || said.Cluster == "" || said.Cluster == r.Cluster:
-	case slices.Contains(r.Former, said.Cluster):
+	case r.Cluster == "" || reported.Cluster == "" || reported.Cluster == r.Cluster:
+	case slices.Contains(r.Former, reported.Cluster):
 		m.rivals[p.Name] = rival{fmt.Sprintf("agent %s at %s was declared lost by framedb raft recover --lost, and is back with its old data: stop it, move its data directory aside, and start it with an empty one", p.Name, p.Addr), time.Now()}
-	case slices.Contains(said.Former, r.Cluster) && r.Superseded == "":
-		m.log.Error("this agent was declared lost; it rejects all writes. Stop it and start it with an empty data directory", "by", p.Name, "cluster", said.Cluster)
-		r.Superseded = said.Cluster
+	case slices.Contains(reported.Former, r.Cluster) && r.Superseded == "":
+		m.log.Error("this agent was declared lost; it rejects all writes. Stop it and start it with an empty data directory", "by", p.Name, "cluster", reported.Cluster)
+		r.Superseded = reported.Cluster
 		if err := m.s.logs.putRecord(r); err != nil {
 			m.log.Warn("cannot record that this agent was declared lost", "err", err)
 		}
@@ -165,11 +165,11 @@ func (m *membership) dataID(ctx context.Context, p Peer) string {
 	if p.Name == m.s.cfg.Node && p.Addr == m.s.Addr() {
 		return m.s.DataID()
 	}
-	var said StatusReply
-	if p.Addr == "" || m.ask(ctx, p, "Status", struct{}{}, &said) != nil {
+	var reported StatusReply
+	if p.Addr == "" || m.ask(ctx, p, "Status", struct{}{}, &reported) != nil {
 		return ""
 	}
-	return said.DataID
+	return reported.DataID
 }
 
 // Problem returns the reason why this node cannot take part in its deployment, or nil if

@@ -35,23 +35,23 @@ func TestSupersededVotersRejectChanges(t *testing.T) {
 	refusesAll := func() {
 		t.Helper()
 		f.waitFor("the lost ones say what to do", func() bool {
-			told := false
+			notified := false
 			for _, name := range []wire.NodeName{"n2", "n3"} {
 				s := f.store(name)
 				if res, err := s.Propose(f.ctx, "", state.RegisterNode{Node: wire.Node{Name: "x"}}); err == nil {
 					t.Fatalf("%s acknowledged a change: %+v", name, res)
 				}
-				told = told || s.Problem() != nil && strings.Contains(s.Problem().Error(), "declared lost")
+				notified = notified || s.Problem() != nil && strings.Contains(s.Problem().Error(), "declared lost")
 			}
-			return told
+			return notified
 		})
 	}
 	refusesAll()
 	f.waitFor("the lost ones elect a leader", func() bool { return f.store("n2").hasLeader() && f.store("n3").hasLeader() })
 	refusesAll()
 	f.waitFor("the recovered one names them", func() bool {
-		said := strings.Join(f.store("n1").Rivals(), "\n")
-		return strings.Contains(said, "agent n2") && strings.Contains(said, "agent n3")
+		reported := strings.Join(f.store("n1").Rivals(), "\n")
+		return strings.Contains(reported, "agent n2") && strings.Contains(reported, "agent n3")
 	})
 	for _, name := range names(3) { // they must remember it without n1
 		f.kill(name)

@@ -104,8 +104,8 @@ func TestNextVoterChange(t *testing.T) {
 	} {
 		e := servers(t, c.servers)
 		got, found := planChange(e)
-		if said := strings.TrimSpace(fmt.Sprint(got.Do, " ", got.Name)); said != c.want || found != (c.want != "") {
-			t.Errorf("%s: %q, want %q", c.servers, said, c.want)
+		if reported := strings.TrimSpace(fmt.Sprint(got.Do, " ", got.Name)); reported != c.want || found != (c.want != "") {
+			t.Errorf("%s: %q, want %q", c.servers, reported, c.want)
 		}
 	}
 	e := servers(t, "aL+ b+ c+")
