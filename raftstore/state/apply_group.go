@@ -132,13 +132,13 @@ func (c ReportGroups) apply(t *tx) (any, error) {
 }
 
 // placeGroup records whether a group exists on a cluster.
-func (t *tx) placeGroup(name wire.GroupName, cluster wire.ClusterName, there bool) {
+func (t *tx) placeGroup(name wire.GroupName, cluster wire.ClusterName, present bool) {
 	g, ok := t.editGroup(name)
-	if !ok || slices.Contains(g.Clusters, cluster) == there {
+	if !ok || slices.Contains(g.Clusters, cluster) == present {
 		return
 	}
 	g.Clusters = slices.DeleteFunc(g.Clusters, func(c wire.ClusterName) bool { return c == cluster })
-	if there {
+	if present {
 		g.Clusters = append(g.Clusters, cluster)
 	}
 	t.putGroup(g)

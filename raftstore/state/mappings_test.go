@@ -19,7 +19,7 @@ type seen struct {
 	rows string
 }
 
-func look(v *state.View) seen { return seen{v, show(v)} }
+func capture(v *state.View) seen { return seen{v, show(v)} }
 
 func show(v *state.View) string {
 	var all []string
@@ -61,7 +61,7 @@ func TestBatchEqualsSequentialCommands(t *testing.T) {
 			results = append(results, one.Apply(one.index, b))
 			entries = append(entries, state.Entry{Index: one.index, Envelope: b})
 			if rapid.IntRange(0, 7).Draw(t, "end") == 0 {
-				views = append(views, look(two.View()))
+				views = append(views, capture(two.View()))
 				compare(t, results, two.ApplyAll(entries))
 				entries, results = nil, nil
 			}

@@ -9,13 +9,13 @@ import (
 )
 
 // Limits on remembered request IDs and their results. A retry that arrives after its ID
-// was evicted is applied again. The newest requestFew IDs never expire by age, because one
+// was evicted is applied again. The newest minKeptRequests IDs never expire by age, because one
 // proposer with a fast clock makes all other IDs look old.
 const (
-	requestAge   = 10 * time.Minute
-	requestFew   = 4096
-	requestCount = 131072
-	requestBytes = 64 << 20
+	requestAge      = 10 * time.Minute
+	minKeptRequests = 4096
+	requestCount    = 131072
+	requestBytes    = 64 << 20
 )
 
 // request is an applied request ID with its result.
@@ -96,7 +96,7 @@ func (t *tx) remember(env Envelope, res Result) {
 		oldest := t.requests.oldest()
 		n := t.peekCounter(countRequests)
 		few := n <= requestCount && t.peekCounter(countRequestBytes) <= requestBytes
-		young := n <= requestFew || env.At.Sub(oldest.At) <= requestAge
+		young := n <= minKeptRequests || env.At.Sub(oldest.At) <= requestAge
 		if few && young || oldest.ID == env.RequestID {
 			return
 		}
