@@ -150,9 +150,18 @@ func (s *Store) find(ctx context.Context, q query) []found {
 		}
 	}
 	await(frames)
+	all, unavailable := s.collect(q, frames)
+	if unavailable > 0 {
+		s.metrics.unavailable.Add(float64(unavailable))
+	}
+	return all
+}
+
+// collect lends the frames that are ready, and unpins and counts the others.
+func (s *Store) collect(q query, frames []*frame) (all []found, unavailable int) {
 	s.mu.Lock()
 	defer s.unlock()
-	all := make([]found, len(q.keys))
+	all = make([]found, len(q.keys))
 	for i, f := range frames {
 		if f != nil && f.isReady() {
 			all[i] = s.foundLocked(f, q.mark(i).At, q.quota)
@@ -162,9 +171,9 @@ func (s *Store) find(ctx context.Context, q query) []found {
 			s.unpinLocked(f)
 		}
 		all[i].status = sharedmem.ReadRedis
-		s.metrics.unavailable.Inc()
+		unavailable++
 	}
-	return all
+	return all, unavailable
 }
 
 // await waits until the frames are ready. It waits at most commitWithin for the unbounded
