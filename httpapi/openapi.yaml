@@ -30,16 +30,17 @@ servers:
 - {url: 'http://127.0.0.1:5000', description: the agent of this machine}
 security: [{}, {token: []}]
 tags:
-- {name: clusters, description: in-memory FrameDB clusters}
+- {name: clusters, description: in-memory clusters}
 - {name: instances, description: FrameDB IDs and how to reach them}
 - {name: storage, description: persistent instances}
 - {name: ingestions, description: ingestion settings of sources}
 - {name: ingest, description: frame ingestion}
 - {name: sources, description: mappings from sources to clusters}
 - {name: frames, description: frames through the agent; fast readers and writers go to Redis directly}
+- {name: leases, description: references that are released if their holder dies}
 - {name: recordings, description: video that sources have recorded in persistent instances}
 - {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
-- {name: backups, description: 'copies of the objects of a FrameDB in S3-compatible storage'}
+- {name: backups, description: 'copies of the objects of an instance in S3-compatible storage'}
 - {name: nodes}
 - {name: agent}
 - {name: first, description: "the first FrameDB's endpoints"}
