@@ -128,9 +128,7 @@ def test_source_must_be_mapped(db: framedb.FrameDB) -> None:
     assert e2.value.field == "meta"
 
 
-def test_frames_go_through_agent_without_password(
-    agent: Agent, source: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_frames_go_through_agent_without_password(agent: Agent, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Client, "_learn", lambda *_: None)  # as on another machine
     with framedb.connect(agent.tcp) as db:
         key = db.put(source, {"64x48": PICTURE, "32x24": b"small"})

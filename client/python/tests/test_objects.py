@@ -128,9 +128,7 @@ class RelayHandler(socketserver.BaseRequestHandler):
                     ends[end].sendall(data)
 
 
-def test_download_resumes(
-    agent: Agent, objects: framedb.Objects, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_download_resumes(agent: Agent, objects: framedb.Objects, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Client, "_learn", lambda *_: None)  # as on another machine
     content = random.Random(1).randbytes(3 << 20)
     objects.put("cut", content)

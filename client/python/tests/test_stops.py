@@ -100,7 +100,9 @@ def outcome(db: framedb.FrameDB, group: str) -> str:
 
 
 @pytest.mark.parametrize("loop", LOOPS)
-def test_only_errors_count_as_deliveries(db: framedb.FrameDB, source: str, group: str, loop: Callable[[Open, Work], None]) -> None:
+def test_only_errors_count_as_deliveries(
+    db: framedb.FrameDB, source: str, group: str, loop: Callable[[Open, Work], None]
+) -> None:
     def consume(**options: bool) -> framedb.Consumer:
         return db.consume(source, group=group, last=1, **options)
 

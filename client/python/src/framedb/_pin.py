@@ -53,7 +53,7 @@ class Pin:
             import numpy as np
         except ImportError:
             return None
-        return memoryview(np.asarray(self))
+        return np.asarray(self).data
 
     def __del__(self) -> None:
         self._forget(id(self), None)
