@@ -502,6 +502,7 @@ func TestRunOutlastsItsAgentButNotItsRedis(t *testing.T) {
 	c.Close()
 
 	c = b.join("g", client.Consume{})
+	b.must(b.redis().ClientPause(t.Context(), 4*time.Second).Err()) // longer than the agent waits for an answer
 	run := b.start()
 	b.must(b.redis().ConfigSet(t.Context(), "maxmemory", "1").Err())
 	_, wait = putAll(run, 3)

@@ -176,7 +176,12 @@ func (r *runCopies) update(ctx context.Context, u frames.RunUpdate, await func(c
 				reports[i], err = to.UpdateRun(ctx, r.source, u)
 			}
 			if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrOutcomeUnknown) {
-				return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
+				err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
+			}
+			if errors.Is(err, wire.ErrUnavailable) { // as during a failover; clients retry only with RetryAfter
+				temporary := *wire.AsError(err)
+				temporary.RetryAfter = time.Second
+				return &temporary
 			}
 			return err
 		})
