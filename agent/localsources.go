@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
@@ -24,6 +25,37 @@ const fetchWithin = 10 * time.Second
 type localSources struct {
 	agent *agent
 	pool  *clusterpool.Pool
+	older *olderAgents
+}
+
+// olderAgents tells whether a live agent lacks local sources. Its consumers would lose their
+// frames, and it accepts such a mapping without a check.
+type olderAgents struct {
+	mu      sync.Mutex
+	changed <-chan struct{} // closed when found is outdated
+	found   bool
+}
+
+// memberList is the part of gossip that olderAgents follows.
+type memberList interface {
+	Changed() <-chan struct{}
+	Members() []cluster.Member
+}
+
+// exist is called for each frame, so it reads the members only after a change.
+func (o *olderAgents) exist(gossip memberList) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.changed != nil {
+		select {
+		case <-o.changed:
+		default:
+			return o.found
+		}
+	}
+	o.changed = gossip.Changed()
+	o.found = slices.ContainsFunc(gossip.Members(), func(m cluster.Member) bool { return m.Alive && m.Meta.Fields < fieldsVideo })
+	return o.found
 }
 
 func (l localSources) Node() wire.NodeName { return l.agent.node }
@@ -36,7 +68,7 @@ func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
 		return false
 	}
 	m, mapped := view.Mapping(source, c.NodeTag)
-	if !mapped || m.Cluster != name || !metadata.IsLocal(m.Metadata) {
+	if !mapped || m.Cluster != name || !metadata.IsLocal(m.Metadata) || l.older.exist(l.agent.gossip) {
 		return false
 	}
 	node, registered := view.Node(l.agent.node)

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/cluster"
 )
 
 func TestLocalSourceKeepsItsPixelsOutOfRedis(t *testing.T) {
@@ -104,5 +105,29 @@ func TestLocalSourceKeepsItsPixelsOutOfRedis(t *testing.T) {
 	write()
 	if f := take(n); f.Dropped != 1 {
 		t.Errorf("the frame after a lost one reports %d", f.Dropped)
+	}
+}
+
+type fixedMembers struct {
+	changed chan struct{}
+	members []cluster.Member
+}
+
+func (f *fixedMembers) Changed() <-chan struct{}  { return f.changed }
+func (f *fixedMembers) Members() []cluster.Member { return f.members }
+
+func TestLocalSourcesWaitForOlderAgents(t *testing.T) {
+	var older olderAgents
+	gossip := &fixedMembers{changed: make(chan struct{})}
+	for _, c := range []struct {
+		alive  bool
+		fields int
+		want   bool
+	}{{true, fieldsGroups, true}, {false, fieldsGroups, false}, {true, fieldsGroups, true}, {true, fieldsVideo, false}} {
+		close(gossip.changed)
+		gossip.changed, gossip.members = make(chan struct{}), []cluster.Member{{Alive: c.alive, Meta: cluster.Meta{Fields: c.fields}}}
+		if first, cached := older.exist(gossip), older.exist(gossip); first != c.want || cached != c.want {
+			t.Errorf("%+v: got %v, then %v", c, first, cached)
+		}
 	}
 }

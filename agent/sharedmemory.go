@@ -21,7 +21,7 @@ func (a *agent) openFrameCache(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	store, err := framecache.New(framecache.Config{
 		Limit: limit, Masters: masters, Password: a.password, TLS: a.redisTLS, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		Local: localSources{a, pool},
+		Local: localSources{a, pool, new(olderAgents)},
 	})
 	if err != nil {
 		return err
