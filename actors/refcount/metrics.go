@@ -33,7 +33,7 @@ func newMetrics() *metrics {
 	gauges := func(name, help, label string) *prometheus.GaugeVec {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "framedb_refcount_" + name, Help: help}, []string{label})
 	}
-	return &metrics{
+	m := &metrics{
 		poison:       counters("poison_total", "Queue entries moved to the dead-letter list.", "queue"),
 		lapsed:       counter("leases_lapsed_total", "Expired leases whose frames have all been released."),
 		lapsedFrames: counter("lease_frames_given_back_total", "Frames released by expired leases."),
@@ -47,6 +47,8 @@ func newMetrics() *metrics {
 		untracked:    gauges("source_untracked_frames", "Frames beyond the number that retention can track.", "source"),
 		failures:     counters("failures_total", "Maintenance steps that failed and will be retried.", "step"),
 	}
+	m.sweep(frames.Swept{}) // the series of leaks exist before the first sweep
+	return m
 }
 
 // register registers all collectors with reg, which may be nil.
