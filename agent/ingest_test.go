@@ -257,11 +257,12 @@ func (p *proc) metrics() string {
 	return string(text)
 }
 
-// lateMetrics appear only after the first failure, retention run or consumed frame.
+// lateMetrics appear only after the first failure, retention run, segment or consumed frame.
 var lateMetrics = map[string]bool{
 	"framedb_ingest_failed_frames_total": true, "framedb_ingest_refused_total": true, "framedb_refcount_failures_total": true,
 	"framedb_refcount_retention_frames_total": true, "framedb_refcount_retention_bytes_total": true,
 	"framedb_refcount_source_frames": true, "framedb_refcount_source_bytes": true,
+	"framedb_recording_segments_total": true, "framedb_recording_bytes_total": true,
 	"framedb_group_frames_total": true, "framedb_group_redelivered_total": true, "framedb_group_lag_seconds": true,
 	"framedb_group_pending_seconds": true, "framedb_group_source_last_frame_seconds": true,
 	"framedb_group_lag_frames": true, "framedb_group_pending_frames": true, // see consume_test.go

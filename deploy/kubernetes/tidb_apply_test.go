@@ -157,13 +157,14 @@ func TestScaleAndChange(t *testing.T) {
 	b.apply("disk", spec)
 	spec.Replicas = wire.StorageReplicas{PD: 1, TiKV: 5, TiDB: 4}
 	spec.StorageSize = "30Gi"
+	const reserve = "storage.reserve-space = \"3072MiB\"\n"
 	spec.Parameters.TiKV = []byte(`{"log": {"level": "warn"}}`)
 	b.apply("disk", spec)
 	tikv := b.object("disk", kindTiKV)
 	if number(tikv, "spec", "replicas") != 5 || number(b.object("disk", kindTiDB), "spec", "replicas") != 4 || volumeSize(tikv) != "30Gi" {
 		t.Errorf("after: %v", tikv.Object["spec"])
 	}
-	if got := text(tikv, "spec", "template", "spec", "config"); got != "log.level = \"warn\"\n" {
+	if got := text(tikv, "spec", "template", "spec", "config"); got != "log.level = \"warn\"\n"+reserve {
 		t.Errorf("configuration %q", got)
 	}
 	smaller := spec
@@ -176,7 +177,7 @@ func TestScaleAndChange(t *testing.T) {
 	spec.Replicas.TiKV = 3
 	b.apply("disk", spec)
 	tikv = b.object("disk", kindTiKV)
-	if number(tikv, "spec", "replicas") != 3 || text(tikv, "spec", "template", "spec", "config") != "" {
+	if number(tikv, "spec", "replicas") != 3 || text(tikv, "spec", "template", "spec", "config") != reserve {
 		t.Errorf("back again: %v", tikv.Object["spec"])
 	}
 }
