@@ -109,7 +109,7 @@ lint: ## Check formatting, go.mod, vet, staticcheck, the client on Windows and m
 
 .PHONY: docs
 docs: ## Generate docs/commands.md and docs/routes.md
-	go test ./agent/cmd/framedb ./httpapi -run 'Test(Command|Route)Reference' -update
+	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

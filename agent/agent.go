@@ -389,7 +389,7 @@ func (a *agent) serve(context.Context) error {
 		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, S3URL: a.s3URL(), FFmpeg: a.cfg.FFmpeg,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
-		Older: func() []wire.NodeName { return a.older(fieldsVideo) }, ReadLocal: a.local.read, Shared: a.frames,
+		Older: func() []wire.NodeName { return a.older(fieldsVideo) }, ReadLocal: a.local.read, Offer: a.offerFrame,
 	})
 	if err != nil {
 		return err

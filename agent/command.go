@@ -41,3 +41,11 @@ which overrides the file. SIGHUP is ignored: restart the agent to apply changes.
 	cmd.Flags().BoolVar(&checkOnly, "check", false, "validate and print the effective configuration, then exit")
 	return cmd
 }
+
+// AddCommands adds this package's commands to the tree of cli.NewRoot.
+func AddCommands(root *cobra.Command) {
+	root.AddCommand(Command(), ForwardCommand(), DoctorCommand(), CertsCommand(), DeployCommand())
+	if raft, _, err := root.Find([]string{"raft"}); err == nil {
+		raft.AddCommand(RecoverCommand())
+	}
+}

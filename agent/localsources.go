@@ -68,7 +68,10 @@ func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
 		return false
 	}
 	m, mapped := view.Mapping(source, c.NodeTag)
-	if !mapped || m.Cluster != name || !metadata.IsLocal(m.Metadata) || l.older.exist(l.agent.gossip) {
+	if !mapped || m.Cluster != name || !metadata.IsLocal(m.Metadata) {
+		return false
+	}
+	if gossip := l.agent.peers.known(); gossip == nil || l.older.exist(gossip) {
 		return false
 	}
 	node, registered := view.Node(l.agent.node)
@@ -149,4 +152,10 @@ func (r localReader) fetch(ctx context.Context, node *wire.Node, id, key string)
 		return nil, wire.Errorf(wire.CodeUnavailable, "status %d", res.StatusCode)
 	}
 	return nil, &failure.Error
+}
+
+// offerFrame is httpapi.Config.Offer.
+func (a *agent) offerFrame(name wire.ClusterName, frame []frames.Pair, format string) ([]frames.Pair, func(mark int64)) {
+	offered := a.frames.Offer(name, frame, format)
+	return offered.Pairs, offered.Commit
 }

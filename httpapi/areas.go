@@ -112,7 +112,7 @@ func newAreas(cfg *Config, s *shared) areas {
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples,
-			Node: cfg.Node, ReadLocal: cfg.ReadLocal, Shared: cfg.Shared, Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
+			Node: cfg.Node, ReadLocal: cfg.ReadLocal, Offer: cfg.Offer, Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
 		}),
 		groups: groupapi.New(groupapi.Config{
 			Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,

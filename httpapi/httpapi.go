@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -83,8 +83,9 @@ type Config struct {
 	// ReadLocal returns the data of a local source's key from the node that keeps it under a
 	// descriptor's ID. Nil means that there are no local sources.
 	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
-	// Shared gets the frames that are written through this agent; nil without shared memory.
-	Shared *framecache.Server
+	// Offer shows shared memory a frame that is written through this agent. The caller stores the
+	// returned pairs, and commits with the write's mark, or with 0 if it failed. Nil shares nothing.
+	Offer func(cluster wire.ClusterName, frame []frames.Pair, format string) (store []frames.Pair, commit func(mark int64))
 	// Dial connects to another agent's API, with TLS if configured. Nil means plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 

@@ -5,7 +5,7 @@ package frameapi
 import (
 	"context"
 
-	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
@@ -23,9 +23,9 @@ type Config struct {
 	Clusters *clusterpool.Pool
 	Activity *activity.Cache
 	Node     wire.NodeName
-	// ReadLocal and Shared are as in httpapi.Config.
+	// ReadLocal and Offer are as in httpapi.Config.
 	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
-	Shared    *framecache.Server
+	Offer     func(cluster wire.ClusterName, frame []frames.Pair, format string) (store []frames.Pair, commit func(mark int64))
 	// Memory counts the bytes of frames in transit.
 	Memory *web.Budget
 	// Listings counts the scans of all keys of a cluster.

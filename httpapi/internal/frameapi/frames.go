@@ -146,14 +146,14 @@ func (s *Service) storeFrame(c *gin.Context, to destination, key wire.FrameKey, 
 	if len(body) == 0 {
 		return web.Reply{}, wire.Errorf(wire.CodeMalformed, "the body is empty: send the frame")
 	}
-	offered := s.cfg.Shared.Offer(to.mapping.Cluster, []frames.Pair{
-		{Key: key.Data(size), Value: body},
-		{Key: key.Count(), Value: fmt.Append(nil, count)},
-	}, opts.Format)
+	pairs := []frames.Pair{{Key: key.Data(size), Value: body}, {Key: key.Count(), Value: fmt.Append(nil, count)}}
 	var mark int64
-	defer func() { offered.Commit(mark) }()
-	mark, err = to.PutFrameMarked(c.Request.Context(), key, offered.Pairs, opts, wire.HasGroups(to.mapping.Metadata))
-	offered.Commit(mark)
+	if s.cfg.Offer != nil {
+		var commit func(int64)
+		pairs, commit = s.cfg.Offer(to.mapping.Cluster, pairs, opts.Format)
+		defer func() { commit(mark) }()
+	}
+	mark, err = to.PutFrameMarked(c.Request.Context(), key, pairs, opts, wire.HasGroups(to.mapping.Metadata))
 	if err != nil {
 		return web.Reply{}, err
 	}

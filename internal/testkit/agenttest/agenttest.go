@@ -33,7 +33,7 @@ func RunCommand() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	root := cli.NewRoot(agent.Version())
-	root.AddCommand(agent.Command(), agent.ForwardCommand(), agent.DoctorCommand())
+	agent.AddCommands(root)
 	code := cli.Execute(ctx, root)
 	stop()
 	os.Exit(code)

@@ -1,4 +1,4 @@
-package main
+package agent
 
 import (
 	"fmt"
@@ -7,12 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
 
 // TestCommandReference keeps docs/commands.md equal to the help of the commands.
 func TestCommandReference(t *testing.T) {
-	root := newRoot()
+	root := cli.NewRoot("")
+	AddCommands(root)
 	var page strings.Builder
 	page.WriteString("# Commands\n\nThis page is generated from the commands' `--help`; `make docs` updates it.\n\n| Command | Purpose |\n|---|---|\n")
 	for _, cmd := range root.Commands() {
@@ -20,11 +22,11 @@ func TestCommandReference(t *testing.T) {
 			fmt.Fprintf(&page, "| [%s](#framedb-%[1]s) | %s |\n", cmd.Name(), cmd.Short)
 		}
 	}
-	describe(&page, root)
-	goldentest.Check(t, "../../../docs/commands.md", page.String())
+	describeCommand(&page, root)
+	goldentest.Check(t, "../docs/commands.md", page.String())
 }
 
-func describe(page *strings.Builder, cmd *cobra.Command) {
+func describeCommand(page *strings.Builder, cmd *cobra.Command) {
 	level := "##"
 	if cmd.HasParent() && cmd.Parent().HasParent() {
 		level = "###"
@@ -44,7 +46,7 @@ func describe(page *strings.Builder, cmd *cobra.Command) {
 	}
 	for _, child := range cmd.Commands() {
 		if child.IsAvailableCommand() {
-			describe(page, child)
+			describeCommand(page, child)
 		}
 	}
 }
