@@ -108,7 +108,7 @@ func TestIngestDetectsContentType(t *testing.T) {
 func TestBodiesOfUnknownLength(t *testing.T) {
 	for _, c := range []struct{ query, media, body, want string }{
 		{"", "video/x-mjpeg", picture(6, 4) + picture(6, 4), "__2"},
-		{"", "video/mp4", "\x00\x00\x00\x18ftypisom", "ffmpeg"},
+		{"", "video/mp4", "\x00\x00\x00\x18ftypisom", "to framedb ingest"},
 		{"?size=8x8", "", "raw pixels", "__1"},
 	} {
 		a, _ := ingestAPI(t)
