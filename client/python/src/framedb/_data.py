@@ -9,6 +9,7 @@ import math
 import random
 import threading
 import time
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeVar
@@ -174,17 +175,19 @@ class Data:
             cluster = self._clusters.get(name)
             if cluster is None:
                 cluster = Cluster(name, password, self._client.settings.retry_for)
-                cluster.dialer = Dialer(self._authority)
-                cluster.recheck_tls = partial(self._recheck_tls, name)
+                cluster.dialer = Dialer(partial(self._authority, self._client))
+                # Clusters are used only through this object. A cycle of references would keep connections open.
+                cluster.recheck_tls = partial(Data._recheck_tls, weakref.proxy(self), name)
                 self._clusters[name] = cluster
             cluster.members = told["members"]
             cluster.dialer.state = next((str(m.get("tls") or "") for m in cluster.members), "")
             return cluster
 
-    def _authority(self) -> str:
+    @staticmethod
+    def _authority(client: Client) -> str:
         """Return the CA certificates that verify Redis, or "" if no agent answers."""
         try:
-            return str(self._client.ask("GET", "/v1/status", query={"brief": "true"}).json().get("ca") or "")
+            return str(client.ask("GET", "/v1/status", query={"brief": "true"}).json().get("ca") or "")
         except Error as e:
             _log.debug("the CA certificate is unavailable: %s", e)
             return ""
@@ -193,7 +196,7 @@ class Data:
         """Ask in the background whether the cluster's TLS was switched, because a hung agent must not delay a retry."""
 
         def ask() -> None:
-            with contextlib.suppress(Error, KeyError):
+            with contextlib.suppress(Error, KeyError, ReferenceError):
                 status = self._client.ask("GET", path("clusters", name)).json()["status"]
                 self._clusters[name].dialer.state = status.get("tls") or ""
 
