@@ -50,7 +50,7 @@ func TestTimeFormatAndMetaSurviveSpoolAndRestart(t *testing.T) {
 	g.set(func() { g.refuse = wire.Errorf(wire.CodeUnavailable, "down") })
 	b.take(master, described(1))
 	arrival := time.UnixMilli(1_600_000_000_456)
-	if r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, 2)}, Options{arrivals: []time.Time{arrival}}); err != nil || r[0].Level != durable {
+	if r, err := b.service.Ingest(t.Context(), source, []ingest.Frame{frame(source, 2)}, Options{arrivals: &[]time.Time{arrival}}); err != nil || r[0].Level != durable {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	before := time.Now().Truncate(time.Millisecond)

@@ -175,13 +175,13 @@ func (s *Service) ingestTo(ctx context.Context, source wire.SourceID, level inge
 			}
 		}
 		fs, grant := framesIn(batch)
-		opts := Options{Level: level, Grant: grant}
+		var arrivals []time.Time
 		for _, p := range batch {
 			if p.bad == nil {
-				opts.arrivals = append(opts.arrivals, p.at)
+				arrivals = append(arrivals, p.at)
 			}
 		}
-		results, err := s.Ingest(ctx, source, fs, opts)
+		results, err := s.Ingest(ctx, source, fs, Options{Level: level, Grant: grant, arrivals: &arrivals})
 		if err != nil && results == nil {
 			return err
 		}

@@ -22,7 +22,8 @@ type Options struct {
 	Grant *Grant
 
 	// arrivals holds when each frame was read. If it is nil, they arrive with the call.
-	arrivals []time.Time
+	// The pointer keeps Options comparable.
+	arrivals *[]time.Time
 }
 
 // Ingest ingests frames of a source in order, and returns one result per frame once each
@@ -189,7 +190,7 @@ func (c *call) entries(i int) ([]*entry, error) {
 	}
 	arrived := c.start
 	if c.opts.arrivals != nil {
-		arrived = c.opts.arrivals[i]
+		arrived = (*c.opts.arrivals)[i]
 	}
 	settings := &c.route.Settings
 	out := make([]*entry, len(c.route.Targets))
