@@ -73,6 +73,20 @@ func selectCells(patterns []string) (cells []cell, err error) {
 	return slices.DeleteFunc(all, func(c cell) bool { return !chosen[c] }), nil
 }
 
+// keepFreedMemory makes the allocators of all processes that start from now on reuse large
+// blocks. By default they return them to the kernel, and the page faults cost Redis Streams more
+// than half of its time. It does not matter much to FrameDB, so the defaults would flatter it.
+func (b *bench) keepFreedMemory() {
+	for name, value := range map[string]string{
+		"MALLOC_CONF":            "oversize_threshold:0,dirty_decay_ms:-1", // jemalloc, in Redis
+		"MALLOC_MMAP_THRESHOLD_": "268435456",                              // glibc, in Python
+		"MALLOC_TRIM_THRESHOLD_": "536870912",
+	} {
+		check(os.Setenv(name, value))
+		b.cleanup(func() error { return os.Unsetenv(name) })
+	}
+}
+
 // measureDelivery compares the way from the start of a write to the consumers with Redis
 // Streams in the same language, and with iceoryx2. Each cell has its own servers.
 //
@@ -80,6 +94,7 @@ func selectCells(patterns []string) (cells []cell, err error) {
 // measured at a steady pace with one frame in flight, and the rate with several. No frame is
 // dropped. Processor time covers the clients and all servers.
 func measureDelivery(b *bench) {
+	b.keepFreedMemory()
 	for _, c := range b.cells {
 		fmt.Fprintln(os.Stderr, "bench: cell", c)
 		check(b.try(func(b *bench) { b.compareDelivery(c) }))
