@@ -15,6 +15,8 @@ FUZZTIME    ?= 10s
 N           ?= 5
 SOAK        ?= 1h
 SOAK_GROUPS ?= 5m
+SERVERS     ?= redis-server=7.4 redis-server=8.8 valkey-server=9.1
+PACKAGES    ?= ./...
 
 # Many tests wait for elections and failovers, so one more package runs than there are cores.
 PACKAGES_AT_ONCE ?= $(shell echo $$(($$(nproc) + 1)))
@@ -80,6 +82,10 @@ test: setup ## Set up and run all tests with the race detector
 	@deploy/dev/require.sh ip iproute2
 	deploy/dev/summarize.sh go test -race -p $(PACKAGES_AT_ONCE) -timeout 30m ./...
 	@$(MAKE) --no-print-directory python
+
+.PHONY: test-servers
+test-servers: setup ## Run the Go tests on other versions of Redis and on Valkey, from conda-forge (SERVERS=, PACKAGES=./...)
+	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -p $(PACKAGES_AT_ONCE) -timeout 30m $(PACKAGES); done
 
 .PHONY: test-short
 test-short: ## Run the quick packages' tests, without servers and without the race detector
