@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +21,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
@@ -271,8 +271,7 @@ func TestObjectCallsStayWithinPoolLimit(t *testing.T) {
 	var wg sync.WaitGroup
 	for w := range 24 {
 		wg.Go(func() {
-			data := make([]byte, 1<<20)
-			rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, w))).Read(data)
+			data := noisetest.Bytes(fmt.Sprint(w), 1<<20)
 			key := objects.Key(fmt.Sprint(w))
 			for range 3 {
 				if _, err := store.Put(t.Context(), key, bytes.NewReader(data), objects.PutOptions{}); err != nil {

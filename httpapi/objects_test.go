@@ -2,11 +2,9 @@ package httpapi_test
 
 import (
 	"bufio"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -384,8 +383,7 @@ func TestDamagedObjectDownloadIsAborted(t *testing.T) {
 	name, db := database(t, s)
 	a.persistent("corpus", s, name)
 	base := a.tcp()
-	data := make([]byte, 20<<20)
-	rand.NewChaCha8(sha256.Sum256(nil)).Read(data)
+	data := noisetest.Bytes("large", 20<<20)
 	a.do("PUT", corpus+"/large", string(data)).want(t, 201)
 	const damaged = 10 << 20 // a byte in the part that is
 	var part int

@@ -69,7 +69,7 @@ func TestIdleStreamsHoldLittleMemory(t *testing.T) {
 			c := dial()
 			defer c.Close()
 			send(t, c, "GET /v1/events HTTP/1.1\r\nHost: a\r\n\r\n")
-			r := bufio.NewReaderSize(c, 16)
+			r := bufio.NewReader(c)
 			line(t, r, "event: index")
 			line(t, r, "\r\n") // of the last chunk
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -22,6 +21,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -114,11 +114,7 @@ func read(t *testing.T, file string) []byte {
 	return data
 }
 
-func randomBytes(seed byte, n int) []byte {
-	data := make([]byte, n)
-	rand.NewChaCha8([32]byte{seed}).Read(data)
-	return data
-}
+func randomBytes(seed byte, n int) []byte { return noisetest.Bytes(fmt.Sprint(seed), n) }
 
 func TestObjectCommandsTransferSingleObject(t *testing.T) {
 	t.Parallel()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -46,14 +46,12 @@ func TestGetReturnsStoredDataAndReportsMissing(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
-	random := rand.NewChaCha8([32]byte{1})
 	var pairs []frames.Pair
 	var keys []string
 	// Cover all boundaries: buffer classes, small and large values, the read buffer, and the
 	// key limit of one MGET.
 	for i, size := range []int{0, 1, 511, 512, 513, 1 << 10, 8<<10 - 1, 8 << 10, 16<<10 - 1, 16 << 10, 64<<10 - 2, 64 << 10, 1 << 20, 1<<20 + 1, 6 << 20} {
-		value := make([]byte, size)
-		random.Read(value)
+		value := noisetest.Bytes(fmt.Sprint(i), size)
 		for n := range 6 {
 			key := fmt.Sprintf("k%d-%d", i, n)
 			pairs = append(pairs, frames.Pair{Key: key, Value: value})

@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
-	"io"
-	"math/rand/v2"
 	"sync"
 	"testing"
 
@@ -19,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/backup"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
@@ -91,15 +89,7 @@ func sqlAt(t testing.TB, dsn string) *objects.Store {
 }
 
 // content returns n pseudo-random bytes determined by name and n.
-func content(name string, n int64) []byte {
-	h := fnv.New64a()
-	fmt.Fprint(h, name, n)
-	var seed [32]byte
-	copy(seed[:], h.Sum(nil))
-	data := make([]byte, n)
-	rand.NewChaCha8(seed).Read(data)
-	return data
-}
+func content(name string, n int64) []byte { return noisetest.Bytes(fmt.Sprint(name, n), n) }
 
 func put(t testing.TB, store *objects.Store, key objects.Key, data []byte, opts objects.PutOptions) {
 	t.Helper()
@@ -206,5 +196,3 @@ func (p *progressRecorder) report(now backup.Progress) {
 		p.hook(now)
 	}
 }
-
-var errEOF = io.EOF

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -26,11 +26,7 @@ func storeAt(t *testing.T, rdb *redis.Client, cfg redisstore.Config) *objects.St
 	return objects.New(redisstore.New(cfg))
 }
 
-func random(n int64) []byte {
-	data := make([]byte, n)
-	rand.NewChaCha8([32]byte{byte(n), byte(n >> 8)}).Read(data)
-	return data
-}
+func random(n int64) []byte { return noisetest.Bytes(fmt.Sprint(n), n) }
 
 // TestObjectsAroundPartSizeRoundTrip stores objects around the default PartSize.
 func TestObjectsAroundPartSizeRoundTrip(t *testing.T) {

@@ -56,7 +56,7 @@ func Start(t testing.TB, args ...string) *Server {
 		return s
 	}
 	data := filepath.Join(dir, "data")
-	program, own, err := "mariadbd", []string{"--skip-grant-tables", "--innodb-log-file-size=96M"}, os.Mkdir(data, 0o700)
+	program, own, err := "mariadbd", []string{"--skip-grant-tables", "--innodb-log-file-size=96M", "--aria-pagecache-buffer-size=1M"}, os.Mkdir(data, 0o700)
 	if template := os.Getenv("FRAMEDB_TEST_MYSQL"); template != "" && err == nil {
 		program, own, err = "mysqld", []string{"--mysqlx=OFF", "--skip-log-bin"}, os.CopyFS(data, os.DirFS(template))
 	}
@@ -66,7 +66,7 @@ func Start(t testing.TB, args ...string) *Server {
 	args = slices.Concat([]string{
 		"--no-defaults", "--user=root", "--datadir=" + data, "--socket=" + s.Socket, "--pid-file=" + filepath.Join(dir, "pid"),
 		"--bind-address=" + s.Host, "--skip-name-resolve", "--character-set-server=utf8mb4", "--collation-server=utf8mb4_bin",
-		"--innodb-buffer-pool-size=64M",
+		"--innodb-buffer-pool-size=64M", "--key-buffer-size=64K",
 	}, own, args)
 	s.Process = proctest.Start(t, proctest.Config{
 		Name: program, Dir: dir,

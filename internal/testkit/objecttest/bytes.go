@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 func (e *env) sizes() []int64 {
@@ -34,7 +35,7 @@ func testRoundTrip(t *testing.T, e *env) {
 			opts.Size = &n
 		}
 		seed := fmt.Sprint(n)
-		var body io.Reader = random(seed, n)
+		var body io.Reader = noisetest.Reader(seed, n)
 		if i%3 == 0 {
 			body = iotest.DataErrReader(body)
 		}
@@ -47,7 +48,7 @@ func testRoundTrip(t *testing.T, e *env) {
 			t.Fatalf("get %d bytes: %v", n, err)
 		}
 		got, want := sha256.New(), sha256.New()
-		io.Copy(want, random(seed, n))
+		io.Copy(want, noisetest.Reader(seed, n))
 		if m, err := io.Copy(got, r); m != n || err != nil || !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
 			t.Errorf("got %d of %d bytes, same: %v, error %v", m, n, bytes.Equal(got.Sum(nil), want.Sum(nil)), err)
 		}
@@ -64,7 +65,7 @@ func testRoundTrip(t *testing.T, e *env) {
 
 func testRanges(t *testing.T, e *env) {
 	for _, size := range []int64{0, 1000, e.Largest} {
-		data := randomBytes("r", size)
+		data := noisetest.Bytes("r", size)
 		e.put(t, "o", data, objects.PutOptions{})
 		for _, c := range []struct{ off, n, from, to int64 }{
 			{0, -1, 0, size}, {0, size + 5, 0, size}, {1, 3, 1, 4}, {-5, -1, size - 5, size}, {-5, 2, size - 5, size - 3},
@@ -101,7 +102,7 @@ func testReplace(t *testing.T, e *env) {
 	sizes := []int64{10, e.Largest, 20, 0, e.Largest - 1, e.Largest, 5}
 	var created time.Time
 	for i, n := range sizes {
-		data := randomBytes(fmt.Sprint(i), n)
+		data := noisetest.Bytes(fmt.Sprint(i), n)
 		info := e.put(t, "o", data, objects.PutOptions{})
 		e.expect(t, "o", data)
 		if i == 0 {
@@ -112,5 +113,5 @@ func testReplace(t *testing.T, e *env) {
 		}
 	}
 	e.clean(t)
-	e.expect(t, "o", randomBytes("6", 5))
+	e.expect(t, "o", noisetest.Bytes("6", 5))
 }

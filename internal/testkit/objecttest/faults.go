@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/leanread"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 func testBadKeys(t *testing.T, e *env) {
@@ -41,9 +42,9 @@ func testBadKeys(t *testing.T, e *env) {
 func testBadBodies(t *testing.T, e *env) {
 	failure := errors.New("the body broke")
 	for _, n := range []int64{100, e.Largest} {
-		before := randomBytes("before", n)
+		before := noisetest.Bytes("before", n)
 		e.put(t, "o", before, objects.PutOptions{})
-		after := randomBytes("after", n)
+		after := noisetest.Bytes("after", n)
 		for _, c := range []struct {
 			name string
 			size int64
@@ -84,7 +85,7 @@ func (b broken) Read([]byte) (int, error) { return 0, b.err }
 func testInterrupted(t *testing.T, e *env) {
 	for _, at := range []int64{0, 1, e.Largest / 2, e.Largest - 1} {
 		ctx, cancel := context.WithCancel(e.ctx)
-		body := io.MultiReader(random("i", at), hook(cancel), random("j", e.Largest-at))
+		body := io.MultiReader(noisetest.Reader("i", at), hook(cancel), noisetest.Reader("j", e.Largest-at))
 		if _, err := e.Put(ctx, "o", body, objects.PutOptions{}); !errors.Is(err, context.Canceled) {
 			t.Errorf("put that is canceled at %d: %v", at, err)
 		}
@@ -102,20 +103,20 @@ func (h hook) Read([]byte) (int, error) { h(); return 0, io.EOF }
 
 // testForeign covers old clients that write directly to the database.
 func testForeign(t *testing.T, e *env) {
-	old := randomBytes("old", 5000)
+	old := noisetest.Bytes("old", 5000)
 	e.Write(t, "f", old)
 	e.expect(t, "f", old)
 	stat, err := e.Stat(e.ctx, "f")
 	if err != nil || !stat.Foreign || !stat.Created.IsZero() {
 		t.Errorf("stat of a foreign object: %+v, %v", stat, err)
 	}
-	small, large := randomBytes("s", 5000), randomBytes("l", e.Largest)
+	small, large := noisetest.Bytes("s", 5000), noisetest.Bytes("l", e.Largest)
 	e.put(t, "f", small, objects.PutOptions{ContentType: "x", TTL: time.Hour, Condition: objects.Condition{IfMatch: []objects.Sum{objects.SumOf(old)}}})
 	if got := e.Read(t, "f"); !bytes.Equal(got, small) {
 		t.Errorf("an old client reads %d bytes, want what was put", len(got))
 	}
 	for _, content := range [][]byte{small, large} {
-		for _, theirs := range [][]byte{randomBytes("t", 5000), nil, randomBytes("u", 300)} {
+		for _, theirs := range [][]byte{noisetest.Bytes("t", 5000), nil, noisetest.Bytes("u", 300)} {
 			e.put(t, "f", content, objects.PutOptions{ContentType: "x", TTL: time.Hour})
 			e.Write(t, "f", theirs)
 			e.expect(t, "f", theirs)
@@ -155,7 +156,7 @@ func testForeign(t *testing.T, e *env) {
 }
 
 func testDamage(t *testing.T, e *env) {
-	data := randomBytes("d", e.Largest)
+	data := noisetest.Bytes("d", e.Largest)
 	e.put(t, "o", data, objects.PutOptions{})
 	e.Damage(t, "o")
 	_, _, err := e.ReadAll(e.ctx, "o", 1<<40)
@@ -181,7 +182,7 @@ func testTwoWriters(t *testing.T, e *env) {
 	for w, n := range sizes {
 		wg.Go(func() {
 			for range 3 {
-				_, err := e.Put(e.ctx, "o", random(fmt.Sprint(w), n), objects.PutOptions{})
+				_, err := e.Put(e.ctx, "o", noisetest.Reader(fmt.Sprint(w), n), objects.PutOptions{})
 				if err != nil && !(e.LosesAnswers && errors.Is(err, wire.ErrOutcomeUnknown)) {
 					t.Errorf("writer %d: %v", w, err)
 				}
@@ -195,7 +196,7 @@ func testTwoWriters(t *testing.T, e *env) {
 	}
 	whole := false
 	for w, n := range sizes {
-		whole = whole || int64(len(data)) == n && bytes.Equal(data, randomBytes(fmt.Sprint(w), n))
+		whole = whole || int64(len(data)) == n && bytes.Equal(data, noisetest.Bytes(fmt.Sprint(w), n))
 	}
 	if !whole {
 		t.Errorf("%d bytes stay, which are nobody's", len(data))
@@ -235,7 +236,7 @@ func testIfAbsentRace(t *testing.T, e *env) {
 
 // testReadWhileReplaced checks that a reader gets one complete object or an error.
 func testReadWhileReplaced(t *testing.T, e *env) {
-	one, two := randomBytes("1", e.Largest), randomBytes("2", e.Largest)
+	one, two := noisetest.Bytes("1", e.Largest), noisetest.Bytes("2", e.Largest)
 	e.put(t, "o", one, objects.PutOptions{})
 	for _, at := range []int{1, len(one) / 2, len(one) - 1} {
 		r, err := e.Get(e.ctx, "o", objects.GetOptions{})
@@ -263,7 +264,7 @@ func testReadWhileReplaced(t *testing.T, e *env) {
 func testCopy(t *testing.T, e *env) {
 	other, _ := e.Open(t)
 	for _, n := range []int64{0, 100, e.Largest} {
-		data := randomBytes("c", n)
+		data := noisetest.Bytes("c", n)
 		from := e.put(t, "from", data, objects.PutOptions{ContentType: "x/y", User: map[string]string{"a": "b"}, TTL: time.Hour})
 		for _, dst := range []*objects.Store{e.Store, other} {
 			to, err := objects.Copy(e.ctx, dst, "to", e.Store, "from", objects.CopyOptions{})
@@ -296,7 +297,7 @@ func testMemory(t *testing.T, e *env) {
 			t.Logf("%s: %d MiB live", desc, grown>>20)
 		}
 	}
-	body := io.MultiReader(random("a", size/2+1000), hook(func() { check("put") }), random("b", size/2))
+	body := io.MultiReader(noisetest.Reader("a", size/2+1000), hook(func() { check("put") }), noisetest.Reader("b", size/2))
 	if _, err := e.Put(e.ctx, "o", body, objects.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -317,7 +318,7 @@ func testMemory(t *testing.T, e *env) {
 // A lean reader gets the same bytes in little memory.
 func testLeanReaders(t *testing.T, e *env) {
 	const size, readers = 9<<20 + 123, 8
-	want, _ := io.ReadAll(random("a", size))
+	want, _ := io.ReadAll(noisetest.Reader("a", size))
 	if _, err := e.Put(e.ctx, "o", bytes.NewReader(want), objects.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -10,13 +10,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 func testHiddenObjects(t *testing.T, e *env) {
 	hidden := *e
 	hidden.Store = e.Store.Hidden()
 	e.put(t, "both", []byte("visible"), objects.PutOptions{})
-	large := randomBytes("large", e.Largest)
+	large := noisetest.Bytes("large", e.Largest)
 	hidden.put(t, "both", []byte("hidden"), objects.PutOptions{TTL: time.Hour, Condition: objects.Condition{IfAbsent: true}})
 	hidden.put(t, "large", large, objects.PutOptions{TTL: time.Hour})
 	if _, err := e.Sweep(e.ctx, objects.SweepAges{}); err != nil {
@@ -46,7 +47,7 @@ func testHiddenObjects(t *testing.T, e *env) {
 
 func testUserAtEnd(t *testing.T, e *env) {
 	for _, size := range []int64{0, e.Largest} {
-		data, given := randomBytes("late", size), map[string]string{"early": "1"}
+		data, given := noisetest.Bytes("late", size), map[string]string{"early": "1"}
 		put := e.put(t, "o", data, objects.PutOptions{User: given, UserAtEnd: func(sum objects.Sum) map[string]string {
 			return map[string]string{"late": sum.String()}
 		}})

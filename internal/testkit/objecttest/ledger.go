@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -203,7 +204,7 @@ func (l *Ledger) checkSources(store *objects.Store) {
 	l.t.Helper()
 	for i, size := range writerSizes {
 		got, _, err := store.ReadAll(l.t.Context(), sourceOf(i), 1<<30)
-		if err != nil || !bytes.Equal(got, written(string(sourceOf(i)), size)) {
+		if err != nil || !bytes.Equal(got, noisetest.Bytes(string(sourceOf(i)), size)) {
 			l.t.Errorf("%s, which nobody changed, has %d bytes, %v", sourceOf(i), len(got), err)
 		}
 	}

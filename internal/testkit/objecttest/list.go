@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 func testList(t *testing.T, e *env) {
@@ -15,7 +16,7 @@ func testList(t *testing.T, e *env) {
 		if key == "z/large" || key == "a/2" {
 			n = e.Largest
 		}
-		e.put(t, key, randomBytes(string(key), n), objects.PutOptions{})
+		e.put(t, key, noisetest.Bytes(string(key), n), objects.PutOptions{})
 		want[key] = n
 	}
 	e.Write(t, "a/foreign", make([]byte, 77))

@@ -8,13 +8,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func testMetadata(t *testing.T, e *env) {
 	user := map[string]string{"camera": "north 7", "x.y-z_1": "ü∂ 100%", "empty": ""}
 	for _, n := range []int64{100, e.Largest} {
-		e.put(t, "o", randomBytes("m", n), objects.PutOptions{ContentType: "image/png; q=\"ü\"", User: user})
+		e.put(t, "o", noisetest.Bytes("m", n), objects.PutOptions{ContentType: "image/png; q=\"ü\"", User: user})
 		page, err := e.List(e.ctx, objects.ListOptions{})
 		if err != nil || len(page.Objects) != 1 {
 			t.Fatalf("list: %+v, %v", page, err)
@@ -36,13 +37,13 @@ func testMetadata(t *testing.T, e *env) {
 		_, err := e.Put(e.ctx, "o", bytes.NewReader(nil), opts)
 		wantCode(t, fmt.Sprintf("%.50v", opts), err, wire.CodeInvalidArgument)
 	}
-	e.expect(t, "o", randomBytes("m", e.Largest))
+	e.expect(t, "o", noisetest.Bytes("m", e.Largest))
 }
 
 func testConditions(t *testing.T, e *env) {
 	for _, n := range []int64{100, e.Largest} {
 		key := objects.Key(fmt.Sprint("o", n))
-		one, two := randomBytes("1", n), randomBytes("2", n)
+		one, two := noisetest.Bytes("1", n), noisetest.Bytes("2", n)
 		try := func(data []byte, c objects.Condition) error {
 			_, err := e.Put(e.ctx, key, bytes.NewReader(data), objects.PutOptions{Condition: c})
 			return err
@@ -72,7 +73,7 @@ func testConditions(t *testing.T, e *env) {
 func testDelete(t *testing.T, e *env) {
 	wantCode(t, "delete nothing", e.Store.Delete(e.ctx, "o", objects.Condition{}), wire.CodeNotFound)
 	for _, n := range []int64{0, 100, e.Largest} {
-		e.put(t, "o", randomBytes("d", n), objects.PutOptions{})
+		e.put(t, "o", noisetest.Bytes("d", n), objects.PutOptions{})
 		if err := e.Store.Delete(e.ctx, "o", objects.Condition{}); err != nil {
 			t.Fatal(err)
 		}
@@ -87,7 +88,7 @@ func testDelete(t *testing.T, e *env) {
 
 func testTTL(t *testing.T, e *env) {
 	for _, n := range []int64{100, e.Largest} {
-		data := randomBytes("t", n)
+		data := noisetest.Bytes("t", n)
 		info := e.put(t, "long", data, objects.PutOptions{TTL: time.Hour})
 		if remaining := info.Expires.Sub(info.Modified); remaining != time.Hour {
 			t.Errorf("it expires after %v, want 1h", remaining)
@@ -117,5 +118,5 @@ func testTTL(t *testing.T, e *env) {
 		}
 		return nil
 	})
-	e.expect(t, "long", randomBytes("t", e.Largest)[:50])
+	e.expect(t, "long", noisetest.Bytes("t", e.Largest)[:50])
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 // putTree stores objects, a foreign value and a frame, and returns the sorted keys of all but
@@ -106,7 +107,7 @@ func (e *env) checkSorted(t *testing.T, keys []string, opts objects.ListOptions)
 
 func testDamagedMetadata(t *testing.T, e *env) {
 	for key, size := range map[objects.Key]int64{"a": 1, "b-large": e.Largest, "b-small": 1, "c-large": e.Largest, "c-small": 1, "d": 1} {
-		e.put(t, key, randomBytes("x", size), objects.PutOptions{})
+		e.put(t, key, noisetest.Bytes("x", size), objects.PutOptions{})
 		if len(key) > 1 {
 			e.DamageMetadata(t, string(key))
 		}

@@ -11,11 +11,8 @@ package objecttest
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"math/rand/v2"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -99,17 +96,6 @@ type env struct {
 	*objects.Store
 	RawAccess
 	ctx context.Context
-}
-
-// random returns n bytes determined by the seed.
-func random(seed string, n int64) io.Reader {
-	return io.LimitReader(rand.NewChaCha8(sha256.Sum256([]byte(seed))), n)
-}
-
-func randomBytes(seed string, n int64) []byte {
-	data := make([]byte, n)
-	io.ReadFull(random(seed, n), data)
-	return data
 }
 
 func (e *env) put(t testing.TB, key objects.Key, data []byte, opts objects.PutOptions) objects.Info {

@@ -3,10 +3,8 @@ package objecttest
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
 // Kind is a kind of operation.
@@ -70,18 +69,12 @@ func contentOf(writer, n int) []byte {
 		return nil
 	}
 	if writers[writer].kind == Copies {
-		return written(string(sourceOf(n)), writerSizes[n%len(writerSizes)])
+		return noisetest.Bytes(string(sourceOf(n)), writerSizes[n%len(writerSizes)])
 	}
 	if writers[writer].kind == Deletes {
-		return written(fmt.Sprint(writer, "/", n), deleteSizes[n/2%len(deleteSizes)])
+		return noisetest.Bytes(fmt.Sprint(writer, "/", n), deleteSizes[n/2%len(deleteSizes)])
 	}
-	return written(fmt.Sprint(writer, "/", n), writerSizes[n%len(writerSizes)])
-}
-
-func written(seed string, n int64) []byte {
-	data := make([]byte, n)
-	rand.NewChaCha8(sha256.Sum256([]byte(seed))).Read(data)
-	return data
+	return noisetest.Bytes(fmt.Sprint(writer, "/", n), writerSizes[n%len(writerSizes)])
 }
 
 // Prepare stores the sources of copies in both stores.
@@ -89,7 +82,7 @@ func (p Pair) Prepare(t testing.TB) {
 	t.Helper()
 	for i, size := range writerSizes {
 		for _, store := range p.Stores {
-			if _, err := store.Put(t.Context(), sourceOf(i), bytes.NewReader(written(string(sourceOf(i)), size)), objects.PutOptions{}); err != nil {
+			if _, err := store.Put(t.Context(), sourceOf(i), bytes.NewReader(noisetest.Bytes(string(sourceOf(i)), size)), objects.PutOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
