@@ -21,16 +21,6 @@ FFMPEG      ?= ffmpeg
 FFMPEGS     ?= ffmpeg=5.1 ffmpeg=6.1 ffmpeg=7.1 ffmpeg=8 ffmpeg=9
 MYSQL       ?= mysql-server=9.6.0
 
-# Many tests wait for elections and failovers, so more run at once than there are cores. Far more only starve each
-# other. Package agent runs beside the others, of which the longest start first.
-PACKAGES_AT_ONCE    ?= $(shell nproc)
-TESTS_AT_ONCE       ?= $(shell echo $$(($$(nproc) + 1)))
-AGENT_TESTS_AT_ONCE ?= $(TESTS_AT_ONCE)
-LONGEST             := ./internal/soak/groups ./internal/soak ./httpapi ./raftstore ./deploy/process
-
-# `make lint` vets. Without GORACE, each test binary and each agent sleeps for a second before it exits.
-RACE_TEST := GORACE=atexit_sleep_ms=0 go test -json -race -vet=off -timeout 60m
-
 # Packages whose tests start no Redis, database or browser.
 QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/round actors/routing actors/storage \
 	agent/doctor client/certs client/ingest/... internal/buffers internal/resp client/token \
@@ -39,7 +29,7 @@ QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/rou
 # deploy/build.sh explains the flags. Only the race detector needs cgo; all other targets share one build cache.
 export GOFLAGS     := $(file <deploy/goflags)
 export CGO_ENABLED := 0
-test-go soak: export CGO_ENABLED := 1
+soak: export CGO_ENABLED := 1
 
 # Tests and benchmarks start mariadbd, which Debian keeps out of an ordinary user's PATH.
 export PATH := $(PATH):/usr/sbin
@@ -91,20 +81,17 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 
 .PHONY: test
 test: setup ## Set up, run the Go and the Python tests, and print where the time went
-	@deploy/dev/parts.sh python-agent test-go python
+	@deploy/dev/parts.sh python-agent test-go+python
 
 .PHONY: test-go
 test-go: setup ## Run the Go tests alone, with the race detector
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
-	@go list -race -export -deps ./agent >/dev/null # compiles once what both runs need
-	{ $(RACE_TEST) -parallel $(AGENT_TESTS_AT_ONCE) ./agent & \
-	  $(RACE_TEST) -parallel $(TESTS_AT_ONCE) -p $(PACKAGES_AT_ONCE) $(LONGEST) $$(go list ./... | grep -v /framedb/agent$$) && wait $$!; \
-	} | deploy/dev/summarize.py
+	deploy/dev/test-go.sh | deploy/dev/summarize.py
 
 .PHONY: test-servers
 test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
-	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -p $(PACKAGES_AT_ONCE) -timeout 30m $(PACKAGES); done
+	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m $(PACKAGES); done
 	for server in $(MYSQL); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m ./client/objects/sqlstore; done
 	@$(MAKE) --no-print-directory test-ffmpeg FFMPEG="$(FFMPEGS)"
 

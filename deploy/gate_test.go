@@ -46,13 +46,14 @@ func TestSummaryShowsFailuresAndTimes(t *testing.T) {
 }
 
 func TestPartsEndAfterAFailedStage(t *testing.T) {
-	path := "PATH=" + pathWith(t, map[string]string{"make": `echo "output of $2"; [ "$2" != bad ]`}) + ":" + os.Getenv("PATH")
+	path := "PATH=" + pathWith(t, map[string]string{"make": `echo "output of $2"; [ "$2" != spare ] || echo "nice $(nice)"; [ "$2" != bad ]`}) + ":" + os.Getenv("PATH")
 	parts := func(stages ...string) *exec.Cmd {
 		cmd := exec.Command("dev/parts.sh", stages...)
 		cmd.Env = append(os.Environ(), path)
 		return cmd
 	}
 	wantOutput(t, parts("a", "b+c"), false, `^output of a\noutput of b\n== make c\noutput of c\n== Parts\n`, `make c: ok`, `in all`)
+	wantOutput(t, parts("a+idle:spare"), false, `== make spare\noutput of spare\nnice 19\n`, `make spare: ok`)
 	wantOutput(t, parts("a+bad", "later"), true, `output of bad\n== Parts\n`, `make a: ok`, `make bad: FAILED`)
 	wantOutput(t, parts("bad+a", "later"), true, `output of a\n== Parts\n`, `make bad: FAILED`)
 }

@@ -55,6 +55,9 @@ func loadFrameSource(input string, frames int) (frameSource, error) {
 }
 
 // paint draws one moment of the loop (0 to 1): a ball that circles over sky and tiles.
+// The picture is its own, so the race detector need not check each pixel.
+//
+//go:norace
 func paint(size image.Point, at float64) *image.YCbCr {
 	img := image.NewYCbCr(image.Rectangle{Max: size}, image.YCbCrSubsampleRatio420)
 	sin, cos := math.Sincos(2 * math.Pi * at)

@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
 # parts.sh STAGE... runs targets of the Makefile, and prints how long each took. Stages run in turn until one fails.
-# A stage is a target, or several joined by "+", which run at once: the first prints as it goes. The others
-# take the processor time that it leaves, and print afterwards.
+# A stage is a target, or several joined by "+", which run at once: the first prints as it goes, and the others
+# afterwards. One with the prefix "idle:" takes only the processor time that is left.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 
-# part TARGET [WRAPPER...] runs a target, and records its time and result.
+# part TARGET runs a target, and records its time and result.
 part() {
-  local start=$SECONDS result=ok
+  local start=$SECONDS result=ok target=${1#idle:} nice=0
+  [ "$target" = "$1" ] || nice=19
   # A shell lets its background jobs ignore Ctrl-C.
-  env --default-signal=INT "${@:2}" make --no-print-directory "$1" || result=FAILED
-  printf '%5d s  make %s: %s\n' $((SECONDS - start)) "$1" $result >>"$logs/times"
+  env --default-signal=INT nice -n $nice make --no-print-directory "$target" || result=FAILED
+  printf '%5d s  make %s: %s\n' $((SECONDS - start)) "$target" $result >>"$logs/times"
   [ $result = ok ]
 }
 
@@ -21,13 +22,13 @@ for stage in "$@"; do
   IFS=+ read -ra targets <<<"$stage"
   jobs=()
   for target in "${targets[@]:1}"; do
-    part "$target" nice -n 19 >"$logs/$target.log" 2>&1 &
+    part "$target" >"$logs/$target.log" 2>&1 &
     jobs+=($!)
   done
   part "${targets[0]}" || status=1
   for i in "${!jobs[@]}"; do
     wait "${jobs[i]}" || status=1
-    echo "== make ${targets[i + 1]}"
+    echo "== make ${targets[i + 1]#idle:}"
     cat "$logs/${targets[i + 1]}.log"
   done
   ((status == 0)) || break
