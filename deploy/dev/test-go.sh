@@ -19,8 +19,9 @@ plain() {
   CGO_ENABLED=0 run -run "^($(sed -nE 's/^func ((Test|Fuzz|Example)\w*)\(.*/\1/p' "${files[@]}" | paste -sd '|'))$" "${packages[@]}"
 }
 
-# The detector would also check each pixel inside Go's JPEG codec. Without GORACE, each process sleeps for a second before it exits.
-export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
+# By default, the detector sleeps for a second before a process exits, maps its memory anew for each large buffer,
+# and checks each pixel inside Go's JPEG codec.
+export CGO_ENABLED=1 GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824'
 race=(-race -gcflags=image/jpeg=-race=false)
 
 status=0
