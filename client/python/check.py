@@ -1,23 +1,28 @@
 #!/usr/bin/env python3
 """Lint, test and measure the Python package, as `make lint`, `make test` and `make bench` do.
 
-It makes its own virtual environments below .cache/python. The tests run with the oldest and the newest Python
-that are installed, from 3.10 on, and not again while neither they nor the agent have changed.
+It makes its own virtual environments in the user's cache directory, where all clones share them. The tests run with
+the oldest and the newest Python that are installed, from 3.10 on, and not again while none of their inputs has changed.
 """
 
+import fcntl
 import hashlib
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CACHE = ROOT / ".cache" / "python"
+ENVIRONMENTS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "framedb-python"
 REQUIREMENTS = HERE / "tests" / "requirements.txt"
+PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
 TIMEOUT = 1800  # seconds for all tests with one Python
 
@@ -26,15 +31,16 @@ def pythons():
     """Return the oldest and the newest Python that can be used, with their versions."""
     directories = [Path(p) for p in os.environ.get("PATH", "").split(os.pathsep) if p]
     directories += sorted(Path.home().glob(".pyenv/versions/*/bin"))
+    query = "import ensurepip, sys; print(sys.version.split()[0], *sys.version_info[:2], sys.executable)"
     found = {}
     for program in (p for place in directories for p in sorted(place.glob("python3*"))):
-        if program.name.replace("python3", "").strip(".0123456789"):
-            continue  # python3-config
-        query = "import ensurepip, platform, sys, venv; print(platform.python_version(), *sys.version_info[:2])"
+        name = re.fullmatch(r"python3(?:\.(\d+))?", program.name)
+        if not name or (name[1] and ((3, int(name[1])) < OLDEST or (3, int(name[1])) in found)):
+            continue
         done = subprocess.run([str(program), "-c", query], capture_output=True, text=True)
         if done.returncode == 0:
-            version, major, minor = done.stdout.split()
-            found.setdefault((int(major), int(minor)), (version, str(program)))
+            version, major, minor, executable = done.stdout.strip().split(maxsplit=3)
+            found.setdefault((int(major), int(minor)), (version, os.path.realpath(executable)))
     usable = sorted(v for v in found if v >= OLDEST)
     if not usable:
         sys.exit(
@@ -44,28 +50,44 @@ def pythons():
 
 
 def environment(version, program, requirements=REQUIREMENTS):
-    """Return the Python of a virtual environment with all that is needed."""
-    wanted = hashlib.sha256(requirements.read_bytes()).hexdigest()
-    place = CACHE / version
-    python, done = place / "bin" / "python", place / "requirements"
-    if not done.exists() or done.read_text() != wanted:
-        print(f"client/python: making an environment with Python {version}", file=sys.stderr)
-        subprocess.run([program, "-m", "venv", "--clear", str(place)], check=True)
-        pip = [str(python), "-m", "pip", "install", "-q", "--disable-pip-version-check", "-r", str(requirements)]
-        subprocess.run(pip, check=True)
-        done.write_text(wanted)
-    return str(python)
+    """Return the Python of a virtual environment with all that is needed.
+
+    A finished environment never changes, because another clone may be using it. Other requirements get another one.
+    """
+    digest = hashlib.sha256(program.encode() + requirements.read_bytes()).hexdigest()
+    place = ENVIRONMENTS / f"{version}-{digest[:16]}"
+    python, done = str(place / "bin" / "python"), place / "done"
+    ENVIRONMENTS.mkdir(parents=True, exist_ok=True)
+    with Path(f"{place}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not done.exists():
+            print(f"client/python: making the environment {place}", file=sys.stderr)
+            subprocess.run([program, "-m", "venv", "--clear", str(place)], check=True)
+            pip = [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
+            subprocess.run([*pip, "-r", str(requirements)], check=True)
+            done.touch()
+    return python
 
 
-def state(versions):
-    """Return a hash of all inputs of a test run."""
-    total = hashlib.sha256(json.dumps(versions).encode())
-    files = subprocess.run(
-        ["git", "ls-files", "-co", "--exclude-standard", "."], cwd=HERE, capture_output=True, check=True, text=True
-    ).stdout.splitlines()
-    for path in [*(HERE / f for f in files), Path(os.environ["FRAMEDB_TEST_BINARY"])]:
-        if path.exists():
-            total.update(str(path).encode() + path.read_bytes())
+def git(*arguments):
+    """Return the output of a git command."""
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, check=True).stdout
+
+
+def state(interpreters):
+    """Return a hash of all inputs of a test run.
+
+    Tests read pages and test data all over the checkout, so every file counts. The agent stands for the Go files.
+    """
+    search = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin"])
+    programs = [*interpreters, *filter(None, (shutil.which(name, path=search) for name in PROGRAMS))]
+    settings = sorted(item for item in os.environ.items() if item[0].startswith(("FRAMEDB_", "PYTEST_", "PYTHON")))
+    total = hashlib.sha256(json.dumps([settings, [(p, Path(p).stat().st_mtime_ns) for p in programs]]).encode())
+    total.update(git("rev-parse", "HEAD:./client/python"))  # test_install.py also installs what is committed
+    names = git("ls-files", "-z", "-co", "--exclude-standard", ":!*.go").split(b"\0")
+    for path in [*(ROOT / os.fsdecode(name) for name in names), Path(os.environ["FRAMEDB_TEST_BINARY"])]:
+        if path.is_file():
+            total.update(bytes(path) + hashlib.sha256(path.read_bytes()).digest())
     return total.hexdigest()
 
 
@@ -78,14 +100,16 @@ def summary(output):
 def test():
     """Run the tests with each Python at the same time."""
     chosen = pythons()
-    passed, now = CACHE / "passed", state(chosen)
+    with ThreadPoolExecutor() as pool:
+        interpreters = dict(pool.map(lambda python: (python[0], environment(*python)), chosen))
+    passed, now = CACHE / "passed", state(interpreters.values())
     if passed.exists() and passed.read_text() == now:
         print("client/python: ok (cached)")
         return 0
     runs = []
-    for version, program in chosen:
+    for version, python in interpreters.items():
         files = str(CACHE / f"{version}-files")
-        command = [environment(version, program), "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", files]
+        command = [python, "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", files]
         command += ["--durations", "5", *sys.argv[2:]]
         if version != chosen[0][0]:
             command += ["--ignore", "tests/test_install.py"]  # slow; the oldest Python has the oldest pip
@@ -110,21 +134,23 @@ def test():
 
 def bench():
     """Print the path of a Python that has the peers of bench.py."""
-    version, program = pythons()[-1]
-    print(environment(f"{version}-bench", program, HERE / "bench-requirements.txt"))
+    print(environment(*pythons()[-1], HERE / "bench-requirements.txt"))
     return 0
 
 
 def lint():
     """Run ruff on all files, and mypy on the package."""
-    python = environment(*pythons()[-1])
+    newest = pythons()[-1]
+    python = environment(*newest, HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
+    mypy += ["--python-executable", environment(*newest)]  # for the types of numpy, OpenCV and Pillow
     commands = (["ruff", "check", "-q"], ["ruff", "format", "-q", "--check"], mypy)
     return max(subprocess.run([python, "-m", *c], cwd=HERE).returncode for c in commands)
 
 
 if __name__ == "__main__":
     os.environ.setdefault("FRAMEDB_TEST_BINARY", str(CACHE / "framedb"))
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
     what = {"bench": bench, "lint": lint, "test": test}.get(sys.argv[1] if len(sys.argv) > 1 else "")
     sys.exit(what() if what else "usage: check.py bench|lint|test [pytest's arguments]")

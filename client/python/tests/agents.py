@@ -30,10 +30,11 @@ def program() -> str:
 
 def eventually(condition: Callable[[], Any], reason: str, timeout: float = 120.0) -> Any:
     """Return the first true value, or fail with a reason."""
-    until = time.monotonic() + timeout
+    until, pause = time.monotonic() + timeout, 0.01
     while not (value := condition()):
         assert time.monotonic() < until, reason
-        time.sleep(0.02)
+        time.sleep(pause)
+        pause = min(1.3 * pause, 0.2)
     return value
 
 

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import contextlib
 import gc
 import itertools
 import os
@@ -12,8 +13,15 @@ from agents import ROOT, Agent
 import framedb
 
 os.environ["PYTHONPATH"] = str(ROOT / "client" / "python" / "src")  # for the programs that tests start
+os.environ["OPENBLAS_NUM_THREADS"] = os.environ["OPENCV_FOR_THREADS_NUM"] = "1"  # idle threads of these pools spin
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for jobs in the background
 _numbers = itertools.count(1)
+
+
+def pytest_collection_finish() -> None:
+    """Spare each later collection of garbage the objects of the imported modules."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")
@@ -27,6 +35,16 @@ def agent() -> Iterator[Agent]:
         yield agent
     finally:
         agent.remove()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def no_groups_left(agent: Agent) -> Iterator[None]:
+    """Remove the named groups of a file's tests. They would stay for ten minutes, and slow down each `db.groups()`."""
+    yield
+    with framedb.connect(agent.addr, retry_for=120) as db:
+        for record in db._client.request("GET", "/v1/groups").json().get("records") or ():
+            with contextlib.suppress(framedb.ConflictError, framedb.NotFoundError):  # it has a consumer, or has ended
+                db.remove_group(record["group"])
 
 
 @pytest.fixture(autouse=True)

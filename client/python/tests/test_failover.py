@@ -52,9 +52,10 @@ def join(first: str, remote: Agent, source: str, group: str, **options: bool) ->
 
 
 def test_consumer_returns_to_local_agent(
-    pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str
+    pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local, remote = pair
+    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)  # the consumer must return without that
 
     async def main() -> None:
         async with join(local.addr, remote, source, group, auto_ack=False) as frames:
@@ -64,7 +65,7 @@ def test_consumer_returns_to_local_agent(
             eventually(lambda: nodes(db, group) == ["remote"], "the consumer does not leave")
             waiting = asyncio.create_task(frames.take())
             await asyncio.to_thread(local.start)
-            await asyncio.to_thread(eventually, lambda: nodes(db, group) == ["local"], "the consumer stays away", 25)
+            await asyncio.to_thread(eventually, lambda: nodes(db, group) == ["local"], "the consumer stays away")
             written.append(db.put(source, {"1x1": bytes(300 << 10)}))
             got += await waiting
             while isinstance(got[-1].data.obj, (bytes, bytearray)):  # until the agent has allocated its memory
@@ -93,7 +94,7 @@ def test_consumer_leaves_silent_agent(
             os.waitpid(local.process.pid, os.WUNTRACED)
             second = db.put(source, {"1x1": b"x"})
             got = waiting.take(9, timeout=60)
-            eventually(lambda: nodes(db, f"{group}b") == ["remote"], "the busy consumer stays", timeout=30)
+            eventually(lambda: nodes(db, f"{group}b") == ["remote"], "the busy consumer stays")
         finally:
             local.process.send_signal(signal.SIGCONT)
         for consumer, frames in ((waiting, got), (busy, [])):

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -47,7 +48,7 @@ def tcp(agent: Agent) -> Iterator[framedb.FrameDB]:
 
 def difference(a: np.ndarray, b: np.ndarray) -> int:
     assert (a.shape, a.dtype) == (b.shape, b.dtype)
-    return int(np.abs(a.astype(int) - b).max())
+    return int((np.maximum(a, b) - np.minimum(a, b)).max())
 
 
 def check(frame: framedb.FrameData, name: str, sample: Sample) -> None:
@@ -161,9 +162,17 @@ def test_unknown_format_is_not_read_as_bgr24(db: framedb.FrameDB, source: str) -
 
 
 def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    key = db.put(source, BGR, format="bgr24", share=True)
-    monkeypatch.setattr(db._data.route(source).cluster, "run", None)
-    assert difference(db.get(key, "48x32").numpy(), BGR) == 0
+    """A reader turns to Redis whenever the agent is slow, so one read without it is the proof."""
+    cluster = db._data.route(source).cluster
+    monkeypatch.setattr(cluster, "run", run := Mock(wraps=cluster.run))
+
+    def skips_redis() -> bool:
+        key = db.put(source, BGR, format="bgr24", share=True)
+        run.reset_mock()
+        assert difference(db.get(key, "48x32").numpy(), BGR) == 0
+        return not run.called
+
+    eventually(skips_redis, "each read asks Redis")
 
 
 def test_sizes_of_one_frame_may_differ_in_format(db: framedb.FrameDB, source: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import random
 import ssl
@@ -59,11 +60,17 @@ def no_aws_settings(monkeypatch: pytest.MonkeyPatch, files: Path) -> None:
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
 
 
+@functools.cache
+def session() -> boto3.Session:
+    """Return the session of all clients. A new one would read the description of S3 again."""
+    return boto3.Session()
+
+
 def connect(s3_agent: Agent, files: Path, name: str, **changes: str) -> Any:
     """Return a client that is configured by `storage_options`, as s3fs does it."""
     with framedb.connect(s3_agent.tcp, ca_file=str(files / "ca.crt"), token_file=str(files / name)) as db:
         options = db.objects("hot").storage_options() | changes
-    return boto3.Session().client(
+    return session().client(
         "s3",
         endpoint_url=options["endpoint_url"],
         aws_access_key_id=options["key"],
