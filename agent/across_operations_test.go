@@ -182,7 +182,7 @@ func TestAcrossNodesRemoveReplacesMember(t *testing.T) {
 	via.awaitStatus(0)
 	s.runTrafficDuring(4, func() {
 		s.powerOn(dead)
-		eventually(t, func() error { return containsAll(s.servers[dead].log.String(), "its frames were saved to disk") })
+		eventually(t, func() error { return containsAll(s.servers[dead].log(), "its frames were saved to disk") })
 		s.ready(4)
 	})
 	if pids := append(s.servers[dead].redisPIDs(), s.servers[dead].forwarders()...); len(pids) > 0 {

@@ -46,7 +46,7 @@ func newSite(t *testing.T, size int, flags string, env ...func(*proc) []string) 
 	for i := 1; i <= size; i++ {
 		api, err := client.New(client.Config{Addrs: []string{s.servers[i].socket()}, AddrsOnly: true, RetryFor: 2 * time.Minute})
 		s.must(err)
-		t.Cleanup(func() { api.Close(); s.servers[i].kill(); s.servers[i].killForwarders() })
+		t.Cleanup(func() { api.Close() })
 		s.apis[i] = api
 	}
 	for i := 1; i <= 3; i++ {

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // traffic is the record of a writer and a reader. It is safe for concurrent use.
@@ -124,7 +125,7 @@ func (l *lab) run(i int, env []string, command ...string) *program {
 	l.t.Helper()
 	line := append(l.on(i), command...)
 	cmd := exec.Command(line[0], line[1:]...)
-	log := &lockedBuffer{}
+	log := &agenttest.Log{}
 	cmd.Env, cmd.Stderr = append(os.Environ(), env...), log
 	input, errIn := cmd.StdinPipe()
 	output, errOut := cmd.StdoutPipe()
@@ -163,7 +164,7 @@ const programEnv = "FRAMEDB_TEST_PROGRAM"
 // runGo runs a program that writes a source directly, and waits for that many replicas.
 func (l *lab) runGo(i int, kind, addr, source string, replicas int) *program {
 	l.t.Helper()
-	return l.run(i, []string{childEnv + "=1", programEnv + "=" + kind, client.EnvAddr + "=" + addr}, os.Args[0], source, fmt.Sprint(replicas))
+	return l.run(i, []string{programEnv + "=" + kind, client.EnvAddr + "=" + addr}, os.Args[0], source, fmt.Sprint(replicas))
 }
 
 func programChild(ctx context.Context, kind string) int {

@@ -182,7 +182,7 @@ func TestBackupSurvivesAgentKill(t *testing.T) {
 	const create = `{"target": "s3", "name": "first"}`
 	line, err := p.lastLine("/v1/framedbs/mem-redis-node-0/backups", create, func(line map[string]any) {
 		if progress, _ := line["progress"].(map[string]any); progress["objects"] != 0.0 {
-			p.cmd.Process.Kill()
+			p.kill()
 		}
 	})
 	if err == nil && line["result"] != nil {

@@ -34,7 +34,7 @@ func TestCameraReachesConsumersAndSurvivesItsAgent(t *testing.T) {
 	width := 200 + os.Getpid()%500 // tells this test's ffmpeg from others
 	sizes := []string{fmt.Sprintf("%dx120", width), "64x36"}
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 6000}, login)
-	p := withCamera(t)
+	p := withCamera(t, debugLog)
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -125,7 +125,7 @@ func TestCameraReachesConsumersAndSurvivesItsAgent(t *testing.T) {
 	write("gate.camera", server.URL()+"\nadmin:s3cret\n")
 	p.framedb("apply -f "+filepath.Join(dir, "a.yaml"), 0, "update ingestion gate: camera")
 	awaitCamera("login refused")
-	if log := p.log.String(); strings.Contains(log, "s3cret") || strings.Contains(log, "/main") {
+	if log := p.log(); strings.Contains(log, "s3cret") || strings.Contains(log, "/main") {
 		t.Errorf("a secret is in the log:\n%s", log)
 	}
 }

@@ -25,23 +25,10 @@ import (
 // forwardersEnv makes an agent of the tests run forwarders, as the real one does.
 const forwardersEnv = "FRAMEDB_TEST_FORWARDERS"
 
-func forwarderChild() int {
-	cmd := ForwardCommand()
-	cmd.SetArgs(os.Args[2:])
-	if cmd.Execute() != nil {
-		return 1
-	}
-	return 0
-}
-
 // withForwarders prepares an agent whose clusters get stable addresses.
 func withForwarders(t *testing.T) *proc {
 	p := newProc(t)
 	p.env = []string{forwardersEnv + "=1"}
-	t.Cleanup(func() {
-		p.kill()
-		p.killForwarders()
-	})
 	return p
 }
 

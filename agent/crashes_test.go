@@ -133,7 +133,7 @@ func (f *feed) receiveAll() {
 func TestPanicsAreContained(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
-	p.env = []string{panicEnv + "=1"}
+	p.env = []string{debugLog, panicEnv + "=1"}
 	p.startReady()
 	open := func() *client.FrameDB {
 		db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.socketAddr()}, AddrsOnly: true, RetryFor: polltest.Timeout})

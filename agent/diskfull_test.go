@@ -22,8 +22,8 @@ func mountTmpfs(dir, size string) error {
 
 // isolated gives the child its own mounts; a user who is not root gets a user
 // namespace in which that is allowed.
-func isolated() *syscall.SysProcAttr {
-	attr := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
+func isolated() syscall.SysProcAttr {
+	attr := syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS}
 	if os.Getuid() != 0 {
 		attr.Cloneflags |= syscall.CLONE_NEWUSER
 		attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
@@ -36,7 +36,7 @@ func TestAgentReportsFullDataDirectory(t *testing.T) {
 	t.Parallel()
 	t.Run("at the start", func(t *testing.T) {
 		p := newProc(t)
-		p.attr = isolated()
+		p.process.Attr = isolated()
 		p.env = []string{tmpfsEnv + "=8k"}
 		if reported := p.runFailing(); !strings.Contains(reported, "free space") {
 			t.Errorf("the agent says\n%s", reported)
@@ -44,11 +44,11 @@ func TestAgentReportsFullDataDirectory(t *testing.T) {
 	})
 	t.Run("while running", func(t *testing.T) {
 		p := newProc(t)
-		p.attr = isolated()
+		p.process.Attr = isolated()
 		p.env = []string{tmpfsEnv + "=16m"}
 		p.startReady()
 		// The agent's own view of the directory is reached through /proc.
-		filler := fmt.Sprintf("/proc/%d/root%s/filler", p.cmd.Process.Pid, p.dir)
+		filler := fmt.Sprintf("/proc/%d/root%s/filler", p.process.PID(), p.dir)
 		fillDisk(t, filler)
 		eventually(t, func() error {
 			// These requests are refused, but still fill the log's preallocated space.

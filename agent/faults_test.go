@@ -246,7 +246,7 @@ func TestStartupErrorsNameRemedy(t *testing.T) {
 func TestAgentStartsAndStopsInOrder(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
-	p.env = []string{"FRAMEDB_LOG_FORMAT=json"}
+	p.env = []string{debugLog, "FRAMEDB_LOG_FORMAT=json"}
 	p.startReady()
 	p.term()
 	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
@@ -266,7 +266,7 @@ func TestAgentStartsAndStopsInOrder(t *testing.T) {
 // loggedComponents returns the components that were logged with msg, in order.
 func (p *proc) loggedComponents(msg string) []string {
 	var parts []string
-	for line := range bytes.Lines([]byte(p.log.String())) {
+	for line := range bytes.Lines([]byte(p.log())) {
 		var entry struct{ Msg, Part string }
 		if json.Unmarshal(line, &entry) == nil && entry.Msg == msg && entry.Part != "" {
 			parts = append(parts, entry.Part)
@@ -281,7 +281,7 @@ func TestDevAgentWarnsWhenExposed(t *testing.T) {
 		p := newProc(t)
 		p.startReady("--listen", listen)
 		p.term()
-		if warned := strings.Contains(p.log.String(), "without tokens"); warned != warns {
+		if warned := strings.Contains(p.log(), "without tokens"); warned != warns {
 			t.Errorf("%s: warned %v, want %v", listen, warned, warns)
 		}
 	}

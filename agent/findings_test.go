@@ -67,7 +67,7 @@ func TestStatusAndDoctorSeeAllNodes(t *testing.T) {
 	n1, n2, n3 := s.procs[0], s.procs[1], s.procs[2]
 	password := secretFile(t, "one-for-all")
 	shared, tokens := "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_API_TOKENS_FILE="+secretFile(t, "monitor reader 0123456789abcdef")
-	n1.commandPrefix, n2.attr = []string{"env"}, isolated() // with within set, calls use the socket
+	n1.process.Prefix, n2.process.Attr = []string{"env"}, isolated() // with within set, calls use the socket
 	s.start(0, shared, tokens)
 	s.start(1, shared, tokens, tmpfsEnv+"=32m")
 	s.start(2, tokens)
@@ -92,7 +92,7 @@ func TestStatusAndDoctorSeeAllNodes(t *testing.T) {
 	}
 	n1.awaitStatus(0, " ready ", "is open to all users of node n2", "chmod o-rw "+password, "nothing is degraded")
 
-	fillDisk(t, fmt.Sprintf("/proc/%d/root%s/filler", n2.cmd.Process.Pid, n2.dir))
+	fillDisk(t, fmt.Sprintf("/proc/%d/root%s/filler", n2.process.PID(), n2.dir))
 	both("the disk of node n2 is full", "Free some space")
 
 	// The very next status shows the failure; it does not wait for gossip.

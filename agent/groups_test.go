@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -25,13 +26,13 @@ func (p *proc) framedb(line string, code int, words ...string) {
 // execute is like framedb, for any goroutine.
 func (p *proc) execute(ctx context.Context, line string, code int, words ...string) error {
 	root := cli.NewRoot("test")
-	var out lockedBuffer
+	var out agenttest.Log
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.SetArgs(append([]string{"--addr", p.socketAddr()}, strings.Fields(line)...))
 	got := cli.Execute(ctx, root)
-	if err := containsAll(strings.Join(strings.Fields(out.String()), " "), words...); err != nil || got != code {
+	if err := containsAll(strings.Join(strings.Fields(out.All()), " "), words...); err != nil || got != code {
 		return fmt.Errorf("framedb %s: exit code %d, want %d; %v\n%s", line, got, code, err, &out)
 	}
 	return nil

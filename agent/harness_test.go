@@ -1,145 +1,88 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/actors/ingest"
+	"github.com/framedb/framedb/agent/internal/commands"
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-// childEnv makes the test binary run as an agent, with its arguments as flags.
-const childEnv = "FRAMEDB_TEST_AGENT"
-
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == ForwardCommand().Name() {
-		os.Exit(forwarderChild())
+	if kind := os.Getenv(programEnv); kind != "" {
+		os.Exit(programChild(context.Background(), kind))
 	}
-	if os.Getenv(childEnv) != "" {
-		os.Exit(child())
-	}
+	agenttest.RunCommand(Version(), func(root *cobra.Command) { root.AddCommand(commands.Agent(runChild), ForwardCommand()) })
 	os.Exit(m.Run())
 }
 
-func child() int {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	if os.Getenv(clientEnv) != "" {
-		return clientChild(ctx)
+// isReady follows the address of the REST API on a line of a child's log.
+const isReady = " is the ready API\n"
+
+// runChild is Run with the changes that tests ask for in the environment.
+func runChild(ctx context.Context, cfg Config, log *slog.Logger, _ func(Config)) error {
+	if os.Getenv(forwardersEnv) == "" {
+		config.ExtraOf(&cfg).Forwarder = ""
 	}
-	if kind := os.Getenv(programEnv); kind != "" {
-		return programChild(ctx, kind)
+	if size := os.Getenv(tmpfsEnv); size != "" {
+		if err := mountTmpfs(cfg.DataDir, size); err != nil {
+			return err
+		}
 	}
-	if os.Getenv(commandEnv) != "" {
-		return commandChild(ctx)
-	}
-	flags := pflag.NewFlagSet("agent", pflag.ContinueOnError)
-	Flags(flags)
-	err := flags.Parse(os.Args[1:])
-	var cfg Config
-	if err == nil {
-		cfg, err = Load(flags, os.Environ())
-	}
-	if os.Getenv(forwardersEnv) != "" && err == nil {
-		config.ExtraOf(&cfg).Forwarder, err = os.Executable()
-	}
-	if size := os.Getenv(tmpfsEnv); size != "" && err == nil {
-		err = mountTmpfs(cfg.DataDir, size)
-	}
-	if err == nil {
-		log := withPanics(NewLogger(cfg, os.Stderr), &cfg)
-		err = Run(ctx, cfg, log, func(c Config) { fmt.Println("ready", c.Listen) })
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "framedb:", err)
-		return 1
-	}
-	return 0
+	log = withPanics(log, &cfg)
+	return Run(ctx, cfg, log, func(c Config) { fmt.Fprint(os.Stderr, c.Listen+isReady) })
 }
 
-// proc is an agent in a child process that runs real Redis servers.
+// debugLog makes an agent log each request and each step of its start and stop.
+const debugLog = "FRAMEDB_LOG_LEVEL=debug"
+
+// proc drives an agenttest.Agent and its REST API, and fails the test on errors.
 type proc struct {
-	t   *testing.T
-	dir string
-	// host is the address that it and its Redis listen on.
+	t       *testing.T
+	process *agenttest.Agent
+	dir     string
+	// host, which it and its Redis listen on, and env apply from the next start.
 	host string
 	env  []string
-	// commandPrefix is a command prefix, such as "ip netns exec x". It must not fork.
-	commandPrefix []string
-	cmd           *exec.Cmd
-	attr          *syscall.SysProcAttr
-	log           *lockedBuffer
-	addr          string // of the REST API, once ready
-	ready         <-chan string
+	addr string // of the REST API, once ready
 }
 
-// newProc prepares an agent in a new directory with a short path. All its processes are
-// stopped when the test ends.
 func newProc(t *testing.T) *proc {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "fdb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proc{t: t, dir: dir, host: proctest.Loopback(), log: &lockedBuffer{}}
-	t.Cleanup(p.cleanup)
-	return p
+	a := agenttest.New(t)
+	a.Binary = os.Args[0] // only this binary has runChild
+	return &proc{t: t, process: a, dir: a.Dir, host: a.Host}
 }
 
-func (p *proc) cleanup() {
-	p.kill()
-	for _, pid := range append(p.redisPIDs(), p.pidsOf("mariadb")...) {
-		syscall.Kill(pid, syscall.SIGKILL)
-	}
-	if p.t.Failed() {
-		p.t.Logf("the agent's log, without requests:\n%s", p.log.without("msg=request"))
-	}
-	os.RemoveAll(p.dir)
-}
-
-// start runs the agent without waiting for it.
+// start runs the agent without waiting for it. Like a user's single agent, it has free ports and
+// the default ingest_spill_after.
 func (p *proc) start(args ...string) {
 	p.t.Helper()
 	free := net.JoinHostPort(p.host, "0")
-	line := append(append(p.commandPrefix, os.Args[0], "--dev", "--data-dir", p.dir, "--listen", free, "--advertise", p.host), args...)
-	p.cmd = exec.Command(line[0], line[1:]...)
-	p.cmd.Env = append(append(os.Environ(), childEnv+"=1", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_LOG_LEVEL=debug",
-		"FRAMEDB_RAFT_BIND="+free, "FRAMEDB_GOSSIP_BIND="+free), p.env...)
-	p.cmd.Stderr = p.log
-	p.cmd.SysProcAttr = p.attr
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
+	p.process.Env = append([]string{"FRAMEDB_RAFT_BIND=" + free, "FRAMEDB_GOSSIP_BIND=" + free, fmt.Sprint("FRAMEDB_INGEST_SPILL_AFTER=", ingest.DefaultSpillAfter)}, p.env...)
+	p.process.Host, p.addr = p.host, ""
+	p.process.Log.Mark()
+	if err := p.process.Start(args...); err != nil {
 		p.t.Fatal(err)
 	}
-	p.addr = ""
-	if err := p.cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	ready := make(chan string, 1)
-	go func() {
-		var addr string
-		fmt.Fscanf(out, "ready %s\n", &addr)
-		ready <- addr
-		io.Copy(io.Discard, out)
-	}()
-	p.ready = ready
 }
 
 // startReady runs the agent and waits until it is ready.
@@ -149,58 +92,34 @@ func (p *proc) startReady(args ...string) {
 	p.awaitReady()
 }
 
-// awaitReady waits until an agent that was started is ready.
+// awaitReady waits until an agent that was started is ready. It sends no request.
 func (p *proc) awaitReady() {
 	p.t.Helper()
-	select {
-	case p.addr = <-p.ready:
-	case <-time.After(60 * time.Second):
-	}
-	if p.addr == "" {
-		p.t.Fatalf("the agent did not start:\n%s", p.log)
-	}
+	polltest.Until(p.t, "the agent starts", polltest.Holds(func() bool { return p.process.Log.Since(isReady) }))
+	log := p.log()
+	log = log[:strings.LastIndex(log, isReady)]
+	p.addr = log[strings.LastIndex(log, "\n")+1:]
 }
 
 // runFailing runs an agent that is expected to fail, and returns its output.
 func (p *proc) runFailing(args ...string) string {
 	p.t.Helper()
 	p.start(args...)
-	err := p.wait(time.Minute)
-	if err == nil {
-		p.t.Fatalf("the agent ended well:\n%s", p.log)
+	var exit *exec.ExitError
+	if err := p.process.Wait(); !errors.As(err, &exit) || !exit.Exited() {
+		p.t.Fatalf("the agent has not failed: %v", err)
 	}
-	return p.log.String()
+	return p.log()
 }
 
-// wait returns how the agent ended.
-func (p *proc) wait(timeout time.Duration) error {
-	p.t.Helper()
-	done := make(chan error, 1)
-	cmd := p.cmd
-	go func() { done <- cmd.Wait() }()
-	select {
-	case err := <-done:
-		p.cmd = nil
-		return err
-	case <-time.After(timeout):
-		p.t.Fatalf("the agent did not end within %v", timeout)
-		return nil
-	}
-}
+func (p *proc) log() string { return p.process.Log.All() }
 
-func (p *proc) kill() {
-	if p.cmd != nil {
-		p.cmd.Process.Kill()
-		p.cmd.Wait()
-		p.cmd = nil
-	}
-}
+func (p *proc) kill() { p.process.Kill() }
 
 // term ends the agent as Kubernetes and systemd do.
 func (p *proc) term() {
 	p.t.Helper()
-	p.cmd.Process.Signal(syscall.SIGTERM)
-	if err := p.wait(time.Minute); err != nil {
+	if err := p.process.Stop(); err != nil {
 		p.t.Fatalf("SIGTERM: %v", err)
 	}
 }
@@ -240,13 +159,13 @@ func (p *proc) call(method, path, body string) (int, map[string]any) {
 // http returns a client for the agent's unix socket, which works across network
 // namespaces.
 func (p *proc) http() *http.Client {
-	if len(p.commandPrefix) == 0 {
+	if len(p.process.Prefix) == 0 {
 		return http.DefaultClient
 	}
 	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(p.dir, "agent.sock"))
+			return new(net.Dialer).DialContext(ctx, "unix", p.process.Socket())
 		},
 	}}
 }
@@ -265,35 +184,6 @@ func (p *proc) post(path, body string) any {
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
 	polltest.Until(t, "waiting", f)
-}
-
-// lockedBuffer keeps what the agent logs.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
-// without returns the log without the lines that contain word.
-func (b *lockedBuffer) without(word string) string {
-	var kept strings.Builder
-	for line := range strings.Lines(b.String()) {
-		if !strings.Contains(line, word) {
-			kept.WriteString(line)
-		}
-	}
-	return kept.String()
 }
 
 // password returns the password that the agent generated.

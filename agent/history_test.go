@@ -21,6 +21,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 const (
@@ -200,7 +201,7 @@ func (h *history) finish(phase string) {
 
 // follower is a watch of all mappings, over whichever agents answer.
 type follower struct {
-	log        lockedBuffer
+	log        agenttest.Log
 	rows       map[string]string
 	violations []string
 	done       chan struct{} // closed when it saw lastSource
@@ -260,7 +261,7 @@ func (f *follower) check(t *testing.T, all map[string]bool) {
 	case <-time.After(time.Minute):
 		t.Fatal("a watch did not see the last change")
 	}
-	if !strings.Contains(f.log.String(), "watch interrupted") {
+	if !strings.Contains(f.log.All(), "watch interrupted") {
 		t.Error("a watch never had to go on at another agent")
 	}
 	if len(f.violations) > 0 {

@@ -36,9 +36,10 @@ func uniqueJPEG(n int) []byte {
 }
 
 // withCamera starts an agent with source cam-1 mapped to cluster c.
-func withCamera(t *testing.T) *proc {
+func withCamera(t *testing.T, env ...string) *proc {
 	t.Helper()
 	p := newProc(t)
+	p.env = env
 	p.startReady()
 	p.post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
 	p.change(http.MethodPost, "/v1/sources/cam-1/mappings", `{"node_tag": "node-1"}`)
@@ -190,7 +191,7 @@ func TestIngestAcceptsEveryInput(t *testing.T) {
 	p.change(http.MethodDelete, "/v1/ingestions/cam-2", "")
 	p.change(http.MethodDelete, "/v1/ingestions/cam-1", "") // the inputs end with it
 	eventually(t, func() error {
-		if n := strings.Count(p.log.String(), "input stopped"); n < 3 {
+		if n := strings.Count(p.log(), "input stopped"); n < 3 {
 			return fmt.Errorf("%d inputs ended", n)
 		}
 		return nil

@@ -160,7 +160,7 @@ func (l *lab) agents() []*proc {
 		l.dirs = append(l.dirs, all[i].dir)
 	}
 	for i := 1; i <= l.size; i++ {
-		all[i].commandPrefix, all[i].host = l.on(i), addrOf(i)
+		all[i].process.Prefix, all[i].host = l.on(i), addrOf(i)
 		if err := os.WriteFile(all[i].dir+"/"+datadir.PasswordFile, []byte(labPassword), 0o600); err != nil {
 			l.t.Fatal(err)
 		}
@@ -201,7 +201,7 @@ func TestFiveAgentsSurviveNetworkFaults(t *testing.T) {
 		begin, end func(i int)
 	}{
 		{"kill -9", func(i int) { agents[i].kill() }, func(i int) { l.start(agents[i], i); agents[i].awaitReady() }},
-		{"SIGSTOP", func(i int) { agents[i].cmd.Process.Signal(syscall.SIGSTOP) }, func(i int) { agents[i].cmd.Process.Signal(syscall.SIGCONT) }},
+		{"SIGSTOP", func(i int) { agents[i].process.Signal(syscall.SIGSTOP) }, func(i int) { agents[i].process.Signal(syscall.SIGCONT) }},
 		{"a cut cable", func(i int) { l.cut(i, true) }, func(i int) { l.cut(i, false) }},
 		{"one way only", func(i int) { l.blockOutgoing(i, true) }, func(i int) { l.blockOutgoing(i, false) }},
 	}

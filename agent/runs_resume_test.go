@@ -37,8 +37,7 @@ func resumeBehindStageAfterKill(a archive, short, long []byte) {
 	a.put("b.mp4", long)
 	last, first := a.stage("b", "a", false), a.stage("a", "", true)
 	args := fmt.Sprintf("--objects %s --wait-for %s --resume %s/progress.json", a.prefix, a.group("b"), a.t.TempDir())
-	writer := exec.Command(os.Args[0], append([]string{"--addr", a.socketAddr(), "ingest", "--source", string(a.source)}, strings.Fields(args)...)...)
-	writer.Env = append(os.Environ(), childEnv+"=1", clientEnv+"=1")
+	writer := exec.Command(os.Args[0], append([]string{"ingest", "--addr", a.socketAddr(), "--source", string(a.source)}, strings.Fields(args)...)...)
 	a.must(writer.Start())
 	a.t.Cleanup(func() { writer.Process.Kill() })
 	for n := range 30 + 10 + 100 {

@@ -19,7 +19,6 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
@@ -469,15 +468,9 @@ func runOfLargeVideo(fx *runFixture) {
 	}
 }
 
-// clientEnv makes the child run a client's command.
-const clientEnv = "FRAMEDB_TEST_CLIENT"
-
-func clientChild(ctx context.Context) int { return cli.Execute(ctx, cli.NewRoot("test")) }
-
 func runOfKilledWriter(fx *runFixture) {
 	c := fx.join("g", client.Consume{})
-	writer := exec.Command(os.Args[0], "--addr", fx.socketAddr(), "ingest", "--source", string(fx.source), videotest.File(fx.t, videotest.Spec{Frames: 200}))
-	writer.Env = append(os.Environ(), childEnv+"=1", clientEnv+"=1")
+	writer := exec.Command(os.Args[0], "ingest", "--addr", fx.socketAddr(), "--source", string(fx.source), videotest.File(fx.t, videotest.Spec{Frames: 200}))
 	var out bytes.Buffer
 	writer.Stderr = &out
 	fx.must(writer.Start())

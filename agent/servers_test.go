@@ -25,7 +25,7 @@ func TestMembersFollowNewAddress(t *testing.T) {
 	t.Parallel()
 	const before, after = "10.88.0.1", "10.88.0.2"
 	l, p := newLab(t, 1), newProc(t)
-	p.commandPrefix, p.host = []string{"ip", "netns", "exec", l.netns(1)}, before
+	p.process.Prefix, p.host = []string{"ip", "netns", "exec", l.netns(1)}, before
 	p.startReady()
 	p.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 2, "quorum": 1}`)
 	p.change(http.MethodPost, "/v1/sources/cam/mappings", `{"node_tag": "node-1"}`)
@@ -70,12 +70,6 @@ func TestFrozenForwarderIsReplaced(t *testing.T) {
 		}))
 		return pid
 	}
-	t.Cleanup(func() {
-		p.kill()
-		if pid := forwarder(); pid != 0 {
-			syscall.Kill(pid, syscall.SIGKILL)
-		}
-	})
 	frozen := awaitForwarder(0)
 	if err := syscall.Kill(frozen, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -94,7 +88,7 @@ func TestServersRunUnderSystemdSandbox(t *testing.T) {
 		t.Skip("mount namespaces need root")
 	}
 	p := newProc(t)
-	p.attr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, AmbientCaps: []uintptr{unix.CAP_LEASE}}
+	p.process.Attr = syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, AmbientCaps: []uintptr{unix.CAP_LEASE}}
 	p.startReady()
 	p.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
 	servers := p.redisPIDs()

@@ -14,7 +14,7 @@ import (
 func TestSharedMemoryConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
-	p.commandPrefix = []string{"sh", "-c", `ulimit -n 256 && exec "$@"`, "sh"}
+	p.process.Prefix = []string{"sh", "-c", `ulimit -n 256 && exec "$@"`, "sh"}
 	p.startReady()
 	dial := func() net.Conn {
 		conn, err := net.Dial("unixpacket", sharedmem.SocketPath(filepath.Join(p.dir, "agent.sock")))

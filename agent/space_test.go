@@ -17,7 +17,7 @@ import (
 func TestStorageKeepsFreeSpaceAndReportsFullDisk(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
-	p.attr = isolated()
+	p.process.Attr = isolated()
 	const minFree = 64 << 20
 	s3 := s3test.Start(t) // without the bucket
 	config := secretFile(t, fmt.Sprintf("backup_targets:\n- {name: s3, endpoint: '%s', bucket: nowhere, access_key_file: %s, secret_key_file: %s, insecure: true}\n",

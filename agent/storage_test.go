@@ -114,6 +114,7 @@ func (p *proc) diskGone(id string) {
 func TestPersistentInstanceSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
+	p.env = []string{debugLog}
 	p.startReady()
 	p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
 	server := p.diskReady("disk-1", p.password())
@@ -153,7 +154,7 @@ func TestPersistentInstanceSurvivesCrashes(t *testing.T) {
 	p.startReady()
 	p.change(http.MethodDelete, "/v1/storage/disk-1", "")
 	p.diskGone("disk-1")
-	if strings.Contains(p.log.String(), "another-one") {
+	if strings.Contains(p.log(), "another-one") {
 		t.Error("the log tells the password")
 	}
 }
@@ -225,7 +226,7 @@ func TestStorageConvergesAfterAgentKill(t *testing.T) {
 func TestPersistentInstanceReportsFullDiskAndIsRemovable(t *testing.T) {
 	t.Parallel()
 	p := newProc(t)
-	p.attr = isolated()
+	p.process.Attr = isolated()
 	p.env = []string{tmpfsEnv + "=48m"} // an empty database needs 100 MB
 	p.startReady()
 	p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)

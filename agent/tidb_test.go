@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -17,12 +16,6 @@ func TestAgentRunsRealTiDB(t *testing.T) {
 		t.Skip("run make test-tidb")
 	}
 	p := newProc(t)
-	t.Cleanup(func() {
-		p.kill()
-		for _, pid := range p.pidsOf("tidb") {
-			syscall.Kill(pid, syscall.SIGKILL)
-		}
-	})
 	p.env = []string{"FRAMEDB_TIDB_SERVER=" + program}
 	p.startReady()
 	const routes = "/framedb/persistent-instances"

@@ -27,7 +27,7 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 		return path
 	}
 	p := newProc(t)
-	p.env = []string{"FRAMEDB_API_TOKENS_FILE=" + write("tokens", "rita reader reader-0123456789\nada admin "+former)}
+	p.env = []string{debugLog, "FRAMEDB_API_TOKENS_FILE=" + write("tokens", "rita reader reader-0123456789\nada admin "+former)}
 	p.startReady()
 
 	framedb := func(args ...string) (code int, reported string) {
@@ -78,7 +78,7 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 		t.Errorf("the token that was replaced: %v", err)
 	}
 	for _, secret := range []string{former, next} {
-		if strings.Contains(p.log.String(), secret) {
+		if strings.Contains(p.log(), secret) {
 			t.Errorf("%s is in the log", secret)
 		}
 	}

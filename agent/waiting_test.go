@@ -36,7 +36,7 @@ func TestWaitingAgentReportsReason(t *testing.T) {
 			s.start(1, c.env[1]...)
 			for i, p := range s.procs[:2] {
 				p.waitForFinding(p.socketAddr(), c.want[i], "the agent runs")
-				eventually(t, func() error { return containsAll(p.log.String(), c.want[i]) })
+				eventually(t, func() error { return containsAll(p.log(), c.want[i]) })
 			}
 		})
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -249,7 +250,7 @@ func (p *pipeline) request(method, path string, header http.Header, body []byte)
 
 // command runs the command line in this process.
 func (p *pipeline) command(t *testing.T, args ...string) error {
-	root, out := cli.NewRoot("test"), new(lockedBuffer)
+	root, out := cli.NewRoot("test"), new(agenttest.Log)
 	root.SetOut(out)
 	root.SetErr(out)
 	root.SetArgs(append([]string{"--addr", p.socketAddr()}, args...))

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/redisdial"
@@ -26,7 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	m.Run()
 }
 

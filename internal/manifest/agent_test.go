@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	os.Exit(m.Run())
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 )
@@ -25,7 +26,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	// Command-line flags override these defaults. Shrinking is of little use, because failures
 	// depend on timing.
 	for name, value := range map[string]string{"rapid.checks": "2", "rapid.shrinktime": "1s", "rapid.nofailfile": "true"} {

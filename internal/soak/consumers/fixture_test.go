@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -19,7 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	leaktest.Main(m)
 }
 

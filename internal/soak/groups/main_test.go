@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	leaktest.Main(m)
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -20,7 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	leaktest.Main(m)
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -26,7 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	agenttest.RunCommand()
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	os.Exit(m.Run())
 }
 

@@ -16,25 +16,27 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9/logging"
+	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // RunCommand runs the framedb command and exits, if the first argument is not a flag of the
-// test binary. Call it first in TestMain.
-func RunCommand() {
+// test binary. Call it first in TestMain, with agent.Version() and agent.AddCommands. They are
+// parameters so that the tests of package agent can import this package.
+func RunCommand(version string, addCommands func(root *cobra.Command)) {
 	logging.Disable()
 	if len(os.Args) < 2 || strings.HasPrefix(os.Args[1], "-") {
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	root := cli.NewRoot(agent.Version())
-	agent.AddCommands(root)
+	root := cli.NewRoot(version)
+	addCommands(root)
 	code := cli.Execute(ctx, root)
 	stop()
 	os.Exit(code)
@@ -53,10 +55,13 @@ func Binary() string {
 type Agent struct {
 	Dir  string // the data directory
 	Host string // a loopback address of its own, so all agents use the same ports
-	// Binary and Env, a list of FRAMEDB_ variables, apply from the next Start.
+	Log  Log
+
+	// These apply from the next Start.
 	Binary string
-	Env    []string
-	Log    Log
+	Env    []string // FRAMEDB_ variables
+	Prefix []string // a command that runs the agent without forking, such as "ip netns exec x"
+	Attr   syscall.SysProcAttr
 
 	cmd *exec.Cmd // nil while it does not run
 }
@@ -71,10 +76,10 @@ func New(t testing.TB, env ...string) *Agent {
 		for _, pid := range proctest.Below(a.Dir, "") {
 			syscall.Kill(pid, syscall.SIGKILL)
 		}
-		if log := a.Log.String(); strings.Contains(log, "DATA RACE") || strings.Contains(log, "panic:") {
-			t.Errorf("the agent at %s has crashed:\n%s", a.Host, log)
+		if report := a.Log.crash(); report != "" {
+			t.Errorf("the agent at %s has crashed:\n%s", a.Host, report)
 		} else if t.Failed() {
-			t.Logf("the end of the log of the agent at %s:\n%s", a.Host, log)
+			t.Logf("the end of the log of the agent at %s:\n%s", a.Host, &a.Log)
 		}
 	})
 	return a
@@ -89,13 +94,16 @@ func (a *Agent) Gossip() string { return net.JoinHostPort(a.Host, "5002") }
 // Running reports whether the agent was started, and not stopped or killed since.
 func (a *Agent) Running() bool { return a.cmd != nil }
 
-// Start starts the agent. It does not wait, because an agent may need others to become ready.
-func (a *Agent) Start() error {
-	cmd := exec.Command(a.Binary, "agent", "--dev", "--data-dir", a.Dir, "--listen", net.JoinHostPort(a.Host, "0"), "--advertise", a.Host)
+// Start starts the agent, with further flags. It does not wait, because an agent may need others
+// to become ready.
+func (a *Agent) Start(flags ...string) error {
+	line := slices.Concat(a.Prefix, []string{a.Binary, "agent", "--dev", "--data-dir", a.Dir, "--listen", net.JoinHostPort(a.Host, "0"), "--advertise", a.Host}, flags)
+	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Env = append(append(Environ(), "FRAMEDB_REDIS_PORT=0", "FRAMEDB_LOG_LEVEL=info", "FRAMEDB_GOSSIP_BIND="+a.Gossip(),
 		"FRAMEDB_RAFT_BIND="+net.JoinHostPort(a.Host, "5001"), "FRAMEDB_INGEST_SPILL_AFTER=100ms"), a.Env...)
 	cmd.Stderr = &a.Log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = new(a.Attr)
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -139,14 +147,23 @@ func (a *Agent) Stop() error { return a.end(syscall.SIGTERM) }
 // Signal sends a signal to the running agent, such as SIGSTOP.
 func (a *Agent) Signal(sig syscall.Signal) error { return a.cmd.Process.Signal(sig) }
 
-func (a *Agent) end(sig syscall.Signal) error {
+// PID returns the process ID of the running agent.
+func (a *Agent) PID() int { return a.cmd.Process.Pid }
+
+// Wait returns how the running agent has ended. It kills one that takes longer than [polltest.Timeout].
+func (a *Agent) Wait() error {
 	cmd := a.cmd
-	if cmd == nil {
+	a.cmd = nil
+	defer time.AfterFunc(polltest.Timeout, func() { cmd.Process.Kill() }).Stop()
+	return cmd.Wait()
+}
+
+func (a *Agent) end(sig syscall.Signal) error {
+	if !a.Running() {
 		return nil
 	}
-	a.cmd = nil
-	cmd.Process.Signal(sig)
-	return cmd.Wait()
+	a.Signal(sig)
+	return a.Wait()
 }
 
 // RedisPIDs returns the process IDs of the agent's Redis servers, without Sentinels.

@@ -2,10 +2,11 @@ package agenttest
 
 import (
 	"bytes"
+	"strings"
 	"sync"
 )
 
-// Log keeps an agent's log, without the request lines.
+// Log keeps what an agent or a command prints. It is safe for concurrent use.
 type Log struct {
 	mu  sync.Mutex
 	buf []byte
@@ -13,18 +14,14 @@ type Log struct {
 
 // Beyond twice keptBytes, the log keeps its last keptBytes. String returns at most shownBytes.
 const (
-	keptBytes  = 1 << 20
+	keptBytes  = 8 << 20
 	shownBytes = 32 << 10
 )
 
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for line := range bytes.Lines(p) {
-		if !bytes.Contains(line, []byte("msg=request")) {
-			l.buf = append(l.buf, line...)
-		}
-	}
+	l.buf = append(l.buf, p...)
 	if len(l.buf) > 2*keptBytes {
 		l.buf = bytes.Clone(l.buf[len(l.buf)-keptBytes:])
 	}
@@ -43,9 +40,31 @@ func (l *Log) Since(text string) bool {
 	return bytes.Contains(l.buf[bytes.LastIndex(l.buf, []byte(mark))+1:], []byte(text))
 }
 
-// String returns the end of the log.
-func (l *Log) String() string {
+// All returns all that the log has kept.
+func (l *Log) All() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return string(l.buf[max(0, len(l.buf)-shownBytes):])
+	return string(l.buf)
+}
+
+// String returns the end of the log, without the request lines.
+func (l *Log) String() string {
+	var shown []byte
+	for line := range strings.Lines(l.All()) {
+		if !strings.Contains(line, "msg=request") {
+			shown = append(shown, line...)
+		}
+	}
+	return string(shown[max(0, len(shown)-shownBytes):])
+}
+
+// crash returns the report of a race or a panic, even if the agent was restarted since.
+func (l *Log) crash() string {
+	all := l.All()
+	for _, word := range []string{"DATA RACE", "panic:"} {
+		if i := strings.Index(all, word); i >= 0 {
+			return all[i:min(len(all), i+shownBytes)]
+		}
+	}
+	return ""
 }
