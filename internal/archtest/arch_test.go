@@ -1,4 +1,5 @@
-package agent
+// Package archtest checks the rules of the source. It only reads files, so it needs no race detector.
+package archtest
 
 import (
 	"go/ast"
@@ -33,7 +34,7 @@ var layers = []struct {
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/metadata", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
 	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
-	{"internal/testkit/agenttest", []string{"agent", "internal/testkit"}, "it runs the framedb command in tests"},
+	{"internal/testkit/agenttest", []string{"agent/cli", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
@@ -184,7 +185,7 @@ func sources(t *testing.T, mode parser.Mode) map[string]*ast.File {
 
 func sourcesIn(t *testing.T, fset *token.FileSet, mode parser.Mode) map[string]*ast.File {
 	t.Helper()
-	const root = ".."
+	const root = "../.."
 	files := map[string]*ast.File{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && path != root {
