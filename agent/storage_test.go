@@ -168,7 +168,7 @@ func TestExternalServerSurvivesInstanceRemoval(t *testing.T) {
 	server := p.diskReady("theirs", "of-theirs")
 	pids := p.pidsOf("mariadb")
 
-	p.change(http.MethodPost, "/v1/storage", fmt.Sprintf(
+	p.change(http.MethodPost, "/v1/storage?wait=0s", fmt.Sprintf(
 		`{"framedb_id": "ours", "node_tag": "node-1", "password": "wrong", "external": {"address": %q, "database": "made-here"}}`, server.Address))
 	eventually(t, func() error {
 		status, _ := p.disk("ours")["status"].(map[string]any)
@@ -205,7 +205,7 @@ func TestStorageConvergesAfterAgentKill(t *testing.T) {
 	p := newProc(t)
 	p.startReady()
 	for _, after := range []time.Duration{0, 300 * time.Millisecond, time.Second, 2 * time.Second} {
-		p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
+		p.change(http.MethodPost, "/v1/storage?wait=0s", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
 		<-time.After(after)
 		p.kill()
 		p.startReady()
@@ -214,7 +214,7 @@ func TestStorageConvergesAfterAgentKill(t *testing.T) {
 			t.Errorf("killed after %v: processes %v", after, pids)
 		}
 		putObject(t, server, "a")
-		p.change(http.MethodDelete, "/v1/storage/disk-1", "")
+		p.change(http.MethodDelete, "/v1/storage/disk-1?wait=0s", "")
 		<-time.After(after / 10)
 		p.kill()
 		p.startReady()
@@ -229,7 +229,7 @@ func TestPersistentInstanceReportsFullDiskAndIsRemovable(t *testing.T) {
 	p.process.Attr = isolated()
 	p.env = []string{tmpfsEnv + "=48m"} // an empty database needs 100 MB
 	p.startReady()
-	p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
+	p.change(http.MethodPost, "/v1/storage?wait=0s", `{"framedb_id": "disk-1", "node_tag": "node-1"}`)
 	eventually(t, func() error {
 		status, _ := p.disk("disk-1")["status"].(map[string]any)
 		if reason := fmt.Sprint(status["reason"]); status["phase"] != "creating" || !strings.Contains(reason, "no space is left") || !strings.Contains(reason, "free some there") {
