@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -183,13 +181,8 @@ func (s *site) injectAndRepair(victim int, desc string, begin, end func(int)) {
 
 // usedSharedMemory reports whether a server's agent has served frames from shared memory.
 func (s *site) usedSharedMemory(i int) bool {
-	res, err := s.servers[i].http().Get("http://agent/metrics")
-	s.must(err)
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	s.must(err)
-	_, value, found := strings.Cut(string(text), `framedb_shared_memory_reads_total{result="served"} `)
-	return found && value[0] != '0'
+	served, _ := s.servers[i].sharedReads()
+	return served > 0
 }
 
 // stable waits until server i can write through the published stable address, and returns it.

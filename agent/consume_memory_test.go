@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"fmt"
-	"strconv"
 	"testing"
 
 	"github.com/framedb/framedb/client"
@@ -37,23 +36,21 @@ func TestConsumersShareTheNodesMemory(t *testing.T) {
 		}
 		return got[0]
 	}
-	both := func() (served, filled int) {
+	both := func() {
 		t.Helper()
 		write()
 		take(one)
 		if err := take(two).Ack(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		served, _ = strconv.Atoi(metric(t, p.proc, `framedb_shared_memory_reads_total{result="served"}`))
-		filled, _ = strconv.Atoi(metric(t, p.proc, "framedb_shared_memory_filled_total"))
-		return served, filled
 	}
 	eventually(t, func() error { // frames are copied until shared memory is allocated
-		servedBefore, filledBefore := both()
-		for range 9 {
+		both()
+		servedBefore, filledBefore := p.sharedReads()
+		for range 10 {
 			both()
 		}
-		if served, filled := both(); served-servedBefore != 20 || filled-filledBefore != 10 {
+		if served, filled := p.sharedReads(); served-servedBefore != 20 || filled-filledBefore != 10 {
 			return fmt.Errorf("10 frames were served %d times and read from Redis %d times", served-servedBefore, filled-filledBefore)
 		}
 		return nil

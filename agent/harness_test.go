@@ -180,10 +180,18 @@ func (p *proc) post(path, body string) any {
 	return answer["result"]
 }
 
-// eventually polls until f returns nil. It fails the test after two minutes.
+// eventually polls until f returns nil. It fails the test after two minutes. Most checks ask an
+// agent, which is expensive under the race detector, so the pause grows with their duration.
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
-	polltest.Until(t, "waiting", f)
+	polltest.Until(t, "waiting", func() error {
+		began := time.Now()
+		err := f()
+		if err != nil {
+			<-time.After(min(20*time.Since(began), 250*time.Millisecond))
+		}
+		return err
+	})
 }
 
 // password returns the password that the agent generated.

@@ -89,17 +89,23 @@ func TestIngestPathsStoreSameFrames(t *testing.T) {
 	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: filepath.Join(p.dir, datadir.SocketsDir, "node-1.sock"), Password: strings.TrimSpace(string(password))})
 	defer rdb.Close()
 
+	all := samples()
 	for e, in := range ingestPaths(t, p, c, rdb) {
-		for n, s := range samples() {
-			source := wire.SourceID(fmt.Sprintf("cam-%d-%d", e, n))
+		sourceOf := func(n int) wire.SourceID { return wire.SourceID(fmt.Sprintf("cam-%d-%d", e, n)) }
+		errs := make([]error, len(all))
+		for n, s := range all { // all come first, so that the pauses of the inputs overlap
+			source := sourceOf(n)
 			if _, err := c.CreateMapping(t.Context(), source, wire.CreateMapping{NodeTag: "node-1"}); err != nil {
 				t.Fatal(err)
 			}
-			want, fails := s.sizes, s.failure
+			errs[n] = in.ingest(source, s)
+		}
+		for n, s := range all {
+			source, want, fails := sourceOf(n), s.sizes, s.failure
 			if in.singlePicture && (len(want) != 1 || fails) {
 				want, fails = nil, true
 			}
-			err := in.ingest(source, s)
+			err := errs[n]
 			if in.settled != nil && err == nil {
 				eventually(t, func() error {
 					done := false

@@ -54,10 +54,11 @@ func TestIngestionFillsSharedMemory(t *testing.T) {
 	shares := func(source wire.SourceID, level ingest.Promise) {
 		t.Helper()
 		eventually(t, func() error {
-			const fromRedis, fromMemory = "framedb_shared_memory_filled_total", `framedb_shared_memory_reads_total{result="served"}`
-			f, filled, served := next(256<<10), metric(t, p, fromRedis), metric(t, p, fromMemory)
+			f := next(256 << 10)
+			served, filled := p.sharedReads()
 			send(source, level, f)
-			if expect(f); metric(t, p, fromMemory) == served || metric(t, p, fromRedis) != filled {
+			expect(f)
+			if nowServed, nowFilled := p.sharedReads(); nowServed == served || nowFilled != filled {
 				return fmt.Errorf("%s was read from Redis", f.ID)
 			}
 			return nil

@@ -246,7 +246,10 @@ func (p *proc) dashboardIsDrawn() {
 
 func (p *proc) metrics() string {
 	p.t.Helper()
-	res, err := http.Get("http://" + p.addr + "/metrics")
+	req, _ := http.NewRequest(http.MethodGet, "http://"+p.addr+"/metrics", nil)
+	req.Header.Set("Accept-Encoding", "identity") // gzip is slow under the race detector
+	req.Close = true
+	res, err := p.http().Do(req)
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -3,11 +3,9 @@ package agent
 import (
 	"bytes"
 	"fmt"
-	"io"
-	"net/http"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
@@ -71,18 +69,20 @@ func TestAgentRunsWithoutSharedMemory(t *testing.T) {
 // metric is the value of a metric, "" if there is none.
 func metric(t *testing.T, p *proc, name string) string {
 	t.Helper()
-	hc := http.Client{Timeout: time.Minute}
-	defer hc.CloseIdleConnections()
-	res, err := hc.Get("http://" + p.addr + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
+	return valueIn(p.metrics(), name)
+}
+
+// sharedReads returns how often shared memory has served a frame, and has read one from Redis.
+func (p *proc) sharedReads() (served, filled int) {
+	p.t.Helper()
+	exposition := p.metrics()
+	served, _ = strconv.Atoi(valueIn(exposition, `framedb_shared_memory_reads_total{result="served"}`))
+	filled, _ = strconv.Atoi(valueIn(exposition, "framedb_shared_memory_filled_total"))
+	return served, filled
+}
+
+func valueIn(exposition, name string) string {
+	for line := range strings.Lines(exposition) {
 		if value, found := strings.CutPrefix(line, name+" "); found {
 			return strings.TrimSpace(value)
 		}

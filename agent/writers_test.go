@@ -109,8 +109,7 @@ func (s *writtenSource) checkGrouped(local bool) {
 	var f ingest.Frame
 	// Writers learn of a consumer late, and a busy agent may decline an offer.
 	s.must(polltest.TryEvery(100*time.Millisecond, polltest.Timeout, func() error {
-		const fromRedis, fromMemory = "framedb_shared_memory_filled_total", `framedb_shared_memory_reads_total{result="served"}`
-		filled, served := metric(s.t, s.proc, fromRedis), metric(s.t, s.proc, fromMemory)
+		served, filled := s.sharedReads()
 		f, err = s.write(fmt.Sprintf(`{"after":%d}`, s.n))
 		s.must(err)
 		got, err := consumer.Take(s.t.Context(), 1)
@@ -118,7 +117,7 @@ func (s *writtenSource) checkGrouped(local bool) {
 		if g := got[0]; g.Key != f.Key.Data("256x256") || !g.Time.Equal(f.Time) || g.Format != f.Format || string(g.Meta) != f.Meta || !bytes.Equal(g.Data, f.Sizes[0].Data) {
 			s.t.Fatalf("the consumer gets %+v, want %s with time %v, format %s and meta %s", g.ConsumedFrame, f.Key, f.Time, f.Format, f.Meta)
 		}
-		if metric(s.t, s.proc, fromMemory) == served || metric(s.t, s.proc, fromRedis) != filled {
+		if nowServed, nowFilled := s.sharedReads(); nowServed == served || nowFilled != filled {
 			return errors.New("the consumer's frame was read from Redis")
 		}
 		if inRedis := slices.Contains(s.keysOf(f), f.Key.Data("256x256")); inRedis == local {
