@@ -23,6 +23,7 @@ import (
 // Each overlay sets only environment variables that the agent knows, and they form a valid
 // configuration.
 func TestManifestsConfigureAgent(t *testing.T) {
+	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,5 @@
-// Package archtest checks the rules of the source. It only reads files, so it needs no race detector.
+//go:build !race
+
 package archtest
 
 import (
