@@ -262,7 +262,7 @@ func (p *pipeline) command(t *testing.T, args ...string) error {
 // python runs a script that has the variables args and db, and returns its output.
 func (p *pipeline) python(t *testing.T, script string, args ...string) (string, error) {
 	const start = "import framedb, json, pathlib, sys\nargs, db = sys.argv[1:], framedb.connect(retry_for=120)\n"
-	cmd, stderr := exec.CommandContext(t.Context(), "python3", append([]string{"-B", "-c", start + script}, args...)...), new(strings.Builder)
+	cmd, stderr := exec.CommandContext(t.Context(), "python3", append([]string{"-c", start + script}, args...)...), new(strings.Builder)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH=../client/python/src", client.EnvAddr+"="+p.socketAddr()), stderr
 	out, err := cmd.Output()
 	if err != nil {
