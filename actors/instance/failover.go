@@ -89,6 +89,8 @@ func (p *planner) forLiveMaster() []wire.Endpoint {
 }
 
 // usableSentinels returns the Sentinels whose candidates are all good and not barred.
+// It omits a Sentinel that has not learned the newest config-epoch yet. Its failover could reuse
+// that epoch, and Sentinels that name different masters in one epoch never agree.
 func (p *planner) usableSentinels(from func(*sentinel.Report) []sentinel.Replica, acceptable func(*Member) bool) []wire.Endpoint {
 	var fit []wire.Endpoint
 	for _, r := range p.Seen.reports() {
@@ -97,7 +99,7 @@ func (p *planner) usableSentinels(from func(*sentinel.Report) []sentinel.Replica
 			m := p.Seen.memberAt(replica.Endpoint)
 			return m == nil || p.isExcluded(m) || !acceptable(m)
 		})
-		if len(replicas) > 0 && !bad && !p.sentinelIsStopping(r.Sentinel) {
+		if len(replicas) > 0 && !bad && r.Epoch == p.Seen.newestReport().Epoch && !p.sentinelIsStopping(r.Sentinel) {
 			fit = append(fit, r.Sentinel)
 		}
 	}

@@ -63,6 +63,10 @@ func TestPlanHandsOverBeforeMasterStops(t *testing.T) {
 	t.Parallel()
 	const deleted = "the pod of member"
 	run(t, []planCase{
+		{"not through a new Sentinel that has yet to learn the epoch", 3, func(in *Input) {
+			terminating(in, 0)
+			in.Seen.Members[1].Says.Epoch = 0
+		}, "config(0,replica-priority=0) failover(1 of h:6000)", deleted},
 		{"through the Sentinels that stay", 3, func(in *Input) { terminating(in, 0) }, "config(0,replica-priority=0) failover(2 of h:6000)", deleted},
 		{"not to a replica that ends too", 3, func(in *Input) {
 			terminating(in, 0)
