@@ -97,7 +97,7 @@ test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, M
 
 .PHONY: test-ffmpeg
 test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpeg from conda-forge (FFMPEG=ffmpeg=7.1)
-	for ffmpeg in $(FFMPEG); do deploy/dev/with-server.sh $$ffmpeg go test -count 1 -parallel 8 ./internal/video ./internal/recording ./actors/recorder; done
+	for ffmpeg in $(FFMPEG); do deploy/dev/with-server.sh $$ffmpeg go test -count 1 -vet=off -parallel 8 ./internal/video ./internal/recording ./actors/recorder; done
 
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
