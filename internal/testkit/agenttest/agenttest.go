@@ -114,7 +114,7 @@ func (a *Agent) Start(flags ...string) error {
 // Environ returns the environment for a framedb command, without the user's settings.
 func Environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "FRAMEDB_") })
-	return append(env, "GORACE=halt_on_error=1 atexit_sleep_ms=0") // the last value of a name counts
+	return append(env, "GORACE=halt_on_error=1 atexit_sleep_ms=0 "+os.Getenv("GORACE")) // the last value of a name counts
 }
 
 // WaitReady waits until /readyz succeeds.
