@@ -57,3 +57,27 @@ func TestPartsEndAfterAFailedStage(t *testing.T) {
 	wantOutput(t, parts("a+bad", "later"), true, `output of bad\n== Parts\n`, `make a: ok`, `make bad: FAILED`)
 	wantOutput(t, parts("bad+a", "later"), true, `output of a\n== Parts\n`, `make bad: FAILED`)
 }
+
+func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
+	script, err := os.ReadFile("dev/test-go.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"deploy/dev/test-go.sh": {Data: script},
+		"a/p_test.go":           {Data: []byte("//go:build !race\nfunc TestA(t *testing.T) {}\n")},
+		"b/p_test.go":           {Data: []byte("//go:build linux && !race\nfunc TestB(t *testing.T) {}\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	path := "PATH=" + pathWith(t, map[string]string{"go": `echo "$*"; case "$*" in $FAILS) exit 1; esac`}) + ":" + os.Getenv("PATH")
+	failing := func(arguments string) *exec.Cmd {
+		cmd := exec.Command("bash", dir+"/deploy/dev/test-go.sh")
+		cmd.Env = append(os.Environ(), path, "FAILS="+arguments)
+		return cmd
+	}
+	wantOutput(t, failing("nothing"), false, `-run \^\(TestA\|TestB\)\$ ./a ./b\n`, ` -race .* \./\.\.\.\n$`)
+	wantOutput(t, failing("* -run *"), true, ` -race `)
+	wantOutput(t, failing("* -race *"), true)
+}
