@@ -86,6 +86,7 @@ def test_consumer_leaves_silent_agent(
     """A stopped process is as silent as a dead machine. One consumer waits for a frame, and one works on its own."""
     local, remote = pair
     monkeypatch.setattr("framedb._connection._TIMEOUT_MARGIN", 600.0)  # so that no request times out
+    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)
     with join(local.tcp, remote, source, group) as waiting, join(local.tcp, remote, source, f"{group}b") as busy:
         first = db.put(source, {"1x1": b"x"})
         assert [f.key for f in waiting.take(timeout=60) + busy.take(timeout=60)] == [first, first]

@@ -162,7 +162,8 @@ def test_unknown_format_is_not_read_as_bgr24(db: framedb.FrameDB, source: str) -
 
 
 def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A reader turns to Redis whenever the agent is slow, so one read without it is the proof."""
+    monkeypatch.setattr("framedb._share._TIMEOUT", 60.0)  # both sides turn to Redis when the agent is slow
+    monkeypatch.setattr("framedb._memory.Memory.__init__.__defaults__", (60.0,))
     cluster = db._data.route(source).cluster
     monkeypatch.setattr(cluster, "run", run := Mock(wraps=cluster.run))
 
@@ -172,7 +173,8 @@ def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: py
         assert difference(db.get(key, "48x32").numpy(), BGR) == 0
         return not run.called
 
-    eventually(skips_redis, "each read asks Redis")
+    eventually(skips_redis, "each read asks Redis")  # until the agent has allocated its memory
+    assert skips_redis()
 
 
 def test_sizes_of_one_frame_may_differ_in_format(db: framedb.FrameDB, source: str) -> None:
