@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -51,7 +52,7 @@ func withPanics(log *slog.Logger, cfg *Config) *slog.Logger {
 
 func (h panicHandler) Handle(ctx context.Context, r slog.Record) error {
 	if function, _ := os.ReadFile(h.file); len(function) > 0 && bytes.Contains(debug.Stack(), function) && os.Remove(h.file) == nil {
-		panic("injected into " + string(function))
+		panic(agenttest.Injected + string(function))
 	}
 	return h.Handler.Handle(ctx, r)
 }
@@ -221,7 +222,7 @@ func TestPanicsAreContained(t *testing.T) {
 		both((*feed).receiveAll)
 		polltest.Until(t, "the crash is reported", func() error {
 			out, _ := p.runStatus()
-			return errors.Join(containsAll(out, c.status, "injected into "+c.function), containsAll(p.metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
+			return errors.Join(containsAll(out, c.status, agenttest.Injected+c.function), containsAll(p.metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
 		})
 		// Every consumer asks all clusters for its group, so either one may be the one that crashes.
 		if c.part != crashlog.Consumer && spared.repeated > 0 {

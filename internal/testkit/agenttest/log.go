@@ -58,13 +58,20 @@ func (l *Log) String() string {
 	return string(shown[max(0, len(shown)-shownBytes):])
 }
 
-// crash returns the report of a race or a panic, even if the agent was restarted since.
+// Injected begins the value of a panic that a test causes on purpose. It is no crash if the agent survives it.
+const Injected = "injected into "
+
+// crash returns the report of a race, a fatal error or a panic, even if the agent has contained
+// the panic or was restarted since.
 func (l *Log) crash() string {
-	all := l.All()
-	for _, word := range []string{"DATA RACE", "panic:"} {
-		if i := strings.Index(all, word); i >= 0 {
-			return all[i:min(len(all), i+shownBytes)]
+	rest := l.All()
+	for line := range strings.Lines(rest) {
+		has := func(text string) bool { return strings.Contains(line, text) }
+		contained := has(" panic=") || has(" panic.value=") || has(`"panic":`)
+		if has("DATA RACE") || has("panic:") || strings.HasPrefix(line, "fatal error:") || contained && !has(Injected) {
+			return rest[:min(len(rest), shownBytes)]
 		}
+		rest = rest[len(line):]
 	}
 	return ""
 }
