@@ -272,6 +272,16 @@ func TestPlanFailsOver(t *testing.T) {
 			killMaster(in)
 			in.Seen.Members[0].Sentinel.Running, in.Seen.Members[0].Says = false, sentinel.Report{Err: errNotRunning}
 		}, "failover(1)", "member x-redis-node-0 does not run: killed"},
+		{"only by Sentinels that know the newest epoch", 3, func(in *Input) {
+			killMaster(in)
+			in.Seen.Members[1].Says.Epoch = 0
+		}, "failover(2)", "member x-redis-node-0"},
+		{"by new Sentinels if the epoch was lost with the master's", 3, func(in *Input) {
+			killMaster(in)
+			in.Past.Reign = Reign{redisAt(0), 3}
+			in.Seen.Members[0].Sentinel.Running = false
+			in.Seen.Members[1].Says.Epoch, in.Seen.Members[2].Says.Epoch = 0, 0
+		}, "failover(2)", "member x-redis-node-0"},
 		{"not before Sentinel knows who has most", 3, func(in *Input) {
 			killMaster(in)
 			in.Seen.Members[2].Info.Offset = 2000

@@ -178,6 +178,23 @@ func TestStoreDeletesTheDataThatADescriptorReplaces(t *testing.T) {
 	}
 }
 
+// After the data has expired, the descriptor would give readers the earlier frame's pixels.
+func TestStoreDeletesTheDescriptorThatExpiringDataReplaces(t *testing.T) {
+	t.Parallel()
+	m, rdb := newMaster(t)
+	w := writeOf(1, "8x8")
+	w.Announce, w.TTL = true, time.Hour
+	if err := rdb.Set(t.Context(), DescriptorKey(w.Key), `{"node":"n1","id":"A","sizes":{"8x8":3}}`, 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Store(t.Context(), m, []Write{w}, Options{}); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := rdb.Exists(t.Context(), DescriptorKey(w.Key)).Result(); n != 0 || err != nil {
+		t.Errorf("the earlier frame's descriptor remains: %v", err)
+	}
+}
+
 func TestShareCommitsEveryOffer(t *testing.T) {
 	full := errors.New("full")
 	for _, c := range []struct {
