@@ -10,6 +10,7 @@ import pytest
 from agents import counts
 
 import framedb
+from framedb._redis import Connection
 from framedb._response import _quote_meta, decode_response
 
 DEEP = b"[" * 2000 + b"]" * 2000
@@ -82,3 +83,19 @@ def test_quoted_meta_is_the_same_json() -> None:
         assert [{k: json.loads(v) if k == "meta" else v for k, v in frame.items()} for frame in quoted] == frames
         with pytest.raises(ValueError):
             decode_response(line[: rng.randrange(len(line))].encode())
+
+
+def test_first_frame_on_a_new_cluster_keeps_its_fields(
+    db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A new cluster has no function that announces frames until the writer asks an agent for it."""
+    execute, first_listing = Connection.execute, [[]]
+
+    def execute_on_new_cluster(connection: Connection, *command: Any) -> Any:
+        return first_listing.pop() if command[0] == "FUNCTION" and first_listing else execute(connection, *command)
+
+    monkeypatch.setattr(Connection, "execute", execute_on_new_cluster)
+    with db.consume(source, group=group) as consumer:
+        key = db.put(source, {"1x1": b"rgb"}, format="rgb24", meta={"door": 7})
+        assert [(f.key, f.format, f.meta) for f in consumer.take(timeout=60)] == [(key, "rgb24", {"door": 7})]
+    assert not first_listing

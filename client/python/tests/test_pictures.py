@@ -173,7 +173,7 @@ def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: py
         assert difference(db.get(key, "48x32").numpy(), BGR) == 0
         return not run.called
 
-    eventually(skips_redis, "each read asks Redis")  # until the agent has allocated its memory
+    eventually(skips_redis, "each read asks Redis")  # a new agent needs a moment
     assert skips_redis()
 
 

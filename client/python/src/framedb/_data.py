@@ -335,14 +335,15 @@ class Data:
         An agent loads its version of the function when it is asked for the groups. The cluster's owner announces
         any frame that its writer did not, but without time and meta.
         """
+        if name := cluster.functions.get(cluster.run_id):
+            return name
         for may_load in (True, False):
-            if name := cluster.functions.get(cluster.run_id):
-                return name
             found = connection.execute("FUNCTION", "LIST", "LIBRARYNAME", _GROUP_LIBRARY + "*")
             versions = [int(name.rsplit(b"_", 1)[1]) for library in found for name in library[1:2]]
             if versions:
-                cluster.functions[cluster.run_id] = f"framedb_group_announce_{max(versions)}"
-            elif may_load:
+                name = cluster.functions[cluster.run_id] = f"framedb_group_announce_{max(versions)}"
+                return name
+            if may_load:
                 self._client.request("GET", "/v1/groups", query={"cluster": cluster.name})
         return ""
 
