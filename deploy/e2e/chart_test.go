@@ -35,7 +35,6 @@ func output(t *testing.T, program string, args ...string) []byte {
 }
 
 func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
-	t.Parallel()
 	const production = "--values " + chart + "/values-production.yaml"
 	for _, c := range []struct{ namespace, kustomize, helm string }{
 		{namespace, "", ""},

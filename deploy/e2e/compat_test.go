@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -148,7 +149,10 @@ func removeCompatClusters(t *testing.T) {
 			if _, err := api("DELETE", "/v1/clusters/"+name, ""); err != nil && !strings.Contains(err.Error(), "404") {
 				return err
 			}
-			return checkRemoved(t, name)
+			if all := remainingObjects(t, name); all != "" {
+				return errors.New(all)
+			}
+			return nil
 		})
 	}
 }
