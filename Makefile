@@ -81,7 +81,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 
 .PHONY: test
 test: setup ## Set up, run the Go and the Python tests, and print where the time went
-	@deploy/dev/parts.sh python-agent test-go+python
+	@deploy/dev/parts.sh python-agent test-go+python-tests
 
 .PHONY: test-go
 test-go: setup ## Run the Go tests alone, with the race detector
@@ -109,6 +109,11 @@ test-short: ## Run the quick packages' tests, without servers and without the ra
 
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are
+	@$(MAKE) --no-print-directory python-tests
+
+# It installs nothing with apt-get, because `make test` runs it beside test-go, and only one apt-get can run at a time.
+.PHONY: python-tests
+python-tests:
 	@python3 client/python/check.py test
 
 # `make test` builds it first, because the releases that Go's tests build need the same dependencies.

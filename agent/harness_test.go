@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// isReady follows the address of the REST API on a line of a child's log.
+// A child that is ready logs the address of its REST API, followed by isReady.
 const isReady = " is the ready API\n"
 
 // runChild is Run with the changes that tests ask for in the environment.
@@ -59,7 +59,7 @@ type proc struct {
 	t       *testing.T
 	process *agenttest.Agent
 	dir     string
-	// host, which it and its Redis listen on, and env apply from the next start.
+	// The agent and its Redis listen on host. Changes of host and env apply from the next start.
 	host string
 	env  []string
 	addr string // of the REST API, once ready

@@ -93,7 +93,7 @@ func TestIngestPathsStoreSameFrames(t *testing.T) {
 	for e, in := range ingestPaths(t, p, c, rdb) {
 		sourceOf := func(n int) wire.SourceID { return wire.SourceID(fmt.Sprintf("cam-%d-%d", e, n)) }
 		errs := make([]error, len(all))
-		for n, s := range all { // all come first, so that the pauses of the inputs overlap
+		for n, s := range all { // ingest all samples first, so that the inputs' pauses overlap
 			source := sourceOf(n)
 			if _, err := c.CreateMapping(t.Context(), source, wire.CreateMapping{NodeTag: "node-1"}); err != nil {
 				t.Fatal(err)

@@ -55,7 +55,7 @@ func loadFrameSource(input string, frames int) (frameSource, error) {
 }
 
 // paint draws one moment of the loop (0 to 1): a ball that circles over sky and tiles.
-// The picture is its own, so the race detector need not check each pixel.
+// No other goroutine sees the picture yet, so the race detector need not check each pixel.
 //
 //go:norace
 func paint(size image.Point, at float64) *image.YCbCr {

@@ -77,7 +77,8 @@ def git(*arguments):
 def state(interpreters):
     """Return a hash of all inputs of a test run.
 
-    Tests read pages and test data all over the checkout, so every file counts. The agent stands for the Go files.
+    Tests read pages and test data all over the checkout, so every file counts.
+    The agent's binary replaces the Go files.
     """
     search = os.pathsep.join([os.environ.get("PATH", ""), "/usr/sbin"])
     programs = [*interpreters, *filter(None, (shutil.which(name, path=search) for name in PROGRAMS))]

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # parts.sh STAGE... runs targets of the Makefile, and prints how long each took. Stages run in turn until one fails.
 # A stage is a target, or several joined by "+", which run at once: the first prints as it goes, and the others
-# afterwards. One with the prefix "idle:" takes only the processor time that is left.
+# afterwards. A target with the prefix "idle:" runs with the lowest priority.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 logs=$(mktemp -d)

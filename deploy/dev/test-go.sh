@@ -3,8 +3,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 
-# Many tests wait for elections and failovers, so more run at once than there are cores. Far more cost time, because
-# each test then keeps its agents and servers for longer. The longest packages start first.
+# Many tests wait for elections and failovers, so more run at once than there are cores. Higher numbers make the run slower,
+# because each test then keeps its agents and servers for longer. The longest packages start first.
 : "${PACKAGES_AT_ONCE:=$(($(nproc) + 1))}" "${TESTS_AT_ONCE:=$(($(nproc) + 1))}"
 longest=(./agent ./internal/soak/groups ./httpapi ./internal/soak ./internal/backup ./deploy/process ./raftstore ./internal/video)
 
@@ -12,7 +12,7 @@ longest=(./agent ./internal/soak/groups ./httpapi ./internal/soak ./internal/bac
 run() { go test -json -vet=off -timeout 60m "$@"; }
 status=0
 
-# Tests that only compute are in files with the constraint !race: the detector would make them ten times slower.
+# Tests that only compute are in files with the constraint !race: the race detector would only slow them down.
 mapfile -t files < <(grep -rl --include='*_test.go' --exclude-dir='.?*' '^//go:build .*!race' .)
 mapfile -t packages < <(dirname "${files[@]}" | sort -u)
 names=$(sed -nE 's/^func ((Test|Fuzz|Example)\w*)\(.*/\1/p' "${files[@]}" | sort | paste -sd '|')

@@ -19,7 +19,7 @@ _numbers = itertools.count(1)
 
 
 def pytest_collection_finish() -> None:
-    """Spare each later collection of garbage the objects of the imported modules."""
+    """Exclude the objects of the imported modules from the garbage collection after each test."""
     gc.collect()
     gc.freeze()
 

@@ -55,7 +55,7 @@ def test_consumer_returns_to_local_agent(
     pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local, remote = pair
-    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)  # the consumer must return without that
+    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)  # the consumer must not wait for a refresh
 
     async def main() -> None:
         async with join(local.addr, remote, source, group, auto_ack=False) as frames:
