@@ -3,8 +3,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 
-# Many tests wait for elections and failovers, so more run at once than there are cores. Higher numbers make the run slower,
-# because each test then keeps its agents and servers for longer. The longest packages start first.
+# Many tests wait for elections and failovers, so more run at once than there are cores.
+# The longest packages start first.
 : "${PACKAGES_AT_ONCE:=$(($(nproc) + 1))}" "${TESTS_AT_ONCE:=$(($(nproc) + 1))}"
 longest=(./agent ./internal/soak/groups ./httpapi ./internal/soak ./internal/backup ./deploy/process ./raftstore ./internal/video)
 
