@@ -65,8 +65,8 @@ func (c *Cluster) cached() *caches { return redismaster.Cache[caches](c.client()
 // Name returns the cluster's name.
 func (c *Cluster) Name() wire.ClusterName { return c.client().Name() }
 
-// SetMembers updates the members' addresses and their TLS state. Working connections
-// to the master stay open.
+// SetMembers updates the members' addresses and their TLS state. Calls and subscriptions in
+// progress continue. Later ones use the master's unix socket if that has become known.
 func (c *Cluster) SetMembers(members []wire.Instance) { c.client().SetMembers(members) }
 
 // Close closes all connections and waits for background goroutines. Calls in progress fail

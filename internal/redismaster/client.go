@@ -93,13 +93,14 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Client {
 // Name returns the cluster's name.
 func (c *Client) Name() wire.ClusterName { return c.name }
 
-// SetMembers updates the members' addresses and their TLS state. Working connections
-// to the master stay open.
+// SetMembers updates the members' addresses and their TLS state. Calls and subscriptions in
+// progress continue. Later ones use the master's unix socket if that has become known.
 func (c *Client) SetMembers(members []wire.Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.members = slices.Clone(members)
 	c.updateLocked(tlsOf(members))
+	c.seekSocketLocked()
 }
 
 // Close closes all connections and waits for background goroutines. Calls in progress fail
@@ -128,7 +129,7 @@ func (c *Client) Master(ctx context.Context) (ep wire.Endpoint, socket string, e
 	err = c.retry(ctx, func() error {
 		link, err := c.master(ctx)
 		if err == nil {
-			ep, socket = link.master, link.socket
+			ep, socket = link.master, link.socket()
 		}
 		return err
 	})

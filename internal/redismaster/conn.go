@@ -12,7 +12,8 @@ import (
 // Conn is a pooled connection.
 type Conn struct {
 	*resp.Conn
-	Broken bool // has unread replies and must not be reused
+	Broken bool   // has unread replies and must not be reused
+	socket string // "" is TCP
 }
 
 // WithContext runs op with a timeout and interrupts it when ctx ends.

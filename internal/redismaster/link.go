@@ -38,7 +38,6 @@ var errClosed = errors.New("the connection to the master was closed")
 // the same server process.
 type link struct {
 	master   wire.Endpoint
-	socket   string // the unix socket that is used; "" is TCP
 	runID    string // identifies the server process
 	password string
 	connect  dialFunc
@@ -47,26 +46,55 @@ type link struct {
 	// lost is set when probe or the go-redis client cannot connect to this process. The
 	// Client then resolves the master again.
 	lost atomic.Bool
+	// path is the unix socket that new connections use; nil is TCP. moveTo sets it once.
+	path atomic.Pointer[string]
+	// tried is the last socket that was tried. Client.mu guards it once the link is adopted.
+	tried string
 
 	mu     sync.Mutex
 	idle   []*Conn // most recently used last
 	inUse  map[*Conn]struct{}
 	closed bool
 	rdb    *redis.Client
+	tcpRDB *redis.Client // the rdb from before moveTo; subscriptions may still use it
 }
 
 type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-func newLink(master wire.Endpoint, socket, password string, size int, connect dialFunc) *link {
+func newLink(master wire.Endpoint, password string, size int, connect dialFunc) *link {
 	return &link{
-		master: master, socket: socket, password: password, connect: connect,
+		master: master, password: password, connect: connect,
 		slots: make(chan struct{}, size), inUse: map[*Conn]struct{}{},
 	}
 }
 
-func (l *link) network() (network, addr string) {
-	if l.socket != "" {
-		return "unix", l.socket
+// socket returns the unix socket that is used, or "" for TCP.
+func (l *link) socket() string {
+	if path := l.path.Load(); path != nil {
+		return *path
+	}
+	return ""
+}
+
+// moveTo changes from TCP to the unix socket of cn, and keeps cn. Calls and subscriptions in
+// progress continue over TCP.
+func (l *link) moveTo(cn *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || !l.path.CompareAndSwap(nil, &cn.socket) {
+		cn.Close()
+		return
+	}
+	for _, old := range l.idle {
+		old.Close()
+	}
+	l.idle = []*Conn{cn}
+	l.rdb, l.tcpRDB = nil, l.rdb
+}
+
+func (l *link) network(socket string) (network, addr string) {
+	if socket != "" {
+		return "unix", socket
 	}
 	return "tcp", net.JoinHostPort(l.master.Host, strconv.Itoa(l.master.Port))
 }
@@ -86,7 +114,7 @@ func (l *link) get(ctx context.Context) (*Conn, error) {
 	if cn != nil {
 		return cn, nil
 	}
-	cn, runID, err := l.dial(ctx)
+	cn, runID, err := l.dial(ctx, l.socket())
 	if err == nil && l.runID != runID {
 		err = errNotMaster
 		cn.Close()
@@ -148,7 +176,7 @@ func (l *link) use(cn *Conn) error {
 func (l *link) put(cn *Conn, reusable bool) {
 	l.mu.Lock()
 	delete(l.inUse, cn)
-	if reusable && !cn.Broken && !l.closed {
+	if reusable && !cn.Broken && !l.closed && cn.socket == l.socket() {
 		cn.Rest()
 		l.idle = append(l.idle, cn)
 	} else {
@@ -173,17 +201,20 @@ func (l *link) close(now bool) {
 			cn.Close()
 		}
 	}
-	if l.rdb != nil {
-		l.rdb.Close()
-		l.rdb = nil
+	for _, rdb := range []*redis.Client{l.rdb, l.tcpRDB} {
+		if rdb != nil {
+			rdb.Close()
+		}
 	}
+	l.rdb, l.tcpRDB = nil, nil
 }
 
-// dial connects, verifies that the server is a master and returns its run ID.
-func (l *link) dial(ctx context.Context) (*Conn, string, error) {
+// dial connects by socket, or by TCP if that is "". It verifies that the server is a master and
+// returns its run ID.
+func (l *link) dial(ctx context.Context, socket string) (*Conn, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	network, addr := l.network()
+	network, addr := l.network(socket)
 	nc, err := l.connect(ctx, network, addr)
 	if err != nil {
 		return nil, "", err
@@ -205,7 +236,7 @@ func (l *link) dial(ctx context.Context) (*Conn, string, error) {
 		return nil, "", fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	info, _ := replies[1].(string)
-	return &Conn{Conn: c}, InfoField(info, "run_id"), nil
+	return &Conn{Conn: c, socket: socket}, InfoField(info, "run_id"), nil
 }
 
 // InfoField finds a field in the answer to INFO.
@@ -227,7 +258,7 @@ func (l *link) client() (*redis.Client, error) {
 		return nil, errClosed
 	}
 	if l.rdb == nil {
-		network, addr := l.network()
+		network, addr := l.network(l.socket())
 		user, password := resp.SplitLogin(l.password)
 		opts := &redis.Options{
 			Network: network, Addr: addr, Username: user, Password: password,

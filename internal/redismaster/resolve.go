@@ -2,7 +2,6 @@ package redismaster
 
 import (
 	"context"
-	"os"
 	"slices"
 	"time"
 
@@ -39,7 +38,7 @@ func (c *Client) master(ctx context.Context) (*link, error) {
 		c.recheckTLS()
 		return nil, err
 	}
-	c.log.Debug("found the master", "master", l.master, "socket", l.socket)
+	c.log.Debug("found the master", "master", l.master, "socket", l.socket())
 	return l, c.adopt(l)
 }
 
@@ -66,6 +65,7 @@ func (c *Client) adopt(l *link) error {
 	}
 	c.link = l
 	c.startWatchLocked()
+	c.seekSocketLocked()
 	return nil
 }
 
@@ -91,44 +91,17 @@ func (c *Client) findMaster(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := newLink(master, "", c.cfg.Password, c.cfg.PoolSize, c.dial)
-	first, runID, err := l.dial(ctx)
+	l := newLink(master, c.cfg.Password, c.cfg.PoolSize, c.dial)
+	first, runID, err := l.dial(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	if local := c.local(ctx, master, runID, members); local != nil {
-		first.Close()
-		return local, nil
-	}
 	l.runID = runID
 	l.idle = append(l.idle, first)
-	return l, nil
-}
-
-// local returns the link through the master's unix socket, or nil.
-func (c *Client) local(ctx context.Context, master wire.Endpoint, runID string, members []wire.Instance) *link {
-	for _, m := range members {
-		if m.Host != master.Host || m.Port != master.Port || m.Socket == "" {
-			continue
-		}
-		if _, err := os.Stat(m.Socket); err != nil {
-			return nil // another machine
-		}
-		l := newLink(master, m.Socket, c.cfg.Password, c.cfg.PoolSize, c.dial)
-		cn, socketRunID, err := l.dial(ctx)
-		if err == nil && socketRunID != runID {
-			cn.Close()
-			err = errNotMaster
-		}
-		if err != nil {
-			c.log.Info("the unix socket is not used", "socket", m.Socket, "err", err)
-			return nil
-		}
-		l.runID = runID
-		l.idle = append(l.idle, cn)
-		return l
+	if socket := socketOf(members, master); socket != "" && c.trySocket(ctx, l, socket) {
+		l.tried = socket
 	}
-	return nil
+	return l, nil
 }
 
 // watch subscribes to the Sentinels, so that calls switch to a new master before they fail

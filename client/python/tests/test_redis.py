@@ -89,3 +89,16 @@ def test_master_that_cannot_save_is_unavailable(monkeypatch: pytest.MonkeyPatch)
                     cluster.run(lambda connection: connection.execute("SET", "key", "value"), repeatable=False)
             finally:
                 server.kill()
+
+
+def test_cluster_moves_to_a_socket_that_is_named_later(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:
+    cluster = db._data.route(source).cluster
+    (member,) = cluster.members
+    stale = tmp_path / "stale.sock"  # of another member on this node
+    stale.touch()
+    cluster.set_members([{**member, "socket": ""}])
+    cluster.close()
+    assert cluster.run(lambda connection: connection.address) == (member["host"], member["port"])
+
+    cluster.set_members([{**member, "socket": str(stale)}, member])
+    assert [cluster.run(lambda connection: connection.address) for _ in range(2)] == [member["socket"]] * 2

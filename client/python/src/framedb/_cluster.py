@@ -32,7 +32,15 @@ class Cluster:
         self._lock = threading.Lock()
         self._idle: list[Connection] = []
         self._address: str | tuple[str, int] | None = None  # of the master, when it is known
+        self._has_new_socket = False  # the members name a socket that may lead to the master
         self.run_id = b""
+
+    def set_members(self, members: Sequence[dict[str, Any]]) -> None:
+        """Update the members. One that restarts has no socket, and may be master before its new one is known."""
+        known = {m.get("socket") for m in self.members}
+        self.members = members
+        if any(m.get("socket") not in known for m in members):
+            self._has_new_socket = True
 
     def run(self, call: Callable[[Connection], T], repeatable: bool = True) -> T:
         """Call `call` with a connection to the master, and retry transient errors.
@@ -74,6 +82,8 @@ class Cluster:
                 ) from error
 
     def _acquire(self) -> Connection:
+        if self._has_new_socket and (local := self._move_to_socket()):
+            return local
         with self._lock:
             while self._idle:
                 connection = self._idle.pop()
@@ -84,6 +94,20 @@ class Cluster:
         if address is None:
             return self._find()
         return Connection(address, self._password, dialer=self.dialer)
+
+    def _move_to_socket(self) -> Connection | None:
+        """Leave TCP if a member's socket leads to the master, and return a connection over it."""
+        with self._lock:
+            address, run_id = self._address, self.run_id
+            self._has_new_socket = address is None  # another thread may be searching with the earlier members
+        local = self._connect_by_socket(address[1], run_id) if isinstance(address, tuple) else None
+        with self._lock:
+            if local is None or (self._address, self.run_id) != (address, run_id):
+                return local
+            idle, self._idle, self._address = self._idle, [], local.address
+        for connection in idle:
+            connection.close()
+        return local
 
     def _release(self, connection: Connection) -> None:
         with self._lock:
@@ -145,7 +169,7 @@ class Cluster:
             try:
                 local = Connection(path, self._password)
             except (OSError, RedisError):
-                return None
+                continue  # on Kubernetes all members have one port, so this may be another's socket
             if _run_id(local) == run_id:
                 return local
             local.close()

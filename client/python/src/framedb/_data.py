@@ -172,7 +172,7 @@ class Data:
                 # Clusters are used only through this object. A cycle of references would keep connections open.
                 cluster.recheck_tls = partial(Data._recheck_tls, weakref.proxy(self), name)
                 self._clusters[name] = cluster
-            cluster.members = fields["members"]
+            cluster.set_members(fields["members"])
             cluster.dialer.state = next((str(m.get("tls") or "") for m in cluster.members), "")
             return cluster
 

@@ -1,0 +1,97 @@
+package frames_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+)
+
+func waitForSocket(t *testing.T, c *frames.Cluster, want string) {
+	t.Helper()
+	polltest.Until(t, "the client uses the socket", func() error {
+		_, socket, err := c.Master(t.Context())
+		if err == nil && socket != want {
+			return fmt.Errorf("it uses %q", socket)
+		}
+		return err
+	})
+}
+
+// A member has no socket while it restarts, and may be master before the client learns of the new one.
+func TestSocketIsUsedOnceMembersNameIt(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.StartCluster(t, 1)
+	server, restarting := cluster.Servers[0], cluster.Members("c1")
+	restarting[0].Socket = ""
+	c := open(t, frames.Config{}, restarting)
+	put(t, c, "k", "by TCP")
+	before, err := c.Redis(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	subscription := before.Subscribe(t.Context(), "news")
+	defer subscription.Close()
+	if _, err := subscription.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	c.SetMembers(cluster.Members("c1"))
+	waitForSocket(t, c, server.Socket)
+	put(t, c, "k", "by socket")
+	after, err := c.Redis(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := after.Publish(t.Context(), "news", "hello").Result(); n != 1 || err != nil {
+		t.Fatalf("the message reached %d subscribers: %v", n, err)
+	}
+	if m, err := subscription.ReceiveMessage(t.Context()); err != nil || m.Payload != "hello" {
+		t.Errorf("the earlier subscription received %v: %v", m, err)
+	}
+
+	clients := server.Client().ClientList(t.Context()).Val()
+	var bySocket int
+	for line := range strings.Lines(clients) {
+		isLocal := strings.Contains(line, server.Socket)
+		if strings.Contains(line, "cmd=mset") && !isLocal {
+			t.Errorf("a writer's connection is still on TCP: %s", line)
+		}
+		if isLocal && (strings.Contains(line, "cmd=mset") || strings.Contains(line, "cmd=publish")) {
+			bySocket++
+		}
+	}
+	if bySocket != 2 {
+		t.Errorf("the write and the message should have come by the socket:\n%s", clients)
+	}
+}
+
+func TestSocketIsTriedAgainAfterTimeout(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.StartCluster(t, 1)
+	dir := filepath.Dir(cluster.Servers[0].Socket)
+	path, next := filepath.Join(dir, "slow"), filepath.Join(dir, "next")
+	silent, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	members := cluster.Members("c1")
+	members[0].Socket = path
+	c := open(t, frames.Config{RetryFor: time.Minute}, members)
+	if _, socket, err := c.Master(t.Context()); err != nil || socket != "" {
+		t.Fatalf("the client uses %q although it is silent: %v", socket, err)
+	}
+	if err := errors.Join(os.Symlink(cluster.Servers[0].Socket, next), os.Rename(next, path)); err != nil {
+		t.Fatal(err)
+	}
+	waitForSocket(t, c, path)
+}
