@@ -26,12 +26,7 @@ func helm(t *testing.T, name string, replicas int) {
 	t.Cleanup(func() {
 		post(nodeIPs()[0], "/cluster/removeCluster", fmt.Sprintf(`{"clusterName": %q}`, name))
 		kubectl("delete", "-f", yaml, "--ignore-not-found", "--timeout=60s")
-		eventually(t, time.Minute, name+" leaves nothing", func() error {
-			if all := remainingObjects(t, name); all != "" {
-				return errors.New(all)
-			}
-			return nil
-		})
+		eventually(t, time.Minute, name+" leaves nothing", func() error { return checkRemoved(t, name) })
 	})
 	must(t, "-n", namespace, "rollout", "status", "statefulset/"+name+"-redis-node", "--timeout=90s")
 	for i := range replicas {
@@ -134,6 +129,7 @@ func discovered(t *testing.T, name string, members int) {
 // TestDeletedObjectsAreRecreated: an operator deletes one after the other by hand, and
 // neither a pod nor a frame goes.
 func TestDeletedObjectsAreRecreated(t *testing.T) {
+	t.Parallel()
 	const name = "cluster-objects"
 	newCluster(t, name, 3)
 	if out, err := application("node1", "-h", memberHost(name, master(t, name)), "set", "frame", "kept"); err != nil {

@@ -68,10 +68,13 @@ func startCameras(t *testing.T, cluster string) cameras {
 func (c cameras) find(t *testing.T) {
 	t.Helper()
 	clear(c)
-	out := must(t, "-n", namespace, "get", "pods", "-l", "app=camera", "-o", `jsonpath={range .items[*]}{.spec.nodeName} {.status.podIP}{"\n"}{end}`)
-	for line := range strings.Lines(out) {
-		if at := strings.Fields(line); len(at) == 2 {
-			c[at[0]] = at[1]
+	pods, err := listPods(namespace, "app=camera", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, pod := range pods {
+		if pod.Status.PodIP != "" {
+			c[pod.Spec.NodeName] = pod.Status.PodIP
 		}
 	}
 }

@@ -35,6 +35,7 @@ func output(t *testing.T, program string, args ...string) []byte {
 }
 
 func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
+	t.Parallel()
 	const production = "--values " + chart + "/values-production.yaml"
 	for _, c := range []struct{ namespace, kustomize, helm string }{
 		{namespace, "", ""},

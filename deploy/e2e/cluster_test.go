@@ -22,12 +22,7 @@ func newCluster(t *testing.T, name string, replicas int) {
 	call(t, "/cluster/createCluster", fmt.Sprintf(create, name, replicas))
 	t.Cleanup(func() {
 		call(t, "/cluster/removeCluster", fmt.Sprintf(`{"clusterName": %q}`, name))
-		eventually(t, time.Minute, name+" leaves nothing", func() error {
-			if all := remainingObjects(t, name); all != "" {
-				return errors.New(all)
-			}
-			return nil
-		})
+		eventually(t, time.Minute, name+" leaves nothing", func() error { return checkRemoved(t, name) })
 	})
 	eventually(t, 60*time.Second, name+" is ready", ready(name, replicas))
 	t.Logf("%s: created → ready in %v", name, time.Since(start).Round(100*time.Millisecond))
@@ -131,6 +126,7 @@ func followsTheMaster(t *testing.T, name string) {
 // TestClusterScalesUpAndDown grows a cluster, and shrinks it to one member that is not the
 // master: that one hands over what it has.
 func TestClusterScalesUpAndDown(t *testing.T) {
+	t.Parallel()
 	const name = "cluster-scale"
 	newCluster(t, name, 2)
 	if out, err := application("node1", "-h", memberHost(name, master(t, name)), "set", "frame", "kept"); err != nil {
@@ -142,8 +138,7 @@ func TestClusterScalesUpAndDown(t *testing.T) {
 			if err := ready(name, members)(); err != nil {
 				return err
 			}
-			pods := must(t, "-n", namespace, "get", "pods", "-l", "release="+name, "-o", "name")
-			if got := len(strings.Fields(pods)); got != members {
+			if got := len(podsOf(t, name)); got != members {
 				return fmt.Errorf("%d pods", got)
 			}
 			return nil
@@ -165,6 +160,7 @@ func TestClusterScalesUpAndDown(t *testing.T) {
 }
 
 func TestClusterSurvivesLossOfAllPods(t *testing.T) {
+	t.Parallel()
 	const name = "cluster-all"
 	newCluster(t, name, 3)
 	before := podUIDs(t, name)
@@ -192,15 +188,6 @@ func awaitRecreated(t *testing.T, name string, before map[string]bool) {
 	})
 }
 
-func podUIDs(t *testing.T, name string) map[string]bool {
-	t.Helper()
-	uids := map[string]bool{}
-	for _, id := range strings.Fields(must(t, "-n", namespace, "get", "pods", "-l", "release="+name, "-o", "jsonpath={.items[*].metadata.uid}")) {
-		uids[id] = true
-	}
-	return uids
-}
-
 func TestRemoveLeavesNothingOnTheNodes(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) { newCluster(t, "cluster-gone", 3) })
 	eventually(t, time.Minute, "no socket is left", func() error {
@@ -218,6 +205,7 @@ func TestRemoveLeavesNothingOnTheNodes(t *testing.T) {
 }
 
 func TestUnschedulablePodIsReplaced(t *testing.T) {
+	t.Parallel()
 	f := fleet{"cluster-large"}
 	t.Cleanup(func() {
 		f.remove(t)

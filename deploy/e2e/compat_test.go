@@ -5,7 +5,6 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -149,10 +148,7 @@ func removeCompatClusters(t *testing.T) {
 			if _, err := api("DELETE", "/v1/clusters/"+name, ""); err != nil && !strings.Contains(err.Error(), "404") {
 				return err
 			}
-			if all := remainingObjects(t, name); all != "" {
-				return errors.New(all)
-			}
-			return nil
+			return checkRemoved(t, name)
 		})
 	}
 }

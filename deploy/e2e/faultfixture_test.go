@@ -103,14 +103,11 @@ func (s *faultFixture) checkHealthy(t *testing.T) error {
 	}
 	m := master(t, faultCluster)
 	want := map[string]bool{}
-	out := must(t, "-n", namespace, "get", "pods", "-l", "release="+faultCluster, "-o",
-		`jsonpath={range .items[*]}{.metadata.name} {.spec.nodeName} {.metadata.deletionTimestamp}{"\n"}{end}`)
-	for line := range strings.Lines(out) {
-		of := strings.Fields(line)
-		if len(of) != 2 {
-			return fmt.Errorf("a pod that has no node or ends: %s", line)
+	for _, p := range podsOf(t, faultCluster) {
+		pod, on := p.Metadata.Name, p.Spec.NodeName
+		if on == "" || p.Metadata.DeletionTimestamp != "" {
+			return fmt.Errorf("the pod %s has no node or ends", pod)
 		}
-		pod, on := of[0], of[1]
 		want[on+"/"+pod+".sock"] = true
 		if pod == m {
 			want[on+"/"+tag+".sock"] = true

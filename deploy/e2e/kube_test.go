@@ -124,7 +124,7 @@ func eventually(t *testing.T, timeout time.Duration, desc string, f func() error
 // poll is like eventually, but returns the error and needs no API server.
 func poll(timeout time.Duration, f func() error) (time.Duration, error) {
 	start := time.Now()
-	err := polltest.TryEvery(200*time.Millisecond, timeout, f) // most checks start kubectl
+	err := polltest.TryEvery(200*time.Millisecond, timeout, f) // some checks start kubectl
 	return time.Since(start), err
 }
 
@@ -255,11 +255,11 @@ func ready(name string, members int) func() error {
 
 // application runs redis-cli in the application pod of a node.
 func application(node string, args ...string) (string, error) {
-	pod, err := kubectl("get", "pods", "-l", "app=application", "--field-selector", "spec.nodeName="+node, "-o", "jsonpath={.items[0].metadata.name}")
+	pod, err := findPod("default", "app=application", "spec.nodeName="+node)
 	if err != nil {
 		return "", err
 	}
-	out, err := kubectl(append([]string{"exec", pod, "--", "timeout", "5", "redis-cli", "--no-auth-warning", "-a", password}, args...)...)
+	out, err := kubectl(append([]string{"exec", pod.Metadata.Name, "--", "timeout", "5", "redis-cli", "--no-auth-warning", "-a", password}, args...)...)
 	if err == nil && refusal.MatchString(out) {
 		err = errors.New(out)
 	}
@@ -269,12 +269,6 @@ func application(node string, args ...string) (string, error) {
 // refusal is what redis-cli prints of an error, with which it exits 0: NOREPLICAS
 // Not enough good replicas to write.
 var refusal = regexp.MustCompile(`^([A-Z]+ |Could not |Error: )`)
-
-// nodeOf is the node that a pod is on.
-func nodeOf(t *testing.T, pod string) string {
-	t.Helper()
-	return must(t, "-n", namespace, "get", "pod", pod, "-o", "jsonpath={.spec.nodeName}")
-}
 
 // remainingObjects lists all objects of a cluster.
 func remainingObjects(t *testing.T, name string) string {

@@ -78,6 +78,7 @@ func replaced(t *testing.T, name string, members int, before map[string]bool) {
 }
 
 func TestImageRunsWithoutRoot(t *testing.T) {
+	t.Parallel()
 	must(t, "run", "version", "--image=localhost/framedb:e2e", "--restart=Never",
 		`--overrides={"spec": {"securityContext": {"runAsNonRoot": true}}}`, "--", "--version")
 	t.Cleanup(func() { must(t, "delete", "pod", "version") })
@@ -147,6 +148,7 @@ spec: {storageClassName: shared, accessModes: [ReadWriteOnce], capacity: {storag
 }
 
 func TestClusterKeepsBackupOnVolumes(t *testing.T) {
+	t.Parallel()
 	const name = "cluster-backup"
 	for i := range 3 {
 		provideVolume(t, fmt.Sprint("backup-", i))

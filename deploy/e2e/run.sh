@@ -19,13 +19,13 @@ lab/build.sh || fail "the lab's programs could not be installed; see above"
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
-# The lab has no network, so everything is built first. The agents run the image of `make image`.
+# The lab has no network, so everything is built first. The agents run the image of `make image`. `make lint` vets.
 GOFLAGS=$(<../goflags)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 ../image.sh e2e localhost/framedb:e2e "$work" >&2
 (cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
-(cd "$root" && go test -c -o "$work/kubernetes.test" ./deploy/kubernetes)
-go test -c -tags e2e -o "$work/e2e.test" .
+(cd "$root" && go test -c -vet=off -o "$work/kubernetes.test" ./deploy/kubernetes)
+go test -c -vet=off -tags e2e -o "$work/e2e.test" .
 KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
 
 export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
@@ -44,17 +44,23 @@ if (($# > 0)); then lab chosen "${start_lab[@]}" "$work/e2e.test" -test.timeout 
 # part NAME COMMAND... runs tests in a lab of their own, and prints their events.
 part() { E2E_RIGHTS_DIR=$work/$1 lab "$1" go tool test2json -t -p "e2e/$1" "${start_lab[@]}" "${@:2}"; }
 
-# The tests of one lab share nodes and agents, so they run in turn. They mostly wait, so two labs run at once.
-faults='^Test(Compat|Example|Faults)'
-tests=("$work/e2e.test" -test.v=test2json -test.timeout 35m)
+# The tests of one lab share nodes and agents, so most run in turn. They mostly wait, so three labs run at once, for about equally long.
+# Each lab skips the tests of the labs before it, and the last one takes the rest, so every test runs exactly once.
+# The agents list only after the installation test (see "listing"), so tests of a cluster and of a persistent instance must follow it.
+faults='^Test(ClusterSurvivesMasterKill|RemoveLeavesNothing|Example|Faults)'
+install='^Test(DocumentedInstall|SingleMember|LeftoverVolumes|Password|Fleet|PersistentInstance)'
+tests=("$work/e2e.test" -test.v=test2json -test.timeout 35m -test.parallel 3)
 # The driver's own tests run with a real API server instead of client-go's fake.
 cat >"$work/driver.sh" <<S
 (cd "$PWD/../kubernetes" && FRAMEDB_TEST_KUBECONFIG=\$KUBECONFIG "$work/kubernetes.test" -test.v=test2json -test.timeout 10m) && exec "\$@"
 S
 {
   part faults "${tests[@]}" -test.run "$faults" &
+  first=$!
+  part install "${tests[@]}" -test.skip "$faults" -test.run "$install" &
   status=0
-  part others bash "$work/driver.sh" "${tests[@]}" -test.skip "$faults" || status=$?
+  part others bash "$work/driver.sh" "${tests[@]}" -test.skip "$faults|$install" || status=$?
+  wait "$first" || status=$?
   wait $! && exit "$status"
 } | ../dev/summarize.py
 

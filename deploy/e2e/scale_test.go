@@ -113,9 +113,20 @@ func (f fleet) remove(t *testing.T) {
 	})
 }
 
-// checkNothingLeft returns an error that lists the clusters' remaining objects, sockets and store
-// rows.
+// checkNothingLeft is checkNoObjects for polling. It looks for pods first, which go last and are cheap to list.
 func (f fleet) checkNothingLeft() error {
+	pods, err := listPods(namespace, "release in ("+strings.Join(f, ",")+")", "")
+	if err != nil {
+		return err
+	}
+	if len(pods) > 0 {
+		return fmt.Errorf("%d pods, such as %s", len(pods), pods[0].Metadata.Name)
+	}
+	return f.checkNoObjects()
+}
+
+// checkNoObjects returns an error that lists the clusters' objects, sockets and store rows.
+func (f fleet) checkNoObjects() error {
 	found, err := kubectl("-n", namespace, "get", "all,secrets,configmaps,poddisruptionbudgets,persistentvolumeclaims,endpointslices,controllerrevisions", "-o", "name")
 	if err != nil {
 		return err
@@ -168,7 +179,7 @@ func TestFleet(t *testing.T) {
 	})
 	f.ready(t, 2, 5*time.Minute)
 	t.Logf("%d clusters scaled from 1 to 2 → ready: %v", n, time.Since(start).Round(100*time.Millisecond))
-	if err := f.checkNothingLeft(); err == nil {
+	if err := f.checkNoObjects(); err == nil {
 		t.Error("nothing is seen of clusters that run")
 	}
 	start = time.Now()
