@@ -10,6 +10,8 @@ import (
 type hooks struct {
 	// transport wraps Raft's transport.
 	transport func(*raft.NetworkTransport) raft.Transport
+	// fsm wraps the state machine.
+	fsm func(raft.BatchingFSM) raft.BatchingFSM
 	// call wraps an RPC to the leader. It may drop or duplicate it.
 	call func(method string, reply any, call func(reply any) error) error
 	// write wraps each write to the log.
@@ -25,6 +27,9 @@ type hooks struct {
 func (h *hooks) fill() {
 	if h.transport == nil {
 		h.transport = func(t *raft.NetworkTransport) raft.Transport { return t }
+	}
+	if h.fsm == nil {
+		h.fsm = func(f raft.BatchingFSM) raft.BatchingFSM { return f }
 	}
 	if h.call == nil {
 		h.call = func(_ string, reply any, call func(reply any) error) error { return call(reply) }

@@ -96,7 +96,7 @@ func (s *Store) applyHere(ctx context.Context, entry []byte) (res state.Result, 
 			return err
 		}
 		f := s.raft.Apply(entry, enqueueTimeout)
-		if err := f.Error(); err != nil {
+		if err := s.await(f); err != nil {
 			return s.failure(err, f.Index() != 0)
 		}
 		applied = f.Response().(state.Result)

@@ -71,7 +71,7 @@ func (r *reads) find() (uint64, error) {
 	}
 	term := s.raft.CurrentTerm()
 	if s.caughtUp.Load() != term {
-		if err := s.raft.Barrier(enqueueTimeout).Error(); err != nil {
+		if err := s.await(s.raft.Barrier(enqueueTimeout)); err != nil {
 			return 0, s.failure(err, false) // a barrier changes nothing
 		}
 		if s.raft.CurrentTerm() != term {

@@ -105,14 +105,22 @@ func (m *membership) isCaughtUp(ctx context.Context, name wire.NodeName) bool {
 func (m *membership) do(c change) error {
 	switch c.Do {
 	case promote:
-		in, _ := m.s.server(c.Name)
-		return m.s.configured(m.s.raft.AddVoter(in.ID, in.Address, 0, changeTimeout))
+		return m.promote(c.Name)
 	case demote:
 		return m.s.configured(m.s.raft.DemoteVoter(raft.ServerID(c.Name), 0, changeTimeout))
 	case remove:
 		return m.s.configured(m.s.raft.RemoveServer(raft.ServerID(c.Name), 0, changeTimeout))
 	}
 	return m.s.handOver(c.Name)
+}
+
+// promote makes a server a voter. Raft sends the entry before it counts the new voter's replies.
+// If it ignores that reply and needs it for a majority, only a later entry commits the change.
+func (m *membership) promote(name wire.NodeName) error {
+	in, _ := m.s.server(name)
+	promotion := m.s.raft.AddVoter(in.ID, in.Address, 0, changeTimeout)
+	m.s.raft.Barrier(changeTimeout)
+	return m.s.configured(promotion)
 }
 
 // remove removes a server from the configuration. It returns ErrConflict if the remaining
@@ -148,7 +156,7 @@ func (m *membership) change(ctx context.Context, f func() error) error {
 
 // configured waits for a configuration change and translates its error.
 func (s *Store) configured(f raft.IndexFuture) error {
-	err := f.Error()
+	err := s.await(f)
 	if err == nil {
 		return nil
 	}
@@ -166,9 +174,9 @@ func (s *Store) handOver(to wire.NodeName) error {
 	}
 	server, ok := s.server(to)
 	if !ok {
-		return s.raft.LeadershipTransfer().Error() // Raft picks the longest log, alive or not
+		return s.await(s.raft.LeadershipTransfer()) // Raft picks the longest log, alive or not
 	}
-	return s.raft.LeadershipTransferToServer(server.ID, server.Address).Error()
+	return s.await(s.raft.LeadershipTransferToServer(server.ID, server.Address))
 }
 
 // successor returns another voter that seems alive, or "" if there is none.

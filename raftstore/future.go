@@ -1,0 +1,21 @@
+package raftstore
+
+import (
+	"reflect"
+
+	"github.com/hashicorp/raft"
+)
+
+// await returns the result of a request to Raft, or raft.ErrRaftShutdown once Raft has stopped.
+//
+// A Raft that shuts down never answers the futures in its queues, and their Error blocks for
+// ever unless they have a ShutdownCh. Raft sets that field only in its own futures, and their
+// types are unexported.
+func (s *Store) await(f raft.Future) error {
+	if future := reflect.ValueOf(f); future.Kind() == reflect.Pointer {
+		if field := future.Elem().FieldByName("ShutdownCh"); field.CanSet() {
+			field.Set(reflect.ValueOf(s.stopped))
+		}
+	}
+	return f.Error()
+}
