@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -11,6 +12,9 @@ import (
 // wantOutput runs a command, and checks whether it fails and that its output matches each pattern.
 func wantOutput(t *testing.T, cmd *exec.Cmd, fails bool, patterns ...string) {
 	t.Helper()
+	if _, err := os.ReadDir("dev"); err != nil { // so go test's cache notices a changed script
+		t.Fatal(err)
+	}
 	out, err := cmd.CombinedOutput()
 	if (err != nil) != fails {
 		t.Errorf("got %v and\n%s", err, out)
@@ -43,6 +47,19 @@ func TestSummaryShowsFailuresAndTimes(t *testing.T) {
 	wantOutput(t, summary("-run None ./good"), true, `0 passed`)
 	wantOutput(t, summary("./..."), true, `undefined: missing`, `== Failures.*FAIL: m/broken\n`, `== Failures.*FAIL: m/bad TestIt\n[^\n]*wrong bytes`,
 		`== Failures.*FAIL: m/crashed TestIt\npanic: in a goroutine`, `1 passed, 2 failed`)
+}
+
+func TestSummaryShowsHungTestAndItsDump(t *testing.T) {
+	cmd := exec.Command("dev/summarize.py")
+	cmd.Stdin = strings.NewReader(`{"Action":"run","Package":"m","Test":"TestHangs"}
+{"Action":"run","Package":"m","Test":"TestQuick"}
+{"Action":"output","Package":"m","Test":"TestQuick","Output":"--- PASS: TestQuick (0.00s)\n"}
+{"Action":"output","Package":"m","Test":"TestQuick","Output":"SIGQUIT: quit\n"}
+{"Action":"output","Package":"m","Test":"TestQuick","Output":"goroutine 7 [select]:\n"}
+{"Action":"pass","Package":"m","Test":"TestQuick"}
+{"Action":"fail","Package":"m"}
+`)
+	wantOutput(t, cmd, true, `== Failures\nFAIL: m TestHangs\nFAIL: m\nSIGQUIT: quit\ngoroutine 7`, `1 passed, 1 failed`)
 }
 
 func TestPartsEndAfterAFailedStage(t *testing.T) {

@@ -6,6 +6,7 @@ failures, because the servers' logs bury them, and shows where the time went. It
 failed, or if no test ran.
 """
 
+import itertools
 import json
 import re
 import signal
@@ -15,7 +16,7 @@ from typing import Any
 
 MODULE = "github.com/framedb/framedb/"
 SLOWEST = 20
-CRASH = re.compile(r"panic:|fatal error:|ThreadSanitizer|WARNING: DATA RACE")
+CRASH = re.compile(r"panic:|fatal error:|SIGQUIT:|ThreadSanitizer|WARNING: DATA RACE")
 NOISE = re.compile(r"=== (RUN|PAUSE|CONT|NAME) |(PASS|FAIL)$")
 
 
@@ -34,6 +35,8 @@ class Report:
         action, package, test = event["Action"], event.get("Package", ""), event.get("Test", "")
         if action == "build-output":
             print(event["Output"], end="")
+        elif action == "run":
+            self.output[package, test] = []
         elif action == "output" and not NOISE.match(event["Output"]):
             self.output[package, test].append(event["Output"])
         elif action in ("pass", "fail", "skip") and test:
@@ -48,6 +51,8 @@ class Report:
         self.tests.append((seconds, name))
         if result == "fail":
             self.fail(name, lines)
+        else:  # go test gives a crash to the test that printed last, even if that has ended
+            self.output[package, ""] += itertools.dropwhile(lambda line: not CRASH.match(line), lines)
 
     def end_package(self, package: str, result: str, seconds: float) -> None:
         """Print a package's result. After a crash or a timeout, its unfinished tests have failed."""
