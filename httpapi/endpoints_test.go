@@ -380,6 +380,13 @@ func TestUnknownAndRepeatedFieldsAreRefusedOnlyInV1(t *testing.T) {
 	}
 }
 
+func TestFrameKeyWithUnencodedQuestionMarkIsExplained(t *testing.T) {
+	r := newAPI(t).do(http.MethodPut, "/v1/frames/cam-1/cam-1?0?0__7/8x4", "pixels").want(t, http.StatusMethodNotAllowed)
+	if !strings.Contains(string(r.body), "write each as %3F") {
+		t.Errorf("the answer is %s", r.body)
+	}
+}
+
 func TestUnknownRoutesAndMethodsAreRefused(t *testing.T) {
 	a := newAPI(t).populate()
 	for _, path := range []string{"/", "/v1", "/v1/clusters/", "/cluster/createcluster", "/v1/sources/../x", "/v1/nope"} {

@@ -94,5 +94,8 @@ func noRoute(c *gin.Context) (web.Reply, error) {
 }
 
 func noMethod(c *gin.Context) (web.Reply, error) {
+	if u := c.Request.URL; c.Request.Method == http.MethodPut && strings.HasPrefix(u.Path, "/v1/frames/") && strings.Contains(u.RawQuery, "/") {
+		return web.Reply{}, wire.Errorf(wire.CodeMethod, "the path ends at the first \"?\" of the frame's key: write each as %%3F")
+	}
 	return web.Reply{}, wire.Errorf(wire.CodeMethod, "%s is not allowed here: use %s", web.Clip(c.Request.Method), c.Writer.Header().Get("Allow"))
 }
