@@ -47,6 +47,7 @@ type session struct {
 	store   *Store
 	cluster *cluster
 	master  wire.Endpoint
+	socket  string // of the master; "" is TCP
 	tracker *tracking.Tracker
 	wake    chan struct{}             // signals the first request after a rest
 	woken   atomic.Pointer[time.Time] // when that request came; nil before the first rest
@@ -123,8 +124,11 @@ func (c *cluster) forgetLocked() {
 	}
 }
 
-// errMasterChanged ends a session because the cluster has another master.
-var errMasterChanged = errors.New("the cluster has another master")
+// Reasons to end a session.
+var (
+	errMasterChanged = errors.New("the cluster has another master")
+	errSocketFound   = errors.New("the master can now be reached by its unix socket")
+)
 
 // serve runs one session until it ends.
 func (c *cluster) serve(ctx context.Context) error {
@@ -132,7 +136,10 @@ func (c *cluster) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s := &session{store: c.store, cluster: c, master: master, wake: make(chan struct{}, 1), frames: map[string]*frame{}, forConsumers: map[string]*frame{}}
+	s := &session{
+		store: c.store, cluster: c, master: master, socket: socket, wake: make(chan struct{}, 1),
+		frames: map[string]*frame{}, forConsumers: map[string]*frame{},
+	}
 	cfg := tracking.Config{Network: "unix", Address: socket, Password: c.store.cfg.Password, Dialer: c.store.cfg.TLS.Dialer(c.name), Changed: s.changed}
 	if socket == "" {
 		cfg.Network, cfg.Address = "tcp", net.JoinHostPort(master.Host, strconv.Itoa(master.Port))
@@ -184,13 +191,19 @@ func (c *cluster) pingInterval() time.Duration {
 	return pingInterval
 }
 
-// checkMaster returns an error unless the session's server is still the master.
+// checkMaster returns an error unless the session's server is still the master, and there is no
+// faster way to it.
 func (s *session) checkMaster(ctx context.Context) error {
-	master, _, err := s.cluster.master(ctx)
-	if err == nil && master != s.master {
+	master, socket, err := s.cluster.master(ctx)
+	switch {
+	case err != nil:
+		return err
+	case master != s.master:
 		return errMasterChanged
+	case s.socket == "" && socket != "":
+		return errSocketFound
 	}
-	return err
+	return nil
 }
 
 func (c *cluster) use(s *session) {

@@ -2,6 +2,8 @@ package framecache
 
 import (
 	"context"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,5 +47,34 @@ func TestIdleSessionIsConfirmedBeforeUse(t *testing.T) {
 	polltest.Until(t, "the session answers", polltest.Holds(answersAfterRest))
 	if len(c.session.wake) == 0 {
 		t.Error("the request has not restarted the pings")
+	}
+}
+
+// lateSocket names a server's socket once known is set.
+type lateSocket struct {
+	server *redistest.Server
+	known  atomic.Bool
+}
+
+func (m *lateSocket) Master(context.Context, wire.ClusterName) (wire.Endpoint, string, error) {
+	if m.known.Load() {
+		return m.server.Endpoint, m.server.Socket, nil
+	}
+	return m.server.Endpoint, "", nil
+}
+
+func TestSessionMovesToSocket(t *testing.T) {
+	masters, store := &lateSocket{server: redistest.Start(t)}, newStore(t)
+	store.cfg.Masters, store.cfg.Password = masters, redistest.Password
+	polltest.Until(t, "a session runs over TCP", polltest.Holds(func() bool { return store.session("main") != nil }))
+	masters.known.Store(true)
+	admin := masters.server.Client()
+	var moved *session
+	polltest.Until(t, "a session runs over the socket", polltest.Holds(func() bool {
+		moved = store.session("main")
+		return moved != nil && moved.socket != "" && strings.Contains(admin.ClientList(t.Context()).Val(), masters.server.Socket)
+	}))
+	if err := moved.checkMaster(t.Context()); err != nil {
+		t.Errorf("that session ends too: %v", err)
 	}
 }

@@ -166,10 +166,11 @@ func enableNotifications(ctx context.Context, rdb *redis.Client) (wasOn bool, er
 	return false, rdb.ConfigSet(ctx, name, now[name]+Events).Err()
 }
 
-// isMaster reports whether the subscription is still at the cluster's master.
+// isMaster reports whether the subscription is still at the cluster's master. A failover closes
+// rdb. A move to the master's unix socket replaces it, but leaves it open.
 func (a *announcer) isMaster(ctx context.Context, rdb *redis.Client) bool {
 	now, err := a.cluster.Redis(ctx)
-	return err == nil && now == rdb
+	return err == nil && (now == rdb || rdb.Ping(ctx).Err() == nil)
 }
 
 // handle processes the queued notifications and announces the complete frames.
