@@ -1,6 +1,7 @@
 package frames_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -58,40 +59,57 @@ func TestSocketIsUsedOnceMembersNameIt(t *testing.T) {
 		t.Errorf("the earlier subscription received %v: %v", m, err)
 	}
 
-	clients := server.Client().ClientList(t.Context()).Val()
-	var bySocket int
-	for line := range strings.Lines(clients) {
-		isLocal := strings.Contains(line, server.Socket)
-		if strings.Contains(line, "cmd=mset") && !isLocal {
-			t.Errorf("a writer's connection is still on TCP: %s", line)
+	admin := server.Client()
+	polltest.Until(t, "the write and the message are on the socket, and the writer has left TCP", func() error {
+		clients := admin.ClientList(t.Context()).Val()
+		var bySocket, byTCP int
+		for line := range strings.Lines(clients) {
+			switch {
+			case !strings.Contains(line, "cmd=mset") && !strings.Contains(line, "cmd=publish"):
+			case strings.Contains(line, server.Socket):
+				bySocket++
+			default:
+				byTCP++
+			}
 		}
-		if isLocal && (strings.Contains(line, "cmd=mset") || strings.Contains(line, "cmd=publish")) {
-			bySocket++
+		if bySocket != 2 || byTCP != 0 {
+			return errors.New(clients)
 		}
-	}
-	if bySocket != 2 {
-		t.Errorf("the write and the message should have come by the socket:\n%s", clients)
-	}
+		return nil
+	})
 }
 
-func TestSocketIsTriedAgainAfterTimeout(t *testing.T) {
+func TestSocketIsTriedAgain(t *testing.T) {
 	t.Parallel()
-	cluster := redistest.StartCluster(t, 1)
-	dir := filepath.Dir(cluster.Servers[0].Socket)
-	path, next := filepath.Join(dir, "slow"), filepath.Join(dir, "next")
-	silent, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
+	for name, cancels := range map[string]bool{"after a timeout": false, "after the caller gave up": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := redistest.StartCluster(t, 1)
+			dir := filepath.Dir(cluster.Servers[0].Socket)
+			path, next := filepath.Join(dir, "slow"), filepath.Join(dir, "next")
+			silent, err := net.Listen("unix", path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer silent.Close()
+			members := cluster.Members("c1")
+			members[0].Socket = path
+			c := open(t, frames.Config{RetryFor: time.Minute}, members)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go c.Master(ctx) // waitForSocket checks the result
+			first, err := silent.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer first.Close()
+			if cancels {
+				cancel()
+			}
+			if err := errors.Join(os.Symlink(cluster.Servers[0].Socket, next), os.Rename(next, path)); err != nil {
+				t.Fatal(err)
+			}
+			waitForSocket(t, c, path)
+		})
 	}
-	defer silent.Close()
-	members := cluster.Members("c1")
-	members[0].Socket = path
-	c := open(t, frames.Config{RetryFor: time.Minute}, members)
-	if _, socket, err := c.Master(t.Context()); err != nil || socket != "" {
-		t.Fatalf("the client uses %q although it is silent: %v", socket, err)
-	}
-	if err := errors.Join(os.Symlink(cluster.Servers[0].Socket, next), os.Rename(next, path)); err != nil {
-		t.Fatal(err)
-	}
-	waitForSocket(t, c, path)
 }

@@ -57,6 +57,8 @@ type Client struct {
 	ownSentinels bool
 	resolving    chan struct{} // semaphore; its holder may set link
 	watchers     sync.WaitGroup
+	open         context.Context // ends with Close
+	cancel       context.CancelFunc
 	caches       sync.Map // see Cache
 
 	mu        sync.Mutex
@@ -82,6 +84,7 @@ func New(cfg Config, name wire.ClusterName, members []wire.Instance) *Client {
 	}
 	c := &Client{cfg: cfg, name: name, members: slices.Clone(members), tls: tlsOf(members), resolving: make(chan struct{}, 1)}
 	c.log = cfg.Logger.With("cluster", name)
+	c.open, c.cancel = context.WithCancel(context.Background())
 	if cfg.Sentinels == nil {
 		c.ownSentinels = true
 		c.cfg.Sentinels = sentinel.New(sentinel.Config{Password: cfg.Password, Authority: cfg.Authority, Logger: cfg.Logger})
@@ -108,12 +111,10 @@ func (c *Client) SetMembers(members []wire.Instance) {
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true
-	link, watch := c.link, c.watch
+	link := c.link
 	c.link, c.watch = nil, nil
 	c.mu.Unlock()
-	if watch != nil {
-		watch.stop()
-	}
+	c.cancel()
 	c.watchers.Wait()
 	if link != nil {
 		link.close(true)

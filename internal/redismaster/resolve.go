@@ -119,7 +119,7 @@ func (c *Client) startWatchLocked() {
 	if c.watch != nil || c.closed {
 		return
 	}
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(c.open)
 	sentinels := sentinelsOf(c.members)
 	c.watch = &watch{sentinels: sentinels, stop: stop}
 	changed := make(chan struct{}, 1)

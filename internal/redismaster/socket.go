@@ -3,6 +3,7 @@ package redismaster
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 
 	"github.com/framedb/framedb/client/wire"
@@ -33,7 +34,7 @@ func (c *Client) seekSocketLocked() {
 	}
 	l.tried = socket
 	c.watchers.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), max(c.cfg.RetryFor, dialTimeout))
+		ctx, cancel := context.WithTimeout(c.open, max(c.cfg.RetryFor, dialTimeout))
 		defer cancel()
 		pause := retry.NewBackoff(firstPause, maxPause)
 		for !c.trySocket(ctx, l, socket) && pause.Sleep(ctx) {
@@ -45,7 +46,7 @@ func (c *Client) seekSocketLocked() {
 }
 
 // trySocket moves l to socket if that leads to the same server process. It returns false if
-// the server was too slow to tell.
+// the server was too busy to tell, or ctx ended.
 func (c *Client) trySocket(ctx context.Context, l *link, socket string) (settled bool) {
 	if _, err := os.Stat(socket); err != nil {
 		return true // another machine
@@ -57,7 +58,8 @@ func (c *Client) trySocket(ctx context.Context, l *link, socket string) (settled
 	}
 	if err != nil {
 		c.log.Info("the unix socket is not used", "socket", socket, "err", err)
-		return !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded)
+		var timeout net.Error // a full backlog counts too
+		return ctx.Err() == nil && (!errors.As(err, &timeout) || !timeout.Timeout())
 	}
 	l.moveTo(cn)
 	return true

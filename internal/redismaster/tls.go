@@ -43,7 +43,7 @@ func (c *Client) recheckTLS() {
 	}
 	c.rechecked = time.Now()
 	c.watchers.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), recheckInterval)
+		ctx, cancel := context.WithTimeout(c.open, recheckInterval)
 		defer cancel()
 		state, err := c.cfg.Directory.TLS(ctx, c.name)
 		c.mu.Lock()

@@ -8,6 +8,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from PIL import Image
@@ -102,3 +103,16 @@ def test_cluster_moves_to_a_socket_that_is_named_later(db: framedb.FrameDB, sour
 
     cluster.set_members([{**member, "socket": str(stale)}, member])
     assert [cluster.run(lambda connection: connection.address) for _ in range(2)] == [member["socket"]] * 2
+
+
+def test_cluster_tries_a_slow_socket_again(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = db._data.route(source).cluster
+    (member,) = cluster.members
+    for _ in range(2):  # nothing is left to look for
+        cluster.run(lambda connection: connection.execute("PING"))
+    cluster.close()
+    monkeypatch.setattr("framedb._cluster._SOCKET_RETRY", 0.0)
+    with monkeypatch.context() as slow:
+        slow.setattr("framedb._redis.dial_unix", Mock(side_effect=TimeoutError))
+        assert cluster.run(lambda connection: connection.address) == (member["host"], member["port"])
+    assert cluster.run(lambda connection: connection.address) == member["socket"]

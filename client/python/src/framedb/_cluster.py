@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import math
 import threading
+import time
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
@@ -17,6 +20,7 @@ T = TypeVar("T")
 _TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS", "MISCONF")  # transient refusals
 _FORBIDDEN = ("WRONGPASS", "NOAUTH", "NOPERM")
 _MAX_IDLE = 8
+_SOCKET_RETRY = 60.0  # seconds until a socket that timed out is tried again, which may block a call
 
 
 class Cluster:
@@ -32,7 +36,7 @@ class Cluster:
         self._lock = threading.Lock()
         self._idle: list[Connection] = []
         self._address: str | tuple[str, int] | None = None  # of the master, when it is known
-        self._has_new_socket = False  # the members name a socket that may lead to the master
+        self._seek_socket_at = math.inf  # when to look again for a socket that leads to the master
         self.run_id = b""
 
     def set_members(self, members: Sequence[dict[str, Any]]) -> None:
@@ -40,7 +44,7 @@ class Cluster:
         known = {m.get("socket") for m in self.members}
         self.members = members
         if any(m.get("socket") not in known for m in members):
-            self._has_new_socket = True
+            self._seek_socket_at = 0.0
 
     def run(self, call: Callable[[Connection], T], repeatable: bool = True) -> T:
         """Call `call` with a connection to the master, and retry transient errors.
@@ -82,7 +86,7 @@ class Cluster:
                 ) from error
 
     def _acquire(self) -> Connection:
-        if self._has_new_socket and (local := self._move_to_socket()):
+        if time.monotonic() >= self._seek_socket_at and (local := self._move_to_socket()):
             return local
         with self._lock:
             while self._idle:
@@ -99,13 +103,17 @@ class Cluster:
         """Leave TCP if a member's socket leads to the master, and return a connection over it."""
         with self._lock:
             address, run_id = self._address, self.run_id
-            self._has_new_socket = address is None  # another thread may be searching with the earlier members
+            if address is not None:  # else another thread may be searching with the earlier members
+                self._seek_socket_at = math.inf
         local = self._connect_by_socket(address[1], run_id) if isinstance(address, tuple) else None
+        if local is None:
+            return None
         with self._lock:
-            if local is None or (self._address, self.run_id) != (address, run_id):
-                return local
-            idle, self._idle, self._address = self._idle, [], local.address
-        for connection in idle:
+            if (self._address, self.run_id) == (address, run_id):
+                unused, self._idle, self._address = self._idle, [], local.address
+            else:
+                unused, local = [local], None
+        for connection in unused:
             connection.close()
         return local
 
@@ -166,13 +174,16 @@ class Cluster:
             path = member.get("socket") or ""
             if member["port"] != port or not is_local_socket(path):
                 continue
-            try:
-                local = Connection(path, self._password)
+            try:  # on Kubernetes all members have one port, so this may be another's socket
+                with contextlib.ExitStack() as unused:
+                    local = unused.enter_context(contextlib.closing(Connection(path, self._password)))
+                    if _run_id(local) == run_id:
+                        unused.pop_all()
+                        return local
+            except (TimeoutError, BlockingIOError):
+                self._seek_socket_at = time.monotonic() + _SOCKET_RETRY
             except (OSError, RedisError):
-                continue  # on Kubernetes all members have one port, so this may be another's socket
-            if _run_id(local) == run_id:
-                return local
-            local.close()
+                continue
         return None
 
     def close(self) -> None:
