@@ -52,6 +52,10 @@ func TestSummaryShowsFailuresAndTimes(t *testing.T) {
 func TestSummaryShowsHungTestAndItsDump(t *testing.T) {
 	cmd := exec.Command("dev/summarize.py")
 	cmd.Stdin = strings.NewReader(`{"Action":"run","Package":"m","Test":"TestHangs"}
+{"Action":"pause","Package":"m","Test":"TestHangs"}
+{"Action":"run","Package":"m","Test":"TestWaitsForItsTurn"}
+{"Action":"pause","Package":"m","Test":"TestWaitsForItsTurn"}
+{"Action":"cont","Package":"m","Test":"TestHangs"}
 {"Action":"run","Package":"m","Test":"TestQuick"}
 {"Action":"output","Package":"m","Test":"TestQuick","Output":"--- PASS: TestQuick (0.00s)\n"}
 {"Action":"output","Package":"m","Test":"TestQuick","Output":"SIGQUIT: quit\n"}

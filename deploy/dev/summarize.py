@@ -35,8 +35,10 @@ class Report:
         action, package, test = event["Action"], event.get("Package", ""), event.get("Test", "")
         if action == "build-output":
             print(event["Output"], end="")
-        elif action == "run":
-            self.output[package, test] = []
+        elif action in ("run", "cont"):
+            self.output.setdefault((package, test), [])
+        elif action == "pause" and not self.output[package, test]:
+            del self.output[package, test]
         elif action == "output" and not NOISE.match(event["Output"]):
             self.output[package, test].append(event["Output"])
         elif action in ("pass", "fail", "skip") and test:
