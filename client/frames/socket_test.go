@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/redismaster"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
@@ -77,6 +80,46 @@ func TestSocketIsUsedOnceMembersNameIt(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// beforeSocket returns a client that uses TCP, its server's socket, and a function that moves it there.
+func beforeSocket(t *testing.T) (c *frames.Cluster, socket string, move func()) {
+	cluster := redistest.StartCluster(t, 1)
+	socket, restarting := cluster.Servers[0].Socket, cluster.Members("c1")
+	restarting[0].Socket = ""
+	c = open(t, frames.Config{}, restarting)
+	return c, socket, func() {
+		c.SetMembers(cluster.Members("c1"))
+		waitForSocket(t, c, socket)
+	}
+}
+
+// The pool prefers its last connection, so a busy writer would never leave TCP.
+func TestSocketReplacesConnectionThatWasInUse(t *testing.T) {
+	t.Parallel()
+	c, socket, move := beforeSocket(t)
+	m := (*redismaster.Client)(c)
+	if err := m.Do(t.Context(), false, func(*redismaster.Conn) error { move(); return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := m.Read(t.Context(), "CLIENT", "INFO"); err != nil || !strings.Contains(fmt.Sprint(info), socket) {
+		t.Errorf("the next call uses %v: %v", info, err)
+	}
+}
+
+// A failover closes it in the same way, and so makes its subscribers leave the former master.
+func TestCloseEndsRedisClientFromBeforeSocket(t *testing.T) {
+	t.Parallel()
+	c, _, move := beforeSocket(t)
+	before, err := c.Redis(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	move()
+	mustClose(t, c)
+	if err := before.Ping(t.Context()).Err(); !errors.Is(err, redis.ErrClosed) {
+		t.Errorf("got %v, want %v", err, redis.ErrClosed)
+	}
 }
 
 func TestSocketIsTriedAgain(t *testing.T) {

@@ -110,6 +110,19 @@ func TestSizeCacheForgetsAfterItsInterval(t *testing.T) {
 	}
 }
 
+// Otherwise the first frames of each interval get no set of their sizes, and a decrement may miss their data.
+func TestSizeCacheRemembersThatASourceHasManySizes(t *testing.T) {
+	var cache sizeCache
+	now, sizes := time.Unix(1_700_000_000, 0), map[string]bool{}
+	for width := range FewSizes + 1 {
+		sizes[fmt.Sprintf("%dx8", width+1)] = true
+	}
+	cache.remember("cam", sizes, now)
+	if _, known := cache.lookUp("cam", []string{"8x8"}, now.Add(recordInterval)); known <= FewSizes {
+		t.Errorf("in the next interval, the source has %d sizes", known)
+	}
+}
+
 func TestStoreLanesKnowsFramesWithoutTokensByPosition(t *testing.T) {
 	t.Parallel()
 	m, rdb := newMaster(t)

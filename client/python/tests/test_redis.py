@@ -116,3 +116,19 @@ def test_cluster_tries_a_slow_socket_again(db: framedb.FrameDB, source: str, mon
         slow.setattr("framedb._redis.dial_unix", Mock(side_effect=TimeoutError))
         assert cluster.run(lambda connection: connection.address) == (member["host"], member["port"])
     assert cluster.run(lambda connection: connection.address) == member["socket"]
+
+
+def test_cluster_skips_the_socket_of_another_server(db: framedb.FrameDB, source: str) -> None:
+    cluster = db._data.route(source).cluster
+    (member,) = cluster.members
+    with tempfile.TemporaryDirectory() as directory:
+        socket = str(Path(directory, "redis.sock"))
+        command = ["redis-server", "--port", "0", "--unixsocket", socket, "--requirepass", cluster._password]
+        with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as other:
+            try:
+                assert any("ready to accept" in line.lower() for line in other.stdout or ())
+                cluster.set_members([{**member, "socket": socket}, member])
+                cluster.close()
+                assert cluster.run(lambda connection: connection.address) == member["socket"]
+            finally:
+                other.kill()
