@@ -111,6 +111,12 @@ func (o *once) watchAndRead(cn *redismaster.Conn) ([]any, error) {
 	}
 	cn.Command(read...)
 	replies, err := cn.Replies(2)
+	if redismaster.IsErrorReply(err) {
+		// A busy Redis accepts WATCH and refuses MGET. The watch would abort a later transaction.
+		if _, err := cn.Do("UNWATCH"); err != nil {
+			cn.Broken = true
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

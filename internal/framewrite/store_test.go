@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -95,6 +96,32 @@ func TestStoreRecordsRefusedSizesLater(t *testing.T) {
 	}
 	if !rdb.SIsMember(t.Context(), SizesPrefix+"cam", "8x8").Val() {
 		t.Error("the size is not recorded")
+	}
+}
+
+// During a slow script, Redis accepts WATCH and refuses the MGET after it.
+func TestStoreLeavesNoWatchAfterARefusal(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.StartCluster(t, 1, "--busy-reply-threshold", "1")
+	m := redismaster.New(redismaster.Config{Password: redistest.Password, RetryFor: -1}, "c1", cluster.Members("c1"))
+	defer m.Close()
+	if _, _, err := m.Master(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	admin, ended := cluster.Servers[0].Client(), make(chan error, 1)
+	go func() { ended <- admin.Eval(t.Context(), "while true do end", nil).Err() }()
+	polltest.Until(t, "Redis is busy", polltest.Holds(func() bool { return redis.HasErrorPrefix(admin.Get(t.Context(), "k").Err(), "BUSY") }))
+	refused, next := writeOf(1, "8x8"), writeOf(2, "8x8")
+	refused.Token, next.Format = FrameToken{1}, "rgb24" // a format needs MULTI
+	if _, err := Store(t.Context(), m, []Write{refused}, Options{Once: true}); !errors.Is(err, wire.ErrUnavailable) {
+		t.Fatalf("got %v, want unavailable", err)
+	}
+	admin.ScriptKill(t.Context())
+	<-ended
+	admin.Set(t.Context(), refused.Token.key(), refused.Key.String(), 0) // as a retry on another connection does
+	_, err := Store(t.Context(), m, []Write{next}, Options{})
+	if n := admin.Exists(t.Context(), next.Key.Data("8x8")).Val(); err != nil || n != 1 {
+		t.Errorf("Store returned %v, and %d data keys exist", err, n)
 	}
 }
 
