@@ -31,8 +31,11 @@ func (z zeros) Put(_ context.Context, key objects.Key, src *objects.Source, _ ob
 	return objects.Info{Key: key, Size: n, Sum: src.Sum()}, nil
 }
 
-func (z zeros) Open(context.Context, objects.Key) (objects.Object, error) {
-	return &zeroObject{left: zeroSize}, nil
+func (z zeros) Open(_ context.Context, key objects.Key) (objects.Object, error) {
+	if key == "one" {
+		return &zeroObject{size: 1, left: 1, sum: objects.SumOf(zeroBytes[:1])}, nil
+	}
+	return &zeroObject{size: zeroSize, left: zeroSize}, nil
 }
 
 const zeroSize = 1 << 30
@@ -41,10 +44,11 @@ var zeroBytes [1 << 20]byte
 
 type zeroObject struct {
 	objects.Object
-	left int64
+	size, left int64
+	sum        objects.Sum
 }
 
-func (o *zeroObject) Info() objects.Info { return objects.Info{Key: "zeros", Size: zeroSize} }
+func (o *zeroObject) Info() objects.Info { return objects.Info{Key: "zeros", Size: o.size, Sum: o.sum} }
 func (o *zeroObject) Checked() bool      { return true }
 func (o *zeroObject) Section(_, n int64) { o.left = n }
 func (o *zeroObject) Close() error       { return nil }
@@ -199,6 +203,33 @@ func TestTransfersAreBounded(t *testing.T) {
 		}
 		a.do("PUT", "/v1/framedbs/zeros/objects/zeros", "x").want(t, 201)
 	})
+}
+
+// The Go client names no length, so sixteen of its uploads take all memory, however small they are.
+func TestUploadsAndCopiesQueueForMemory(t *testing.T) {
+	for name, header := range map[string]string{"upload": "", "copy": wire.HeaderCopySource + ": zeros/one\r\n"} {
+		t.Run(name, func(t *testing.T) {
+			withZeros(t, func(t *testing.T, _ *api, dial func() net.Conn, _ zeros) {
+				var others []net.Conn
+				for range 16 {
+					c := dial()
+					others = append(others, c)
+					send(t, c, "PUT "+zerosPath+"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
+				}
+				synctest.Wait()
+				late := dial()
+				defer late.Close()
+				send(t, late, "PUT "+zerosPath+header+"Content-Length: 0\r\n\r\n")
+				synctest.Wait()
+				for _, c := range others {
+					c.Close()
+				}
+				if status, err := bufio.NewReader(late).ReadString('\n'); !strings.Contains(status, "201") {
+					t.Errorf("got %q, %v, want 201", status, err)
+				}
+			})
+		})
+	}
 }
 
 // A download reserves only what it buffers. Without memory it waits, and is refused only

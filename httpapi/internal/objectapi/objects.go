@@ -158,7 +158,7 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	reserved, err := s.cfg.Memory.Take(web.UploadMemory(c.Request.ContentLength))
+	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), web.UploadMemory(c.Request.ContentLength))
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -230,7 +230,7 @@ func (s *Service) copyObject(c *gin.Context, to objectRef) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	reserved, err := s.cfg.Memory.Take(web.UploadMemory(-1) + web.DownloadMemory)
+	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), web.UploadMemory(-1)+web.DownloadMemory)
 	if err != nil {
 		return web.Reply{}, err
 	}
