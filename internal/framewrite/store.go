@@ -221,7 +221,10 @@ func (c *call) storeAll(cn *redismaster.Conn) error {
 			tx.add(&l.Frames[j], &c.results[i][j])
 		}
 	}
-	_, err := tx.execute(cn)
+	done, err := tx.execute(cn)
+	if err == nil && !done {
+		return redismaster.Final(wire.Errorf(wire.CodeInternal, "Redis aborted the transaction and stored nothing; write again"))
+	}
 	return err
 }
 

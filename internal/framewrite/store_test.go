@@ -125,6 +125,25 @@ func TestStoreLeavesNoWatchAfterARefusal(t *testing.T) {
 	}
 }
 
+func TestStoreReportsAnAbortedTransaction(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.StartCluster(t, 1)
+	m := redismaster.New(redismaster.Config{Password: redistest.Password, PoolSize: 1}, "c1", cluster.Members("c1"))
+	defer m.Close()
+	if err := m.Do(t.Context(), true, func(cn *redismaster.Conn) error {
+		_, err := cn.Do("WATCH", "k")
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Servers[0].Client().Set(t.Context(), "k", "changed", 0)
+	w := writeOf(1, "8x8")
+	w.Format = "rgb24" // a format needs MULTI
+	if _, err := Store(t.Context(), m, []Write{w}, Options{}); err == nil || wire.AsError(err).Code != wire.CodeInternal {
+		t.Errorf("got %v, want an internal error", err)
+	}
+}
+
 func TestSizeCacheForgetsAfterItsInterval(t *testing.T) {
 	var cache sizeCache
 	now := time.Unix(1_700_000_000, 0)
