@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import subprocess
 import tempfile
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
+from socket import create_server
 from typing import Any
 from unittest.mock import Mock
 
@@ -15,7 +18,7 @@ from PIL import Image
 
 import framedb
 from framedb import _headers
-from framedb._cluster import Cluster
+from framedb._cluster import Cluster, _run_id
 from framedb._redis import Connection
 
 
@@ -118,17 +121,47 @@ def test_cluster_tries_a_slow_socket_again(db: framedb.FrameDB, source: str, mon
     assert cluster.run(lambda connection: connection.address) == member["socket"]
 
 
+@contextlib.contextmanager
+def other_server(password: str) -> Iterator[str]:
+    """Run a Redis that is no member, and yield its socket."""
+    with tempfile.TemporaryDirectory() as directory:
+        path = str(Path(directory, "redis.sock"))
+        command = ["redis-server", "--port", "0", "--unixsocket", path, "--requirepass", password]
+        with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as server:
+            try:
+                assert any("ready to accept" in line.lower() for line in server.stdout or ())
+                yield path
+            finally:
+                server.kill()
+
+
 def test_cluster_skips_the_socket_of_another_server(db: framedb.FrameDB, source: str) -> None:
     cluster = db._data.route(source).cluster
     (member,) = cluster.members
-    with tempfile.TemporaryDirectory() as directory:
-        socket = str(Path(directory, "redis.sock"))
-        command = ["redis-server", "--port", "0", "--unixsocket", socket, "--requirepass", cluster._password]
-        with subprocess.Popen(command, cwd=directory, stdout=subprocess.PIPE, text=True) as other:
-            try:
-                assert any("ready to accept" in line.lower() for line in other.stdout or ())
-                cluster.set_members([{**member, "socket": socket}, member])
-                cluster.close()
-                assert cluster.run(lambda connection: connection.address) == member["socket"]
-            finally:
-                other.kill()
+    with other_server(cluster._password) as other:
+        cluster.set_members([{**member, "socket": other}, member])
+        cluster.close()
+        assert cluster.run(lambda connection: connection.address) == member["socket"]
+
+
+def test_cluster_leaves_a_socket_that_another_server_took(db: framedb.FrameDB, source: str) -> None:
+    cluster = db._data.route(source).cluster
+    (member,) = cluster.members
+    with other_server(cluster._password) as other:
+        path = Path(other).with_name("member.sock")
+        path.symlink_to(member["socket"])
+        cluster.set_members([{**member, "socket": str(path)}])
+        cluster.close()
+        master = cluster.run(_run_id)
+        path.unlink()
+        path.symlink_to(other)
+        assert cluster.run(lambda _: cluster.run(_run_id)) == master  # the inner call needs a new connection
+
+
+def test_cluster_does_not_read_from_a_demoted_master() -> None:
+    with other_server("") as path, create_server(("127.0.0.1", 0)) as successor:
+        cluster, admin = Cluster("alpha", "", retry_for=0), Connection(path)
+        cluster._address, cluster.run_id = path, _run_id(admin)
+        admin.execute("REPLICAOF", *successor.getsockname())
+        with pytest.raises(framedb.UnavailableError, match="no master"):
+            cluster.run(lambda connection: connection.execute("GET", "key"))

@@ -94,10 +94,16 @@ class Cluster:
                 if connection.is_idle():
                     return connection
                 connection.close()
-            address = self._address
-        if address is None:
-            return self._find()
-        return Connection(address, self._password, dialer=self.dialer)
+            address, run_id = self._address, self.run_id
+        if address is not None:
+            with contextlib.ExitStack() as unused:
+                connection = Connection(address, self._password, dialer=self.dialer)
+                unused.callback(connection.close)
+                if connection.execute("ROLE")[0] == b"master" and _run_id(connection) == run_id:
+                    unused.pop_all()
+                    return connection
+            self.close()  # the master has restarted or changed
+        return self._find()
 
     def _move_to_socket(self) -> Connection | None:
         """Leave TCP if a member's socket leads to the master, and return a connection over it."""
