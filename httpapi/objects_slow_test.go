@@ -177,16 +177,27 @@ func TestStalledDownloadsTimeOut(t *testing.T) {
 	}
 }
 
+// takeTransferMemory starts uploads of unknown length until they hold all memory. release ends them.
+func takeTransferMemory(t *testing.T, dial func() net.Conn) (release func()) {
+	t.Helper()
+	var conns []net.Conn
+	for range 16 {
+		c := dial()
+		conns = append(conns, c)
+		send(t, c, "PUT "+zerosPath+"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
+	}
+	synctest.Wait()
+	return func() {
+		for _, c := range conns {
+			c.Close()
+		}
+	}
+}
+
 // Memory limits the concurrent transfers; further ones are told to retry.
 func TestTransfersAreBounded(t *testing.T) {
 	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
-		var conns []net.Conn
-		for range 16 {
-			c := dial()
-			conns = append(conns, c)
-			send(t, c, "PUT "+zerosPath+"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
-		}
-		synctest.Wait()
+		release := takeTransferMemory(t, dial)
 		for _, method := range []string{"PUT", "GET"} {
 			r := a.do(method, "/v1/framedbs/zeros/objects/zeros", "")
 			r.want(t, 429).refused(t, wire.CodeOverloaded, "")
@@ -194,9 +205,7 @@ func TestTransfersAreBounded(t *testing.T) {
 				t.Errorf("%s: header %v", method, r.header)
 			}
 		}
-		for _, c := range conns {
-			c.Close()
-		}
+		release()
 		synctest.Wait()
 		if n := a.server.TransferMemory(); n != 0 {
 			t.Errorf("%d bytes are held for those who have gone", n)
@@ -210,20 +219,12 @@ func TestUploadsAndCopiesQueueForMemory(t *testing.T) {
 	for name, header := range map[string]string{"upload": "", "copy": wire.HeaderCopySource + ": zeros/one\r\n"} {
 		t.Run(name, func(t *testing.T) {
 			withZeros(t, func(t *testing.T, _ *api, dial func() net.Conn, _ zeros) {
-				var others []net.Conn
-				for range 16 {
-					c := dial()
-					others = append(others, c)
-					send(t, c, "PUT "+zerosPath+"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
-				}
-				synctest.Wait()
+				release := takeTransferMemory(t, dial)
 				late := dial()
 				defer late.Close()
 				send(t, late, "PUT "+zerosPath+header+"Content-Length: 0\r\n\r\n")
 				synctest.Wait()
-				for _, c := range others {
-					c.Close()
-				}
+				release()
 				if status, err := bufio.NewReader(late).ReadString('\n'); !strings.Contains(status, "201") {
 					t.Errorf("got %q, %v, want 201", status, err)
 				}

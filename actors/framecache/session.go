@@ -191,8 +191,8 @@ func (c *cluster) pingInterval() time.Duration {
 	return pingInterval
 }
 
-// checkMaster returns an error unless the session's server is still the master, and there is no
-// faster way to it.
+// checkMaster returns an error if the cluster has another master, or if a session over TCP could
+// now use the unix socket.
 func (s *session) checkMaster(ctx context.Context) error {
 	master, socket, err := s.cluster.master(ctx)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -155,4 +156,34 @@ func TestSocketIsTriedAgain(t *testing.T) {
 			waitForSocket(t, c, path)
 		})
 	}
+}
+
+func TestSocketIsTriedAgainAfterItsQueueWasFull(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.StartCluster(t, 1)
+	dir := filepath.Dir(cluster.Servers[0].Socket)
+	path, next := filepath.Join(dir, "full"), filepath.Join(dir, "next")
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	if err := errors.Join(syscall.Bind(fd, &syscall.SockaddrUnix{Name: path}), syscall.Listen(fd, 0)); err != nil {
+		t.Fatal(err)
+	}
+	queued, err := net.Dial("unix", path) // takes the only place
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer queued.Close()
+	members := cluster.Members("c1")
+	members[0].Socket = path
+	c := open(t, frames.Config{RetryFor: time.Minute}, members)
+	if _, socket, err := c.Master(t.Context()); err != nil || socket != "" {
+		t.Fatalf("the client uses %q although its queue is full: %v", socket, err)
+	}
+	if err := errors.Join(os.Symlink(cluster.Servers[0].Socket, next), os.Rename(next, path)); err != nil {
+		t.Fatal(err)
+	}
+	waitForSocket(t, c, path)
 }

@@ -58,7 +58,7 @@ func (c *Client) trySocket(ctx context.Context, l *link, socket string) (settled
 	}
 	if err != nil {
 		c.log.Info("the unix socket is not used", "socket", socket, "err", err)
-		var timeout net.Error // a full backlog counts too
+		var timeout net.Error // a full listen queue is reported as a timeout too
 		return ctx.Err() == nil && (!errors.As(err, &timeout) || !timeout.Timeout())
 	}
 	l.moveTo(cn)

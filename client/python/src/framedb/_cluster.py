@@ -96,14 +96,20 @@ class Cluster:
                 connection.close()
             address, run_id = self._address, self.run_id
         if address is not None:
-            with contextlib.ExitStack() as unused:
-                connection = Connection(address, self._password, dialer=self.dialer)
-                unused.callback(connection.close)
-                if connection.execute("ROLE")[0] == b"master" and _run_id(connection) == run_id:
-                    unused.pop_all()
-                    return connection
+            if verified := self._connect_to_master(address, run_id):
+                return verified
             self.close()  # the master has restarted or changed
         return self._find()
+
+    def _connect_to_master(self, address: str | tuple[str, int], run_id: bytes) -> Connection | None:
+        """Return a new connection, or None if it reaches another process or one that is no master."""
+        with contextlib.ExitStack() as unused:
+            connection = Connection(address, self._password, dialer=self.dialer)
+            unused.callback(connection.close)
+            if connection.execute("ROLE")[0] != b"master" or _run_id(connection) != run_id:
+                return None
+            unused.pop_all()
+            return connection
 
     def _move_to_socket(self) -> Connection | None:
         """Leave TCP if a member's socket leads to the master, and return a connection over it."""
@@ -181,11 +187,8 @@ class Cluster:
             if member["port"] != port or not is_local_socket(path):
                 continue
             try:  # on Kubernetes all members have one port, so this may be another's socket
-                with contextlib.ExitStack() as unused:
-                    local = unused.enter_context(contextlib.closing(Connection(path, self._password)))
-                    if _run_id(local) == run_id:
-                        unused.pop_all()
-                        return local
+                if local := self._connect_to_master(path, run_id):
+                    return local
             except (TimeoutError, BlockingIOError):
                 self._seek_socket_at = time.monotonic() + _SOCKET_RETRY
             except (OSError, RedisError):
