@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -28,8 +29,9 @@ type moves struct {
 	due chan struct{}
 
 	mu      sync.Mutex
-	held    map[wire.SourceID]bool // guarded by mu: the sources that were held back at the last check
-	toCheck map[wire.SourceID]bool // guarded by mu: sources to check in any case
+	held    map[wire.SourceID]bool         // guarded by mu: the sources that were held back at the last check
+	toCheck map[wire.SourceID]bool         // guarded by mu: sources to check in any case
+	failing map[wire.ClusterName]time.Time // guarded by mu: the clusters that failed the last check, and since when
 }
 
 // markForCheck has a source checked, which may have frames on a former cluster.
@@ -70,6 +72,20 @@ func (m *moves) setHeld(held map[wire.SourceID]bool) (added bool) {
 	return added
 }
 
+// setFailing records the clusters that have failed a check, which began at the given time. It
+// reports whether each has been failing for the timeout.
+func (m *moves) setFailing(failed map[wire.ClusterName]error, began time.Time, timeout time.Duration) (overdue bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	failing, overdue := map[wire.ClusterName]time.Time{}, true
+	for name := range failed {
+		failing[name] = cmp.Or(m.failing[name], began)
+		overdue = overdue && time.Since(failing[name]) >= timeout
+	}
+	m.failing = failing
+	return overdue
+}
+
 // followMoves keeps the frames of sources that moved in order, until the consumer ends.
 func (c *Consumer) followMoves() {
 	for retryTimer := (<-chan time.Time)(nil); retry.Sleep(c.ctx, orderAfter); {
@@ -91,35 +107,26 @@ func (c *Consumer) followMoves() {
 // It reads the clusters twice. A writer stores its last frame on the former cluster before
 // its first on the new one. So if the first reading saw that first frame, the second one
 // sees all that precede it.
+//
+// A source opens only if all clusters have reported on it, or have failed for clusterTimeout.
 func (c *Consumer) order() (retryTimer bool) {
-	v := c.hub.cfg.View()
+	v, began := c.hub.cfg.View(), time.Now()
 	var joined []wire.ClusterName
 	for _, m := range c.all() {
 		joined = append(joined, m.cluster.Name())
 	}
 	first, failed := c.backlogs(v, joined, c.moves.takeMarked())
-	held, sources, clusters := map[wire.SourceID]bool{}, []wire.SourceID(nil), []wire.ClusterName(nil)
-	tags := map[wire.NodeTag]bool{}
+	held, asked := map[wire.SourceID]bool{}, map[wire.SourceID]bool{}
 	for key, list := range first {
-		if sources = append(sources, key.source); slices.ContainsFunc(list, func(b backlog) bool { return b.Held }) {
+		if asked[key.source] = true; slices.ContainsFunc(list, func(b backlog) bool { return b.Held }) {
 			held[key.source] = true
 		}
-		for _, b := range list {
-			tags[b.tag] = true
-		}
 	}
-	if len(sources) > 0 {
-		clusters = joined
-	}
-	for tag := range tags {
-		for _, cluster := range v.ClustersOnTag(tag) {
-			clusters = append(clusters, cluster.Name)
-		}
-	}
-	slices.Sort(clusters)
-	clusters = slices.DeleteFunc(slices.Compact(clusters), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
+	clusters := slices.DeleteFunc(c.clustersWithFrames(v, joined, first), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
 	retryTimer = c.moves.setHeld(held) // a notification may have come too early to count
-	second, _ := c.backlogs(v, clusters, sources)
+	second, failedLater := c.backlogs(v, clusters, slices.Collect(maps.Keys(asked)))
+	maps.Copy(failed, failedLater)
+	overdue := c.moves.setFailing(failed, began, c.hub.clusterTimeout)
 	for key, list := range second {
 		for _, b := range list {
 			if b.Waiting+b.Pending > 0 {
@@ -132,12 +139,42 @@ func (c *Consumer) order() (retryTimer bool) {
 		}
 		m, _ := v.Mapping(key.source, tag)
 		steps, waits := sequence(m, first[key], list, m != nil && feedsElsewhere(v, m))
+		// A source that was not asked for is listed only where it is held back, not on its former cluster.
+		complete := asked[key.source] && overdue
 		for _, s := range steps {
-			waits = c.perform(s) != nil || waits
+			waits = s.open && !complete || c.perform(s) != nil || waits
 		}
 		retryTimer = retryTimer || waits
 	}
+	if !retryTimer { // a cluster may recover before the next check
+		c.moves.setFailing(nil, began, 0)
+	}
 	return retryTimer
+}
+
+// clustersWithFrames returns the clusters that may have frames of the given sequences.
+func (c *Consumer) clustersWithFrames(v *state.View, joined []wire.ClusterName, sequences map[sequenceKey][]backlog) []wire.ClusterName {
+	if len(sequences) == 0 {
+		return nil
+	}
+	clusters, tags := slices.Clone(joined), map[wire.NodeTag]bool{}
+	for key, list := range sequences {
+		for _, b := range list {
+			tags[b.tag] = true
+		}
+		for _, h := range v.HandoversOf(c.self.Group, key.source) {
+			if key.tag == "" { // a former copy, whose cluster the consumer may not have joined yet
+				clusters = append(clusters, h.Cluster)
+			}
+		}
+	}
+	for tag := range tags {
+		for _, cluster := range v.ClustersOnTag(tag) {
+			clusters = append(clusters, cluster.Name)
+		}
+	}
+	slices.Sort(clusters)
+	return slices.Compact(clusters)
 }
 
 // sequenceKey names the frames of a source that form one sequence. The tag is empty if the group

@@ -1,0 +1,124 @@
+package groups
+
+import (
+	"crypto/rand"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// moveFixture has two sources with frames 1 to 20 waiting on c1. cam-2 has moved to c2.
+type moveFixture struct {
+	*fixture // of c2
+	// checker has no goroutine that checks the order, so the test decides when that happens.
+	checker *Consumer
+}
+
+// newMoveFixture calls before whenever the checker reads a cluster. An error fails that reading.
+func newMoveFixture(t *testing.T, before func(m *moveFixture, name wire.ClusterName, isSecond bool) error) *moveFixture {
+	former := newFixture(t, "cam-1", "cam-2")
+	m := &moveFixture{fixture: former.addCluster("c2", "t1", 1)}
+	in := recorder("cam-*")
+	former.join(in).Close(false)
+	former.put("cam-1", span(1, 20)...)
+	former.put("cam-2", span(1, 20)...)
+	m.moveSourceHere("cam-2")
+
+	hub := m.hub("n1")
+	in.Consumer = rand.Text()
+	m.checker = hub.newConsumer(in)
+	t.Cleanup(func() { m.checker.Close(false) })
+	matcher := newMatcher("n1", &in)
+	matcher.advance(m.state.View())
+	m.must(m.checker.syncMemberships(m.state.View(), matcher))
+
+	var readings atomic.Int64
+	path := hub.cfg.Path
+	hub.cfg.Path = func(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {
+		if err := before(m, name, readings.Add(1) > 2); err != nil {
+			return nil, err
+		}
+		return path(v, name)
+	}
+	return m
+}
+
+// expectOpen checks whether c2 may deliver the frames of a source.
+func (m *moveFixture) expectOpen(source wire.SourceID, want bool) {
+	m.t.Helper()
+	list, err := clusterpool.Groups(m.cluster).Backlogs(m.t.Context(), "g", []wire.SourceID{source})
+	m.must(err)
+	for _, b := range list {
+		if b.Source == source && b.Waiting > 0 && b.Open == want {
+			return
+		}
+	}
+	m.t.Fatalf("c2 has %+v; want frames of %s with Open %v", list, source, want)
+}
+
+// The second reading finds cam-1 held back on c2, but has not asked c1 for it.
+func TestOrderLeavesASourceThatArrivesDuringTheCheck(t *testing.T) {
+	t.Parallel()
+	var once sync.Once
+	move := state.ReassignSource{Source: "cam-1", NodeTag: "t1", Cluster: "c2"}
+	m := newMoveFixture(t, func(m *moveFixture, _ wire.ClusterName, isSecond bool) error {
+		if isSecond {
+			once.Do(func() { m.Committed(t.Context(), move, m.state.View().Index()) })
+		}
+		return nil
+	})
+	m.do(move)
+	m.checker.order()
+	m.put("cam-1", 21)
+	m.expectOpen("cam-1", false)
+}
+
+func TestOrderWaitsForAFormerClusterThatFails(t *testing.T) {
+	t.Parallel()
+	for name, inFirstReading := range map[string]bool{"first reading": true, "second reading": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMoveFixture(t, func(_ *moveFixture, name wire.ClusterName, isSecond bool) error {
+				if name == "c1" && (inFirstReading || isSecond) {
+					return wire.Errorf(wire.CodeUnavailable, "the agent is stopping")
+				}
+				return nil
+			})
+			m.put("cam-2", 21)
+			for range 2 {
+				if !m.checker.order() {
+					t.Fatal("the check is not repeated")
+				}
+				m.expectOpen("cam-2", false)
+			}
+
+			m.checker.moves.failing["c1"] = time.Now().Add(-m.checker.hub.clusterTimeout)
+			m.checker.order()
+			m.expectOpen("cam-2", true)
+			if m.checker.order() || len(m.checker.moves.failing) > 0 {
+				t.Errorf("after the move, the check is repeated or remembers the failures %v", m.checker.moves.failing)
+			}
+		})
+	}
+}
+
+// A source comes and goes on another node tag before the consumer has joined its cluster.
+func TestOrderReadsAFormerClusterThatIsNotJoinedYet(t *testing.T) {
+	t.Parallel()
+	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
+	m.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t2"}}})
+	remote := m.addCluster("c3", "t2", 1)
+	m.request(state.CreateMapping{Source: "cam-3", NodeTag: "t2", Cluster: "c3", Metadata: []byte(withGroups)})
+	remote.put("cam-3", 1)
+	m.request(state.RemoveMapping{Source: "cam-3", NodeTag: "t2"})
+	m.remap("cam-3")
+	m.put("cam-3", 2)
+	m.checker.order()
+	m.expectOpen("cam-3", false)
+}
