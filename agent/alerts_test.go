@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/goccy/go-yaml"
 
@@ -52,6 +53,8 @@ func TestLostFramesAreReportedAndAlerted(t *testing.T) {
 		t.Errorf("the loss at %s became one at %s", first, now)
 	}
 
+	// Losses are stored in whole seconds, so the next one needs a second of its own.
+	eventually(t, polltest.Holds(func() bool { return time.Now().UTC().Format(time.RFC3339) > first }))
 	p.kill() // a reboot
 	p.stopRedis()
 	p.startReady()
