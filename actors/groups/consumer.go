@@ -162,7 +162,8 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c := &Consumer{
 		hub: h, spec: in, self: groupstore.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()}, began: time.Now(),
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
-		opened: make(chan struct{}), ready: make(chan struct{}, 1), moves: moves{due: make(chan struct{}, 1)}, ends: newRunEnds(),
+		opened: make(chan struct{}), ready: make(chan struct{}, 1), ends: newRunEnds(),
+		moves:       moves{due: make(chan struct{}, 1), failing: map[wire.ClusterName]time.Time{}},
 		memberships: map[wire.ClusterName]*membership{}, held: map[string]heldFrame{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 		prepared: map[wire.SourceID]uint64{},
 	}

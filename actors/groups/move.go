@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -27,11 +26,12 @@ const (
 // clusters. Its methods never block.
 type moves struct {
 	due chan struct{}
+	// failing holds the time since which each cluster has failed. Only followMoves uses it.
+	failing map[wire.ClusterName]time.Time
 
 	mu      sync.Mutex
-	held    map[wire.SourceID]bool         // guarded by mu: the sources that were held back at the last check
-	toCheck map[wire.SourceID]bool         // guarded by mu: sources to check in any case
-	failing map[wire.ClusterName]time.Time // guarded by mu: the clusters that failed the last check, and since when
+	held    map[wire.SourceID]bool // guarded by mu: the sources that were held back at the last check
+	toCheck map[wire.SourceID]bool // guarded by mu: sources to check in any case
 }
 
 // markForCheck has a source checked, which may have frames on a former cluster.
@@ -72,18 +72,26 @@ func (m *moves) setHeld(held map[wire.SourceID]bool) (added bool) {
 	return added
 }
 
-// setFailing records the clusters that have failed a check, which began at the given time. It
-// reports whether each has been failing for the timeout.
-func (m *moves) setFailing(failed map[wire.ClusterName]error, began time.Time, timeout time.Duration) (overdue bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	failing, overdue := map[wire.ClusterName]time.Time{}, true
-	for name := range failed {
-		failing[name] = cmp.Or(m.failing[name], began)
-		overdue = overdue && time.Since(failing[name]) >= timeout
+// noteFailures records which clusters have failed a reading that began at the given time, and which
+// have answered.
+func (m *moves) noteFailures(clusters []wire.ClusterName, failed map[wire.ClusterName]error, began time.Time) {
+	for _, name := range clusters {
+		if failed[name] == nil {
+			delete(m.failing, name)
+		} else if m.failing[name].IsZero() {
+			m.failing[name] = began
+		}
 	}
-	m.failing = failing
-	return overdue
+}
+
+// maySkip reports whether each of the failed clusters has kept failing for the timeout.
+func (m *moves) maySkip(failed map[wire.ClusterName]error, timeout time.Duration) bool {
+	for name := range failed {
+		if time.Since(m.failing[name]) < timeout {
+			return false
+		}
+	}
+	return true
 }
 
 // followMoves keeps the frames of sources that moved in order, until the consumer ends.
@@ -108,9 +116,10 @@ func (c *Consumer) followMoves() {
 // its first on the new one. So if the first reading saw that first frame, the second one
 // sees all that precede it.
 //
-// A source opens only if all clusters have reported on it, or have failed for clusterTimeout.
+// It opens a source only after each cluster has answered for that source, or has kept failing
+// for clusterTimeout.
 func (c *Consumer) order() (retryTimer bool) {
-	v, began := c.hub.cfg.View(), time.Now()
+	v := c.hub.cfg.View()
 	var joined []wire.ClusterName
 	for _, m := range c.all() {
 		joined = append(joined, m.cluster.Name())
@@ -126,7 +135,7 @@ func (c *Consumer) order() (retryTimer bool) {
 	retryTimer = c.moves.setHeld(held) // a notification may have come too early to count
 	second, failedLater := c.backlogs(v, clusters, slices.Collect(maps.Keys(asked)))
 	maps.Copy(failed, failedLater)
-	overdue := c.moves.setFailing(failed, began, c.hub.clusterTimeout)
+	skipFailed := c.moves.maySkip(failed, c.hub.clusterTimeout)
 	for key, list := range second {
 		for _, b := range list {
 			if b.Waiting+b.Pending > 0 {
@@ -139,15 +148,17 @@ func (c *Consumer) order() (retryTimer bool) {
 		}
 		m, _ := v.Mapping(key.source, tag)
 		steps, waits := sequence(m, first[key], list, m != nil && feedsElsewhere(v, m))
-		// A source that was not asked for is listed only where it is held back, not on its former cluster.
-		complete := asked[key.source] && overdue
+		// If a source was held back after the first reading, its former cluster was not asked about it.
+		mayOpen := asked[key.source] && skipFailed
 		for _, s := range steps {
-			waits = s.open && !complete || c.perform(s) != nil || waits
+			if s.open && !mayOpen || c.perform(s) != nil {
+				waits = true
+			}
 		}
 		retryTimer = retryTimer || waits
 	}
 	if !retryTimer { // a cluster may recover before the next check
-		c.moves.setFailing(nil, began, 0)
+		clear(c.moves.failing)
 	}
 	return retryTimer
 }
@@ -163,7 +174,7 @@ func (c *Consumer) clustersWithFrames(v *state.View, joined []wire.ClusterName, 
 			tags[b.tag] = true
 		}
 		for _, h := range v.HandoversOf(c.self.Group, key.source) {
-			if key.tag == "" { // a former copy, whose cluster the consumer may not have joined yet
+			if key.tag == "" && h.Cluster != "" { // the consumer may not have joined a former copy's cluster yet
 				clusters = append(clusters, h.Cluster)
 			}
 		}
@@ -189,6 +200,7 @@ type sequenceKey struct {
 func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources []wire.SourceID) (all map[sequenceKey][]backlog, failed map[wire.ClusterName]error) {
 	all = map[sequenceKey][]backlog{}
 	var mu sync.Mutex
+	began := time.Now()
 	failed = c.hub.forEachCluster(c.ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
 		list, err := clusterpool.Groups(to).Backlogs(ctx, c.self.Group, sources)
 		cluster, exists := v.Cluster(to.Name())
@@ -205,6 +217,7 @@ func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources 
 		}
 		return err
 	})
+	c.moves.noteFailures(clusters, failed, began)
 	return all, failed
 }
 

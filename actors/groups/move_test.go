@@ -20,8 +20,9 @@ type moveFixture struct {
 	checker *Consumer
 }
 
-// newMoveFixture calls before whenever the checker reads a cluster. An error fails that reading.
-func newMoveFixture(t *testing.T, before func(m *moveFixture, name wire.ClusterName, isSecond bool) error) *moveFixture {
+// newMoveFixture returns a fixture that calls onRead each time the checker reads a cluster. If onRead
+// returns an error, that reading fails. isSecond is true once the first reading is over.
+func newMoveFixture(t *testing.T, onRead func(m *moveFixture, name wire.ClusterName, isSecond bool) error) *moveFixture {
 	former := newFixture(t, "cam-1", "cam-2")
 	m := &moveFixture{fixture: former.addCluster("c2", "t1", 1)}
 	in := recorder("cam-*")
@@ -41,7 +42,7 @@ func newMoveFixture(t *testing.T, before func(m *moveFixture, name wire.ClusterN
 	var readings atomic.Int64
 	path := hub.cfg.Path
 	hub.cfg.Path = func(v *state.View, name wire.ClusterName) (*frames.Cluster, error) {
-		if err := before(m, name, readings.Add(1) > 2); err != nil {
+		if err := onRead(m, name, readings.Add(1) > 2); err != nil {
 			return nil, err
 		}
 		return path(v, name)
@@ -63,7 +64,7 @@ func (m *moveFixture) expectOpen(source wire.SourceID, want bool) {
 }
 
 // The second reading finds cam-1 held back on c2, but has not asked c1 for it.
-func TestOrderLeavesASourceThatArrivesDuringTheCheck(t *testing.T) {
+func TestOrderHoldsBackASourceThatArrivesDuringTheCheck(t *testing.T) {
 	t.Parallel()
 	var once sync.Once
 	move := state.ReassignSource{Source: "cam-1", NodeTag: "t1", Cluster: "c2"}
@@ -105,6 +106,26 @@ func TestOrderWaitsForAFormerClusterThatFails(t *testing.T) {
 				t.Errorf("after the move, the check is repeated or remembers the failures %v", m.checker.moves.failing)
 			}
 		})
+	}
+}
+
+// Another cluster may delay the first reading. That time does not count for one that fails afterwards.
+func TestOrderTimesAFailureFromItsOwnReading(t *testing.T) {
+	t.Parallel()
+	var answered time.Time
+	m := newMoveFixture(t, func(_ *moveFixture, name wire.ClusterName, isSecond bool) error {
+		if name == "c1" && isSecond {
+			return wire.ErrUnavailable
+		}
+		if name == "c1" {
+			answered = time.Now()
+		}
+		return nil
+	})
+	m.put("cam-2", 21)
+	m.checker.order()
+	if since := m.checker.moves.failing["c1"]; since.Before(answered) {
+		t.Errorf("c1 counts as failing since %v, but it answered at %v", since, answered)
 	}
 }
 
