@@ -1,10 +1,10 @@
-package frames_test
+package groupstore_test
 
 import (
 	"fmt"
 	"testing"
 
-	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // The limits are the counts of library 6. They include the commands within functions.
@@ -18,18 +18,14 @@ func TestGroupCommandsPerFrameAreBounded(t *testing.T) {
 		{"with a drop", 1, 2, 1, 75},
 		{"in a batch of eight", 100, 8, 8, 336},
 	} {
-		server, _, members := proxied(t) // whose Sentinel cannot run commands
-		rdb, cluster := server.Client(), open(t, frames.Config{}, members)
+		rdb, cluster := single(t) // whose Sentinel cannot run commands
 		m := join(t, cluster, "g", "A", c.keep)
-		var done []frames.Mark
+		var done []groupstore.Mark
 		n := 0
 		round := func() {
 			for range c.written {
 				n++
-				pairs := []frames.Pair{{Key: key(n).Count(), Value: []byte("1")}, {Key: key(n).Data("8x8"), Value: []byte("data")}}
-				if err := cluster.PutFrame(t.Context(), key(n), pairs, frames.PutOptions{}, true); err != nil {
-					t.Fatal(err)
-				}
+				write(t, cluster, source, n)
 			}
 			got, err := cluster.TakeFrames(t.Context(), m, c.take, 64, done...)
 			if err != nil || len(got) != c.take {

@@ -1,11 +1,11 @@
-package frames_test
+package groupstore_test
 
 import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 func TestCreditIsSpentOnlyForItsLiveSession(t *testing.T) {
@@ -20,9 +20,9 @@ func TestCreditIsSpentOnlyForItsLiveSession(t *testing.T) {
 		"at another agent":  {true, "S2", 0},
 	} {
 		rdb, cluster := single(t)
-		ctx, m := t.Context(), frames.Consumer{Group: "g", ID: "A", Session: "S1"}
+		ctx, m := t.Context(), groupstore.Consumer{Group: "g", ID: "A", Session: "S1"}
 		joinAs := func(session string) {
-			j := frames.Join{Consumer: m, KeepLast: 5, For: time.Hour, Info: []byte(`{"session":"` + session + `"}`), Sources: []wire.SourceID{key(1).Source()}}
+			j := groupstore.Join{Consumer: m, KeepLast: 5, For: time.Hour, Info: []byte(`{"session":"` + session + `"}`), Sources: []wire.SourceID{key(1).Source()}}
 			if _, err := cluster.JoinGroup(ctx, j); err != nil {
 				t.Fatal(err)
 			}
@@ -34,15 +34,12 @@ func TestCreditIsSpentOnlyForItsLiveSession(t *testing.T) {
 			defer pubsub.Close()
 			pubsub.Receive(ctx)
 		}
-		if got, err := cluster.Deliver(ctx, m, frames.Demand{Frames: 1, Most: 64, Credit: 7}); err != nil || !got.Credited {
+		if got, err := cluster.Deliver(ctx, m, groupstore.Demand{Frames: 1, Most: 64, Credit: 7}); err != nil || !got.Credited {
 			t.Fatalf("%s: got %+v, %v", name, got, err)
 		}
 		joinAs(c.session)
 		for n := range 2 {
-			pairs := []frames.Pair{{Key: key(n).Count(), Value: []byte("1")}, {Key: key(n).Data("8x8"), Value: []byte("data")}}
-			if err := cluster.PutFrame(ctx, key(n), pairs, frames.PutOptions{}, true); err != nil {
-				t.Fatal(err)
-			}
+			write(t, cluster, source, n)
 		}
 		want := func(pending int64) {
 			t.Helper()
