@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -84,7 +85,7 @@ func (h *Hub) Committed(ctx context.Context, cmd state.Command, index uint64) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.clusterTimeout)
 	defer cancel()
-	if awaitIndex(ctx, h.cfg.Store, index) != nil {
+	if records.AwaitIndex(ctx, h.cfg.Store, index) != nil {
 		return
 	}
 	v := h.cfg.View()
@@ -122,11 +123,7 @@ func (h *Hub) imposeEverywhere(ctx context.Context, v *state.View, name wire.Gro
 			clusters = append(clusters, handover.Cluster)
 		}
 	}
-	h.forEachCluster(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error { return impose(ctx, v, g, to) })
-}
-
-func impose(ctx context.Context, v *state.View, g *state.Group, to *frames.Cluster) error {
-	return clusterpool.Groups(to).Impose(ctx, g.Name, v.Index(), plan.Group(g, to.Name()))
+	h.forEachCluster(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error { return records.Impose(ctx, v, g, to) })
 }
 
 // affectedBy returns a function that plans what a command has changed, or nil if it adds no

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -54,7 +55,7 @@ type announcer struct {
 }
 
 func (a *announcer) run(ctx context.Context) {
-	pause := retry.NewBackoff(pollInterval/20, pollInterval)
+	pause := retry.NewBackoff(timing.PollInterval/20, timing.PollInterval)
 	for ctx.Err() == nil {
 		if len(a.sources()) == 0 {
 			a.broke = time.Time{}
@@ -63,7 +64,7 @@ func (a *announcer) run(ctx context.Context) {
 		}
 		start := time.Now()
 		err := a.follow(ctx)
-		if time.Since(start) > pollInterval {
+		if time.Since(start) > timing.PollInterval {
 			pause.Reset()
 		}
 		a.log.Debug("keyspace subscription ended; reconnecting", "err", err)
@@ -99,7 +100,7 @@ func (a *announcer) follow(ctx context.Context) error {
 	}
 	verified := time.Now()
 	defer func() { a.broke = verified }()
-	check, mapped := time.After(retry.NextTick(pollInterval)), time.After(retry.NextTick(sourcesInterval))
+	check, mapped := time.After(retry.NextTick(timing.PollInterval)), time.After(retry.NextTick(sourcesInterval))
 	var grown <-chan time.Time
 	for {
 		if grown == nil && a.assembled.isHolding() {
@@ -121,7 +122,7 @@ func (a *announcer) follow(ctx context.Context) error {
 				return err
 			}
 		case <-check:
-			check = time.After(retry.NextTick(pollInterval))
+			check = time.After(retry.NextTick(timing.PollInterval))
 			if len(a.sources()) == 0 || !a.isMaster(ctx, rdb) {
 				return nil
 			}
@@ -260,7 +261,7 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 
 // drain returns the keys of all messages that Redis has sent so far, or errBroken.
 func drain(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) (keys []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timing.ClusterTimeout)
 	defer cancel()
 	if err := pubsub.Subscribe(ctx, barrier); err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -68,7 +70,7 @@ type Consumer struct {
 // readSet says what a consumer reads, as of one view. It is never modified.
 type readSet struct {
 	index   uint64
-	named   selection
+	named   assign.Selection
 	targets targets
 	record  *state.Group // nil if the group has none
 }
@@ -199,14 +201,11 @@ func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
 	return notes, nil
 }
 
-// minMappingInterval is the minimum interval between two reads of the mappings.
-const minMappingInterval = 200 * time.Millisecond
-
 // followMappings adjusts the memberships whenever the mappings or the group's record change.
 func (c *Consumer) followMappings(view *state.View, m *matcher) {
 	for failed := false; failed || view.Changed(c.ctx) == nil; {
 		view = c.hub.cfg.View()
-		pause := replanAfter
+		pause := timing.ReplanAfter
 		if m.advance(view) || failed {
 			if m.record != nil && m.record.Forward != c.spec.Forward {
 				c.stop() // the consumer learns the reason when it reconnects
@@ -216,7 +215,7 @@ func (c *Consumer) followMappings(view *state.View, m *matcher) {
 			if !failed {
 				c.warn("cannot follow the sources' mappings", err)
 			}
-			failed, pause = err != nil, minMappingInterval
+			failed, pause = err != nil, timing.MinMappingInterval
 		}
 		if !retry.Sleep(c.ctx, pause) {
 			return
@@ -238,7 +237,7 @@ func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.readSet.Swap(&readSet{index: v.Index(), named: selection{c.spec.Sources, maps.Clone(m.except)}, targets: m.targets, record: m.record})
+	before := c.readSet.Swap(&readSet{index: v.Index(), named: assign.Selection{Sources: c.spec.Sources, Except: maps.Clone(m.except)}, targets: m.targets, record: m.record})
 	renamed := before != nil && !maps.Equal(before.named.Except, m.except)
 	var errs []error
 	for name := range wanted {
@@ -250,10 +249,10 @@ func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
 			continue
 		}
 		if before != nil && (!m.member || !maps.Equal(wanted[name], m.wanted)) {
-			signal(m.changed)
+			job.Signal(m.changed)
 		}
 		if m.wanted = wanted[name]; renamed {
-			signal(m.needsAssign)
+			job.Signal(m.needsAssign)
 		}
 	}
 	return errors.Join(errs...)
@@ -297,7 +296,7 @@ func (c *Consumer) Close(resumable bool) {
 				err = c.depart(ctx, m)
 			}
 			if err != nil && !errors.Is(err, groupstore.ErrSuperseded) {
-				c.log.Warn("cannot update the group on disconnect; the consumer's frames are redelivered when it expires", "within", consumerTTL, "err", err)
+				c.log.Warn("cannot update the group on disconnect; the consumer's frames are redelivered when it expires", "within", timing.ConsumerTTL, "err", err)
 			}
 		})
 	}
@@ -307,12 +306,5 @@ func (c *Consumer) Close(resumable bool) {
 func (c *Consumer) warn(msg string, err error) {
 	if err != nil && c.ctx.Err() == nil {
 		c.log.Warn(msg, "err", err)
-	}
-}
-
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
 	}
 }

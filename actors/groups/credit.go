@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/timing"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 )
@@ -60,13 +62,13 @@ func (cr *credit) renewLocked(d *groupstore.Demand, wait bool) {
 }
 
 // isRecentLocked reports whether a credit is out that was left since the last renewal.
-func (cr *credit) isRecentLocked() bool { return cr.out != 0 && time.Since(cr.since) < renewal }
+func (cr *credit) isRecentLocked() bool { return cr.out != 0 && time.Since(cr.since) < timing.Renewal }
 
 // revokeLocked gives up the credit that is out. The membership's next updates tell Redis.
 func (cr *credit) revokeLocked() {
 	if cr.out != 0 {
 		cr.revoked, cr.out = cr.out, 0
-		signal(cr.ready)
+		job.Signal(cr.ready)
 	}
 }
 

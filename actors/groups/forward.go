@@ -104,7 +104,7 @@ func (c *Consumer) stageOf(ctx context.Context, parent wire.SourceID, name wire.
 }
 
 func (c *Consumer) checkWritable(source wire.SourceID) error {
-	if c.writable != nil && !matches(c.writable, source) {
+	if c.writable != nil && !plan.Matches(c.writable, source) {
 		return wire.Errorf(wire.CodeForbidden, "the token does not allow %q: add it to the token's sources", source)
 	}
 	return nil
@@ -151,7 +151,7 @@ func skippedNotes(in *wire.Consume, g *state.Group) []string {
 	if g == nil {
 		return nil
 	}
-	skipped := slices.DeleteFunc(slices.Sorted(maps.Keys(g.Skipped)), func(s wire.SourceID) bool { return !matches(in.Sources, s) })
+	skipped := slices.DeleteFunc(slices.Sorted(maps.Keys(g.Skipped)), func(s wire.SourceID) bool { return !plan.Matches(in.Sources, s) })
 	switch len(skipped) {
 	case 0:
 		return nil
@@ -159,27 +159,4 @@ func skippedNotes(in *wire.Consume, g *state.Group) []string {
 		return []string{fmt.Sprintf("the stage skips %s, because %s", skipped[0], g.Skipped[skipped[0]])}
 	}
 	return []string{fmt.Sprintf("the stage skips %d sources, for example %s, because %s", len(skipped), skipped[0], g.Skipped[skipped[0]])}
-}
-
-// isFed reports whether a stage may still forward to a source on a cluster that this source has left.
-// The stage has unfinished frames there, or one of the stages before it has.
-func isFed(v *state.View, source wire.SourceID, cluster wire.ClusterName) bool {
-	return slices.ContainsFunc(v.MappingsOf(source), func(m *wire.Mapping) bool {
-		return m.Stage != nil && slices.ContainsFunc(v.HandoversOf(m.Stage.Group, m.Stage.Parent), func(h *state.Handover) bool { return h.Cluster == cluster })
-	})
-}
-
-// feedsElsewhere reports whether a stage may still forward to a mapping's source on another cluster.
-func feedsElsewhere(v *state.View, m *wire.Mapping) bool {
-	return m.Stage != nil && slices.ContainsFunc(v.HandoversOf(m.Stage.Group, m.Stage.Parent), func(h *state.Handover) bool { return h.Cluster != "" && h.Cluster != m.Cluster })
-}
-
-// selects reports whether one of the patterns selects a source; see [wire.Mapping.Matches].
-func selects(v *state.View, patterns []string, source wire.SourceID) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool { return v.Selects(pattern, source) })
-}
-
-// declares reports whether a permanent pattern of a group selects a source.
-func declares(v *state.View, g *state.Group, source wire.SourceID) bool {
-	return g.Permanent && slices.ContainsFunc(g.Patterns, func(p state.Pattern) bool { return p.Permanent && v.Selects(p.Sources, source) })
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/records"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -19,19 +21,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-const (
-	// consumerTTL is how long a consumer keeps its frames after its agent died.
-	consumerTTL = 10 * time.Second
-	// shutdownTTL replaces consumerTTL after a clean shutdown, when the agent is likely to
-	// restart.
-	shutdownTTL = time.Minute
-	// renewal is the interval at which a consumer's membership is renewed in Redis.
-	renewal = consumerTTL / 4
-	// pollInterval bounds the wait for frames if a notification was lost.
-	pollInterval = time.Second
-	// clusterTimeout is how long a cluster may take to answer before it counts as down.
-	clusterTimeout = 3 * time.Second
-)
+// shutdownTTL replaces timing.ConsumerTTL after a clean shutdown, when the agent is likely to
+// restart.
+const shutdownTTL = time.Minute
 
 // Config configures a Hub. Node, View, Path and Logger are required.
 type Config struct {
@@ -82,12 +74,12 @@ type Hub struct {
 // New returns a Hub. The caller must close it.
 func New(cfg Config) *Hub {
 	if cfg.Store == nil {
-		cfg.Store = readOnly(cfg.View)
+		cfg.Store = records.ReadOnly(cfg.View)
 	}
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
 	}
-	h := &Hub{cfg: cfg, clusterTimeout: clusterTimeout, recordTimeout: recordTimeout, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }
@@ -113,7 +105,7 @@ func (h *Hub) listen(to *frames.Cluster) *listener {
 		h.listeners[to] = l
 		var ctx context.Context
 		ctx, l.cancel = context.WithCancel(h.ctx)
-		h.work.Go(func() { job.Repeat(ctx, pollInterval, l.run, h.crashed) })
+		h.work.Go(func() { job.Repeat(ctx, timing.PollInterval, l.run, h.crashed) })
 	}
 	l.users++
 	return l

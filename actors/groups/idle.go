@@ -3,6 +3,8 @@ package groups
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/framedb/framedb/actors/internal/job"
 )
 
 // idleAfter is how long a consumer keeps its sources after its loop has ended. A program
@@ -49,6 +51,6 @@ func (c *Consumer) declareIdleLocked(idle bool) {
 		return
 	}
 	for _, m := range c.memberships {
-		signal(m.needsAssign)
+		job.Signal(m.needsAssign)
 	}
 }

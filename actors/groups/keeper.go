@@ -9,6 +9,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/records"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -23,7 +26,7 @@ const maintenanceInterval = 500 * time.Millisecond
 // reconnectTimeout is the grace period after the Keeper starts, its agent has stalled, or the master
 // recovers. No consumer or run expires during this period, because agents may have been unable
 // to renew them.
-const reconnectTimeout = 2 * renewal
+const reconnectTimeout = 2 * timing.Renewal
 
 // Keeper maintains the groups of one cluster and runs on the cluster's owner. It subscribes
 // recorded groups, announces frames that their writers did not announce, and removes expired
@@ -33,7 +36,7 @@ type Keeper struct {
 	// Sources returns the sources with groups that are mapped to the cluster.
 	Sources func() Sources
 	// Store holds the records of named groups; nil for none.
-	Store  Store
+	Store  records.Store
 	Logger *slog.Logger
 	// SumMetrics exports each group's metrics once, instead of once for each source.
 	SumMetrics bool
@@ -48,7 +51,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	metrics := newGroupMetrics(k.Cluster.Name(), k.SumMetrics)
 	store := k.Store
 	if store == nil {
-		store = readOnly(state.New().View)
+		store = records.ReadOnly(state.New().View)
 	}
 	subscriber := &subscriber{cluster: k.Cluster, store: store, reporter: newReporter(k.Cluster.Name(), store, log), log: log}
 	announcer := &announcer{cluster: k.Cluster, sources: k.Sources, subscribe: subscriber.apply, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
@@ -62,11 +65,11 @@ func (k *Keeper) Run(ctx context.Context) {
 	job.Run(ctx, subscriber.run, subscriber.reporter.run, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, reconciler) })
 }
 
-func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, reconciler *sourceReconciler) {
+func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Logger, reconciler *sourceReconciler) {
 	reached := time.Now() // when the master last became reachable, or the agent's stall ended
 	previous, listened := reached, false
 	for failed, inUse := false, true; retry.Sleep(ctx, retry.NextTick(maintenanceInterval)); {
-		if time.Since(previous) > clusterTimeout {
+		if time.Since(previous) > timing.ClusterTimeout {
 			reached = time.Now()
 		}
 		previous = time.Now()
@@ -83,12 +86,12 @@ func (k *Keeper) maintain(ctx context.Context, store Store, log *slog.Logger, re
 			continue
 		}
 		start := time.Now()
-		expire := previous.Sub(reached) >= reconnectTimeout && start.Sub(previous) <= clusterTimeout
+		expire := previous.Sub(reached) >= reconnectTimeout && start.Sub(previous) <= timing.ClusterTimeout
 		if cluster, found := v.Cluster(k.Cluster.Name()); found && expire && !listened { // a restarted agent has forgotten its writers
 			listened = clusterpool.Groups(k.Cluster).ReportSilence(ctx, cluster.Status.Owner) == nil
 		}
 		ended, err := k.maintainOnce(ctx, log, expire)
-		if err != nil || time.Since(start) > clusterTimeout {
+		if err != nil || time.Since(start) > timing.ClusterTimeout {
 			reached = time.Now()
 		}
 		err = errors.Join(err, reconciler.forget(ctx, v, now))
@@ -121,7 +124,7 @@ func (k *Keeper) maintainOnce(ctx context.Context, log *slog.Logger, expire bool
 			break
 		}
 		log.Warn("a consumer expired; its frames are redelivered to its group", "group", m.Group, "consumer", m.ID, "frames", held)
-		if err := balance(ctx, k.Cluster, m.Group); err != nil {
+		if err := assign.Balance(ctx, k.Cluster, m.Group); err != nil {
 			return ended, err
 		}
 	}

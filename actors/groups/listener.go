@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -62,7 +63,7 @@ func (l *listener) unsubscribe(ctx context.Context, m *membership) {
 
 // run receives from the current master until ctx ends.
 func (l *listener) run(ctx context.Context) {
-	pause := retry.NewBackoff(pollInterval/20, pollInterval)
+	pause := retry.NewBackoff(timing.PollInterval/20, timing.PollInterval)
 	for ctx.Err() == nil {
 		received, err := l.receive(ctx)
 		if received {

@@ -12,11 +12,6 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// matches reports whether any of the names or patterns matches the source.
-func matches(patterns []string, source wire.SourceID) bool {
-	return slices.ContainsFunc(patterns, source.Matches)
-}
-
 // target is the copy of a source that a consumer reads, with its subscription. It is never
 // modified, and replaced only if it changes.
 type target struct {
@@ -38,7 +33,7 @@ type matcher struct {
 	spec  *wire.Consume
 
 	targets targets                // nil before the first view
-	except  map[wire.SourceID]bool // see selection
+	except  map[wire.SourceID]bool // see assign.Selection
 	// former lists the clusters that each source has left, as long as the consumer is a member
 	// there. lost holds the sources for which such a cluster was removed, until they report it.
 	former   map[wire.SourceID][]wire.ClusterName
@@ -103,7 +98,7 @@ func (m *matcher) advance(v *state.View) (changed bool) {
 			sources = slices.AppendSeq(sources, v.SourcesMatching(pattern))
 		}
 	}
-	sources = slices.DeleteFunc(append(sources, plan.HandedOver(m.handovers, handovers)...), func(s wire.SourceID) bool { return !matches(m.spec.Sources, s) })
+	sources = slices.DeleteFunc(append(sources, plan.HandedOver(m.handovers, handovers)...), func(s wire.SourceID) bool { return !plan.Matches(m.spec.Sources, s) })
 	m.index, m.clusters, m.record, m.handovers = v.Index(), clusters, record, handovers
 	if !changed && len(sources) == 0 {
 		return false
@@ -227,7 +222,7 @@ func (m *matcher) choose(v *state.View, record *state.Group, source wire.SourceI
 func (m *matcher) formerClusters() (clusters []wire.ClusterName) {
 	for _, h := range m.handovers {
 		onTag := m.spec.NodeTag == "" || m.spec.NodeTag == h.NodeTag || m.record.NodeTag != ""
-		if h.Cluster != "" && onTag && !slices.Contains(clusters, h.Cluster) && matches(m.spec.Sources, h.Source) {
+		if h.Cluster != "" && onTag && !slices.Contains(clusters, h.Cluster) && plan.Matches(m.spec.Sources, h.Source) {
 			clusters = append(clusters, h.Cluster)
 		}
 	}

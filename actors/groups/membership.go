@@ -8,7 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/assign"
 	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -90,7 +93,7 @@ func (c *Consumer) maintain(ctx context.Context, m *membership) {
 	}
 	c.subscribe(m)
 	defer m.listener.unsubscribe(c.hub.ctx, m)
-	tick := time.NewTicker(renewal)
+	tick := time.NewTicker(timing.Renewal)
 	defer tick.Stop()
 	for failed := false; ctx.Err() == nil; {
 		m.routine = false
@@ -117,8 +120,8 @@ func (c *Consumer) maintain(ctx context.Context, m *membership) {
 		if !failed {
 			c.warn("cannot renew the consumer; retrying", err)
 		}
-		if failed = err != nil; failed && retry.Sleep(ctx, minMappingInterval) {
-			signal(m.changed)
+		if failed = err != nil; failed && retry.Sleep(ctx, timing.MinMappingInterval) {
+			job.Signal(m.changed)
 		}
 	}
 }
@@ -126,7 +129,7 @@ func (c *Consumer) maintain(ctx context.Context, m *membership) {
 // subscribe connects a membership to the notifications of its cluster.
 func (c *Consumer) subscribe(m *membership) {
 	ready := func(source wire.SourceID) {
-		signal(c.ready)
+		job.Signal(c.ready)
 		all := c.readSet.Load().targets
 		if source == "" { // notifications may have been lost
 			for source, t := range all {
@@ -148,20 +151,20 @@ func (c *Consumer) subscribe(m *membership) {
 		}
 		ready(source)
 		if source == "" {
-			signal(m.needsAssign)
+			job.Signal(m.needsAssign)
 		} else if !c.groupPlan(m.cluster.Name()).Spread {
 			select {
 			case m.unowned <- source:
 			default:
-				signal(m.needsAssign)
+				job.Signal(m.needsAssign)
 			}
 		}
 	})
 	m.listener.subscribe(c.hub.ctx, c.self.PushChannel(), m, func(message string) { ready(m.credit.receive(message)) })
-	m.listener.subscribe(c.hub.ctx, c.self.MovedChannel(), m, func(string) { signal(c.moves.due) })
+	m.listener.subscribe(c.hub.ctx, c.self.MovedChannel(), m, func(string) { job.Signal(c.moves.due) })
 	m.listener.subscribe(c.hub.ctx, c.self.RunChannel(), m, func(source string) {
 		c.ends.markChanged(m.cluster, wire.SourceID(source))
-		signal(c.ends.due)
+		job.Signal(c.ends.due)
 	})
 }
 
@@ -193,7 +196,7 @@ func (m *membership) failLocked(err error) error {
 	}
 	m.down, m.uncertain = err, true
 	m.credit.revokeLocked()
-	signal(m.changed)
+	job.Signal(m.changed)
 	return err
 }
 
@@ -235,15 +238,15 @@ func (c *Consumer) sync(ctx context.Context, m *membership) error {
 	}
 	// Asking again makes up for a lost message, which a recent request has done already.
 	if !late && !(m.routine && m.down == nil && m.credit.isRecentLocked()) {
-		signal(c.ready)
+		job.Signal(c.ready)
 	}
 	m.down = nil
 	return nil
 }
 
 func (c *Consumer) joining(m *membership, d time.Duration) groupstore.Join {
-	info, _ := json.Marshal(description{ // cannot fail
-		selection: c.readSet.Load().named, Node: c.hub.cfg.Node, NodeTag: c.spec.NodeTag, Client: c.spec.Client,
+	info, _ := json.Marshal(assign.Description{ // cannot fail
+		Selection: c.readSet.Load().named, Node: c.hub.cfg.Node, NodeTag: c.spec.NodeTag, Client: c.spec.Client,
 		PinnedBytes: c.pinnedBytes(), Session: c.self.Session, OpenedUS: c.began.UnixMicro(), Idle: c.idle.declared.Load(),
 	})
 	g := c.groupPlan(m.cluster.Name())
@@ -256,7 +259,7 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	if c.isOpen() {
 		join = groupstore.Store.JoinGroupLate
 	}
-	j, err := join(clusterpool.Groups(m.cluster), ctx, c.joining(m, consumerTTL))
+	j, err := join(clusterpool.Groups(m.cluster), ctx, c.joining(m, timing.ConsumerTTL))
 	if err != nil {
 		return err
 	}
@@ -283,7 +286,7 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	}
 	m.incarnation, m.synced = j.Born, connects
 	if j.Moving {
-		defer signal(c.moves.due)
+		defer job.Signal(c.moves.due)
 	}
 	return c.addSources(ctx, m, wanted)
 }
@@ -328,7 +331,7 @@ func (c *Consumer) addSources(ctx context.Context, m *membership, wanted targets
 			return err
 		}
 	}
-	return balance(ctx, m.cluster, c.self.Group)
+	return assign.Balance(ctx, m.cluster, c.self.Group)
 }
 
 // sendLastUpdates sends what a cluster has yet to learn of the consumer's frames, and revokes its credit.
@@ -362,5 +365,5 @@ func (c *Consumer) depart(ctx context.Context, m *membership) error {
 	if held > 0 {
 		c.log.Info("a consumer left with frames that it had not acknowledged; they go to others", "frames", held)
 	}
-	return balance(ctx, m.cluster, c.self.Group)
+	return assign.Balance(ctx, m.cluster, c.self.Group)
 }

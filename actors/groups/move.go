@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -42,7 +44,7 @@ func (m *moves) markForCheck(source wire.SourceID) {
 		m.toCheck = map[wire.SourceID]bool{}
 	}
 	m.toCheck[source] = true
-	signal(m.due)
+	job.Signal(m.due)
 }
 
 // arrived is called when a source's queue gets a frame.
@@ -50,7 +52,7 @@ func (m *moves) arrived(source wire.SourceID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.held[source] {
-		signal(m.due)
+		job.Signal(m.due)
 	}
 }
 
@@ -147,7 +149,7 @@ func (c *Consumer) order() (retryTimer bool) {
 			tag = t.NodeTag
 		}
 		m, _ := v.Mapping(key.source, tag)
-		steps, waits := sequence(m, first[key], list, m != nil && feedsElsewhere(v, m))
+		steps, waits := sequence(m, first[key], list, m != nil && plan.FeedsElsewhere(v, m))
 		// If a source was held back after the first reading, its former cluster was not asked about it.
 		mayOpen := asked[key.source] && skipFailed
 		for _, s := range steps {
@@ -207,7 +209,7 @@ func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources 
 		mu.Lock()
 		defer mu.Unlock()
 		for _, b := range list {
-			if exists && matches(c.spec.Sources, b.Source) {
+			if exists && plan.Matches(c.spec.Sources, b.Source) {
 				key := sequenceKey{b.Source, cluster.NodeTag}
 				if c.readsOneCopy(v, b.Source) {
 					key.tag = ""
@@ -254,6 +256,6 @@ func (c *Consumer) joinCluster(name wire.ClusterName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v := c.hub.cfg.View(); c.memberships[name] == nil && isOpen(v, name) && c.addMembershipLocked(v, name) == nil {
-		signal(c.memberships[name].changed)
+		job.Signal(c.memberships[name].changed)
 	}
 }

@@ -3,6 +3,7 @@ package groups
 import (
 	"time"
 
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -33,7 +34,7 @@ func (c *Consumer) expireIfOverdue() {
 	for _, m := range c.memberships {
 		m.expired = true
 		m.credit.revokeLocked()
-		signal(m.changed)
+		job.Signal(m.changed)
 	}
 }
 
@@ -44,6 +45,6 @@ func (c *Consumer) rejoinLocked() {
 	}
 	c.overdue = false
 	for _, m := range c.memberships {
-		signal(m.changed)
+		job.Signal(m.changed)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/records"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -25,38 +27,7 @@ const (
 )
 
 // Store is the part of raftstore.Store that the groups use.
-type Store interface {
-	View() *state.View
-	Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error)
-}
-
-// readOnly stands in for a Store that is not configured.
-type readOnly func() *state.View
-
-func (r readOnly) View() *state.View { return r() }
-
-func (readOnly) Propose(context.Context, wire.RequestID, state.Command) (state.Result, error) {
-	return state.Result{}, wire.Errorf(wire.CodeNoLeader, "there is no store for the records of groups")
-}
-
-// propose applies a command and waits until the view shows its result.
-func propose(ctx context.Context, store Store, cmd state.Command) error {
-	res, err := store.Propose(ctx, "", cmd)
-	if err != nil {
-		return err
-	}
-	return awaitIndex(ctx, store, res.Index)
-}
-
-func awaitIndex(ctx context.Context, store Store, index uint64) error {
-	for v := store.View(); v.Index() < index; v = store.View() {
-		v.WatchIndex()
-		if err := v.Changed(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+type Store records.Store
 
 // CheckRecords returns an ErrConflict that names the agents which cannot store the records
 // of groups. If there is a record, all of them could when it was made.
@@ -128,7 +99,7 @@ func (h *Hub) record(ctx context.Context, in *wire.Consume, accepted bool) error
 	if self, ok := h.cfg.View().Node(h.cfg.Node); ok {
 		cmd.Near = slices.DeleteFunc(append(slices.Clone(self.Tags), self.Label), func(t wire.NodeTag) bool { return t == "" })
 	}
-	return propose(ctx, h.cfg.Store, cmd)
+	return records.Propose(ctx, h.cfg.Store, cmd)
 }
 
 // recordFirst records a new consumer of a named group, so that all of them select the same
@@ -149,7 +120,7 @@ func (h *Hub) recordFirst(ctx context.Context, in *wire.Consume) error {
 // keepRecorded makes sure that the record of a named group has the consumer's patterns for
 // as long as it is connected. isNew says that the record lacked some of them at first.
 func (c *Consumer) keepRecorded(isNew bool) {
-	pause := retry.NewBackoff(minMappingInterval, 2*time.Second)
+	pause := retry.NewBackoff(timing.MinMappingInterval, 2*time.Second)
 	for accepted, renew := len(c.all()) > 0, false; c.ctx.Err() == nil; {
 		v := c.hub.cfg.View()
 		g := recordOf(v, &c.spec)
@@ -191,7 +162,7 @@ func (h *Hub) expireRecords(ctx context.Context, before unchanged, now time.Time
 		}
 		cmd := state.RemoveGroup{Name: g.Name, ModifyIndex: g.ModifyIndex}
 		if seen[cmd] = cmp.Or(before[cmd], now); act && now.Sub(seen[cmd]) >= recordTTL {
-			if err := propose(ctx, h.cfg.Store, cmd); err != nil {
+			if err := records.Propose(ctx, h.cfg.Store, cmd); err != nil {
 				h.cfg.Logger.Debug("cannot remove the record of a group; retrying", "group", g.Name, "err", err)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/raftstore/state"
@@ -26,7 +27,7 @@ func (h *Hub) prepareRecording(ctx context.Context, cmd state.Command, index uin
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.clusterTimeout)
 	defer cancel()
-	if awaitIndex(ctx, h.cfg.Store, index) != nil {
+	if records.AwaitIndex(ctx, h.cfg.Store, index) != nil {
 		return
 	}
 	if lacksRecordingGroup(h.cfg.View(), source) {

@@ -7,20 +7,20 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/records"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
-
-// reportBatch bounds the reports of one command, which must fit into a Raft entry.
-const reportBatch = 500
 
 // reporter stores what a Keeper did in Redis, whenever there is a leader. Its queue holds
 // each kind of report once for a subscription. If the queue is lost, the next Keeper finds
 // the same again, or else reports a restart.
 type reporter struct {
 	cluster wire.ClusterName
-	store   Store
+	store   records.Store
 	log     *slog.Logger
 	added   chan struct{}
 
@@ -29,7 +29,7 @@ type reporter struct {
 	queued map[state.GroupReport]bool // guarded by mu; by subject
 }
 
-func newReporter(cluster wire.ClusterName, store Store, log *slog.Logger) *reporter {
+func newReporter(cluster wire.ClusterName, store records.Store, log *slog.Logger) *reporter {
 	return &reporter{cluster: cluster, store: store, log: log, added: make(chan struct{}, 1), queued: map[state.GroupReport]bool{}}
 }
 
@@ -44,12 +44,12 @@ func (r *reporter) add(report state.GroupReport) {
 	defer r.mu.Unlock()
 	if !r.queued[reportKey(report)] {
 		r.queued[reportKey(report)], r.queue = true, append(r.queue, report)
-		signal(r.added)
+		job.Signal(r.added)
 	}
 }
 
 func (r *reporter) run(ctx context.Context) {
-	pause := retry.NewBackoff(minMappingInterval, 2*time.Second)
+	pause := retry.NewBackoff(timing.MinMappingInterval, 2*time.Second)
 	for ctx.Err() == nil {
 		batch := r.next(0)
 		if len(batch) == 0 {
@@ -59,7 +59,7 @@ func (r *reporter) run(ctx context.Context) {
 			}
 			continue
 		}
-		if err := propose(ctx, r.store, state.ReportGroups{Cluster: r.cluster, Reports: batch}); err != nil {
+		if err := records.Propose(ctx, r.store, state.ReportGroups{Cluster: r.cluster, Reports: batch}); err != nil {
 			r.log.Debug("cannot update the records of consumer groups; retrying", "err", err)
 			pause.Sleep(ctx)
 			continue
@@ -77,5 +77,5 @@ func (r *reporter) next(done int) []state.GroupReport {
 		delete(r.queued, reportKey(report))
 	}
 	r.queue = r.queue[done:]
-	return slices.Clone(r.queue[:min(len(r.queue), reportBatch)])
+	return slices.Clone(r.queue[:min(len(r.queue), records.ReportBatch)])
 }

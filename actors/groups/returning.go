@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -63,14 +65,14 @@ func (c *Consumer) reportUnmapped(v *state.View) bool {
 		return true
 	}
 	return c.takePositions(c.ctx, v, clusters, func(former wire.ClusterName, source wire.SourceID) bool {
-		return matches(c.spec.Sources, source) && !slices.ContainsFunc(v.MappingsOf(source), func(m *wire.Mapping) bool { return m.Cluster == former })
+		return plan.Matches(c.spec.Sources, source) && !slices.ContainsFunc(v.MappingsOf(source), func(m *wire.Mapping) bool { return m.Cluster == former })
 	}, func(ctx context.Context, former wire.ClusterName, sources []wire.SourceID) error {
-		for batch := range slices.Chunk(sources, reportBatch) {
+		for batch := range slices.Chunk(sources, records.ReportBatch) {
 			cmd := state.ReportGroups{Cluster: former}
 			for _, source := range batch {
 				cmd.Reports = append(cmd.Reports, state.GroupReport{Kind: state.SourceRetired, Group: c.self.Group, Source: source, Restarted: true})
 			}
-			if err := propose(ctx, c.hub.cfg.Store, cmd); err != nil {
+			if err := records.Propose(ctx, c.hub.cfg.Store, cmd); err != nil {
 				return err
 			}
 		}

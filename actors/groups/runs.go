@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -34,7 +37,7 @@ func (c *Consumer) followRuns() {
 		if c.ends.hasPhase(groupstore.RunDraining) && !failed {
 			poll = time.After(drainInterval)
 		} else if poll == nil && (failed || c.ends.hasPhase(groupstore.RunRunning)) {
-			poll = time.After(pollInterval)
+			poll = time.After(timing.PollInterval)
 		}
 	}
 }
@@ -51,10 +54,10 @@ func (c *Consumer) pollRuns(to *frames.Cluster, origins map[wire.SourceID]bool) 
 	v, reading := c.hub.cfg.View(), c.readSet.Load().targets
 	reads := func(source wire.SourceID) bool {
 		t, isHere := reading[source], func(m *wire.Mapping) bool { return m.Cluster == to.Name() }
-		return selects(v, c.spec.Sources, source) && (t == nil || isHere(t.Mapping) || !slices.ContainsFunc(v.MappingsOf(source), isHere))
+		return plan.Selects(v, c.spec.Sources, source) && (t == nil || isHere(t.Mapping) || !slices.ContainsFunc(v.MappingsOf(source), isHere))
 	}
 	if c.ends.update(to, origins, runs, reads) {
-		signal(c.ready)
+		job.Signal(c.ready)
 	}
 	return nil
 }
@@ -87,7 +90,7 @@ func (c *Consumer) addEnds(all *Frames) {
 		for _, m := range c.all() {
 			c.pollRuns(m.cluster, map[wire.SourceID]bool{"": true}) // a cluster that is down has delivered nothing lately
 		}
-		signal(c.ends.due)
+		job.Signal(c.ends.due)
 		ended, _ = c.ends.allEnded(c.spec.Sources, c.readSet.Load().targets)
 	}
 	if all.AllEnded = ended; ended {
@@ -104,7 +107,7 @@ func (c *Consumer) passEnds(ctx context.Context, m *membership) error {
 		}
 		if err := clusterpool.Groups(m.cluster).PassEnd(ctx, c.self, end); err != nil {
 			c.ends.markChanged(m.cluster, "") // the answer shows what Redis lacks
-			signal(c.ends.due)
+			job.Signal(c.ends.due)
 			return err
 		}
 	}

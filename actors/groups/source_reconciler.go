@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -68,7 +71,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 	sr.metrics.set(groups, states, ends)
 	strays := map[wire.SourceID]time.Time{}
 	isGone := func(source wire.SourceID) bool {
-		if sources.has(source) || isFed(v, source, sr.cluster.Name()) {
+		if sources.has(source) || plan.IsFed(v, source, sr.cluster.Name()) {
 			return false
 		}
 		if strays[source] = sr.strays[source]; strays[source].IsZero() {
@@ -103,7 +106,7 @@ func (sr *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire
 		groups[end.Group] = g
 		record, recorded := v.Group(end.Group)
 		if recorded && record.Permanent && (!g.Permanent || g.KeepLast != record.KeepLast || g.Spread != record.Spread) {
-			if err := impose(ctx, v, record, sr.cluster); err != nil {
+			if err := records.Impose(ctx, v, record, sr.cluster); err != nil {
 				return nil, err
 			}
 		}
@@ -194,15 +197,15 @@ func (sr *sourceReconciler) displaced(v *state.View, name wire.GroupName, g grou
 			return false
 		}
 		// A consumer may ask for this copy, and have no leader to record that.
-		return record.NodeTag != "" || !slices.ContainsFunc(descriptions(g), func(d description) bool {
-			return d.NodeTag == mappings[at].NodeTag && matches(d.Sources, source)
+		return record.NodeTag != "" || !slices.ContainsFunc(descriptions(g), func(d assign.Description) bool {
+			return d.NodeTag == mappings[at].NodeTag && plan.Matches(d.Sources, source)
 		})
 	}
 }
 
-func descriptions(g groupstore.GroupState) (all []description) {
+func descriptions(g groupstore.GroupState) (all []assign.Description) {
 	for _, info := range g.Consumers {
-		var d description
+		var d assign.Description
 		json.Unmarshal(info, &d) // a consumer without a description asks for nothing
 		all = append(all, d)
 	}
@@ -220,7 +223,7 @@ func (sr *sourceReconciler) expireUnused(ctx context.Context, v *state.View, gro
 		record, recorded := v.Group(name)
 		var unasked []wire.SourceID
 		for _, s := range g.Sources {
-			if !selects(v, patterns, s.Source) && !(recorded && declares(v, record, s.Source)) {
+			if !plan.Selects(v, patterns, s.Source) && !(recorded && plan.Declares(v, record, s.Source)) {
 				unasked = append(unasked, s.Source)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -246,7 +247,7 @@ func TestDeadClusterDoesNotBlockOthers(t *testing.T) {
 	fx := newFixture(t, "cam-1")
 	remote := fx.addCluster("c2", "t1", 1)
 	remote.mapSource("cam-2", withGroups)
-	fx.clusterTimeout = clusterTimeout
+	fx.clusterTimeout = timing.ClusterTimeout
 	var c *Consumer
 	polltest.Until(t, "a consumer", func() (err error) {
 		c, _, err = fx.Open(t.Context(), wire.Consume{Consumer: "ABCDEFGHIJKLMNOP", Sources: []string{"cam-*"}, Group: "g", KeepLast: 100})

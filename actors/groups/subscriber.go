@@ -5,9 +5,10 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
+	"github.com/framedb/framedb/actors/groups/internal/records"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -16,14 +17,11 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// replanAfter is the least interval between two plans of one cluster.
-const replanAfter = 10 * time.Millisecond
-
 // subscriber keeps the subscriptions of recorded groups on one cluster in line with the
 // store. It sends Redis only what has changed, and everything after Redis has lost data.
 type subscriber struct {
 	cluster  *frames.Cluster
-	store    Store
+	store    records.Store
 	reporter *reporter
 	log      *slog.Logger
 
@@ -46,7 +44,7 @@ func (s *subscriber) run(ctx context.Context) {
 		}
 		waiting, cancel := context.WithTimeout(ctx, retry.NextTick(maintenanceInterval)) // Redis may also lose its data
 		if v.Changed(waiting) == nil {
-			retry.Sleep(ctx, replanAfter)
+			retry.Sleep(ctx, timing.ReplanAfter)
 		}
 		cancel()
 	}
@@ -137,7 +135,7 @@ func (s *subscriber) compare(ctx context.Context, e expectation, groups map[wire
 		for source, since := range missing {
 			switch {
 			case !e.tracker.Plans(g.Name, source, since):
-			case declares(s.store.View(), g, source):
+			case plan.Declares(s.store.View(), g, source):
 				s.tracker = nil
 			default:
 				s.reporter.add(state.GroupReport{Kind: state.SourceAbandoned, Group: g.Name, Source: source})

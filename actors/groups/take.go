@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
+	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -123,7 +125,7 @@ func (c *Consumer) take(ctx context.Context, w Want, interrupt *interruption) (*
 func (c *Consumer) await(ctx context.Context, until <-chan time.Time, interrupt *interruption) bool {
 	var retryTimer <-chan time.Time
 	if c.retryIn > 0 || !c.isPushedTo() { // otherwise the membership's renewal makes up for lost messages
-		retryTimer = time.After(min(cmp.Or(c.retryIn, pollInterval), pollInterval))
+		retryTimer = time.After(min(cmp.Or(c.retryIn, timing.PollInterval), timing.PollInterval))
 	}
 	select {
 	case <-c.ready:
@@ -256,7 +258,7 @@ func (c *Consumer) takeFromMembershipLocked(ctx context.Context, m *membership, 
 	if m.checkMasterLocked(); m.uncertain && m.credit.out != 0 {
 		// Reconciling would return a frame whose message is on its way. That follows next time.
 		demand.Frames, push = 0, false
-		signal(c.ready)
+		job.Signal(c.ready)
 	} else if m.uncertain || len(m.returns) > 0 {
 		if err := c.reconcileLocked(ctx, m); err != nil {
 			return nil, m.failLocked(err)
@@ -273,7 +275,7 @@ func (c *Consumer) takeFromMembershipLocked(ctx context.Context, m *membership, 
 	}
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
-		signal(m.changed) // makes sync rejoin the group
+		job.Signal(m.changed) // makes sync rejoin the group
 		err = nil
 	case err != nil && !errors.Is(err, wire.ErrTooLarge):
 		return nil, m.failLocked(err)
@@ -286,7 +288,7 @@ func (c *Consumer) takeFromMembershipLocked(ctx context.Context, m *membership, 
 		c.retryIn = min(cmp.Or(c.retryIn, taken.RetryIn), taken.RetryIn)
 	}
 	if taken.Unreadable > 0 {
-		signal(c.ready) // others may wait behind them
+		job.Signal(c.ready) // others may wait behind them
 	}
 	return c.holdLocked(m, taken.List), err
 }
@@ -299,7 +301,7 @@ func (c *Consumer) holdLocked(m *membership, list []groupstore.Delivery) []deliv
 	for _, d := range list {
 		if !c.names(d.Frame.Source()) {
 			m.returns[d.Mark] = unused
-			signal(m.needsAssign)
+			job.Signal(m.needsAssign)
 			continue
 		}
 		held := delivery{Delivery: d, membership: m}
@@ -311,7 +313,7 @@ func (c *Consumer) holdLocked(m *membership, list []groupstore.Delivery) []deliv
 // names reports whether the consumer may get the frames of a source.
 func (c *Consumer) names(source wire.SourceID) bool {
 	r := c.readSet.Load()
-	return r.targets[source] != nil || r.named.has(source)
+	return r.targets[source] != nil || r.named.Has(source)
 }
 
 // read fetches the data of deliveries and appends the frames to all.List. The group skips

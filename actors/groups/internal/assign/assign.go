@@ -1,4 +1,6 @@
-package groups
+// Package assign shares the sources of a group among its consumers. The Hub does that when a consumer
+// comes or goes, and the Keeper when one expires.
+package assign
 
 import (
 	"cmp"
@@ -7,15 +9,16 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
-// description holds the details of a consumer that are stored in Redis.
-type description struct {
-	selection
+// Description holds the details of a consumer that are stored in Redis.
+type Description struct {
+	Selection
 	Node        wire.NodeName `json:"node"`               // of its agent
 	NodeTag     wire.NodeTag  `json:"node_tag,omitempty"` // that it asked for
 	Client      string        `json:"client,omitempty"`
@@ -25,23 +28,24 @@ type description struct {
 	Idle        bool          `json:"idle,omitempty"`
 }
 
-// selection is the sources that a consumer names.
-type selection struct {
+// Selection is the sources that a consumer names.
+type Selection struct {
 	Sources []string `json:"sources"`
 	// Except has the sources of stages that its group reads, and that its patterns match but do not
 	// select; see [wire.Mapping.Matches].
 	Except map[wire.SourceID]bool `json:"except,omitempty"`
 }
 
-func (s selection) has(source wire.SourceID) bool {
-	return !s.Except[source] && matches(s.Sources, source)
+// Has reports whether the consumer names a source.
+func (s Selection) Has(source wire.SourceID) bool {
+	return !s.Except[source] && plan.Matches(s.Sources, source)
 }
 
 // maxBalances bounds the retries of an assignment when the group changes concurrently.
 const maxBalances = 10
 
-// balance shares the sources of a group among its consumers.
-func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
+// Balance shares the sources of a group among its consumers.
+func Balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	for range maxBalances {
 		s, err := clusterpool.Groups(to).GroupOwners(ctx, g)
 		if err != nil || s.Spread || len(s.Consumers) == 0 {
@@ -61,14 +65,14 @@ func balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 // assign returns the new owner of each source whose owner changes. An idle consumer gets
 // only the sources that no other one subscribes to.
 func assign(s groupstore.GroupState) map[wire.SourceID]string {
-	active, idle := map[string]selection{}, map[string]selection{}
+	active, idle := map[string]Selection{}, map[string]Selection{}
 	for id, info := range s.Consumers {
-		var t description
+		var t Description
 		json.Unmarshal(info, &t) // a consumer without a description gets no source
 		if t.Idle {
-			idle[id] = t.selection
+			idle[id] = t.Selection
 		} else {
-			active[id] = t.selection
+			active[id] = t.Selection
 		}
 	}
 	owners := map[wire.SourceID]string{}
@@ -86,7 +90,7 @@ func assign(s groupstore.GroupState) map[wire.SourceID]string {
 // subscribes to. A consumer keeps its sources up to its share, the number of sources per
 // consumer rounded up. Each remaining source goes to the subscribed consumer that has the
 // fewest sources.
-func assignOwners(sources []groupstore.GroupSource, subscribed map[string]selection, owners map[wire.SourceID]string) (unwanted []groupstore.GroupSource) {
+func assignOwners(sources []groupstore.GroupSource, subscribed map[string]Selection, owners map[wire.SourceID]string) (unwanted []groupstore.GroupSource) {
 	if len(subscribed) == 0 {
 		return sources
 	}
@@ -94,7 +98,7 @@ func assignOwners(sources []groupstore.GroupSource, subscribed map[string]select
 	share, owned := (len(sources)+len(ids)-1)/len(ids), map[string]int{}
 	var rest []groupstore.GroupSource
 	for _, source := range sources {
-		if owner := cmp.Or(source.Next, source.Owner); subscribed[owner].has(source.Source) && owned[owner] < share {
+		if owner := cmp.Or(source.Next, source.Owner); subscribed[owner].Has(source.Source) && owned[owner] < share {
 			owned[owner]++
 			owners[source.Source] = owner
 		} else {
@@ -104,7 +108,7 @@ func assignOwners(sources []groupstore.GroupSource, subscribed map[string]select
 	for _, source := range rest {
 		best := ""
 		for _, id := range ids {
-			if subscribed[id].has(source.Source) && (best == "" || owned[id] < owned[best]) {
+			if subscribed[id].Has(source.Source) && (best == "" || owned[id] < owned[best]) {
 				best = id
 			}
 		}
