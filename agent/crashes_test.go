@@ -200,7 +200,7 @@ func TestPanicsAreContained(t *testing.T) {
 		{crashlog.Sweeper, "sweep.(*Sweeper)", func() {}, "the sweeper actor of cluster c"}, // of either cluster
 		{crashlog.Watch, "instance.(*watch)", disconnect, "the watch actor of cluster c1 crashed on node"},
 		{crashlog.Counter, "refcount.(*Service)", disconnect, "the counter actor of cluster c1 crashed on node"},
-		{crashlog.Keeper, "groups.(*announcer)", disconnect, "the keeper actor of cluster c1 crashed on node"},
+		{crashlog.Keeper, "keeper.(*announcer)", disconnect, "the keeper actor of cluster c1 crashed on node"},
 		{crashlog.Ingest, "ingest.(*Memory).Store", refuseWrite, "the ingest actor of cluster c1 crashed on node"},
 		{crashlog.SharedMemory, "framecache.(*Server).serve", view, "a shared-memory connection crashed on node"},
 		{crashlog.Consumer, "groups.(*Consumer)", refuseRenewal, "a consumer's connection crashed on node"},

@@ -3,19 +3,15 @@ package groups
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"testing"
 	"time"
-
-	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/redismaster"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
 // newLane returns frames as ingestion passes them to StoreOnce.
@@ -134,76 +130,19 @@ func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
 	fx.want(c, 1, 3)
 }
 
-// However the keys of frames interleave, a frame is ready at some time after both its count
-// and data are set. A frame that is written atomically is ready once.
-func TestAssemblerFindsEveryFrame(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := newAssembler(func() Sources { return Sources{"a": {}, "b": {}} })
-		h.sizes["a"], h.sizes["b"] = []string{"8x8"}, []string{"8x8"}
-		atomic := rapid.Bool().Draw(t, "atomic")
-		var all []wire.FrameKey
-		var keys []string
-		for n := range 6 {
-			f := frame([]wire.SourceID{"a", "b"}[n%2], n)
-			all, keys = append(all, f), append(keys, rapid.Permutation([]string{f.Count(), f.Data("8x8"), f.Data("4x4")}).Draw(t, "keys")...)
-		}
-		if !atomic {
-			keys = rapid.Permutation(keys).Draw(t, "order")
-		}
-		var ready, complete []wire.FrameKey
-		for i, key := range keys {
-			now := h.add(nil, key, time.Time{})
-			if i == len(keys)-1 || !atomic && rapid.Bool().Draw(t, "pause") {
-				now = append(now, h.overdue(time.Time{})...)
-			}
-			for _, f := range now {
-				set := func(key string) bool { return slices.Contains(keys[:i+1], key) }
-				if ready = append(ready, f); set(f.Count()) && (set(f.Data("8x8")) || set(f.Data("4x4"))) {
-					complete = append(complete, f)
-				}
-			}
-		}
-		if atomic && !slices.Equal(ready, all) || slices.ContainsFunc(all, func(f wire.FrameKey) bool { return !slices.Contains(complete, f) }) {
-			t.Fatalf("keys %q make %v ready, and of these %v were complete", keys, ready, complete)
-		}
-	})
-}
-
-func TestAssemblerKeepsFramesWhoseAnnouncementFailed(t *testing.T) {
-	h := newAssembler(func() Sources { return Sources{"a": {}} })
-	h.sizes["a"] = []string{"8x8"}
-	one, two, token := frame("a", 1), frame("a", 2), framewrite.FrameTokenPrefix+"x"
-	got := h.addAll([]string{
-		framewrite.AnnouncingKey, one.Count(), one.Data("8x8"), markKey, token,
-		framewrite.AnnouncingKey, two.Count(), two.Data("8x8"), token,
-	})
-	if len(got) != 1 || got[0].Frame != two {
-		t.Errorf("got %v, want only %v", got, two)
-	}
-}
-
-func TestAnnouncerKeepsSubscriptionWhenSocketIsFound(t *testing.T) {
-	t.Parallel()
-	servers := redistest.StartCluster(t, 1)
-	members := servers.Members("c1")
-	members[0].Socket = ""
-	a := &announcer{cluster: frames.New(frames.Config{Password: redistest.Password}, "c1", members)}
-	defer a.cluster.Close()
-	rdb, err := a.cluster.Redis(t.Context())
-	if err != nil {
+// Frames that were written while notifications were disabled are still found.
+func TestAssemblerFindsFramesAfterDisabledNotifications(t *testing.T) {
+	fx := newFixture(t, "cam-1")
+	fx.runKeeper()
+	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 10})
+	defer c.Close(false)
+	fx.write("cam-1", 1, 1)
+	fx.take(c, 1)
+	if err := fx.rdb.ConfigSet(t.Context(), "notify-keyspace-events", "").Err(); err != nil {
 		t.Fatal(err)
 	}
-	a.cluster.SetMembers(servers.Members("c1"))
-	polltest.Until(t, "the socket is used", polltest.Holds(func() bool {
-		_, socket, _ := a.cluster.Master(t.Context())
-		return socket != ""
-	}))
-	if !a.isMaster(t.Context(), rdb) {
-		t.Error("the move to the socket counts as a failover")
-	}
-	servers.Servers[0].Kill()
-	servers.Servers[0].Restart()
-	if a.isMaster(t.Context(), rdb) {
-		t.Error("a restart goes unnoticed")
+	fx.write("cam-1", 1, 2)
+	if numbers, _ := fx.take(c, 1); numbers[0] != 2 {
+		t.Errorf("got frame %d", numbers[0])
 	}
 }

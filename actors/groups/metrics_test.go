@@ -2,12 +2,12 @@ package groups
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -19,16 +19,15 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 	fx := newFixture(t, "cam-1")
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
-	log, name := slog.New(slog.DiscardHandler), fx.cluster.Name()
+	name := fx.cluster.Name()
 	wantSeries := func(want int) {
 		t.Helper()
 		for _, summed := range []bool{false, true} {
-			sr := sourceReconciler{cluster: fx.cluster, log: log, metrics: newGroupMetrics(name, summed),
-				subscriber: &subscriber{cluster: fx.cluster, store: fx.state, reporter: newReporter(name, fx.state, log), log: log}}
+			owner := keeper.NewStepper(fx.cluster, fx.state, summed)
 			v := fx.state.View()
-			fx.must(sr.reconcile(t.Context(), v, new(SourceTracker).Read(v, name)))
+			fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, name))))
 			registry, got := prometheus.NewPedanticRegistry(), 0
-			registry.MustRegister(sr.metrics)
+			registry.MustRegister(owner.Metrics())
 			families, err := registry.Gather()
 			fx.must(err)
 			for _, family := range families {

@@ -3,12 +3,12 @@ package groups
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -29,18 +29,14 @@ func (fx *fixture) newReconciler() (reconcile func()) {
 
 // newLateReconciler is like newReconciler, for a round that has read its view earlier.
 func (fx *fixture) newLateReconciler() (reconcile func(*state.View)) {
-	log, name := slog.New(slog.DiscardHandler), fx.cluster.Name()
-	reporter := newReporter(name, fx.state, log)
-	c := sourceReconciler{cluster: fx.cluster, log: log, metrics: newGroupMetrics(name, false), subscriber: &subscriber{cluster: fx.cluster, store: fx.state, reporter: reporter, log: log}}
+	name := fx.cluster.Name()
+	owner := keeper.NewStepper(fx.cluster, fx.state, false)
 	return func(v *state.View) {
 		fx.t.Helper()
-		long := time.Now().Add(-strayTTL)
-		c.strays = map[wire.SourceID]time.Time{"cam-1": long, "cam-2": long, "d.cam-1": long}
+		owner.ExpireStrays("cam-1", "cam-2", "d.cam-1")
 		tracker := SourceTracker{index: v.Index()} // it has seen all moves long ago
-		fx.must(c.reconcile(fx.t.Context(), v, tracker.Read(v, name)))
-		reports := reporter.next(0)
-		fx.do(state.ReportGroups{Cluster: name, Reports: reports})
-		reporter.next(len(reports))
+		fx.must(owner.Reconcile(fx.t.Context(), v, keeperSources(tracker.Read(v, name))))
+		fx.do(state.ReportGroups{Cluster: name, Reports: owner.TakeReports()})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/raftstore/state"
@@ -82,7 +83,7 @@ func (t *SourceTracker) Read(view *state.View, cluster wire.ClusterName) Sources
 			s.moved = now
 		}
 		if now.Sub(s.moved) < staleMappingWindow {
-			sources[id], t.expires = s, now.Add(observeInterval)
+			sources[id], t.expires = s, now.Add(keeper.ObserveInterval)
 		}
 	}
 	t.sources, t.plain, t.index = sources, plain, index

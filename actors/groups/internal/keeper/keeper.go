@@ -1,4 +1,5 @@
-package groups
+// Package keeper maintains the consumer groups of a cluster on the agent that owns it. See DESIGN.md.
+package keeper
 
 import (
 	"context"
@@ -76,7 +77,7 @@ func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Lo
 		v := store.View()
 		now := k.Sources()
 		var err error
-		if len(now) > 0 || isRecorded(v, k.Cluster.Name()) {
+		if now.Len() > 0 || isRecorded(v, k.Cluster.Name()) {
 			inUse = true
 		} else if inUse { // groups outlast the last source
 			inUse, err = clusterpool.Groups(k.Cluster).UsesGroups(ctx)
@@ -95,7 +96,7 @@ func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Lo
 			reached = time.Now()
 		}
 		err = errors.Join(err, reconciler.forget(ctx, v, now))
-		if ended || time.Since(reconciler.lastRun) >= observeInterval {
+		if ended || time.Since(reconciler.lastRun) >= ObserveInterval {
 			err = errors.Join(err, reconciler.reconcile(ctx, v, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {

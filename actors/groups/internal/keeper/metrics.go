@@ -1,4 +1,4 @@
-package groups
+package keeper
 
 import (
 	"slices"
@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
-// observeInterval is the refresh interval of the groups' metrics.
-const observeInterval = 5 * time.Second
+// ObserveInterval is the refresh interval of the groups' metrics.
+const ObserveInterval = 5 * time.Second
 
 // groupMetrics exports the Keeper's latest view of one cluster's named groups. Private
 // groups are omitted, because each has a new name.

@@ -1,4 +1,4 @@
-package groups
+package keeper
 
 import (
 	"context"
@@ -39,8 +39,13 @@ const strayTTL = 8 * time.Second
 
 // forget releases the histories of the sources that have left since the last call. sources must be of v or of a later view.
 func (sr *sourceReconciler) forget(ctx context.Context, v *state.View, sources Sources) error {
-	for source := range sr.sources {
-		if !sources.has(source) {
+	if sr.sources == nil { // the first call
+		sr.sources = sources
+		return nil
+	}
+
+	for source := range sr.sources.All() {
+		if !sources.Has(source) {
 			if err := clusterpool.Groups(sr.cluster).ForgetSourceAsOf(ctx, source, v.Index()); err != nil {
 				return err
 			}
@@ -71,7 +76,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 	sr.metrics.set(groups, states, ends)
 	strays := map[wire.SourceID]time.Time{}
 	isGone := func(source wire.SourceID) bool {
-		if sources.has(source) || plan.IsFed(v, source, sr.cluster.Name()) {
+		if sources.Has(source) || plan.IsFed(v, source, sr.cluster.Name()) {
 			return false
 		}
 		if strays[source] = sr.strays[source]; strays[source].IsZero() {
@@ -129,9 +134,9 @@ func (sr *sourceReconciler) setHistories(ctx context.Context, v *state.View, sou
 			}
 		}
 	}
-	for id, s := range sources {
-		if s.history != counts[id] {
-			if err := clusterpool.Groups(sr.cluster).SetHistory(ctx, id, s.history); err != nil {
+	for id := range sources.All() {
+		if sources.History(id) != counts[id] {
+			if err := clusterpool.Groups(sr.cluster).SetHistory(ctx, id, sources.History(id)); err != nil {
 				return err
 			}
 		}

@@ -1,4 +1,4 @@
-package groups
+package keeper
 
 import (
 	"context"
@@ -48,7 +48,7 @@ type announcer struct {
 	sources   func() Sources
 	subscribe func(context.Context) error // creates the subscriptions that frames must find
 	log       *slog.Logger
-	known     Sources // the sources scanned since the connection was opened
+	known     Sources // the sources scanned since the connection was opened; nil before the first scan
 	assembled *assembler
 	count     func(frames int) // receives the number of announced frames
 	broke     time.Time        // since when announcements are interrupted; zero if they are not
@@ -57,7 +57,7 @@ type announcer struct {
 func (a *announcer) run(ctx context.Context) {
 	pause := retry.NewBackoff(timing.PollInterval/20, timing.PollInterval)
 	for ctx.Err() == nil {
-		if len(a.sources()) == 0 {
+		if a.sources().Len() == 0 {
 			a.broke = time.Time{}
 			retry.Sleep(ctx, retry.NextTick(sourcesInterval))
 			continue
@@ -123,7 +123,7 @@ func (a *announcer) follow(ctx context.Context) error {
 			}
 		case <-check:
 			check = time.After(retry.NextTick(timing.PollInterval))
-			if len(a.sources()) == 0 || !a.isMaster(ctx, rdb) {
+			if a.sources().Len() == 0 || !a.isMaster(ctx, rdb) {
 				return nil
 			}
 			if err := a.verify(ctx, rdb, pubsub, messages); err != nil {
@@ -202,9 +202,9 @@ func (a *announcer) announce(ctx context.Context, all []groupstore.Announcement)
 		return nil
 	}
 	sources := a.sources()
-	all = slices.DeleteFunc(all, func(f groupstore.Announcement) bool { return !sources.has(f.Frame.Source()) })
+	all = slices.DeleteFunc(all, func(f groupstore.Announcement) bool { return !sources.Has(f.Frame.Source()) })
 	for batch := range slices.Chunk(all, announceBatch) {
-		n, err := clusterpool.Groups(a.cluster).Adopt(ctx, batch, sources.minRefCount)
+		n, err := clusterpool.Groups(a.cluster).Adopt(ctx, batch, sources.MinRefCount)
 		a.count(n)
 		if err != nil {
 			return err
@@ -219,8 +219,8 @@ func (a *announcer) announce(ctx context.Context, all []groupstore.Announcement)
 func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages <-chan any) error {
 	before, found := a.known, false
 	a.known = a.sources()
-	isNew := func(source wire.SourceID) bool { return a.known.has(source) && !before.has(source) }
-	for source := range a.known {
+	isNew := func(source wire.SourceID) bool { return a.known.Has(source) && (before == nil || !before.Has(source)) }
+	for source := range a.known.All() {
 		found = found || isNew(source)
 	}
 	if !found {

@@ -1,4 +1,4 @@
-package groups
+package keeper
 
 import (
 	"slices"
@@ -73,7 +73,7 @@ func (a *assembler) addKey(ready []wire.FrameKey, key string, now time.Time) []w
 		ready = a.tryCounted(ready)
 	}
 	source := frame.Source()
-	if !isData && !isCount || !a.sources().has(source) {
+	if !isData && !isCount || !a.sources().Has(source) {
 		return ready
 	}
 	if a.newSources[source] == nil && a.sizes[source] == nil {
@@ -135,7 +135,7 @@ func (a *assembler) announced(ready []wire.FrameKey, frame wire.FrameKey) []wire
 		a.expected = wire.FrameKey{}
 	}
 	ready = a.releaseExpected(ready)
-	if a.sources().has(frame.Source()) {
+	if a.sources().Has(frame.Source()) {
 		a.announcing[frame.Source()] = true
 	}
 	a.forgetDataless(frame)

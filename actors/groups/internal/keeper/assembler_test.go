@@ -1,18 +1,22 @@
-package groups
+package keeper
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/framewrite"
 )
 
 // A new source is delayed only briefly and does not delay others, however many keys are
 // set meanwhile.
 func TestNewSourceDelaysNoOtherSource(t *testing.T) {
-	h := newAssembler(func() Sources { return Sources{"old": {}, "new": {}} })
+	h := newAssembler(func() Sources { return testSources{"old": {}, "new": {}} })
 	now := time.UnixMilli(1_700_000_000_000)
 	set := func(source wire.SourceID, n int) (ready int) {
 		f := frame(source, n)
@@ -41,26 +45,9 @@ func TestNewSourceDelaysNoOtherSource(t *testing.T) {
 	}
 }
 
-// Frames that were written while notifications were disabled are still found.
-func TestAssemblerFindsFramesAfterDisabledNotifications(t *testing.T) {
-	fx := newFixture(t, "cam-1")
-	fx.runKeeper()
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 10})
-	defer c.Close(false)
-	fx.write("cam-1", 1, 1)
-	fx.take(c, 1)
-	if err := fx.rdb.ConfigSet(t.Context(), "notify-keyspace-events", "").Err(); err != nil {
-		t.Fatal(err)
-	}
-	fx.write("cam-1", 1, 2)
-	if numbers, _ := fx.take(c, 1); numbers[0] != 2 {
-		t.Errorf("got frame %d", numbers[0])
-	}
-}
-
 // Each frame has a new size, and its count is named first.
 func TestAssemblerHandlesChangingSizes(t *testing.T) {
-	h := newAssembler(func() Sources { return Sources{"crops": {}} })
+	h := newAssembler(func() Sources { return testSources{"crops": {}} })
 	h.sizes["crops"] = []string{"0x0"}
 	for n := range 1000 {
 		f, size := frame("crops", n), fmt.Sprint(n+1, "x9")
@@ -73,7 +60,7 @@ func TestAssemblerHandlesChangingSizes(t *testing.T) {
 }
 
 func TestAssemblerSkipsFramesThatWritersAnnounce(t *testing.T) {
-	h := newAssembler(func() Sources { return Sources{"cam": {}} })
+	h := newAssembler(func() Sources { return testSources{"cam": {}} })
 	h.sizes["cam"] = []string{"8x8"}
 	set := func(n int) []wire.FrameKey {
 		return h.add(h.add(nil, frame("cam", n).Count(), time.Time{}), frame("cam", n).Data("8x8"), time.Time{})
@@ -94,7 +81,7 @@ func TestAssemblerSkipsFramesThatWritersAnnounce(t *testing.T) {
 
 // A local source has a descriptor instead of data keys, so its sizes are never known.
 func TestAssemblerForgetsAnnouncedFramesWithoutData(t *testing.T) {
-	a := newAssembler(func() Sources { return Sources{"cam": {}} })
+	a := newAssembler(func() Sources { return testSources{"cam": {}} })
 	for n := range 3 {
 		var ready []wire.FrameKey
 		f := frame("cam", n)
@@ -104,5 +91,53 @@ func TestAssemblerForgetsAnnouncedFramesWithoutData(t *testing.T) {
 		if ready = a.announced(ready, f); len(ready) > 0 || a.isHolding() || len(a.dataless[0]) > 0 {
 			t.Fatalf("frame %d: %d ready, holding %v, %d wait for data; want nothing", n, len(ready), a.isHolding(), len(a.dataless[0]))
 		}
+	}
+}
+
+// However the keys of frames interleave, a frame is ready at some time after both its count
+// and data are set. A frame that is written atomically is ready once.
+func TestAssemblerFindsEveryFrame(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newAssembler(func() Sources { return testSources{"a": {}, "b": {}} })
+		h.sizes["a"], h.sizes["b"] = []string{"8x8"}, []string{"8x8"}
+		atomic := rapid.Bool().Draw(t, "atomic")
+		var all []wire.FrameKey
+		var keys []string
+		for n := range 6 {
+			f := frame([]wire.SourceID{"a", "b"}[n%2], n)
+			all, keys = append(all, f), append(keys, rapid.Permutation([]string{f.Count(), f.Data("8x8"), f.Data("4x4")}).Draw(t, "keys")...)
+		}
+		if !atomic {
+			keys = rapid.Permutation(keys).Draw(t, "order")
+		}
+		var ready, complete []wire.FrameKey
+		for i, key := range keys {
+			now := h.add(nil, key, time.Time{})
+			if i == len(keys)-1 || !atomic && rapid.Bool().Draw(t, "pause") {
+				now = append(now, h.overdue(time.Time{})...)
+			}
+			for _, f := range now {
+				set := func(key string) bool { return slices.Contains(keys[:i+1], key) }
+				if ready = append(ready, f); set(f.Count()) && (set(f.Data("8x8")) || set(f.Data("4x4"))) {
+					complete = append(complete, f)
+				}
+			}
+		}
+		if atomic && !slices.Equal(ready, all) || slices.ContainsFunc(all, func(f wire.FrameKey) bool { return !slices.Contains(complete, f) }) {
+			t.Fatalf("keys %q make %v ready, and of these %v were complete", keys, ready, complete)
+		}
+	})
+}
+
+func TestAssemblerKeepsFramesWhoseAnnouncementFailed(t *testing.T) {
+	h := newAssembler(func() Sources { return testSources{"a": {}} })
+	h.sizes["a"] = []string{"8x8"}
+	one, two, token := frame("a", 1), frame("a", 2), framewrite.FrameTokenPrefix+"x"
+	got := h.addAll([]string{
+		framewrite.AnnouncingKey, one.Count(), one.Data("8x8"), markKey, token,
+		framewrite.AnnouncingKey, two.Count(), two.Data("8x8"), token,
+	})
+	if len(got) != 1 || got[0].Frame != two {
+		t.Errorf("got %v, want only %v", got, two)
 	}
 }
