@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/assign"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -41,7 +42,7 @@ type Consumer struct {
 	workers *job.Group
 	opened  chan struct{} // closed when Open has succeeded
 	ready   chan struct{} // signals that frames may be waiting
-	moves   moves
+	moves   *moves
 	ends    *runEnds
 	// readSet is replaced with mu held. Callbacks read it without the lock.
 	readSet atomic.Pointer[readSet]
@@ -139,7 +140,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	}
 	close(c.opened)
 	c.workers.Go(func() { c.followMappings(view, m) })
-	c.workers.Go(c.followMoves)
+	c.workers.Go(func() { c.moves.run(c.ctx) })
 	c.workers.Go(c.followRuns)
 	if !c.self.Group.Anonymous() {
 		c.workers.Go(func() { c.keepRecorded(isNew) })
@@ -165,10 +166,10 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 		hub: h, spec: in, self: groupstore.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()}, began: time.Now(),
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
 		opened: make(chan struct{}), ready: make(chan struct{}, 1), ends: newRunEnds(),
-		moves:       moves{due: make(chan struct{}, 1), failing: map[wire.ClusterName]time.Time{}},
 		memberships: map[wire.ClusterName]*membership{}, held: map[string]heldFrame{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 		prepared: map[wire.SourceID]uint64{},
 	}
+	c.moves = newMoves(h, &c.spec, c)
 	c.times = h.metrics.timesOf(group)
 	for _, id := range in.Held {
 		c.claimed[id] = true
@@ -268,6 +269,21 @@ func (c *Consumer) all() []*membership {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.memberships))
+}
+
+// joinedClusters returns the clusters on which the consumer has a membership.
+func (c *Consumer) joinedClusters() []*frames.Cluster {
+	var clusters []*frames.Cluster
+	for _, m := range c.all() {
+		clusters = append(clusters, m.cluster)
+	}
+
+	return clusters
+}
+
+// currentTargets returns the copies of sources that the consumer reads now. It takes no lock.
+func (c *Consumer) currentTargets() targets {
+	return c.readSet.Load().targets
 }
 
 // Close disconnects the consumer and passes its frames to the rest of its group. If resumable

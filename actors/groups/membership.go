@@ -75,6 +75,15 @@ func (c *Consumer) addMembershipLocked(v *state.View, name wire.ClusterName) err
 	return nil
 }
 
+// joinCluster joins the group on a cluster, even if none of the consumer's sources is mapped to it.
+func (c *Consumer) joinCluster(name wire.ClusterName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if v := c.hub.cfg.View(); c.memberships[name] == nil && isOpen(v, name) && c.addMembershipLocked(v, name) == nil {
+		job.Signal(c.memberships[name].changed)
+	}
+}
+
 func (c *Consumer) removeMembershipLocked(m *membership) {
 	m.stop()
 	m.credit.revokeLocked()
@@ -130,18 +139,7 @@ func (c *Consumer) maintain(ctx context.Context, m *membership) {
 func (c *Consumer) subscribe(m *membership) {
 	ready := func(source wire.SourceID) {
 		job.Signal(c.ready)
-		all := c.readSet.Load().targets
-		if source == "" { // notifications may have been lost
-			for source, t := range all {
-				if t.subscription.Held {
-					c.moves.markForCheck(source)
-				}
-			}
-		} else if t := all[source]; t != nil && t.Cluster != m.cluster.Name() {
-			c.moves.markForCheck(source)
-		} else {
-			c.moves.arrived(source)
-		}
+		c.moves.notified(m.cluster.Name(), source)
 	}
 	m.listener.subscribe(c.hub.ctx, c.self.ReadyChannel(), m, func(source string) { ready(wire.SourceID(source)) })
 	m.listener.subscribe(c.hub.ctx, groupstore.Consumer{Group: c.self.Group}.ReadyChannel(), m, func(message string) {
@@ -161,7 +159,7 @@ func (c *Consumer) subscribe(m *membership) {
 		}
 	})
 	m.listener.subscribe(c.hub.ctx, c.self.PushChannel(), m, func(message string) { ready(m.credit.receive(message)) })
-	m.listener.subscribe(c.hub.ctx, c.self.MovedChannel(), m, func(string) { job.Signal(c.moves.due) })
+	m.listener.subscribe(c.hub.ctx, c.self.MovedChannel(), m, func(string) { c.moves.wake() })
 	m.listener.subscribe(c.hub.ctx, c.self.RunChannel(), m, func(source string) {
 		c.ends.markChanged(m.cluster, wire.SourceID(source))
 		job.Signal(c.ends.due)
@@ -286,7 +284,7 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	}
 	m.incarnation, m.synced = j.Born, connects
 	if j.Moving {
-		defer job.Signal(c.moves.due)
+		defer c.moves.wake()
 	}
 	return c.addSources(ctx, m, wanted)
 }

@@ -24,16 +24,67 @@ const (
 	orderInterval = 100 * time.Millisecond
 )
 
-// moves holds what makes a consumer check the order of its sources' frames on several
-// clusters. Its methods never block.
+// moves keeps a consumer's frames in order while their sources move between clusters. It holds a
+// source back on its new cluster until the former one is drained. [sequence] decides, and moves
+// reads the clusters and carries out the steps.
+//
+// Only run calls Redis. The memberships call wake and notified, which never block, so a listener's
+// callback may call them. mu is the innermost lock: nothing is called while it is held.
 type moves struct {
-	due chan struct{}
-	// failing holds the time since which each cluster has failed. Only followMoves uses it.
+	hub      *Hub
+	spec     *wire.Consume // never modified
+	group    wire.GroupName
+	consumer movesConsumer
+
+	due chan struct{} // signals that the order must be checked
+	// failing holds the time since which each cluster has failed. Only the goroutine of run uses it.
 	failing map[wire.ClusterName]time.Time
 
 	mu      sync.Mutex
 	held    map[wire.SourceID]bool // guarded by mu: the sources that were held back at the last check
 	toCheck map[wire.SourceID]bool // guarded by mu: sources to check in any case
+}
+
+// movesConsumer is what moves needs from its Consumer. joinedClusters and joinCluster take
+// Consumer.mu, so only the goroutine of run calls them.
+type movesConsumer interface {
+	currentTargets() targets
+	joinedClusters() []*frames.Cluster
+	joinCluster(wire.ClusterName)
+	warn(msg string, err error)
+}
+
+func newMoves(hub *Hub, spec *wire.Consume, consumer movesConsumer) *moves {
+	return &moves{
+		hub:      hub,
+		spec:     spec,
+		group:    groupOf(spec),
+		consumer: consumer,
+		due:      make(chan struct{}, 1),
+		failing:  map[wire.ClusterName]time.Time{},
+	}
+}
+
+// wake makes run check the order.
+func (m *moves) wake() {
+	job.Signal(m.due)
+}
+
+// notified is called when a cluster signals a frame of a source. An empty source means that
+// notifications may have been lost.
+func (m *moves) notified(cluster wire.ClusterName, source wire.SourceID) {
+	all := m.consumer.currentTargets()
+	if source == "" {
+		for source, t := range all {
+			if t.subscription.Held {
+				m.markForCheck(source)
+			}
+		}
+	} else if t := all[source]; t != nil && t.Cluster != cluster {
+		m.markForCheck(source)
+	} else {
+		m.arrived(source)
+	}
 }
 
 // markForCheck has a source checked, which may have frames on a former cluster.
@@ -96,16 +147,16 @@ func (m *moves) maySkip(failed map[wire.ClusterName]error, timeout time.Duration
 	return true
 }
 
-// followMoves keeps the frames of sources that moved in order, until the consumer ends.
-func (c *Consumer) followMoves() {
-	for retryTimer := (<-chan time.Time)(nil); retry.Sleep(c.ctx, orderAfter); {
+// run keeps the frames of sources that moved in order, until ctx ends.
+func (m *moves) run(ctx context.Context) {
+	for retryTimer := (<-chan time.Time)(nil); retry.Sleep(ctx, orderAfter); {
 		select {
-		case <-c.moves.due:
+		case <-m.due:
 		case <-retryTimer:
-		case <-c.ctx.Done():
+		case <-ctx.Done():
 			return
 		}
-		if retryTimer = nil; c.order() {
+		if retryTimer = nil; m.order(ctx) {
 			retryTimer = time.After(orderInterval)
 		}
 	}
@@ -120,53 +171,53 @@ func (c *Consumer) followMoves() {
 //
 // It opens a source only after each cluster has answered for that source, or has kept failing
 // for clusterTimeout.
-func (c *Consumer) order() (retryTimer bool) {
-	v := c.hub.cfg.View()
+func (m *moves) order(ctx context.Context) (retryTimer bool) {
+	v := m.hub.cfg.View()
 	var joined []wire.ClusterName
-	for _, m := range c.all() {
-		joined = append(joined, m.cluster.Name())
+	for _, to := range m.consumer.joinedClusters() {
+		joined = append(joined, to.Name())
 	}
-	first, failed := c.backlogs(v, joined, c.moves.takeMarked())
+	first, failed := m.backlogs(ctx, v, joined, m.takeMarked())
 	held, asked := map[wire.SourceID]bool{}, map[wire.SourceID]bool{}
 	for key, list := range first {
 		if asked[key.source] = true; slices.ContainsFunc(list, func(b backlog) bool { return b.Held }) {
 			held[key.source] = true
 		}
 	}
-	clusters := slices.DeleteFunc(c.clustersWithFrames(v, joined, first), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
-	retryTimer = c.moves.setHeld(held) // a notification may have come too early to count
-	second, failedLater := c.backlogs(v, clusters, slices.Collect(maps.Keys(asked)))
+	clusters := slices.DeleteFunc(m.clustersWithFrames(v, joined, first), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
+	retryTimer = m.setHeld(held) // a notification may have come too early to count
+	second, failedLater := m.backlogs(ctx, v, clusters, slices.Collect(maps.Keys(asked)))
 	maps.Copy(failed, failedLater)
-	skipFailed := c.moves.maySkip(failed, c.hub.clusterTimeout)
+	skipFailed := m.maySkip(failed, m.hub.clusterTimeout)
 	for key, list := range second {
 		for _, b := range list {
 			if b.Waiting+b.Pending > 0 {
-				c.joinCluster(b.cluster.Name())
+				m.consumer.joinCluster(b.cluster.Name())
 			}
 		}
 		tag := key.tag
-		if t := c.readSet.Load().targets[key.source]; tag == "" && t != nil {
+		if t := m.consumer.currentTargets()[key.source]; tag == "" && t != nil {
 			tag = t.NodeTag
 		}
-		m, _ := v.Mapping(key.source, tag)
-		steps, waits := sequence(m, first[key], list, m != nil && plan.FeedsElsewhere(v, m))
+		mapping, _ := v.Mapping(key.source, tag)
+		steps, waits := sequence(mapping, first[key], list, mapping != nil && plan.FeedsElsewhere(v, mapping))
 		// If a source was held back after the first reading, its former cluster was not asked about it.
 		mayOpen := asked[key.source] && skipFailed
 		for _, s := range steps {
-			if s.open && !mayOpen || c.perform(s) != nil {
+			if s.open && !mayOpen || m.perform(ctx, s) != nil {
 				waits = true
 			}
 		}
 		retryTimer = retryTimer || waits
 	}
 	if !retryTimer { // a cluster may recover before the next check
-		clear(c.moves.failing)
+		clear(m.failing)
 	}
 	return retryTimer
 }
 
 // clustersWithFrames returns the clusters that may have frames of the given sequences.
-func (c *Consumer) clustersWithFrames(v *state.View, joined []wire.ClusterName, sequences map[sequenceKey][]backlog) []wire.ClusterName {
+func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, sequences map[sequenceKey][]backlog) []wire.ClusterName {
 	if len(sequences) == 0 {
 		return nil
 	}
@@ -175,7 +226,7 @@ func (c *Consumer) clustersWithFrames(v *state.View, joined []wire.ClusterName, 
 		for _, b := range list {
 			tags[b.tag] = true
 		}
-		for _, h := range v.HandoversOf(c.self.Group, key.source) {
+		for _, h := range v.HandoversOf(m.group, key.source) {
 			if key.tag == "" && h.Cluster != "" { // the consumer may not have joined a former copy's cluster yet
 				clusters = append(clusters, h.Cluster)
 			}
@@ -199,19 +250,19 @@ type sequenceKey struct {
 
 // backlogs returns the group's backlogs of the given sources and of those that are held
 // back, as far as the consumer reads them.
-func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources []wire.SourceID) (all map[sequenceKey][]backlog, failed map[wire.ClusterName]error) {
+func (m *moves) backlogs(ctx context.Context, v *state.View, clusters []wire.ClusterName, sources []wire.SourceID) (all map[sequenceKey][]backlog, failed map[wire.ClusterName]error) {
 	all = map[sequenceKey][]backlog{}
 	var mu sync.Mutex
 	began := time.Now()
-	failed = c.hub.forEachCluster(c.ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
-		list, err := clusterpool.Groups(to).Backlogs(ctx, c.self.Group, sources)
+	failed = m.hub.forEachCluster(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
+		list, err := clusterpool.Groups(to).Backlogs(ctx, m.group, sources)
 		cluster, exists := v.Cluster(to.Name())
 		mu.Lock()
 		defer mu.Unlock()
 		for _, b := range list {
-			if exists && plan.Matches(c.spec.Sources, b.Source) {
+			if exists && plan.Matches(m.spec.Sources, b.Source) {
 				key := sequenceKey{b.Source, cluster.NodeTag}
-				if c.readsOneCopy(v, b.Source) {
+				if m.readsOneCopy(v, b.Source) {
 					key.tag = ""
 				}
 				all[key] = append(all[key], backlog{b, to, cluster.NodeTag})
@@ -219,43 +270,34 @@ func (c *Consumer) backlogs(v *state.View, clusters []wire.ClusterName, sources 
 		}
 		return err
 	})
-	c.moves.noteFailures(clusters, failed, began)
+	m.noteFailures(clusters, failed, began)
 	return all, failed
 }
 
 // readsOneCopy reports whether all consumers of the group read the same copy of a source.
-func (c *Consumer) readsOneCopy(v *state.View, source wire.SourceID) bool {
-	if record := recordOf(v, &c.spec); record != nil {
-		return (c.spec.NodeTag == "" || record.NodeTag != "") && len(record.Copies(v.GroupedMappings(source))) <= 1
+func (m *moves) readsOneCopy(v *state.View, source wire.SourceID) bool {
+	if record := recordOf(v, m.spec); record != nil {
+		return (m.spec.NodeTag == "" || record.NodeTag != "") && len(record.Copies(v.GroupedMappings(source))) <= 1
 	}
-	return c.spec.Group == ""
+	return m.spec.Group == ""
 }
 
-func (c *Consumer) perform(s step) error {
-	ctx, cancel := context.WithTimeout(c.ctx, c.hub.clusterTimeout)
+func (m *moves) perform(ctx context.Context, s step) error {
+	ctx, cancel := context.WithTimeout(ctx, m.hub.clusterTimeout)
 	defer cancel()
 	if !s.open {
-		return clusterpool.Groups(s.cluster).HoldSource(ctx, c.self.Group, s.Source)
+		return clusterpool.Groups(s.cluster).HoldSource(ctx, m.group, s.Source)
 	}
 	var report groupstore.Report
 	for _, b := range s.drained {
 		report.Dropped, report.Restarted = report.Dropped+b.Unreported.Dropped, report.Restarted || b.Unreported.Restarted
 		report.Index += b.Unreported.Index // the sum identifies the combined report
 	}
-	taken, err := clusterpool.Groups(s.cluster).OpenSource(ctx, c.self.Group, s.Source, s.until, report)
+	taken, err := clusterpool.Groups(s.cluster).OpenSource(ctx, m.group, s.Source, s.until, report)
 	for _, b := range s.drained {
 		if taken { // if this fails, the report is repeated later
-			c.warn("cannot pass on the drops of a source that moved", clusterpool.Groups(b.cluster).ForgetReport(ctx, c.self.Group, s.Source, b.Unreported))
+			m.consumer.warn("cannot pass on the drops of a source that moved", clusterpool.Groups(b.cluster).ForgetReport(ctx, m.group, s.Source, b.Unreported))
 		}
 	}
 	return err
-}
-
-// joinCluster joins the group on a cluster, even if none of the consumer's sources is mapped to it.
-func (c *Consumer) joinCluster(name wire.ClusterName) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if v := c.hub.cfg.View(); c.memberships[name] == nil && isOpen(v, name) && c.addMembershipLocked(v, name) == nil {
-		job.Signal(c.memberships[name].changed)
-	}
 }

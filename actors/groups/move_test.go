@@ -75,7 +75,7 @@ func TestOrderHoldsBackASourceThatArrivesDuringTheCheck(t *testing.T) {
 		return nil
 	})
 	m.do(move)
-	m.checker.order()
+	m.checker.moves.order(t.Context())
 	m.put("cam-1", 21)
 	m.expectOpen("cam-1", false)
 }
@@ -93,16 +93,16 @@ func TestOrderWaitsForAFormerClusterThatFails(t *testing.T) {
 			})
 			m.put("cam-2", 21)
 			for range 2 {
-				if !m.checker.order() {
+				if !m.checker.moves.order(t.Context()) {
 					t.Fatal("the check is not repeated")
 				}
 				m.expectOpen("cam-2", false)
 			}
 
 			m.checker.moves.failing["c1"] = time.Now().Add(-m.checker.hub.clusterTimeout)
-			m.checker.order()
+			m.checker.moves.order(t.Context())
 			m.expectOpen("cam-2", true)
-			if m.checker.order() || len(m.checker.moves.failing) > 0 {
+			if m.checker.moves.order(t.Context()) || len(m.checker.moves.failing) > 0 {
 				t.Errorf("after the move, the check is repeated or remembers the failures %v", m.checker.moves.failing)
 			}
 		})
@@ -123,7 +123,7 @@ func TestOrderTimesAFailureFromItsOwnReading(t *testing.T) {
 		return nil
 	})
 	m.put("cam-2", 21)
-	m.checker.order()
+	m.checker.moves.order(t.Context())
 	if since := m.checker.moves.failing["c1"]; since.Before(answered) {
 		t.Errorf("c1 counts as failing since %v, but it answered at %v", since, answered)
 	}
@@ -140,6 +140,6 @@ func TestOrderReadsAFormerClusterThatIsNotJoinedYet(t *testing.T) {
 	m.request(state.RemoveMapping{Source: "cam-3", NodeTag: "t2"})
 	m.remap("cam-3")
 	m.put("cam-3", 2)
-	m.checker.order()
+	m.checker.moves.order(t.Context())
 	m.expectOpen("cam-3", false)
 }

@@ -21,7 +21,7 @@ const positionsPrefix = "framedb:positions:"
 // reportReturn marks a source as restarted if the group gave it up on one cluster and now reads
 // it on another. On the same cluster, Redis does that itself.
 func (c *Consumer) reportReturn(ctx context.Context, v *state.View) {
-	read := c.readSet.Load().targets
+	read := c.currentTargets()
 	tags := map[wire.NodeTag]bool{}
 	for source := range read {
 		for _, m := range v.MappingsOf(source) {
