@@ -42,8 +42,8 @@ type Consumer struct {
 	workers *job.Group
 	opened  chan struct{} // closed when Open has succeeded
 	ready   chan struct{} // signals that frames may be waiting
-	moves   *moves
-	ends    *runEnds
+	moves   *moves        // keeps the frames of moved sources in order
+	witness *witness      // follows the ends of runs
 	// readSet is replaced with mu held. Callbacks read it without the lock.
 	readSet atomic.Pointer[readSet]
 	// superseded is set when a cluster has a newer session of the consumer.
@@ -141,7 +141,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	close(c.opened)
 	c.workers.Go(func() { c.followMappings(view, m) })
 	c.workers.Go(func() { c.moves.run(c.ctx) })
-	c.workers.Go(c.followRuns)
+	c.workers.Go(func() { c.witness.run(c.ctx) })
 	if !c.self.Group.Anonymous() {
 		c.workers.Go(func() { c.keepRecorded(isNew) })
 	}
@@ -165,11 +165,12 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c := &Consumer{
 		hub: h, spec: in, self: groupstore.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()}, began: time.Now(),
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
-		opened: make(chan struct{}), ready: make(chan struct{}, 1), ends: newRunEnds(),
+		opened: make(chan struct{}), ready: make(chan struct{}, 1),
 		memberships: map[wire.ClusterName]*membership{}, held: map[string]heldFrame{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 		prepared: map[wire.SourceID]uint64{},
 	}
 	c.moves = newMoves(h, &c.spec, c)
+	c.witness = newWitness(h, c.self, c.spec.Sources, c.ready, c)
 	c.times = h.metrics.timesOf(group)
 	for _, id := range in.Held {
 		c.claimed[id] = true

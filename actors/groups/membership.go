@@ -161,8 +161,7 @@ func (c *Consumer) subscribe(m *membership) {
 	m.listener.subscribe(c.hub.ctx, c.self.PushChannel(), m, func(message string) { ready(m.credit.receive(message)) })
 	m.listener.subscribe(c.hub.ctx, c.self.MovedChannel(), m, func(string) { c.moves.wake() })
 	m.listener.subscribe(c.hub.ctx, c.self.RunChannel(), m, func(source string) {
-		c.ends.markChanged(m.cluster, wire.SourceID(source))
-		job.Signal(c.ends.due)
+		c.witness.notified(m.cluster, wire.SourceID(source))
 	})
 }
 

@@ -29,7 +29,7 @@ const (
 // reads the clusters and carries out the steps.
 //
 // Only run calls Redis. The memberships call wake and notified, which never block, so a listener's
-// callback may call them. mu is the innermost lock: nothing is called while it is held.
+// callback may call them. No other lock is taken while mu is held.
 type moves struct {
 	hub      *Hub
 	spec     *wire.Consume // never modified

@@ -12,11 +12,8 @@ import (
 
 // runEnds is what a consumer knows about runs. An end is first *sent* to the program, and *passed*
 // when the program asks for frames again. Only then does Redis deliver what stands behind it.
+// Its methods make no call to Redis; [witness] does that.
 type runEnds struct {
-	due chan struct{} // signals that changed has entries
-	// polling is held from a query of Redis until its update, so that no older answer follows a newer one.
-	polling sync.Mutex
-
 	mu sync.Mutex
 	// changed holds the origins to ask about, by cluster. The empty name stands for all.
 	changed   map[*frames.Cluster]map[wire.SourceID]bool // guarded by mu
@@ -44,8 +41,8 @@ type knownRun struct {
 
 func newRunEnds() *runEnds {
 	return &runEnds{
-		due: make(chan struct{}, 1), changed: map[*frames.Cluster]map[wire.SourceID]bool{},
-		known: map[runsKey][]*knownRun{}, last: map[wire.SourceID]*knownRun{},
+		changed: map[*frames.Cluster]map[wire.SourceID]bool{},
+		known:   map[runsKey][]*knownRun{}, last: map[wire.SourceID]*knownRun{},
 	}
 }
 

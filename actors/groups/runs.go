@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
@@ -18,96 +19,150 @@ import (
 // drainInterval is how often a consumer asks whether its group has finished a run that is over.
 const drainInterval = 100 * time.Millisecond
 
-// followRuns learns the ends of runs. It polls while a run is open, because no message tells
+// witness follows the runs of a consumer's sources, and tells the program their ends. It makes the
+// calls to Redis, and keeps what it has learned in [runEnds].
+//
+// The goroutine of run polls the clusters. A listener's callback calls notified, which never blocks.
+// The goroutine that answers requests calls the rest, in this order: passEnds, reportPassed for
+// each cluster that it asks for frames, hasUnsent before it waits, and addEnds.
+//
+// The lock order is polling, then runEnds.mu. No goroutine holds both polling and Consumer.mu.
+type witness struct {
+	hub      *Hub
+	self     groupstore.Consumer
+	patterns []string      // the consumer's sources and patterns
+	ready    chan struct{} // Consumer.ready
+	consumer witnessConsumer
+
+	ends *runEnds
+	due  chan struct{} // signals that ends has changes to ask about
+	// polling is held from a query of Redis until its update, so that no older answer follows a newer one.
+	polling sync.Mutex
+}
+
+// witnessConsumer is what a witness needs from its Consumer. joinedClusters takes Consumer.mu.
+type witnessConsumer interface {
+	currentTargets() targets
+	joinedClusters() []*frames.Cluster
+}
+
+func newWitness(hub *Hub, self groupstore.Consumer, patterns []string, ready chan struct{}, consumer witnessConsumer) *witness {
+	return &witness{
+		hub:      hub,
+		self:     self,
+		patterns: patterns,
+		ready:    ready,
+		consumer: consumer,
+		ends:     newRunEnds(),
+		due:      make(chan struct{}, 1),
+	}
+}
+
+// notified makes run ask a cluster about the runs of an origin. The empty name stands for all.
+func (w *witness) notified(to *frames.Cluster, origin wire.SourceID) {
+	w.ends.markChanged(to, origin)
+	job.Signal(w.due)
+}
+
+// run learns the ends of runs until ctx ends. It polls while a run is open, because no message tells
 // that Redis has lost a run.
-func (c *Consumer) followRuns() {
+func (w *witness) run(ctx context.Context) {
 	var poll <-chan time.Time
 	for {
 		select {
-		case <-c.ctx.Done():
+		case <-ctx.Done():
 			return
-		case <-c.ends.due:
+		case <-w.due:
 		case <-poll:
 			poll = nil
 		}
 		failed := false
-		for to, origins := range c.ends.takeChanged(poll == nil) {
-			failed = c.pollRuns(to, origins) != nil || failed
+		for to, origins := range w.ends.takeChanged(poll == nil) {
+			failed = w.pollRuns(ctx, to, origins) != nil || failed
 		}
-		if c.ends.hasPhase(groupstore.RunDraining) && !failed {
+		if w.ends.hasPhase(groupstore.RunDraining) && !failed {
 			poll = time.After(drainInterval)
-		} else if poll == nil && (failed || c.ends.hasPhase(groupstore.RunRunning)) {
+		} else if poll == nil && (failed || w.ends.hasPhase(groupstore.RunRunning)) {
 			poll = time.After(timing.PollInterval)
 		}
 	}
 }
 
-// pollRuns asks a cluster about the runs of origins. After an error, followRuns asks again.
-func (c *Consumer) pollRuns(to *frames.Cluster, origins map[wire.SourceID]bool) error {
-	c.ends.polling.Lock()
-	defer c.ends.polling.Unlock()
-	runs, err := c.queryRuns(to, origins)
+// pollRuns asks a cluster about the runs of origins. After an error, run asks again.
+func (w *witness) pollRuns(ctx context.Context, to *frames.Cluster, origins map[wire.SourceID]bool) error {
+	w.polling.Lock()
+	defer w.polling.Unlock()
+	runs, err := w.queryRuns(ctx, to, origins)
 	if err != nil {
-		c.ends.markChanged(to, slices.Collect(maps.Keys(origins))...)
+		w.ends.markChanged(to, slices.Collect(maps.Keys(origins))...)
 		return err
 	}
-	v, reading := c.hub.cfg.View(), c.readSet.Load().targets
+	v, reading := w.hub.cfg.View(), w.consumer.currentTargets()
 	reads := func(source wire.SourceID) bool {
 		t, isHere := reading[source], func(m *wire.Mapping) bool { return m.Cluster == to.Name() }
-		return plan.Selects(v, c.spec.Sources, source) && (t == nil || isHere(t.Mapping) || !slices.ContainsFunc(v.MappingsOf(source), isHere))
+		return plan.Selects(v, w.patterns, source) && (t == nil || isHere(t.Mapping) || !slices.ContainsFunc(v.MappingsOf(source), isHere))
 	}
-	if c.ends.update(to, origins, runs, reads) {
-		job.Signal(c.ready)
+	if w.ends.update(to, origins, runs, reads) {
+		job.Signal(w.ready)
 	}
 	return nil
 }
 
 // queryRuns returns no runs for a cluster that was removed.
-func (c *Consumer) queryRuns(to *frames.Cluster, origins map[wire.SourceID]bool) ([]groupstore.WitnessedRun, error) {
-	v := c.hub.cfg.View()
+func (w *witness) queryRuns(ctx context.Context, to *frames.Cluster, origins map[wire.SourceID]bool) ([]groupstore.WitnessedRun, error) {
+	v := w.hub.cfg.View()
 	if !isOpen(v, to.Name()) {
 		return nil, nil
 	}
-	if now, err := c.hub.cfg.Path(v, to.Name()); now != to || err != nil {
+	if now, err := w.hub.cfg.Path(v, to.Name()); now != to || err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.hub.clusterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.hub.clusterTimeout)
 	defer cancel()
 	if origins[""] {
-		return clusterpool.Groups(to).WitnessRuns(ctx, c.self)
+		return clusterpool.Groups(to).WitnessRuns(ctx, w.self)
 	}
-	return clusterpool.Groups(to).WitnessRuns(ctx, c.self, slices.Collect(maps.Keys(origins))...)
+	return clusterpool.Groups(to).WitnessRuns(ctx, w.self, slices.Collect(maps.Keys(origins))...)
+}
+
+// hasUnsent reports whether an end waits for the next answer.
+func (w *witness) hasUnsent() bool {
+	return w.ends.hasUnsent()
 }
 
 // addEnds adds the ends of runs to an answer. To save time, it sets AllEnded beside frames only if
-// there are new ends.
-func (c *Consumer) addEnds(all *Frames) {
-	if all.Ended = c.ends.send(); len(all.List) > 0 && len(all.Ended) == 0 {
+// there are new ends. It may ask the clusters, so the caller must not hold Consumer.mu.
+func (w *witness) addEnds(ctx context.Context, all *Frames) {
+	if all.Ended = w.ends.send(); len(all.List) > 0 && len(all.Ended) == 0 {
 		return
 	}
-	ended, certain := c.ends.allEnded(c.spec.Sources, c.readSet.Load().targets)
+	ended, certain := w.ends.allEnded(w.patterns, w.consumer.currentTargets())
 	if !certain {
-		for _, m := range c.all() {
-			c.pollRuns(m.cluster, map[wire.SourceID]bool{"": true}) // a cluster that is down has delivered nothing lately
+		for _, to := range w.consumer.joinedClusters() {
+			w.pollRuns(ctx, to, map[wire.SourceID]bool{"": true}) // a cluster that is down has delivered nothing lately
 		}
-		job.Signal(c.ends.due)
-		ended, _ = c.ends.allEnded(c.spec.Sources, c.readSet.Load().targets)
+		job.Signal(w.due)
+		ended, _ = w.ends.allEnded(w.patterns, w.consumer.currentTargets())
 	}
 	if all.AllEnded = ended; ended {
-		c.ends.complete()
+		w.ends.complete()
 	}
 }
 
-// passEnds tells a cluster which ends the program has passed.
-func (c *Consumer) passEnds(ctx context.Context, m *membership) error {
+// passEnds notes that the program goes on after the ends that it was sent.
+func (w *witness) passEnds() {
+	w.ends.pass()
+}
+
+// reportPassed tells a cluster which ends the program has passed. The caller may hold Consumer.mu.
+func (w *witness) reportPassed(ctx context.Context, to *frames.Cluster) error {
 	for {
-		end, found := c.ends.nextPassed(m.cluster)
+		end, found := w.ends.nextPassed(to)
 		if !found {
 			return nil
 		}
-		if err := clusterpool.Groups(m.cluster).PassEnd(ctx, c.self, end); err != nil {
-			c.ends.markChanged(m.cluster, "") // the answer shows what Redis lacks
-			job.Signal(c.ends.due)
+		if err := clusterpool.Groups(to).PassEnd(ctx, w.self, end); err != nil {
+			w.notified(to, "") // the answer shows what Redis lacks
 			return err
 		}
 	}

@@ -79,13 +79,13 @@ func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 
 func (c *Consumer) takeOrInterrupt(ctx context.Context, w Want, interrupt *interruption) (*Frames, error) {
 	c.wake()
-	c.ends.pass()
+	c.witness.passEnds()
 	all, err := c.take(ctx, w, interrupt)
 	if err == nil && len(all.List) > 0 {
 		c.hub.metrics.countDeliveries(all.List)
 	}
 	if err == nil {
-		c.addEnds(all)
+		c.witness.addEnds(c.ctx, all)
 	}
 	return all, err
 }
@@ -111,7 +111,7 @@ func (c *Consumer) take(ctx context.Context, w Want, interrupt *interruption) (*
 		case before == 0 && len(all.List) > 0:
 			until.Reset(w.Linger)
 		}
-		if c.ends.hasUnsent() || !c.await(ctx, until.C, interrupt) {
+		if c.witness.hasUnsent() || !c.await(ctx, until.C, interrupt) {
 			if err := c.read(c.ctx, all, c.withdraw(c.ctx)); err != nil {
 				all.Release()
 				return nil, err
@@ -264,7 +264,7 @@ func (c *Consumer) takeFromMembershipLocked(ctx context.Context, m *membership, 
 			return nil, m.failLocked(err)
 		}
 	}
-	if err := c.passEnds(ctx, m); err != nil {
+	if err := c.witness.reportPassed(ctx, m.cluster); err != nil {
 		return nil, m.failLocked(err)
 	}
 	demand.Done = m.acks
