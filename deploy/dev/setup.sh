@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Installs what building and running FrameDB on one machine needs and is not there yet, and says
-# what it does. It installs on Debian and Ubuntu; elsewhere it names what to install.
+# what it does. It installs on Debian and Ubuntu; elsewhere it names what to install. It removes nothing.
 set -euo pipefail
 
-die() { echo "$1" >&2; exit 1; }
+# shellcheck source=deploy/dev/apt.sh
+. "$(dirname "$0")/apt.sh"
 
 # older VERSION MINIMUM succeeds if VERSION is known and below MINIMUM.
 older() { [ -n "$1" ] && ! printf '%s\n' "$2" "$1" | sort -VC; }
@@ -18,7 +19,7 @@ offered() { LC_ALL=C apt-cache policy "$1" | sed -nE 's/^ *Candidate: ([0-9]+:)?
 # mariadb_package prints the name of MariaDB's server, which has its version on Ubuntu 22.04.
 mariadb_package() {
   local name
-  name=$(apt-cache search --names-only '^mariadb-server-core(-[0-9.]+)?$' | sort | sed -n '1s/ .*//p')
+  name=$(apt-cache search --names-only '^mariadb-server-core(-[0-9.]+)?$' 2>/dev/null | sort | sed -n '1s/ .*//p') || true
   echo "${name:-mariadb-server-core}"
 }
 
@@ -34,7 +35,35 @@ check_ffmpeg() {
   return 1
 }
 
-has() { command -v "$1" >/dev/null; }
+# drop_conflicts takes the packages out of "need" that would replace an installed one, and says what then does not work.
+drop_conflicts() {
+  local package removed kept=()
+  for package in "${need[@]}"; do
+    [[ $package != mariadb-* ]] || package=$(mariadb_package)
+    removed=$(removed_by "$package")
+    if [ -z "$removed" ]; then
+      kept+=("$package")
+      continue
+    fi
+
+    local why="$package is not installed, because that would remove $removed"
+    case $package in
+      mariadb-*) echo "$why. Frames need no database. To keep objects and recordings in your own server, use framedb storage create NAME --external HOST:PORT. Tests need mariadbd in PATH" >&2 ;;
+      redis-sentinel | redis-tools) echo "$why. Only tests and benchmarks need it" >&2 ;;
+      ffmpeg) echo "$why. Video needs ffmpeg in PATH; all else works without it" >&2 ;;
+      *) die "$why. Install it another way, such as from conda-forge, and run this again" ;;
+    esac
+  done
+  need=("${kept[@]}")
+}
+
+installed() { [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
+
+# disable_service NAME stops a service and keeps it from starting at boot, with or without systemd.
+disable_service() {
+  "${as_root[@]}" systemctl disable --now "$1" && return
+  "${as_root[@]}" update-rc.d "$1" disable && "${as_root[@]}" service "$1" stop
+}
 
 has go || die "Go is missing: install Go 1.26 or later and run this again"
 need=()
@@ -46,27 +75,32 @@ has curl || need+=(curl)
 has cc || need+=(gcc libc6-dev) # the race detector links with cgo
 python3 -c 'import ensurepip, venv' 2>/dev/null || need+=(python3 python3-venv) # tests of the Python package
 if has ffmpeg; then check_ffmpeg "PATH has" "$(ffmpeg_version)" || true; else need+=(ffmpeg); fi
+
+# The check before the update needs no root, so a machine with MySQL does not ask for sudo at each run.
+drop_conflicts
 ((${#need[@]} > 0)) || exit 0
+apt_update "${need[@]}"
+drop_conflicts
 
-has apt-get || die "missing: ${need[*]}. This script installs with apt-get only; install them with your system's package manager and run this again"
-as_root=()
-if [ "$(id -u)" -ne 0 ]; then
-  has sudo || die "missing: ${need[*]}. Run as root: apt-get install ${need[*]}"
-  as_root=(sudo --preserve-env=DEBIAN_FRONTEND)
-fi
-export DEBIAN_FRONTEND=noninteractive
-"${as_root[@]}" apt-get update -q
-
-usable=()
+usable=() new_services=()
 for package in "${need[@]}"; do
   case $package in
     redis-*) check_redis "This system's $package is of" "$(offered "$package")" ;;
-    mariadb-*) package=$(mariadb_package) ;;
     ffmpeg) check_ffmpeg "This system offers" "$(offered ffmpeg)" || continue ;;
   esac
   usable+=("$package")
+  if [[ $package = redis-server || $package = redis-sentinel ]] && ! installed "$package"; then
+    new_services+=("$package")
+  fi
 done
 ((${#usable[@]} > 0)) || exit 0
-echo "installing with apt-get: ${usable[*]}"
-"${as_root[@]}" apt-get install -q -y --no-install-recommends "${usable[@]}"
-echo "installed: ${usable[*]}. If your system now runs a Redis of its own on port 6379, FrameDB leaves it alone and takes the next ports."
+apt_install "${usable[@]}"
+
+# Debian starts these services now and at each boot. FrameDB needs only their programs, and starts its own servers.
+for service in "${new_services[@]}"; do
+  if disable_service "$service" >/dev/null 2>&1; then
+    echo "The new service $service is turned off, because FrameDB starts its own servers"
+  else
+    echo "The new service $service could not be turned off. FrameDB does not need it: sudo systemctl disable --now $service" >&2
+  fi
+done
