@@ -61,6 +61,7 @@ type deployment struct {
 	passwordFile string
 	clusters     map[wire.ClusterName]*frames.Cluster
 	release      string       // the binary of the latest release
+	format3      string       // the binary of the last release without stages
 	format1      string       // the binary of the last release of data format 1
 	cleanup      func(func()) // of the test that started the deployment; t may be a subtest
 }
@@ -69,6 +70,7 @@ type deployment struct {
 func newDeployment(t *testing.T, binary string, env ...string) *deployment {
 	d := &deployment{t: t, cleanup: t.Cleanup, passwordFile: filepath.Join(t.TempDir(), "password"), clusters: map[wire.ClusterName]*frames.Cluster{}}
 	_, d.release = agenttest.Release(t)
+	_, d.format3 = agenttest.Format3Release(t)
 	_, d.format1 = agenttest.Format1Release(t)
 	d.must(os.WriteFile(d.passwordFile, []byte("model-password"), 0o600))
 	for i, tag := range []wire.NodeTag{near, far, "spare"} {

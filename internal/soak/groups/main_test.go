@@ -25,7 +25,7 @@ func TestGroupsDeliverOrCount(t *testing.T) {
 			seed := seeds.Uint64() // also for the scenarios that -run leaves out
 			ok := t.Run(f.name, func(t *testing.T) {
 				s := newScenario(t, d, seed, fmt.Sprintf("s%d-", scenarios))
-				if agenttest.Binary() != d.release {
+				if agenttest.Binary() != d.format3 {
 					s.startChain()
 				}
 				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps)

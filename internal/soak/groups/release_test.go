@@ -20,7 +20,12 @@ import (
 // consumers hold some.
 func TestUpgradeDeliversOrCounts(t *testing.T) {
 	t.Parallel()
-	for name, release := range map[string]func(testing.TB) (string, string){"Latest": agenttest.Release, "Format1": agenttest.Format1Release} {
+	releases := map[string]func(testing.TB) (string, string){
+		"Latest":  agenttest.Release,
+		"Format3": agenttest.Format3Release,
+		"Format1": agenttest.Format1Release,
+	}
+	for name, release := range releases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			tree, binary := release(t)

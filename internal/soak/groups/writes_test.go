@@ -119,7 +119,7 @@ func (s *scenario) writeAsRelease(src *source) bool {
 		s.must(os.WriteFile(file, data, 0o600))
 		args = append(args, "--size", size, file)
 	}
-	release := []string{s.release, s.format1}[f.key.Number%2]
+	release := []string{s.release, s.format3, s.format1}[f.key.Number%3]
 	for tag := range src.on {
 		if out, err := s.command(pick(s, s.running()...), release, append(args, "--node-tag", string(tag))...).CombinedOutput(); err != nil {
 			s.t.Fatalf("framedb %v: %v: %s", args, err, out)

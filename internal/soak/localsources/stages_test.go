@@ -326,7 +326,7 @@ func TestStageWaitsForAllAgents(t *testing.T) {
 	t.Parallel()
 	home := newNode(t, "home", nil)
 	c := home.origin(t, "home", notLocal)
-	_, release := agenttest.Release(t)
+	_, release := agenttest.Format3Release(t)
 	password := filepath.Join(t.TempDir(), "password")
 	must(t, os.WriteFile(password, []byte("local-sources"), 0o600))
 	old := agenttest.New(t, "FRAMEDB_NODE_NAME=older", "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_MAX_VOTERS=1", "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+home.Gossip())

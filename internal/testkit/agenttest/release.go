@@ -10,8 +10,9 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "f0b1a576"
-	format1Release = "97f293b" // the last one without recorded groups, runs and local sources
+	latestRelease  = "e7f8fc0e"
+	format3Release = "f0b1a576" // the last one without stages
+	format1Release = "97f293b"  // the last one without recorded groups, runs and local sources
 )
 
 // buildRelease unpacks commit $1 into $2 and builds it there. The flags are those of
@@ -26,6 +27,12 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
+}
+
+// Format3Release is like [Release], for the last release of data format 3.
+func Format3Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format3Release)
 }
 
 // Format1Release is like [Release], for the last release of data format 1.
