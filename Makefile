@@ -21,11 +21,6 @@ FFMPEG      ?= ffmpeg
 FFMPEGS     ?= ffmpeg=5.1 ffmpeg=6.1 ffmpeg=7.1 ffmpeg=8 ffmpeg=9
 MYSQL       ?= mysql-server=9.6.0
 
-# Packages whose tests start no Redis, database or browser.
-QUICK := actors/framecache/arena actors/ingest/intake actors/instance actors/round actors/routing actors/storage \
-	agent/doctor client/certs client/ingest/... internal/buffers internal/resp client/token \
-	deploy deploy/external deploy/kustomize deploy/redisconf deploy/tidbconf internal/findings internal/textfile raftstore/peer raftstore/state
-
 # deploy/build.sh explains the flags. Only the race detector needs cgo; all other targets share one build cache.
 export GOFLAGS     := $(file <deploy/goflags)
 export CGO_ENABLED := 0
@@ -36,7 +31,7 @@ export PATH := $(PATH):/usr/sbin
 
 .PHONY: help
 help: ## Print this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
 setup: ## Install what is missing: Redis, MariaDB, ffmpeg and a C compiler, by the system's package manager
@@ -44,7 +39,7 @@ setup: ## Install what is missing: Redis, MariaDB, ffmpeg and a C compiler, by t
 
 .PHONY: build
 build: ## Build bin/framedb
-	deploy/build.sh $(VERSION) bin/framedb
+	@deploy/dev/step.sh build "Building bin/framedb" deploy/build.sh $(VERSION) bin/framedb
 
 .PHONY: install
 install: build ## Install the agent as a service of systemd (root; PREFIX=/usr, DESTDIR= for a package)
@@ -79,15 +74,27 @@ stop: ## End the agent that `make run` left up, its Redis processes and its data
 cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the foreground: Ctrl-C ends all
 	@exec deploy/dev/cluster.sh $(N)
 
+.PHONY: test-changed test-short
+test-changed: test-tools ## Run the Go tests of the packages that differ from the last landed commit, and of their importers (BASE=COMMIT)
+	@packages=$$(deploy/dev/changed.py); deploy/dev/test-go.sh $$packages | deploy/dev/summarize.py
+test-short: test-changed
+
 .PHONY: test
-test: setup ## Set up, run the Go and the Python tests, and print where the time went
-	@deploy/dev/parts.sh python-agent test-go+python-tests
+test: test-tools ## Set up, run all Go tests and those of Python with its newest version, and print where the time went
+	@deploy/dev/parts.sh python-agent test-go+python-newest
 
 .PHONY: test-go
-test-go: setup ## Run the Go tests alone, with the race detector
+test-go: test-tools ## Run the Go tests alone
+	@deploy/dev/test-go.sh | deploy/dev/summarize.py
+
+.PHONY: test-race
+test-race: test-tools ## Run the Go tests with the race detector
+	@deploy/dev/test-go.sh -race | deploy/dev/summarize.py
+
+.PHONY: test-tools
+test-tools: setup
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
-	deploy/dev/test-go.sh | deploy/dev/summarize.py
 
 .PHONY: test-servers
 test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
@@ -97,29 +104,26 @@ test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, M
 
 .PHONY: test-ffmpeg
 test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpeg from conda-forge (FFMPEG=ffmpeg=7.1)
-	for ffmpeg in $(FFMPEG); do deploy/dev/with-server.sh $$ffmpeg go test -count 1 -vet=off -parallel 8 ./internal/video ./internal/recording ./actors/recorder; done
+	for ffmpeg in $(FFMPEG); do \
+	  deploy/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -parallel 8 ./internal/video ./internal/recording ./actors/recorder | deploy/dev/summarize.py; done
 
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh
 
-.PHONY: test-short
-test-short: ## Run the quick packages' tests, without servers and without the race detector
-	go test -short $(addprefix ./,$(QUICK))
-
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are
-	@$(MAKE) --no-print-directory python-tests
+	@deploy/dev/parts.sh python-newest+python-oldest
 
-# It installs nothing with apt-get, because `make test` runs it beside test-go, and only one apt-get can run at a time.
-.PHONY: python-tests
-python-tests:
-	@python3 client/python/check.py test
+# They install nothing with apt-get, because they run beside Go's tests, and only one apt-get can run at a time.
+.PHONY: python-newest python-oldest
+python-newest python-oldest: python-%:
+	@python3 client/python/check.py test $*
 
 # `make test` builds it first, because the releases that Go's tests build need the same dependencies.
 .PHONY: python-agent
 python-agent:
-	@deploy/build.sh dev .cache/python/framedb
+	@deploy/dev/step.sh python-agent "Building the agent for Python's tests" deploy/build.sh dev .cache/python/framedb
 
 .PHONY: e2e
 e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (sudo, micromamba; E2E_ARGS="-v -run TestClusterScales")

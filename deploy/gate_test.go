@@ -79,26 +79,58 @@ func TestPartsEndAfterAFailedStage(t *testing.T) {
 	wantOutput(t, parts("bad+a", "later"), true, `output of a\n== Parts\n`, `make bad: FAILED`)
 }
 
-func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
-	script, err := os.ReadFile("dev/test-go.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestSummaryNamesSkippedTests(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, fstest.MapFS{
-		"deploy/dev/test-go.sh": {Data: script},
-		"a/p_test.go":           {Data: []byte("//go:build !race\nfunc TestA(t *testing.T) {}\n")},
-		"b/p_test.go":           {Data: []byte("//go:build linux && !race\nfunc TestB(t *testing.T) {}\n")},
+		"go.mod": {Data: []byte("module m\n")},
+		"p/p_test.go": {Data: []byte(`package p
+import "testing"
+func TestRuns(t *testing.T) { t.Run("part", func(t *testing.T) { t.SkipNow() }) }
+func TestPartition(t *testing.T) { t.Log("starting"); t.Skip("namespaces need root") }`)},
 	}); err != nil {
 		t.Fatal(err)
 	}
-	path := "PATH=" + pathWith(t, map[string]string{"go": `echo "$*"; case "$*" in $FAILS) exit 1; esac`}) + ":" + os.Getenv("PATH")
-	failing := func(arguments string) *exec.Cmd {
-		cmd := exec.Command("bash", dir+"/deploy/dev/test-go.sh")
-		cmd.Env = append(os.Environ(), path, "FAILS="+arguments)
+
+	summary := exec.Command("sh", "-c", `go -C "$0" test -json -vet=off ./... | dev/summarize.py`, dir)
+	wantOutput(t, summary, false, `== Skipped\nm/p TestPartition: namespaces need root\nm/p TestRuns/part: no reason is given\n1 passed, 0 failed, 2 skipped\n$`)
+}
+
+func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
+	path := "PATH=" + pathWith(t, map[string]string{"go": `echo "cgo=$CGO_ENABLED $*"; exit "$STATUS"`}) + ":" + os.Getenv("PATH")
+	script := func(status string, args ...string) *exec.Cmd {
+		cmd := exec.Command("dev/test-go.sh", args...)
+		cmd.Env = append(os.Environ(), path, "STATUS="+status, "CGO_ENABLED=0", "PACKAGES_AT_ONCE=3")
 		return cmd
 	}
-	wantOutput(t, failing("nothing"), false, `-run \^\(TestA\|TestB\)\$ ./a ./b\n`, ` -race .* \./\.\.\.\n$`)
-	wantOutput(t, failing("* -run *"), true, ` -race `)
-	wantOutput(t, failing("* -race *"), true)
+
+	wantOutput(t, script("0"), false, `^cgo=0 test .* -p 3 \./agent .* \./\.\.\.\n$`)
+	wantOutput(t, script("0", "./a", "./b"), false, `^cgo=0 test .* -p 3 \./a \./b\n$`)
+	wantOutput(t, script("0", "-race"), false, `^cgo=1 test .* -race .* \./\.\.\.\n$`)
+	wantOutput(t, script("1"), true)
+	wantOutput(t, script("1", "-race"), true)
+}
+
+func TestGateRunsEachTier(t *testing.T) {
+	if _, err := os.Stat("../.ci/run"); err != nil { // so go test's cache notices a changed script
+		t.Fatal(err)
+	}
+
+	gate := exec.Command("bash", "../.ci/run")
+	gate.Env = append(os.Environ(), "PATH="+pathWith(t, map[string]string{"make": ""})+":"+os.Getenv("PATH"))
+	wantOutput(t, gate, false, `make test: ok`, `make test-race: ok`, `make python-oldest: ok`, `make test-ffmpeg: ok`, `make e2e: ok`, `make lint: ok`)
+}
+
+func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {
+	logs := t.TempDir()
+	step := func(status string) *exec.Cmd {
+		cmd := exec.Command("dev/step.sh", "build", "Building 100%", "sh", "-c", "echo out; echo err >&2; exit "+status)
+		cmd.Env = append(os.Environ(), "STEP_LOGS="+logs)
+		return cmd
+	}
+
+	wantOutput(t, step("0"), false, `^Building 100% \.\.\. \d+ s\n$`)
+	if log, err := os.ReadFile(logs + "/build.log"); string(log) != "out\nerr\n" {
+		t.Errorf("got the log %q and %v, want both streams", log, err)
+	}
+	wantOutput(t, step("3"), true, `^Building 100% \.\.\. FAILED after \d+ s\nout\nerr\n[^\n]*/build.log\n$`)
 }

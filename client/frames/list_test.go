@@ -29,9 +29,6 @@ func TestListShowsEachFrameOnce(t *testing.T) {
 	put(t, c, "cam-1?", "x", "cam-1?1?2__1", "x", "ref__cam-1?x", "x")
 
 	for _, limit := range []int{1, 7, 100, many + 4, 0} {
-		if limit == 1 && testing.Short() {
-			continue
-		}
 		var all []wire.FrameInfo
 		pages, cursor := 0, ""
 		for {

@@ -2,7 +2,7 @@
 """Lint, test and measure the Python package, as `make lint`, `make test` and `make bench` do.
 
 It makes its own virtual environments in the user's cache directory, where all clones share them. The tests run with
-the oldest and the newest Python that are installed, from 3.10 on, and not again while none of their inputs has changed.
+the oldest or the newest Python that is installed, from 3.10 on, and not again while none of their inputs has changed.
 """
 
 import fcntl
@@ -14,7 +14,6 @@ import shutil
 import signal
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -25,6 +24,7 @@ REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
 TIMEOUT = 1800  # seconds for all tests with one Python
+USAGE = "usage: check.py bench | lint | test newest|oldest [pytest's arguments]"
 
 
 def pythons():
@@ -93,44 +93,49 @@ def state(interpreters):
 
 
 def summary(output):
-    """Return pytest's last line, and the slowest tests."""
+    """Return pytest's last line, the slowest tests, and the skipped ones with their reasons."""
     lines = output.strip().splitlines()
-    return "\n".join([lines[-1], *(f"  {line}" for line in lines if re.match(r"[\d.]+s ", line))])
+    return "\n".join([lines[-1], *(f"  {line}" for line in lines if re.match(r"[\d.]+s |SKIPPED ", line))])
 
 
 def test():
-    """Run the tests with each Python at the same time."""
-    chosen = pythons()
-    with ThreadPoolExecutor() as pool:
-        interpreters = dict(pool.map(lambda python: (python[0], environment(*python)), chosen))
-    passed, now = CACHE / "passed", state(interpreters.values())
-    if passed.exists() and passed.read_text() == now:
-        print("client/python: ok (cached)")
+    """Run the tests with the newest or the oldest Python. If there is only one, it counts as the newest."""
+    if sys.argv[2:3] not in (["newest"], ["oldest"]):
+        sys.exit(USAGE)
+    which, arguments = sys.argv[2], sys.argv[3:]
+    found = pythons()
+    if which == "oldest" and len(found) == 1:
+        print(f"client/python: SKIPPED the tests with an older Python, because there is only {found[0][0]}")
         return 0
-    runs = []
-    for version, python in interpreters.items():
-        files = str(CACHE / f"{version}-files")
-        command = [python, "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", files]
-        command += ["--durations", "5", *sys.argv[2:]]
-        if version != chosen[0][0]:
-            command += ["--ignore", "tests/test_install.py"]  # slow; the oldest Python has the oldest pip
-        log = (CACHE / f"{version}.log").open("w+")
-        runs.append((version, log, subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)))
-    failed = 0
-    for version, log, run in runs:
+
+    version, program = found[0 if which == "oldest" else -1]
+    python = environment(version, program)
+    passed, now = CACHE / f"{version}-passed", state([python])
+    report = CACHE / f"{version}.log"
+    if passed.exists() and passed.read_text() == now and not arguments:
+        print(f"client/python: Python {version} (cached): {summary(report.read_text())}")
+        return 0
+    passed.unlink(missing_ok=True)
+
+    command = [python, "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", str(CACHE / f"{version}-files")]
+    command += ["--durations", "5", "-rfEs", "--no-fold-skipped", *arguments]
+    if version != found[0][0]:
+        print("client/python: SKIPPED tests/test_install.py, which is slow: `make python` runs it with the oldest pip")
+        command += ["--ignore", "tests/test_install.py"]
+
+    with report.open("w") as log:
+        run = subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)
         try:
             code = run.wait(TIMEOUT)
         except subprocess.TimeoutExpired:
             run.send_signal(signal.SIGINT)  # so that it ends the agents that it started
             code = run.wait() or 1
-        log.seek(0)
-        output = log.read()
-        log.close()
-        print(f"client/python: Python {version}: {output if code else summary(output)}")
-        failed = failed or code
-    if not failed and not sys.argv[2:]:
+
+    output = report.read_text()
+    print(f"client/python: Python {version}: {output if code else summary(output)}")
+    if not code and not arguments:
         passed.write_text(now)
-    return failed
+    return code
 
 
 def bench():
@@ -140,12 +145,20 @@ def bench():
 
 
 def lint():
-    """Run ruff on all files, and mypy on the package."""
+    """Run ruff on all files, and mypy on the package. Both also check the script that chooses Go's tests."""
     newest = pythons()[-1]
     python = environment(*newest, HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
     mypy += ["--python-executable", environment(*newest)]  # for the types of numpy, OpenCV and Pillow
-    commands = (["ruff", "check", "-q"], ["ruff", "format", "-q", "--check"], mypy)
+    script = str(ROOT / "deploy" / "dev" / "changed.py")
+    ruff = ["-q", "--config", "pyproject.toml"]
+    commands = (
+        ["ruff", "check", *ruff],
+        ["ruff", "check", *ruff, "--ignore", "T20", script],  # it prints
+        ["ruff", "format", *ruff, "--check", ".", script],
+        mypy,
+        [*mypy, script],
+    )
     return max(subprocess.run([python, "-m", *c], cwd=HERE).returncode for c in commands)
 
 
@@ -154,4 +167,4 @@ if __name__ == "__main__":
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
     what = {"bench": bench, "lint": lint, "test": test}.get(sys.argv[1] if len(sys.argv) > 1 else "")
-    sys.exit(what() if what else "usage: check.py bench|lint|test [pytest's arguments]")
+    sys.exit(what() if what else USAGE)

@@ -24,7 +24,7 @@ else
     }
     sleep 0.1
   done
-  echo "agent is up (pid $(cat "$pidfile"), log $data/agent.log)"
+  echo "Starting an agent (pid $(cat "$pidfile"), log $data/agent.log) ... $SECONDS s"
 fi
 
 addr="unix://$data/agent.sock"

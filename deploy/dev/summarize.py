@@ -2,8 +2,8 @@
 """Read the events of `go test -json` from the standard input, and report results and times.
 
 It prints each package as it ends and the output of each test that fails. The end repeats the first messages of the
-failures, because the servers' logs bury them, and shows where the time went. It exits with 1 if a test or a package
-failed, or if no test ran.
+failures, because the servers' logs bury them, names each skipped test with its reason, and shows where the time went.
+It exits with 1 if a test or a package failed, or if no test ran.
 """
 
 import itertools
@@ -17,7 +17,14 @@ from typing import Any
 MODULE = "github.com/framedb/framedb/"
 SLOWEST = 20
 CRASH = re.compile(r"panic:|fatal error:|SIGQUIT:|ThreadSanitizer|WARNING: DATA RACE")
+MESSAGE = re.compile(r"\s+\S+\.go:\d+: ")
 NOISE = re.compile(r"=== (RUN|PAUSE|CONT|NAME) |(PASS|FAIL)$")
+
+
+def skip_reason(lines: list[str]) -> str:
+    """Return the last message of a skipped test, which is the one that it gave to t.Skip."""
+    messages = [line[found.end() :].strip() for line in lines if (found := MESSAGE.match(line))]
+    return messages[-1] if messages and messages[-1] else "no reason is given"
 
 
 class Report:
@@ -28,6 +35,7 @@ class Report:
         self.packages: list[tuple[float, str]] = []
         self.tests: list[tuple[float, str]] = []
         self.failures: list[str] = []
+        self.skipped: list[str] = []
         self.results: Counter[str] = Counter()
 
     def add(self, event: dict[str, Any]) -> None:
@@ -51,6 +59,8 @@ class Report:
         name, lines = f"{package.removeprefix(MODULE)} {test}", self.output.pop((package, test), [])
         self.results[result] += 1
         self.tests.append((seconds, name))
+        if result == "skip":
+            self.skipped.append(f"{name}: {skip_reason(lines)}")
         if result == "fail":
             self.fail(name, lines)
         else:  # go test gives a crash to the test that printed last, even if that has ended
@@ -81,6 +91,8 @@ class Report:
         packages = [row for row in self.packages if row[0] > 0]
         for title, rows in ("Packages", sorted(packages)), ("Slowest tests", sorted(self.tests)[-SLOWEST:]):
             print(f"== {title}", *(f"{seconds:7.1f} s  {name}" for seconds, name in reversed(rows)), sep="\n")
+        if self.skipped:
+            print("== Skipped", *sorted(self.skipped), sep="\n")
         if self.failures:
             print("== Failures", *self.failures, sep="\n")
         print(f"{self.results['pass']} passed, {self.results['fail']} failed, {self.results['skip']} skipped")
