@@ -2,6 +2,8 @@ package groupstore_test
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/redismaster"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 
@@ -26,7 +29,11 @@ type quietLogger struct{}
 
 func (quietLogger) Printf(context.Context, string, ...any) {}
 
-const source = wire.SourceID("cam-1")
+const (
+	source      = wire.SourceID("cam-1")
+	otherSource = wire.SourceID("cam-2")
+	stageSource = wire.SourceID("stage.cam-1") // where the group "stage" forwards the frames of source
+)
 
 // cluster is the groups on a real Redis, with a client for its frames.
 type cluster struct {
@@ -54,7 +61,11 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func key(n int) wire.FrameKey { return wire.NewFrameKey(source, 1, 2, uint64(n)) }
+func key(n int) wire.FrameKey { return keyOf(source, n) }
+
+func keyOf(source wire.SourceID, n int) wire.FrameKey {
+	return wire.NewFrameKey(source, 1, 2, uint64(n))
+}
 
 // putFrame stores frame n with a count, in the sizes. It does not announce the frame.
 func putFrame(t testing.TB, c *cluster, n int, count string, sizes ...string) {
@@ -71,7 +82,7 @@ func write(t testing.TB, c *cluster, source wire.SourceID, numbers ...int) {
 	t.Helper()
 	for _, n := range numbers {
 		sizes := []framewrite.Size{{Name: "8x8", Data: []byte("data")}}
-		w := framewrite.Write{Key: wire.NewFrameKey(source, 1, 2, uint64(n)), Sizes: sizes, Count: 1, Announce: true}
+		w := framewrite.Write{Key: keyOf(source, n), Sizes: sizes, Count: 1, Announce: true}
 		_, err := framewrite.Store(t.Context(), (*redismaster.Client)(c.frames), []framewrite.Write{w}, framewrite.Options{})
 		must(t, err)
 	}
@@ -86,6 +97,41 @@ func join(t testing.TB, c *cluster, group, id string, keep int) groupstore.Consu
 	}
 	assign(t, c, m.Group, id)
 	return m
+}
+
+// consume makes a consumer that names the sources and has a session. If it is the group's only one, it
+// owns them.
+func consume(t testing.TB, c *cluster, group wire.GroupName, id string, keep int, sources ...wire.SourceID) groupstore.Consumer {
+	t.Helper()
+	m := groupstore.Consumer{Group: group, ID: id, Session: rand.Text()}
+	info, err := json.Marshal(map[string]any{"session": m.Session, "sources": sources})
+	must(t, err)
+
+	_, err = c.JoinGroup(t.Context(), groupstore.Join{Consumer: m, KeepLast: keep, For: time.Hour, Info: info, Sources: sources})
+	must(t, err)
+	_, err = c.ClaimSources(t.Context(), m, sources)
+	must(t, err)
+	return m
+}
+
+func leave(t testing.TB, c *cluster, m groupstore.Consumer) {
+	t.Helper()
+	_, err := c.LeaveGroup(t.Context(), m)
+	must(t, err)
+}
+
+// beginStay maps a source to the cluster at a Raft index, with a history of one frame.
+func beginStay(t testing.TB, c *cluster, source wire.SourceID, index uint64) {
+	t.Helper()
+	p := groupstore.Plan{Index: index, Sources: []groupstore.SourcePlan{{Source: source, Stay: index, History: 1}}}
+	must(t, c.Subscribe(t.Context(), p))
+}
+
+func stateOf(t testing.TB, c *cluster, group wire.GroupName) groupstore.GroupState {
+	t.Helper()
+	state, err := c.GroupState(t.Context(), group)
+	must(t, err)
+	return state
 }
 
 // assign makes a consumer the owner of the source.
@@ -120,20 +166,6 @@ func take(t testing.TB, c *cluster, m groupstore.Consumer, n int) []groupstore.D
 	return got
 }
 
-// wantTaken takes up to ten frames, compares their numbers, and returns their marks.
-func wantTaken(t testing.TB, c *cluster, m groupstore.Consumer, want ...uint64) []groupstore.Mark {
-	t.Helper()
-	var got []uint64
-	var marks []groupstore.Mark
-	for _, d := range take(t, c, m, 10) {
-		got, marks = append(got, d.Frame.Number), append(marks, d.Mark)
-	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("%s got frames %v, want %v", m.ID, got, want)
-	}
-	return marks
-}
-
 func acknowledge(t testing.TB, c *cluster, m groupstore.Consumer, marks []groupstore.Mark) {
 	t.Helper()
 	if n, err := c.EndFrames(t.Context(), m, groupstore.Acknowledged, marks); err != nil || n != len(marks) {
@@ -141,17 +173,26 @@ func acknowledge(t testing.TB, c *cluster, m groupstore.Consumer, marks []groups
 	}
 }
 
-func wantCount(t testing.TB, rdb *redis.Client, n int, want string) {
+func returnFrames(t testing.TB, c *cluster, m groupstore.Consumer, ret groupstore.Return, marks ...groupstore.Mark) {
 	t.Helper()
-	if got := rdb.Get(t.Context(), key(n).Count()).Val(); got != want {
-		t.Errorf("count %d is %q, want %q", n, got, want)
+	if n, err := c.ReturnFrames(t.Context(), m, marks, ret); err != nil || n != len(marks) {
+		t.Fatalf("ReturnFrames: got %d, %v, want %d", n, err, len(marks))
 	}
 }
 
-func wantKeys(t testing.TB, rdb *redis.Client, want int64, keys ...string) {
+// listen subscribes to a channel, and returns a function that waits for its next message.
+func listen(t testing.TB, rdb *redis.Client, channel string) (next func() string) {
 	t.Helper()
-	if n, err := rdb.Exists(t.Context(), keys...).Result(); err != nil || n != want {
-		t.Errorf("%d of %q exist (%v), want %d", n, keys, err, want)
+	pubsub := rdb.Subscribe(t.Context(), channel)
+	t.Cleanup(func() { pubsub.Close() })
+	_, err := pubsub.Receive(t.Context()) // the confirmation
+	must(t, err)
+
+	return func() string {
+		t.Helper()
+		received, err := pubsub.ReceiveTimeout(t.Context(), polltest.Timeout)
+		must(t, err)
+		return received.(*redis.Message).Payload
 	}
 }
 

@@ -1,8 +1,11 @@
 package groupstore_test
 
 import (
+	"reflect"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -53,4 +56,75 @@ func TestCreditIsSpentOnlyForItsLiveSession(t *testing.T) {
 		}
 		want(0)
 	}
+}
+
+// leaveCredit listens for a consumer's frames, and asks for one while none can be delivered.
+func leaveCredit(t *testing.T, rdb *redis.Client, c *cluster, m groupstore.Consumer, credit groupstore.Credit) (nextPush func() string) {
+	t.Helper()
+	nextPush = listen(t, rdb, m.PushChannel())
+	if got, err := c.Deliver(t.Context(), m, groupstore.Demand{Frames: 1, Most: 10, Credit: credit}); !got.Credited || err != nil {
+		t.Fatalf("got %+v, %v, want a credit", got, err)
+	}
+	return nextPush
+}
+
+func TestCreditPushesOneFrameAndRemembersIt(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	nextPush := leaveCredit(t, rdb, c, m, 7)
+
+	write(t, c, source, 1, 2)
+	wantCounters(t, c, "g", counters{Pending: 1, Waiting: 1})
+	credit, pushed, err := groupstore.ParsePush(nextPush())
+	if credit != 7 || pushed.Frame != key(1) || err != nil {
+		t.Errorf("got %+v for credit %d, %v, want frame 1 for credit 7", pushed, credit, err)
+	}
+
+	// An agent that has missed the message withdraws the credit.
+	got, err := c.Deliver(t.Context(), m, groupstore.Demand{Frames: 5, Most: 10, Withdraw: 7})
+	must(t, err)
+	if len(got.List) != 1 || !reflect.DeepEqual(got.List[0], pushed) {
+		t.Errorf("got %+v, want only %+v", got.List, pushed)
+	}
+	wantTaken(t, c, m, 2)
+}
+
+func TestCreditLetsNoFrameOvertake(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	write(t, c, source, 1)
+	returnFrames(t, c, m, groupstore.Return{Delay: time.Hour}, wantTaken(t, c, m, 1)...)
+	leaveCredit(t, rdb, c, m, 7)
+
+	write(t, c, source, 2)
+	wantCounters(t, c, "g", counters{Waiting: 2})
+}
+
+func TestCreditIsNotSpentOnSourceThatIsHeldBack(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	leaveCredit(t, rdb, c, consume(t, c, "g", "A", 10, source), 7)
+
+	must(t, c.HoldSource(t.Context(), "g", source))
+	write(t, c, source, 1)
+	wantCounters(t, c, "g", counters{Waiting: 1})
+}
+
+func TestRevokedCreditReturnsItsFrameAsUnused(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	leaveCredit(t, rdb, c, m, 7)
+	write(t, c, source, 1)
+
+	must(t, c.RevokeCredit(t.Context(), m, 7))
+	if got := wantNext(t, c, m, 1, 0); got.Deliveries != 2 || got.Failures != 0 {
+		t.Errorf("got %+v, want a second delivery without failures", got)
+	}
+
+	// A repetition leaves the frame with the consumer.
+	must(t, c.RevokeCredit(t.Context(), m, 7))
+	wantCounters(t, c, "g", counters{Pending: 1})
 }
