@@ -73,3 +73,33 @@ func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
 		t.Errorf("a full Redis: got %v", err)
 	}
 }
+
+// The tests of internal/groupstore check the groups. This one keeps a program working that uses them
+// through the deprecated methods.
+func TestDeprecatedGroupMethodsDeliverAFrame(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	m := join(t, c, "g", "A", 100)
+	pairs := []frames.Pair{{Key: key(1).Count(), Value: []byte("1")}, {Key: key(1).Data("8x8"), Value: []byte("data")}}
+	if err := c.PutFrame(t.Context(), key(1), pairs, frames.PutOptions{}, true); err != nil {
+		t.Fatal(err)
+	}
+
+	take(t, c, m, 1)
+	if n, err := c.ReturnOthers(t.Context(), m, nil); n != 1 || err != nil {
+		t.Fatalf("ReturnOthers: got %d, %v, want 1", n, err)
+	}
+
+	got, err := c.Deliver(t.Context(), m, frames.Demand{Frames: 1, Most: 1})
+	if err != nil || len(got.List) != 1 || got.List[0].Failures != 1 {
+		t.Fatalf("Deliver: got %+v, %v, want the frame after one failure", got, err)
+	}
+	if n, err := c.EndFrames(t.Context(), m, frames.Acknowledged, []frames.Mark{got.List[0].Mark}); n != 1 || err != nil {
+		t.Errorf("EndFrames: got %d, %v, want 1", n, err)
+	}
+
+	if err := c.ForgetSource(t.Context(), source); err != nil {
+		t.Fatal(err)
+	}
+	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"))
+}
