@@ -3,12 +3,12 @@ package groupapi
 
 import (
 	"context"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/runs"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -26,11 +26,14 @@ type Config struct {
 
 // Service has the handlers, which the table of routes in package httpapi names.
 type Service struct {
-	cfg     Config
-	writers writers
+	cfg  Config
+	runs *runs.Service
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, writers: writers{timers: map[wire.SourceID]*time.Timer{}}}
+	return &Service{
+		cfg:  cfg,
+		runs: runs.New(runs.Config{Node: cfg.Node, Store: cfg.Store, Control: cfg.Control, Clusters: cfg.Clusters, Stopping: cfg.Stopping}),
+	}
 }

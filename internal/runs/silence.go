@@ -1,4 +1,4 @@
-package groupapi
+package runs
 
 import (
 	"context"
@@ -56,7 +56,7 @@ func (s *Service) reportSilence(source wire.SourceID) {
 	v := s.cfg.Store.View()
 	for _, name := range copiesOf(v, source) {
 		if to, err := s.cfg.Clusters.Get(v, name); err == nil {
-			ctx, cancel := context.WithTimeout(s.cfg.Stopping, listTimeout)
+			ctx, cancel := context.WithTimeout(s.cfg.Stopping, clusterTimeout)
 			clusterpool.Groups(to).ReportSilence(ctx, s.cfg.Node, source)
 			cancel()
 		}

@@ -1,4 +1,4 @@
-package groupapi
+package runs
 
 import (
 	"cmp"
@@ -10,12 +10,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/gin-gonic/gin"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/retry"
@@ -25,21 +22,15 @@ import (
 // A request that waits asks Redis at intervals from firstRunPoll to lastRunPoll.
 const firstRunPoll, lastRunPoll = time.Millisecond, 40 * time.Millisecond
 
-// PutRun starts, paces and ends a run. The run's state is in Redis and in the request.
-func (s *Service) PutRun(c *gin.Context, in *wire.UpdateRun) (web.Reply, error) {
-	source, err1 := web.PathName[wire.SourceID](c, "source")
-	q, err2 := web.QueryOf(c)
-	wait, err3 := web.ParseWait(q, 0)
-	if err := web.FirstError(err1, err2, err3, in.Validate()); err != nil {
-		return web.Reply{}, err
-	}
+// Update starts, paces and ends a run. The run's state is in Redis and in the request.
+func (s *Service) Update(ctx context.Context, source wire.SourceID, in *wire.UpdateRun, wait time.Duration) (wire.Run, error) {
 	if len(in.Clusters) == 0 && !in.Abort {
 		if err := s.cfg.Control.RequireUpgraded("run"); err != nil {
-			return web.Reply{}, err
+			return wire.Run{}, err
 		}
 	}
 	in.Error = strings.Map(printable, in.Error)
-	ctx, until := c.Request.Context(), time.Now().Add(wait)
+	until := time.Now().Add(wait)
 	for pause := retry.NewBackoff(firstRunPoll, lastRunPoll); ; {
 		v := s.cfg.Control.ViewWith(ctx, func(v *state.View) bool { return hasCopies(v, source, in.Clusters) })
 		run, err := s.updateRun(ctx, v, source, in)
@@ -47,7 +38,7 @@ func (s *Service) PutRun(c *gin.Context, in *wire.UpdateRun) (web.Reply, error) 
 			s.heard(source, run.State == wire.RunEnded)
 		}
 		if err != nil || isAwaited(in, run) || time.Now().After(until) || s.cfg.Stopping.Err() != nil || !retry.Sleep(ctx, pause.NextBackOff()) {
-			return web.Reply{Body: run}, err
+			return run, err
 		}
 	}
 }
@@ -84,7 +75,7 @@ func hasCopies(v *state.View, source wire.SourceID, clusters []wire.ClusterName)
 
 // checkRun returns an error if groups cannot get the frames of a source.
 func checkRun(v *state.View, source wire.SourceID) error {
-	if _, err := control.MappingsOf(v, source); err != nil {
+	if len(v.MappingsOf(source)) == 0 {
 		return wire.InField("source", wire.Errorf(wire.CodeNotFound, "source %q has no mapping: check the name with framedb source list, or run framedb source map %s --groups", source, source))
 	}
 	if len(v.GroupedMappings(source)) == 0 {
@@ -175,7 +166,7 @@ type runCopies struct {
 // update calls all clusters at once, so that one that is down costs the others no heartbeat.
 // await returns the groups to wait for on a cluster by source, and may be nil.
 func (r *runCopies) update(ctx context.Context, u groupstore.RunUpdate, await func(cluster int) map[wire.SourceID][]wire.GroupName) ([]groupstore.RunReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	reports := make([]groupstore.RunReport, len(r.clusters))
 	var calls errgroup.Group
