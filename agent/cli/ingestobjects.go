@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
 // objectInput is an object that ingest has listed.
@@ -26,32 +27,32 @@ type objectInput struct {
 
 func newObjectInput(at objectStore, info objects.Info, name string) ingestInput {
 	o := &objectInput{store: at.Store, key: info.Key, size: info.Size}
-	if hasSum(info) {
+	if objectdir.HasSum(info) {
 		o.sum = info.Sum
 	}
-	return ingestInput{path: objectName{at.id, string(info.Key)}.String(), name: name, object: o}
+	return ingestInput{path: objectdir.Name{ID: at.id, Key: string(info.Key)}.String(), name: name, object: o}
 }
 
 // listStored is like listPath, for an object or a prefix. A prefix need not end with its slash.
 func (s *session) listStored(ctx context.Context, text string, recursive bool) (arg inputArgument, err error) {
-	name, err := parseObject(text)
+	name, err := objectdir.Parse(text)
 	if err != nil {
 		return arg, usage(s.cmd, wire.InField("--objects", err))
 	}
-	at, err := s.openObjects(ctx, name.id)
+	at, err := s.openObjects(ctx, name.ID)
 	if err != nil {
 		return arg, err
 	}
-	if !name.isDirectory() {
-		info, err := at.Stat(ctx, objects.Key(name.key))
+	if !name.IsDirectory() {
+		info, err := at.Stat(ctx, objects.Key(name.Key))
 		if !errors.Is(err, wire.ErrNotFound) {
-			return inputArgument{path.Dir(name.String()), []ingestInput{newObjectInput(at, info, name.base())}}, err
+			return inputArgument{path.Dir(name.String()), []ingestInput{newObjectInput(at, info, name.Base())}}, err
 		}
 	}
-	prefix := name.asPrefix()
-	list, _, err := listObjects(ctx, at.Store, prefix, -1, func(o objects.Info) bool { return o.IsFrame() || isFolder(o) })
+	prefix := name.AsPrefix()
+	list, _, err := objectdir.List(ctx, at.Store, prefix, -1, func(o objects.Info) bool { return o.IsFrame() || objectdir.IsFolder(o) })
 	if err != nil || len(list) == 0 {
-		return arg, cmp.Or[error](err, wire.Errorf(wire.CodeNotFound, "--objects: there is no object at or below %q: framedb object list %s shows the keys", text, name.id))
+		return arg, cmp.Or[error](err, wire.Errorf(wire.CodeNotFound, "--objects: there is no object at or below %q: framedb object list %s shows the keys", text, name.ID))
 	}
 	slices.SortFunc(list, func(a, b objects.Info) int {
 		return slices.CompareFunc(strings.Split(string(a.Key), "/"), strings.Split(string(b.Key), "/"), ingest.CompareNames)

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
 func (a *app) objectCommand() *cobra.Command {
@@ -30,42 +29,11 @@ through the agent.`
 	return cmd
 }
 
-// objectName is <framedb-id>/<key>.
-type objectName struct {
-	id  wire.FrameDBID
-	key string
-}
-
-func parseObject(arg string) (objectName, error) {
-	id, key, _ := strings.Cut(arg, "/")
-	n := objectName{wire.FrameDBID(id), key}
-	if err := n.id.Validate(); err != nil {
-		return n, fmt.Errorf("%q is not <framedb-id>/<key>: %w", arg, err)
-	}
-	return n, nil
-}
-
-func (n objectName) String() string { return string(n.id) + "/" + n.key }
-
-// isDirectory reports whether the name stands for all objects with its prefix.
-func (n objectName) isDirectory() bool { return n.key == "" || strings.HasSuffix(n.key, "/") }
-
-// asPrefix returns the key as the name of a directory.
-func (n objectName) asPrefix() string {
-	if n.isDirectory() {
-		return n.key
-	}
-	return n.key + "/"
-}
-
-// base returns the part of the key after the last slash.
-func (n objectName) base() string { return n.key[strings.LastIndexByte(n.key, '/')+1:] }
-
 // oneObject parses the name of a single object.
-func (s *session) oneObject(arg string) (objectName, error) {
-	n, err := parseObject(arg)
+func (s *session) oneObject(arg string) (objectdir.Name, error) {
+	n, err := objectdir.Parse(arg)
 	if err == nil {
-		err = objects.Key(n.key).Validate()
+		err = objects.Key(n.Key).Validate()
 	}
 	return n, usage(s.cmd, err)
 }
@@ -80,11 +48,11 @@ func (a *app) objectStat() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			at, err := s.openObjects(ctx, n.id)
+			at, err := s.openObjects(ctx, n.ID)
 			if err != nil {
 				return err
 			}
-			info, err := at.Stat(ctx, objects.Key(n.key))
+			info, err := at.Stat(ctx, objects.Key(n.Key))
 			return s.result(info, err, func() { s.objectDetails(info) })
 		}),
 	}
@@ -125,15 +93,15 @@ func (a *app) objectList() *cobra.Command {
 		Example:           "  framedb object ls corpus/crops/\n  framedb object ls corpus -o json",
 		ValidArgsFunction: a.completeObjects(1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			n, err := parseObject(args[0])
+			n, err := objectdir.Parse(args[0])
 			if err != nil {
 				return usage(s.cmd, err)
 			}
-			at, err := s.openObjects(ctx, n.id)
+			at, err := s.openObjects(ctx, n.ID)
 			if err != nil {
 				return err
 			}
-			list, more, err := s.listBelow(ctx, at, n.key, max(limit, 1))
+			list, more, err := s.listBelow(ctx, at, n.Key, max(limit, 1))
 			if err != nil {
 				return err
 			}
@@ -164,46 +132,18 @@ func addFramesFlag(cmd *cobra.Command) {
 	cmd.Flags().Bool("frames", false, "treat the frames below a prefix as objects")
 }
 
-// listBelow is like listObjects, but omits frames unless the command has --frames.
+// listBelow is like objectdir.List, but omits frames unless the command has --frames.
 func (s *session) listBelow(ctx context.Context, at objectStore, prefix string, limit int) (list []objects.Info, more bool, err error) {
 	withFrames, _ := s.cmd.Flags().GetBool("frames")
-	return listObjects(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
+	return objectdir.List(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
 }
 
 // storedBelow returns the objects with a prefix by their keys.
 func storedBelow(ctx context.Context, at objectStore, prefix string) (map[objects.Key]objects.Info, error) {
-	list, _, err := listObjects(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
+	list, _, err := objectdir.List(ctx, at.Store, prefix, -1, objects.Info.IsFrame)
 	stored := make(map[objects.Key]objects.Info, len(list))
 	for _, o := range list {
 		stored[o.Key] = o
 	}
 	return stored, err
-}
-
-// isFolder reports whether o stands for a directory, as S3 clients write them.
-func isFolder(o objects.Info) bool {
-	return o.Size == 0 && !o.Damaged && strings.HasSuffix(string(o.Key), "/")
-}
-
-// listObjects returns up to limit objects, or all if limit is negative. It sorts and
-// deduplicates them, because an in-memory instance does neither.
-func listObjects(ctx context.Context, store *objects.Store, prefix string, limit int, omit func(objects.Info) bool) (list []objects.Info, more bool, err error) {
-	opts := objects.ListOptions{Prefix: prefix}
-	for {
-		if limit >= 0 {
-			opts.Limit = min(max(limit-len(list), 1), objects.MaxPage)
-		}
-		page, err := store.List(ctx, opts)
-		if err != nil {
-			return nil, false, err
-		}
-		list = append(list, slices.DeleteFunc(page.Objects, omit)...)
-		opts.Cursor = page.Next
-		if opts.Cursor == "" || limit >= 0 && len(list) >= limit {
-			break
-		}
-	}
-	slices.SortFunc(list, func(a, b objects.Info) int { return strings.Compare(string(a.Key), string(b.Key)) })
-	list = slices.CompactFunc(list, func(a, b objects.Info) bool { return a.Key == b.Key })
-	return list, opts.Cursor != "", nil
 }

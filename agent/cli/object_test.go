@@ -19,6 +19,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/objectdir"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
@@ -62,7 +63,7 @@ func (s objectFixture) ok(args ...string) outcome {
 
 func (s objectFixture) list(prefix string) (keys []objects.Key) {
 	s.Helper()
-	list, _, err := listObjects(s.Context(), s.store, prefix, -1, objects.Info.IsFrame)
+	list, _, err := objectdir.List(s.Context(), s.store, prefix, -1, objects.Info.IsFrame)
 	if err != nil {
 		s.Fatal(err)
 	}

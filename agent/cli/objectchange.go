@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
 func (a *app) objectRemove() *cobra.Command {
@@ -49,28 +50,28 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 	var all []deletion
 	stores := map[wire.FrameDBID]objectStore{}
 	for _, arg := range args {
-		n, err := parseObject(arg)
-		if err == nil && !n.isDirectory() {
-			err = objects.Key(n.key).Validate()
+		n, err := objectdir.Parse(arg)
+		if err == nil && !n.IsDirectory() {
+			err = objects.Key(n.Key).Validate()
 		}
-		if err == nil && n.isDirectory() && !recursive {
+		if err == nil && n.IsDirectory() && !recursive {
 			err = fmt.Errorf("%s is a prefix: give -r to delete its objects", n)
 		}
 		if err != nil {
 			return usage(s.cmd, err)
 		}
-		at, open := stores[n.id]
+		at, open := stores[n.ID]
 		if !open {
-			if at, err = s.openObjects(ctx, n.id); err != nil {
+			if at, err = s.openObjects(ctx, n.ID); err != nil {
 				return err
 			}
-			stores[n.id] = at
+			stores[n.ID] = at
 		}
-		if !n.isDirectory() {
-			all = append(all, deletion{at, objects.Key(n.key), false})
+		if !n.IsDirectory() {
+			all = append(all, deletion{at, objects.Key(n.Key), false})
 			continue
 		}
-		list, _, err := s.listBelow(ctx, at, n.key, -1)
+		list, _, err := s.listBelow(ctx, at, n.Key, -1)
 		if err != nil {
 			return err
 		}
@@ -124,56 +125,56 @@ skipped, so an interrupted copy can be repeated.`,
 }
 
 func (s *session) copyObjects(ctx context.Context, from, to string, cond objects.Condition, parallel int) error {
-	src, err := parseObject(from)
+	src, err := objectdir.Parse(from)
 	if err != nil {
 		return usage(s.cmd, err)
 	}
-	dst, err := parseObject(to)
+	dst, err := objectdir.Parse(to)
 	if err != nil {
 		return usage(s.cmd, err)
 	}
-	many := src.isDirectory()
+	many := src.IsDirectory()
 	switch {
-	case many && !dst.isDirectory():
+	case many && !dst.IsDirectory():
 		return usagef(s.cmd, "%s stands for many objects: end %s with a slash", src, dst)
-	case many && src.id == dst.id && strings.HasPrefix(dst.key, src.key):
+	case many && src.ID == dst.ID && strings.HasPrefix(dst.Key, src.Key):
 		return usagef(s.cmd, "%s is below %s: copy to somewhere else", dst, src)
-	case !many && dst.isDirectory():
-		dst.key += src.base()
+	case !many && dst.IsDirectory():
+		dst.Key += src.Base()
 	}
 	if !many {
-		if err := cmp.Or(objects.Key(src.key).Validate(), objects.Key(dst.key).Validate()); err != nil {
+		if err := cmp.Or(objects.Key(src.Key).Validate(), objects.Key(dst.Key).Validate()); err != nil {
 			return usage(s.cmd, err)
 		}
 	}
-	in, err := s.openObjects(ctx, src.id)
+	in, err := s.openObjects(ctx, src.ID)
 	if err != nil {
 		return err
 	}
-	out, err := s.openObjects(ctx, dst.id)
+	out, err := s.openObjects(ctx, dst.ID)
 	if err != nil {
 		return err
 	}
 	var list []objects.Info
 	var stored map[objects.Key]objects.Info
 	if many {
-		if list, _, err = s.listBelow(ctx, in, src.key, -1); err == nil {
-			stored, err = storedBelow(ctx, out, dst.key)
+		if list, _, err = s.listBelow(ctx, in, src.Key, -1); err == nil {
+			stored, err = storedBelow(ctx, out, dst.Key)
 		}
 		// The top of an instance has no object that stands for it.
-		list = slices.DeleteFunc(list, func(o objects.Info) bool { return dst.key == "" && string(o.Key) == src.key && isFolder(o) })
+		list = slices.DeleteFunc(list, func(o objects.Info) bool { return dst.Key == "" && string(o.Key) == src.Key && objectdir.IsFolder(o) })
 	} else {
 		list = make([]objects.Info, 1)
-		list[0], err = in.Stat(ctx, objects.Key(src.key))
+		list[0], err = in.Stat(ctx, objects.Key(src.Key))
 	}
 	if err != nil {
 		return err
 	}
 	t := s.newTransfer("copying", "copied", len(list), totalSize(list))
 	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
-		key := objects.Key(dst.key + strings.TrimPrefix(string(o.Key), src.key))
-		m := transferResult{Object: string(dst.id) + "/" + string(key), From: string(src.id) + "/" + string(o.Key)}
-		if existing := stored[key]; hasSum(o) && existing.Sum == o.Sum && existing.Size == o.Size {
+		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
+		m := transferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
+		if existing := stored[key]; objectdir.HasSum(o) && existing.Sum == o.Sum && existing.Size == o.Size {
 			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
 			t.count(o.Size)
 			t.end(m, nil)
@@ -185,9 +186,6 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	})
 	return t.finish(ctx)
 }
-
-// hasSum reports whether a listing gave the object's checksum.
-func hasSum(listed objects.Info) bool { return !listed.Foreign && !listed.Damaged }
 
 func totalSize(list []objects.Info) (total int64) {
 	for _, o := range list {
@@ -213,7 +211,7 @@ func (a *app) completeObjects(n int, next completion) completion {
 func objectNames(ctx context.Context, c *client.Client, toComplete string) ([]string, error) {
 	s := &session{client: c}
 	defer s.close()
-	n, err := parseObject(toComplete)
+	n, err := objectdir.Parse(toComplete)
 	if !strings.Contains(toComplete, "/") {
 		ids, err := instanceNames(ctx, c, "")
 		return namesOf(ids, func(id string) string { return id + "/" }), err
@@ -221,21 +219,21 @@ func objectNames(ctx context.Context, c *client.Client, toComplete string) ([]st
 	if err != nil {
 		return nil, err
 	}
-	rest, err := s.restObjects(ctx, n.id)
+	rest, err := s.restObjects(ctx, n.ID)
 	if err != nil {
 		return nil, err
 	}
-	page, err := objects.New(rest).List(ctx, objects.ListOptions{Prefix: n.key, Limit: completionMax})
+	page, err := objects.New(rest).List(ctx, objects.ListOptions{Prefix: n.Key, Limit: completionMax})
 	var names []string
 	seen := map[string]bool{}
 	for _, o := range page.Objects {
 		name := string(o.Key)
-		if i := strings.IndexByte(name[len(n.key):], '/'); i >= 0 {
-			name = name[:len(n.key)+i+1]
+		if i := strings.IndexByte(name[len(n.Key):], '/'); i >= 0 {
+			name = name[:len(n.Key)+i+1]
 		}
 		if !seen[name] {
 			seen[name] = true
-			names = append(names, string(n.id)+"/"+name)
+			names = append(names, string(n.ID)+"/"+name)
 		}
 	}
 	return names, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
 func (a *app) objectGet() *cobra.Command {
@@ -31,14 +32,14 @@ its checksum is verified.`,
 			"  framedb object get corpus/data.tar - | tar x",
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			from, err := parseObject(args[0])
+			from, err := objectdir.Parse(args[0])
 			if err != nil {
 				return usage(s.cmd, err)
 			}
 			if err := s.checkParallel(parallel); err != nil {
 				return err
 			}
-			if from.isDirectory() {
+			if from.IsDirectory() {
 				return s.getDirectory(ctx, from, argument(args, 1, "."), parallel)
 			}
 			return s.getObject(ctx, args[0], argument(args, 1, "-"))
@@ -61,16 +62,16 @@ func (s *session) getObject(ctx context.Context, arg, file string) error {
 		return usagef(s.cmd, "an object is not written to a terminal: give a FILE")
 	}
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
-		file = filepath.Join(file, from.base())
+		file = filepath.Join(file, from.Base())
 	}
-	at, err := s.openObjects(ctx, from.id)
+	at, err := s.openObjects(ctx, from.ID)
 	if err != nil {
 		return err
 	}
 	if file == "-" {
-		return s.getToStdout(ctx, at, objects.Key(from.key))
+		return s.getToStdout(ctx, at, objects.Key(from.Key))
 	}
-	info, err := at.Stat(ctx, objects.Key(from.key))
+	info, err := at.Stat(ctx, objects.Key(from.Key))
 	if err != nil {
 		return err
 	}
@@ -92,28 +93,28 @@ func (s *session) getToStdout(ctx context.Context, at objectStore, key objects.K
 	return err
 }
 
-func (s *session) getDirectory(ctx context.Context, from objectName, dir string, parallel int) error {
+func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir string, parallel int) error {
 	if dir == "-" {
 		return usagef(s.cmd, "%s stands for many objects, which cannot be written to stdout: give a directory", from)
 	}
 	if st, err := os.Stat(dir); err == nil && !st.IsDir() {
 		return usagef(s.cmd, "%s stands for many objects, and %s is not a directory: did you mean %s%s?", from, dir, from, filepath.Base(dir))
 	}
-	at, err := s.openObjects(ctx, from.id)
+	at, err := s.openObjects(ctx, from.ID)
 	if err != nil {
 		return err
 	}
-	list, _, err := s.listBelow(ctx, at, from.key, -1)
+	list, _, err := s.listBelow(ctx, at, from.Key, -1)
 	if err != nil {
 		return err
 	}
 	if len(list) == 0 {
-		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", from.key)
+		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", from.Key)
 	}
-	list = slices.DeleteFunc(list, func(o objects.Info) bool { return isFolder(o) && makeFolder(o.Key, from.key, dir) == nil })
+	list = slices.DeleteFunc(list, func(o objects.Info) bool { return objectdir.IsFolder(o) && makeFolder(o.Key, from.Key, dir) == nil })
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
 	each(ctx, parallel, list, func(ctx context.Context, info objects.Info) {
-		m, err := getBelow(ctx, at, info, from.key, dir, t)
+		m, err := getBelow(ctx, at, info, from.Key, dir, t)
 		t.end(m, err)
 	})
 	return t.finish(ctx)
@@ -148,7 +149,7 @@ func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, di
 	switch {
 	case err != nil:
 		return m, err
-	case isFolder(info):
+	case objectdir.IsFolder(info):
 		return m, makeFolder(info.Key, prefix, dir)
 	case strings.HasSuffix(string(info.Key), "/"):
 		return m, notAFile(info.Key)
@@ -156,7 +157,7 @@ func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, di
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return m, err
 	}
-	if hasSum(info) && info.Size > 0 { // the download of an empty object asks nobody
+	if objectdir.HasSum(info) && info.Size > 0 { // the download of an empty object asks nobody
 		if m, err := download(ctx, at, info, file, t); !errors.Is(err, wire.ErrPrecondition) {
 			return m, err
 		}

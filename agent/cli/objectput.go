@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
 // objectPut holds the flags of object put.
@@ -80,7 +81,7 @@ const smallParallel = 64
 func (s source) isSmall() bool { return s.size >= 0 && s.size <= 64<<10 }
 
 func (s *session) putObjects(ctx context.Context, object, file string, o objectPut) error {
-	to, err := parseObject(object)
+	to, err := objectdir.Parse(object)
 	if err != nil {
 		return usage(s.cmd, err)
 	}
@@ -91,13 +92,13 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	if err != nil {
 		return err
 	}
-	at, err := s.openObjects(ctx, to.id)
+	at, err := s.openObjects(ctx, to.ID)
 	if err != nil {
 		return err
 	}
 	var stored map[objects.Key]objects.Info
 	if isDirectory := len(sources) != 1 || sources[0].file != file; isDirectory {
-		if stored, err = storedBelow(ctx, at, to.asPrefix()); err != nil {
+		if stored, err = storedBelow(ctx, at, to.AsPrefix()); err != nil {
 			return err
 		}
 	}
@@ -119,10 +120,10 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 }
 
 // sources expands the FILE argument into the files to store.
-func (s *session) sources(to objectName, file string) ([]source, error) {
+func (s *session) sources(to objectdir.Name, file string) ([]source, error) {
 	if file == "-" {
 		target, err := s.oneObject(to.String())
-		return []source{{file: "-", key: objects.Key(target.key), size: -1}}, err
+		return []source{{file: "-", key: objects.Key(target.Key), size: -1}}, err
 	}
 	st, err := os.Stat(file)
 	if err != nil {
@@ -130,16 +131,16 @@ func (s *session) sources(to objectName, file string) ([]source, error) {
 	}
 	if !st.IsDir() {
 		size := st.Size()
-		if to.isDirectory() {
-			to.key += filepath.Base(file)
+		if to.IsDirectory() {
+			to.Key += filepath.Base(file)
 		}
 		if !st.Mode().IsRegular() {
 			size = -1 // a pipe
 		}
 		target, err := s.oneObject(to.String())
-		return []source{{file: file, key: objects.Key(target.key), size: size}}, err
+		return []source{{file: file, key: objects.Key(target.Key), size: size}}, err
 	}
-	return filesBelow(file, to.asPrefix())
+	return filesBelow(file, to.AsPrefix())
 }
 
 // filesBelow returns the files below dir, and what is left out.
@@ -235,7 +236,7 @@ func typeByName(src source) string {
 func (o objectPut) describes(info objects.Info, src source) bool {
 	user := maps.Clone(info.User)
 	maps.DeleteFunc(user, func(name, _ string) bool { return strings.HasPrefix(name, s3Metadata) })
-	return hasSum(info) && info.Size == src.size && o.ttl == 0 && info.Expires.IsZero() && maps.Equal(user, o.meta) &&
+	return objectdir.HasSum(info) && info.Size == src.size && o.ttl == 0 && info.Expires.IsZero() && maps.Equal(user, o.meta) &&
 		(o.contentType == "" || o.contentType == info.ContentType)
 }
 
