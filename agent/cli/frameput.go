@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/filerun"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/metadata"
 )
@@ -190,24 +190,7 @@ func readPicture(stdin io.Reader, name, size string) (framewrite.Size, error) {
 	if err != nil {
 		return framewrite.Size{}, err
 	}
-	return pictureOf(data, name, size)
-}
-
-func pictureOf(data []byte, name, size string) (framewrite.Size, error) {
-	if len(data) == 0 {
-		return framewrite.Size{}, wire.Errorf(wire.CodeInvalidArgument, "%s is empty: a frame needs at least one byte", name)
-	}
-	if len(data) > wire.MaxFrame {
-		return framewrite.Size{}, wire.Errorf(wire.CodeTooLarge, "%s is larger than %s", name, formatBytes(wire.MaxFrame))
-	}
-	if size == "" {
-		img, err := images.Only(data)
-		if err != nil {
-			return framewrite.Size{}, wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%s: %v; or give --size WxH", name, err))
-		}
-		size, data = img.Size(), img.Data
-	}
-	return framewrite.Size{Name: size, Data: data}, nil
+	return filerun.PictureOf(data, name, size)
 }
 
 func (s *session) writtenTable(all []putOutput) {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/filerun"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -34,31 +34,22 @@ type ingestFlags struct {
 	resume    string
 }
 
-// awaitsGroups reports whether pictures make a run too.
-func (fl *ingestFlags) awaitsGroups() bool { return len(fl.run.waitFor) > 0 || fl.resume != "" }
-
 // ingestFormat is the value of --format.
-type ingestFormat string
-
-const (
-	ingestAuto   ingestFormat = "auto"
-	ingestImages ingestFormat = "images"
-	ingestFrames ingestFormat = "frames"
-)
+type ingestFormat filerun.Format
 
 func (f *ingestFormat) String() string { return string(*f) }
 func (f *ingestFormat) Type() string   { return "format" }
 
 func (f *ingestFormat) Set(s string) error {
 	*f = ingestFormat(s)
-	if !slices.Contains([]ingestFormat{ingestAuto, ingestImages, ingestFrames}, *f) {
+	if !slices.Contains([]filerun.Format{filerun.FormatAuto, filerun.FormatImages, filerun.FormatFrames}, filerun.Format(*f)) {
 		return fmt.Errorf("give auto, images or frames")
 	}
 	return nil
 }
 
 func (a *app) ingestCommand() *cobra.Command {
-	o := ingestFlags{format: ingestAuto}
+	o := ingestFlags{format: ingestFormat(filerun.FormatAuto)}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
 		Short: "Send videos or pictures to the agent, or show its backlog",
@@ -128,7 +119,7 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 		return usagef(s.cmd, "--count must be 0 to %d and --ttl at most %v", int64(ingest.MaxCount), ingest.MaxTTL)
 	}
 	began := time.Now()
-	if o.run.level = level; o.start != "" {
+	if o.start != "" {
 		if began, err = time.Parse(time.RFC3339, o.start); err != nil || began.Unix() < 0 || began.Year() > 5000 {
 			return usagef(s.cmd, "--start: %q is not an RFC 3339 time from 1970 to 5000: give one such as 2026-01-31T23:59:59Z", o.start)
 		}
@@ -148,97 +139,22 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	if s.cmd.Flags().Changed("resume") && (o.resume == "" || o.resume == "-") {
 		return usagef(s.cmd, "--resume: give the name of a file")
 	}
-	paths, err := s.listInputs(ctx, inputs, &o)
-	if err != nil {
-		return err
+	opts := filerun.Options{
+		RunOptions: o.run.options(source),
+		Paths:      inputs, Objects: o.objects, Recursive: o.recursive,
+		Format: filerun.Format(o.format), Size: o.size, Count: o.count, TTL: o.ttl,
+		Start: o.start, Period: o.period, Decoding: o.decoding, Resume: o.resume,
 	}
-	for _, name := range []string{"fps", "sizes", "pixels", "start", "keyframes", "rotate", "fit", "hwaccel", "from", "to"} {
-		if s.cmd.Flags().Changed(name) && !slices.ContainsFunc(paths, ingestInput.isVideo) {
-			return usagef(s.cmd, "--%s applies to video files, and none is given", name)
-		}
-	}
-	feed := &feeder{flags: o, times: videoTimes{End: began}, counted: s.cmd.Flags().Changed("count"), id: string(client.NewRequestID()), stdin: s.cmd.InOrStdin()}
-	if o.resume != "" {
-		if paths, err = s.resume(ctx, feed, paths); err != nil {
-			return err
-		}
-	}
-	if isRun, err := feed.needsRun(ctx, paths); err != nil {
-		return err
-	} else if isRun {
-		return s.ingestRun(ctx, source, feed, paths)
-	}
-	return s.ingestStream(ctx, source, feed, paths)
-}
-
-// resume prepares a feeder for --resume, and returns the inputs that are not finished.
-func (s *session) resume(ctx context.Context, feed *feeder, inputs []ingestInput) ([]ingestInput, error) {
-	p, err := s.openProgress(ctx, feed.flags.resume, inputs, feed.times.End)
-	if err != nil {
-		return nil, err
-	}
-	run, rest := &feed.flags.run, inputs[p.from.Input:]
-	if feed.progress, feed.times, run.progress = p, p.from.Times, p.save; !p.isResumed {
-		return rest, nil
-	}
-	run.waitFor, run.follows = nil, true
-	for _, g := range p.record.Groups {
-		run.waitFor = append(run.waitFor, string(g))
-	}
-	if len(rest) == 0 {
-		s.note("%s: all files are finished; the consumers only get the end", p.path)
-	} else {
-		s.note("%s: %d of %s finished, and %s of %s", p.path, p.from.Input, plural(len(inputs), "file"), plural(int(p.from.Index), "frame"), rest[0].path)
-	}
-	return rest, nil
-}
-
-func (s *session) ingestRun(ctx context.Context, source wire.SourceID, feed *feeder, paths []ingestInput) error {
-	if feed.counted || feed.flags.ttl > 0 || feed.flags.run.level.Promise == ingest.Received || feed.flags.run.level.Promise == ingest.Durable {
-		return usagef(s.cmd, "a run keeps each frame in memory until its groups have it: leave out --count and --ttl, and give --ack master or replicated:N")
-	}
-	if slices.ContainsFunc(paths, ingestInput.isVideo) {
-		run, err := s.videoOptions(ctx, source, feed.flags.run)
-		if err != nil {
-			return err
-		}
-		d := &feed.flags.decoding
-		if d.FPS, d.Sizes, d.Pixels = run.FPS, run.Sizes, run.Pixels; d.Pixels == wire.PixelsBGR24 {
-			d.Alloc = new(video.Pool).Alloc
-		}
-	}
-	ctx, cancel := context.WithCancel(ctx) // ends ffmpeg
-	defer cancel()
-	err := s.writeRun(ctx, source, feed.flags.run, func(w *runWriter) error {
-		feed.writer, feed.meter = w, w.ingestMeter
-		if err := feed.progress.begin(w.run.Awaited()); err != nil {
-			return err
-		}
-		if p := feed.progress; p != nil && p.from.Failure != "" {
-			w.begin("-")
-			w.bad(fmt.Errorf("an earlier call has failed on %q", p.from.Failure))
-		}
-		return feed.all(ctx, paths)
-	})
-	if errors.Is(err, wire.ErrConflict) && wire.AsError(err).Field == "progress" {
-		return wire.InField("--resume", err)
+	opts.Level = level
+	err = s.filerun().Ingest(ctx, source, inputs, opts, began)
+	if _, isUsage := errors.AsType[*filerun.UsageError](err); isUsage {
+		return usage(s.cmd, err)
 	}
 	return err
 }
 
-func (s *session) ingestStream(ctx context.Context, source wire.SourceID, feed *feeder, paths []ingestInput) (err error) {
-	feed.progress = nil // no input can be read
-	level := feed.flags.run.level
-	m := s.newIngestMeter(ctx, source, level)
-	feed.meter, feed.stream = m, s.client.IngestStream(ctx, source, client.IngestOptions{Level: level}, m.result)
-	fed := make(chan error, 1)
-	go func() { fed <- feed.all(ctx, paths) }() // a read of stdin cannot be cancelled, so this may run until the process exits
-	select {
-	case err = <-fed:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	ended := feed.stream.Close()
-	sum, first := m.finish()
-	return cmp.Or(ended, err, first, s.print(&sum, func() { s.ingestedTable(source, &sum) }))
+// objectsOf is like openObjects, for a caller that need not know the path to the instance.
+func (s *session) objectsOf(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
+	at, err := s.openObjects(ctx, id)
+	return at.Store, err
 }

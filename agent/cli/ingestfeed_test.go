@@ -1,6 +1,11 @@
 package cli
 
 import (
+	"bytes"
+	"errors"
+	"image"
+	"image/color/palette"
+	"image/gif"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,5 +72,43 @@ func TestFramePutAcceptsIngestInputs(t *testing.T) {
 		if want == "" && (err != nil || p.Name != "7x5") || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %s, %v", name, p.Name, err)
 		}
+	}
+}
+
+func animatedGIF(t *testing.T) []byte {
+	frame := image.NewPaletted(image.Rect(0, 0, 4, 4), palette.Plan9)
+	var b bytes.Buffer
+	if err := gif.EncodeAll(&b, &gif.GIF{Image: []*image.Paletted{frame, frame}, Delay: []int{4, 4}}); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestIngestFailsIfItLeavesPicturesOut(t *testing.T) {
+	f := newFakeAPI(t)
+	f.acceptFrames()
+	dir := files(t, map[string][]byte{"a.gif": animatedGIF(t), ".hidden.png": gray(1, 1), ".DS_Store": []byte("text")})
+	other := files(t, map[string][]byte{"b.png": gray(2, 1)})
+	if err := errors.Join(os.Symlink(other, dir+"/more"), os.Symlink(other+"/b.png", dir+"/link.png"), os.Mkdir(dir+"/empty", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	o := cliFixture{api: f}.run(t, "ingest", "--source", "cam-1", dir)
+	for _, want := range []string{"a.gif: this animated GIF is stored as one frame", ".hidden.png: it is hidden", "more: it is a directory", "empty: it has no pictures", "2 of 4 files failed"} {
+		if !strings.Contains(o.stderr, want) {
+			t.Errorf("it does not say %q: %s", want, o.stderr)
+		}
+	}
+	if frames, _ := f.receivedFrames(t); o.code == 0 || len(frames) != 2 {
+		t.Errorf("exit %d, %d frames", o.code, len(frames))
+	}
+}
+
+// A source without groups refuses a meta.
+func TestIngestGivesPicturesNoMetaOutsideARun(t *testing.T) {
+	f := newFakeAPI(t)
+	f.acceptFrames()
+	o := cliFixture{api: f}.run(t, "ingest", "--source", "cam-1", "--recursive", files(t, map[string][]byte{"a.png": gray(1, 1)}))
+	if frames, _ := f.receivedFrames(t); o.code != 0 || len(frames) != 1 || frames[0].Meta != "" {
+		t.Errorf("exit %d, with %+v", o.code, frames)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/recording"
@@ -28,7 +29,10 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 			if dst == "" || string(dst) == args[0] {
 				return usagef(s.cmd, "give --source with another source than %s, which gets the frames", args[0])
 			}
-			opts, err := s.videoOptions(ctx, dst, run)
+			if err := run.check(s.cmd); err != nil {
+				return err
+			}
+			opts, err := s.filerun().VideoOptions(ctx, dst, run.options(dst))
 			if err != nil {
 				return err
 			}
@@ -43,9 +47,8 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 			if err != nil {
 				return err
 			}
-			return s.writeRun(ctx, dst, run, func(w *runWriter) error {
-				w.begin(args[0])
-				return reader.Replay(ctx, rec.Segments, p, opts, w.send)
+			return s.filerun().Write(ctx, run.options(dst), args[0], func(send func(ingest.Frame) error) error {
+				return reader.Replay(ctx, rec.Segments, p, opts, send)
 			})
 		}),
 	}

@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"bytes"
@@ -25,35 +25,6 @@ func animatedGIF(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-func TestIngestFailsIfItLeavesPicturesOut(t *testing.T) {
-	f := newFakeAPI(t)
-	f.acceptFrames()
-	dir := files(t, map[string][]byte{"a.gif": animatedGIF(t), ".hidden.png": gray(1, 1), ".DS_Store": []byte("text")})
-	other := files(t, map[string][]byte{"b.png": gray(2, 1)})
-	if err := errors.Join(os.Symlink(other, dir+"/more"), os.Symlink(other+"/b.png", dir+"/link.png"), os.Mkdir(dir+"/empty", 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	o := cliFixture{api: f}.run(t, "ingest", "--source", "cam-1", dir)
-	for _, want := range []string{"a.gif: this animated GIF is stored as one frame", ".hidden.png: it is hidden", "more: it is a directory", "empty: it has no pictures", "2 of 4 files failed"} {
-		if !strings.Contains(o.stderr, want) {
-			t.Errorf("it does not say %q: %s", want, o.stderr)
-		}
-	}
-	if frames, _ := f.receivedFrames(t); o.code == 0 || len(frames) != 2 {
-		t.Errorf("exit %d, %d frames", o.code, len(frames))
-	}
-}
-
-// A source without groups refuses a meta.
-func TestIngestGivesPicturesNoMetaOutsideARun(t *testing.T) {
-	f := newFakeAPI(t)
-	f.acceptFrames()
-	o := cliFixture{api: f}.run(t, "ingest", "--source", "cam-1", "--recursive", files(t, map[string][]byte{"a.png": gray(1, 1)}))
-	if frames, _ := f.receivedFrames(t); o.code != 0 || len(frames) != 1 || frames[0].Meta != "" {
-		t.Errorf("exit %d, with %+v", o.code, frames)
-	}
-}
-
 func TestIngestSkipsCompanionsOfVideos(t *testing.T) {
 	mp4 := []byte("\x00\x00\x00\x18ftypisom\x00\x00\x02\x00isomiso2avc1mp41")
 	dir := files(t, map[string][]byte{
@@ -63,10 +34,10 @@ func TestIngestSkipsCompanionsOfVideos(t *testing.T) {
 	var notes bytes.Buffer
 	s := &session{cmd: new(cobra.Command)}
 	s.cmd.SetErr(&notes)
-	all, err := s.listInputs(t.Context(), []string{dir}, &ingestFlags{format: ingestAuto})
+	all, err := s.listInputs(t.Context(), []string{dir}, &Options{Format: FormatAuto})
 	var got []string
 	for _, in := range all {
-		got = append(got, filepath.Base(in.path)+ifSet(in.isVideo(), " video"))
+		got = append(got, filepath.Base(in.path)+map[bool]string{true: " video"}[in.isVideo()])
 	}
 	slices.Sort(got)
 	if want := []string{"GX010001.MP4 video", "GX010001.png", "alone.LRV video", "beside.gif video"}; err != nil || !slices.Equal(got, want) || strings.Count(notes.String(), "belongs to the video GX010001.MP4") != 3 {
@@ -118,7 +89,7 @@ func TestInputsAreNamedByTheirPathsBelowTheArgument(t *testing.T) {
 	} {
 		s := &session{cmd: new(cobra.Command)}
 		s.cmd.SetErr(new(bytes.Buffer))
-		all, err := s.listInputs(t.Context(), strings.Fields(root+"/"+strings.ReplaceAll(args, " ", " "+root+"/")), &ingestFlags{format: ingestAuto, recursive: true})
+		all, err := s.listInputs(t.Context(), strings.Fields(root+"/"+strings.ReplaceAll(args, " ", " "+root+"/")), &Options{Format: FormatAuto, Recursive: true})
 		var got []string
 		for _, in := range all {
 			got = append(got, in.name)

@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"cmp"
@@ -25,19 +25,19 @@ type objectInput struct {
 	sum   objects.Sum // zero if another program has written it
 }
 
-func newObjectInput(at objectStore, info objects.Info, name string) ingestInput {
-	o := &objectInput{store: at.Store, key: info.Key, size: info.Size}
+func newObjectInput(store *objects.Store, id wire.FrameDBID, info objects.Info, name string) ingestInput {
+	o := &objectInput{store: store, key: info.Key, size: info.Size}
 	if objectdir.HasSum(info) {
 		o.sum = info.Sum
 	}
-	return ingestInput{path: objectdir.Name{ID: at.id, Key: string(info.Key)}.String(), name: name, object: o}
+	return ingestInput{path: objectdir.Name{ID: id, Key: string(info.Key)}.String(), name: name, object: o}
 }
 
 // listStored is like listPath, for an object or a prefix. A prefix need not end with its slash.
 func (s *session) listStored(ctx context.Context, text string, recursive bool) (arg inputArgument, err error) {
 	name, err := objectdir.Parse(text)
 	if err != nil {
-		return arg, usage(s.cmd, wire.InField("--objects", err))
+		return arg, &UsageError{wire.InField("--objects", err)}
 	}
 	at, err := s.openObjects(ctx, name.ID)
 	if err != nil {
@@ -46,11 +46,11 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 	if !name.IsDirectory() {
 		info, err := at.Stat(ctx, objects.Key(name.Key))
 		if !errors.Is(err, wire.ErrNotFound) {
-			return inputArgument{path.Dir(name.String()), []ingestInput{newObjectInput(at, info, name.Base())}}, err
+			return inputArgument{path.Dir(name.String()), []ingestInput{newObjectInput(at, name.ID, info, name.Base())}}, err
 		}
 	}
 	prefix := name.AsPrefix()
-	list, _, err := objectdir.List(ctx, at.Store, prefix, -1, func(o objects.Info) bool { return o.IsFrame() || objectdir.IsFolder(o) })
+	list, _, err := objectdir.List(ctx, at, prefix, -1, func(o objects.Info) bool { return o.IsFrame() || objectdir.IsFolder(o) })
 	if err != nil || len(list) == 0 {
 		return arg, cmp.Or[error](err, wire.Errorf(wire.CodeNotFound, "--objects: there is no object at or below %q: framedb object list %s shows the keys", text, name.ID))
 	}
@@ -59,7 +59,7 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 	})
 	arg.directory = path.Clean(name.String())
 	for _, info := range list {
-		arg.inputs = s.appendObject(ctx, arg.inputs, newObjectInput(at, info, strings.TrimPrefix(string(info.Key), prefix)), recursive)
+		arg.inputs = s.appendObject(ctx, arg.inputs, newObjectInput(at, name.ID, info, strings.TrimPrefix(string(info.Key), prefix)), recursive)
 	}
 	return arg, nil
 }

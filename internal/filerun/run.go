@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"cmp"
@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
@@ -20,54 +18,11 @@ import (
 	"github.com/framedb/framedb/internal/video"
 )
 
-// runFlags are the flags of the commands that write videos as runs.
-type runFlags struct {
-	waitFor []string
-	fps     float64
-	sizes   []string
-	pixels  string
-
-	// These have no flag here:
-	level    ingest.Level
-	progress func(finished int64) error
-	follows  bool // the run continues one whose writer may just have been killed
-}
-
-func (fl *runFlags) add(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.StringSliceVar(&fl.waitFor, "wait-for", nil, "the groups that must get every frame (default for videos: permanent groups and named groups with consumers)")
-	f.Float64Var(&fl.fps, "fps", 0, "keep at most this many frames of each second of video (default: all)")
-	f.StringSliceVar(&fl.sizes, "sizes", nil, "the sizes of a video's frames, such as 1920x1080,640x360 (default: the mapping's, else the video's)")
-	f.StringVar(&fl.pixels, "pixels", string(wire.PixelsJPEG), "the format of a video's frames: jpeg or bgr24")
-}
-
-func (fl *runFlags) check(cmd *cobra.Command) error {
-	if err := wire.CheckDecoding(fl.fps, wire.Pixels(fl.pixels), fl.sizes); err != nil {
-		return usagef(cmd, "--%v", err)
-	}
-	if cmd.Flags().Changed("wait-for") && len(fl.waitFor) == 0 {
-		return usagef(cmd, "--wait-for: give the names of groups")
-	}
-	for _, g := range fl.groups() {
-		if err := g.Validate(); err != nil {
-			return usagef(cmd, "--wait-for: %v", err)
-		}
-	}
-	return nil
-}
-
-func (fl *runFlags) groups() (names []wire.GroupName) {
-	for _, name := range fl.waitFor {
-		names = append(names, wire.GroupName(name))
-	}
-	return names
-}
-
-// videoOptions checks the flags. The default sizes are those that ingestion stores for the source.
-func (s *session) videoOptions(ctx context.Context, source wire.SourceID, o runFlags) (video.Options, error) {
-	opts := video.Options{FPS: o.fps, Sizes: o.sizes, Pixels: wire.Pixels(o.pixels)}
-	if err := o.check(s.cmd); err != nil || len(opts.Sizes) > 0 {
-		return opts, err
+// VideoOptions checks the flags. The default sizes are those that ingestion stores for the source.
+func (s *session) VideoOptions(ctx context.Context, source wire.SourceID, o RunOptions) (video.Options, error) {
+	opts := video.Options{FPS: o.FPS, Sizes: o.Sizes, Pixels: o.Pixels}
+	if len(opts.Sizes) > 0 {
+		return opts, nil
 	}
 	in, err := s.client.Ingestion(ctx, source)
 	if opts.Sizes = in.Sizes; len(opts.Sizes) == 0 && (err == nil || errors.Is(err, wire.ErrNotFound)) {
@@ -128,14 +83,14 @@ func (w *runWriter) picture(f video.Frame, at time.Time, meta string) error {
 // writeRun makes one run of the frames that feed writes, and prints its progress and its result.
 // feed must call begin before its first frame. It is left behind if ctx ends, because a read of
 // stdin cannot be canceled.
-func (s *session) writeRun(ctx context.Context, source wire.SourceID, o runFlags, feed func(*runWriter) error) error {
-	w := &runWriter{ingestMeter: s.newIngestMeter(ctx, source, o.level)}
-	if wire.Pixels(o.pixels) == wire.PixelsBGR24 {
-		w.format = o.pixels
+func (s *session) writeRun(ctx context.Context, source wire.SourceID, o RunOptions, feed func(*runWriter) error) error {
+	w := &runWriter{ingestMeter: s.newIngestMeter(ctx, source, o.Level)}
+	if o.Pixels == wire.PixelsBGR24 {
+		w.format = string(o.Pixels)
 	}
 	var err error
 	w.run, err = s.startRun(ctx, source, o.follows, client.RunOptions{
-		WaitFor: o.groups(), Level: o.level, Each: w.stored, Progress: o.progress,
+		WaitFor: o.WaitFor, Level: o.Level, Each: w.stored, Progress: o.progress,
 		Waiting: func(missing []wire.GroupName) { w.printLine(waitingFor(source, missing)) },
 		Stalled: func(err error) { w.printLine(fmt.Sprintf("the run pauses, because frames cannot be stored: %v", err)) },
 	})
@@ -157,7 +112,7 @@ func (s *session) writeRun(ctx context.Context, source wire.SourceID, o runFlags
 		err = w.run.Abort(err)
 	}
 	sum, _ := w.finish()
-	return cmp.Or(err, s.print(&sum, func() { s.ingestedTable(source, &sum) }))
+	return cmp.Or(err, s.print(source, &sum))
 }
 
 // killedRunEnds is a little more than the time after which a run without a writer ends.
@@ -196,4 +151,12 @@ func namedGroups(groups []wire.GroupName) string {
 		return "group " + names[0]
 	}
 	return "groups " + strings.Join(names, ", ")
+}
+
+// Write makes one run of the frames that feed sends. Failures are reported under name.
+func (s *session) Write(ctx context.Context, o RunOptions, name string, feed func(send func(ingest.Frame) error) error) error {
+	return s.writeRun(ctx, o.Source, o, func(w *runWriter) error {
+		w.begin(name)
+		return feed(w.send)
+	})
 }

@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 func (f *feeder) needsRun(ctx context.Context, inputs []ingestInput) (bool, error) {
 	fl := &f.flags
 	if slices.ContainsFunc(inputs, ingestInput.isVideo) {
-		if err := video.Check(ctx, fl.decoding); err != nil {
+		if err := video.Check(ctx, fl.Decoding); err != nil {
 			return false, err
 		}
 	}
@@ -78,7 +78,7 @@ type openedVideo struct {
 }
 
 // openVideo reads the header of a video.
-func (fl *ingestFlags) openVideo(ctx context.Context, in ingestInput) (v *openedVideo, err error) {
+func (fl *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVideo, err error) {
 	v = &openedVideo{path: in.path}
 	if in.object == nil {
 		v.File, err = video.Probe(ctx, "", in.path)
@@ -86,7 +86,7 @@ func (fl *ingestFlags) openVideo(ctx context.Context, in ingestInput) (v *opened
 		v.File, err = video.ProbeContent(ctx, "", io.NewSectionReader(v.object, 0, v.object.info.Size))
 	}
 	if err == nil {
-		v.File, err = v.Within(fl.period)
+		v.File, err = v.Within(fl.Period)
 	}
 	return v, videoError(err)
 }
@@ -113,12 +113,12 @@ func (f *feeder) video(ctx context.Context, in ingestInput) error {
 	if f.writer == nil {
 		return readFailure{errors.New("the file has changed since the command began: run it again")}
 	}
-	d, err := v.Decode(ctx, f.flags.decoding)
+	d, err := v.Decode(ctx, f.flags.Decoding)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	start := f.times.begin(v.Created, f.flags.start != "")
+	start := f.times.begin(v.Created, f.flags.Start != "")
 	for {
 		frame, err := d.Next()
 		if err != nil {

@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"bufio"
@@ -22,7 +22,7 @@ import (
 
 // feeder sends the frames in files. Each frame has an ID, so a retry creates no duplicate.
 type feeder struct {
-	flags   ingestFlags
+	flags   Options
 	counted bool
 	id      string
 	n       int // frames without an ID of their own
@@ -82,24 +82,24 @@ func (f *feeder) file(ctx context.Context, input ingestInput) error {
 		return err
 	}
 	defer in.Close()
-	if f.flags.size != "" {
+	if f.flags.Size != "" {
 		data, err := io.ReadAll(io.LimitReader(in, wire.MaxFrame+1))
 		if err != nil {
 			return err
 		}
-		picture, err := pictureOf(data, input.path, f.flags.size)
+		picture, err := PictureOf(data, input.path, f.flags.Size)
 		if err != nil {
 			return err
 		}
 		return f.sendPicture(picture)
 	}
 	r := bufio.NewReaderSize(in, 64<<10)
-	format := f.flags.format
-	if format == ingestAuto {
+	format := f.flags.Format
+	if format == FormatAuto {
 		format = detectFormat(r)
 	}
 	switch {
-	case format == ingestFrames:
+	case format == FormatFrames:
 		return f.frames(r)
 	case size >= 0 && size <= wire.MaxFrame:
 		return f.pictures(r)
@@ -125,11 +125,11 @@ func (f *feeder) open(ctx context.Context, input ingestInput) (io.ReadCloser, in
 }
 
 // detectFormat detects whether r holds encoded frames or pictures.
-func detectFormat(r *bufio.Reader) ingestFormat {
+func detectFormat(r *bufio.Reader) Format {
 	if start, _ := r.Peek(16); ingest.IsStream(start) {
-		return ingestFrames
+		return FormatFrames
 	}
-	return ingestImages
+	return FormatImages
 }
 
 // pictures sends the pictures of a file that fits into memory.
@@ -222,10 +222,10 @@ func (f *feeder) send(frame ingest.Frame) error {
 		return nil
 	}
 	if frame.Count == nil && f.counted {
-		frame.Count = &f.flags.count
+		frame.Count = &f.flags.Count
 	}
 	if frame.TTL == 0 {
-		frame.TTL = f.flags.ttl.Truncate(time.Millisecond)
+		frame.TTL = f.flags.TTL.Truncate(time.Millisecond)
 	}
 	if f.writer != nil {
 		f.ended = f.writer.send(frame)

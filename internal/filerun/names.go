@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"path/filepath"

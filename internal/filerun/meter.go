@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// ingestSummary is the summary that ingest prints when it finishes.
-type ingestSummary struct {
+// Summary is the summary that ingest prints when it finishes.
+type Summary struct {
 	Frames     int `json:"frames"` // acknowledged
 	Duplicates int `json:"duplicates"`
 	// Spooled counts frames that went to the agent's disk because their instance is down or
@@ -34,7 +34,7 @@ type ingestMeter struct {
 	drawn  sync.WaitGroup
 
 	mu       sync.Mutex
-	sum      ingestSummary  // guarded by mu
+	sum      Summary        // guarded by mu
 	results  int            // guarded by mu
 	files    []fileProgress // guarded by mu: in sending order; files[:answered] have all their results
 	answered int            // guarded by mu
@@ -168,7 +168,7 @@ func (m *ingestMeter) draw(ctx context.Context) {
 		last, at = frames, time.Now()
 		line := fmt.Sprintf("%s: %d frames, %.1f a second, %d failed", m.source, frames, rate, failed)
 		if st, err := m.s.client.IngestStatus(ctx, m.source); err == nil {
-			line += spoolLine(st)
+			line += m.s.spoolLine(st)
 		}
 		m.mu.Lock()
 		m.writeLocked(line)
@@ -176,19 +176,8 @@ func (m *ingestMeter) draw(ctx context.Context) {
 	}
 }
 
-// spoolLine summarizes the frames that wait on disk.
-func spoolLine(st wire.IngestStatus) string {
-	var frames uint64
-	var lag int64
-	for _, l := range st.Lanes {
-		frames += l.SpoolFrames
-		lag = max(lag, l.LagMS)
-	}
-	return fmt.Sprintf(", %d on disk, lag %s", frames, lagOf(lag))
-}
-
 // finish stops drawing and returns the totals.
-func (m *ingestMeter) finish() (sum ingestSummary, err error) {
+func (m *ingestMeter) finish() (sum Summary, err error) {
 	m.stop()
 	m.drawn.Wait()
 	m.mu.Lock()
@@ -220,9 +209,3 @@ func (e *failedFrames) Error() string {
 }
 
 func (e *failedFrames) Unwrap() error { return e.first }
-
-func (s *session) ingestedTable(source wire.SourceID, sum *ingestSummary) {
-	t := newTable(s.out, "SOURCE", "FRAMES", "DUPLICATES", "ON DISK", "FAILED")
-	t.row(source, sum.Frames, sum.Duplicates, sum.Spooled, sum.Failed)
-	t.flush()
-}

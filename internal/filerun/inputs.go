@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"cmp"
@@ -103,22 +103,22 @@ func kindOf(ctx context.Context, in ingestInput) inputKind {
 }
 
 // listInputs returns the files and objects of ingest's arguments, and notes the entries that it skips.
-func (s *session) listInputs(ctx context.Context, args []string, o *ingestFlags) ([]ingestInput, error) {
+func (s *session) listInputs(ctx context.Context, args []string, o *Options) ([]ingestInput, error) {
 	var listed []inputArgument
 	for _, name := range args {
-		arg, err := s.listPath(ctx, name, o.recursive)
+		arg, err := s.listPath(ctx, name, o.Recursive)
 		if listed = append(listed, arg); err != nil {
 			return nil, err
 		}
 	}
-	for _, name := range o.objects {
-		arg, err := s.listStored(ctx, name, o.recursive)
+	for _, name := range o.Objects {
+		arg, err := s.listStored(ctx, name, o.Recursive)
 		if listed = append(listed, arg); err != nil {
 			return nil, err
 		}
 	}
-	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool { return isProgressFile(in, o.resume) })
-	if o.size != "" || o.format != ingestAuto {
+	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool { return isProgressFile(in, o.Resume) })
+	if o.Size != "" || o.Format != FormatAuto {
 		return all, nil
 	}
 	for i, in := range all {

@@ -1,4 +1,4 @@
-package cli
+package filerun
 
 import (
 	"bytes"
@@ -148,15 +148,15 @@ func (s *session) openProgress(ctx context.Context, path string, inputs []ingest
 		want.Options[name] = s.cmd.Flag(name).Value.String()
 	}
 	if want.Digest, err = digestOf(ctx, inputs); errors.Is(err, errNotRegular) {
-		return nil, usagef(s.cmd, "--resume: %v, so it cannot be read again", err)
+		return nil, usagef("--resume: %v, so it cannot be read again", err)
 	} else if err != nil {
 		return nil, err
 	}
 	p := &progressFile{path: path, record: want}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, usagef(s.cmd, "--resume: %s is no regular file", path)
+		return nil, usagef("--resume: %s is no regular file", path)
 	}
-	text, err := readInput(strings.NewReader(""), path, maxProgress+1)
+	text, err := readAtMost(path, maxProgress+1)
 	if p.isResumed = err == nil; p.isResumed {
 		const remedy = "or remove it to start at the beginning"
 		if p.record, err = parseProgress(text); err != nil {
@@ -249,4 +249,15 @@ func (p *progressFile) writeLocked() error {
 		return fmt.Errorf("--resume: %w", err)
 	}
 	return nil
+}
+
+// readAtMost reads the first limit bytes of a file.
+func readAtMost(path string, limit int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	return io.ReadAll(io.LimitReader(file, limit))
 }

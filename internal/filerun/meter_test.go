@@ -1,0 +1,33 @@
+package filerun
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// A camera's stream never ends, so the report cannot wait for the end.
+func TestIngestReportsFirstFailureImmediately(t *testing.T) {
+	var stderr bytes.Buffer
+	cmd := &cobra.Command{}
+	cmd.SetErr(&stderr)
+	m := &ingestMeter{s: &session{terminal: func(any) bool { return false }, cmd: cmd}, stop: func() {}}
+	for _, reason := range []string{"", "no such size", "another"} {
+		r := ingest.Result{}
+		if reason != "" {
+			r.Error = wire.Errorf(wire.CodeInvalidArgument, "%s", reason)
+		}
+		m.result(r)
+	}
+	if got := stderr.String(); got != "frame 2 was rejected: no such size\n" {
+		t.Errorf("said %q", got)
+	}
+	if sum, err := m.finish(); sum.Failed != 2 || wire.CodeOf(err) != wire.CodeInvalidArgument || strings.Contains(err.Error(), "size") {
+		t.Errorf("%+v, %v", sum, err)
+	}
+}

@@ -1,0 +1,24 @@
+package filerun
+
+import (
+	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func PictureOf(data []byte, name, size string) (ingest.Size, error) {
+	if len(data) == 0 {
+		return ingest.Size{}, wire.Errorf(wire.CodeInvalidArgument, "%s is empty: a frame needs at least one byte", name)
+	}
+	if len(data) > wire.MaxFrame {
+		return ingest.Size{}, wire.Errorf(wire.CodeTooLarge, "%s is larger than %d MiB", name, wire.MaxFrame>>20)
+	}
+	if size == "" {
+		img, err := images.Only(data)
+		if err != nil {
+			return ingest.Size{}, wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%s: %v; or give --size WxH", name, err))
+		}
+		size, data = img.Size(), img.Data
+	}
+	return ingest.Size{Name: size, Data: data}, nil
+}
