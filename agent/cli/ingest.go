@@ -2,9 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -118,9 +118,9 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	if s.cmd.Flags().Changed("count") && (o.count < 0 || o.count > ingest.MaxCount) || o.ttl < 0 || o.ttl > ingest.MaxTTL {
 		return usagef(s.cmd, "--count must be 0 to %d and --ttl at most %v", int64(ingest.MaxCount), ingest.MaxTTL)
 	}
-	began := time.Now()
+	var start time.Time
 	if o.start != "" {
-		if began, err = time.Parse(time.RFC3339, o.start); err != nil || began.Unix() < 0 || began.Year() > 5000 {
+		if start, err = time.Parse(time.RFC3339, o.start); err != nil || start.Unix() < 0 || start.Year() > 5000 {
 			return usagef(s.cmd, "--start: %q is not an RFC 3339 time from 1970 to 5000: give one such as 2026-01-31T23:59:59Z", o.start)
 		}
 	}
@@ -139,22 +139,54 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	if s.cmd.Flags().Changed("resume") && (o.resume == "" || o.resume == "-") {
 		return usagef(s.cmd, "--resume: give the name of a file")
 	}
-	opts := filerun.Options{
-		RunOptions: o.run.options(source),
-		Paths:      inputs, Objects: o.objects, Recursive: o.recursive,
-		Format: filerun.Format(o.format), Size: o.size, Count: o.count, TTL: o.ttl,
-		Start: o.start, Period: o.period, Decoding: o.decoding, Resume: o.resume,
+
+	opts := o.options(s.cmd, source)
+	opts.Paths, opts.Level, opts.Start = inputs, level, start
+	opts.OpenObjects = func(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
+		at, err := s.openObjects(ctx, id)
+		return at.Store, err
 	}
-	opts.Level = level
-	err = s.filerun().Ingest(ctx, source, inputs, opts, began)
-	if _, isUsage := errors.AsType[*filerun.UsageError](err); isUsage {
-		return usage(s.cmd, err)
-	}
-	return err
+
+	sum, err := filerun.Send(ctx, s.client, opts, ingestReporter{ctx, s, source})
+	return s.ingested(source, sum, err)
 }
 
-// objectsOf is like openObjects, for a caller that need not know the path to the instance.
-func (s *session) objectsOf(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
-	at, err := s.openObjects(ctx, id)
-	return at.Store, err
+const (
+	// identityFlags decide which frames are sent, and to whom. Progress files store their names, and
+	// their values as the flags print them, so neither may change.
+	identityFlags = "source wait-for from to fps keyframes sizes pixels rotate fit start size format"
+	// videoFlags apply only to videos.
+	videoFlags = "fps sizes pixels start keyframes rotate fit hwaccel from to"
+)
+
+// options returns the flags that need no parsing as the options of package filerun.
+func (fl *ingestFlags) options(cmd *cobra.Command, source wire.SourceID) filerun.Options {
+	opts := filerun.Options{
+		RunOptions: fl.run.options(source),
+		Stdin:      cmd.InOrStdin(),
+		Objects:    fl.objects,
+		Recursive:  fl.recursive,
+		Format:     filerun.Format(fl.format),
+		Size:       fl.size,
+		TTL:        fl.ttl,
+		Period:     fl.period,
+		Decoding:   fl.decoding,
+		Resume:     fl.resume,
+		Identity:   map[string]string{},
+	}
+	if cmd.Flags().Changed("count") {
+		opts.Count = &fl.count
+	}
+
+	for _, name := range strings.Fields(identityFlags) {
+		opts.Identity[name] = cmd.Flag(name).Value.String()
+	}
+
+	for _, name := range strings.Fields(videoFlags) {
+		if cmd.Flags().Changed(name) {
+			opts.VideoFlag = name
+			break
+		}
+	}
+	return opts
 }

@@ -1,11 +1,84 @@
 package cli
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/retry"
 )
+
+// ingestReporter prints to stderr what package filerun reports.
+type ingestReporter struct {
+	ctx    context.Context // ends the status line
+	s      *session
+	source wire.SourceID
+}
+
+var _ filerun.Reporter = ingestReporter{}
+
+func (r ingestReporter) Note(text string) { r.s.note("%s", text) }
+
+func (r ingestReporter) Display(totals func() filerun.Summary) filerun.Display {
+	ctx, stop := context.WithCancel(r.ctx)
+	d := &ingestDisplay{s: r.s, source: r.source, stop: stop}
+	if r.s.terminal(r.s.cmd.ErrOrStderr()) {
+		d.drawn.Go(func() { d.draw(ctx, totals) })
+	}
+	return d
+}
+
+// ingestDisplay prints lines, and draws a status line below them on a terminal.
+type ingestDisplay struct {
+	s      *session
+	source wire.SourceID
+	stop   context.CancelFunc
+	drawn  sync.WaitGroup
+
+	writing sync.Mutex
+}
+
+func (d *ingestDisplay) Line(text string) { d.write(text + "\n") }
+
+// Close stops drawing, and erases the status line.
+func (d *ingestDisplay) Close() {
+	d.stop()
+	d.drawn.Wait()
+	d.write("")
+}
+
+// write writes to stderr. On a terminal it overwrites the status line.
+func (d *ingestDisplay) write(text string) {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+
+	w := d.s.cmd.ErrOrStderr()
+	if d.s.terminal(w) {
+		text = "\r\x1b[K" + text
+	}
+	fmt.Fprint(w, text)
+}
+
+// draw shows rate, lag and spool until ctx ends.
+func (d *ingestDisplay) draw(ctx context.Context, totals func() filerun.Summary) {
+	last, at := 0, time.Now()
+	for retry.Sleep(ctx, ratePause/2) {
+		sum := totals()
+		rate := float64(sum.Frames-last) / time.Since(at).Seconds()
+		last, at = sum.Frames, time.Now()
+
+		line := fmt.Sprintf("%s: %d frames, %.1f a second, %d failed", d.source, sum.Frames, rate, sum.Failed)
+		if st, err := d.s.client.IngestStatus(ctx, d.source); err == nil {
+			line += spoolLine(st)
+		}
+		d.write(line)
+	}
+}
 
 // spoolLine summarizes the frames that wait on disk.
 func spoolLine(st wire.IngestStatus) string {
@@ -18,14 +91,22 @@ func spoolLine(st wire.IngestStatus) string {
 	return fmt.Sprintf(", %d on disk, lag %s", frames, lagOf(lag))
 }
 
+// ingested prints the summary of a call of package filerun, also beside an error, and returns the
+// command's error.
+func (s *session) ingested(source wire.SourceID, sum *filerun.Summary, err error) error {
+	if _, isUsage := errors.AsType[*filerun.UsageError](err); isUsage {
+		return usage(s.cmd, err)
+	}
+	if sum == nil {
+		return err
+	}
+
+	printed := s.print(sum, func() { s.ingestedTable(source, sum) })
+	return cmp.Or(err, printed)
+}
+
 func (s *session) ingestedTable(source wire.SourceID, sum *filerun.Summary) {
 	t := newTable(s.out, "SOURCE", "FRAMES", "DUPLICATES", "ON DISK", "FAILED")
 	t.row(source, sum.Frames, sum.Duplicates, sum.Spooled, sum.Failed)
 	t.flush()
-}
-
-func (s *session) filerun() *filerun.Session {
-	return filerun.NewSession(s.cmd, s.client, s.terminal, spoolLine, s.objectsOf, func(source wire.SourceID, sum *filerun.Summary) error {
-		return s.print(sum, func() { s.ingestedTable(source, sum) })
-	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/filerun"
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -32,7 +33,7 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 			if err := run.check(s.cmd); err != nil {
 				return err
 			}
-			opts, err := s.filerun().VideoOptions(ctx, dst, run.options(dst))
+			opts, err := filerun.VideoOptions(ctx, s.client, run.options(dst))
 			if err != nil {
 				return err
 			}
@@ -47,9 +48,11 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 			if err != nil {
 				return err
 			}
-			return s.filerun().Write(ctx, run.options(dst), args[0], func(send func(ingest.Frame) error) error {
+			replay := func(send func(ingest.Frame) error) error {
 				return reader.Replay(ctx, rec.Segments, p, opts, send)
-			})
+			}
+			sum, err := filerun.Write(ctx, s.client, run.options(dst), ingestReporter{ctx, s, dst}, args[0], replay)
+			return s.ingested(dst, sum, err)
 		}),
 	}
 	period.add(cmd)

@@ -22,13 +22,11 @@ import (
 
 // feeder sends the frames in files. Each frame has an ID, so a retry creates no duplicate.
 type feeder struct {
-	flags   Options
-	counted bool
-	id      string
-	n       int // frames without an ID of their own
-	stdin   io.Reader
-	meter   *ingestMeter // counts frames and reports failures
-	ended   error        // error of stream or writer; nothing can be sent after it
+	opts  Options
+	id    string
+	n     int          // frames without an ID of their own
+	meter *ingestMeter // counts frames and reports failures
+	ended error        // error of stream or writer; nothing can be sent after it
 
 	stream   *client.IngestStream // nil in a run
 	writer   *runWriter           // nil outside a run
@@ -52,7 +50,7 @@ func (f *feeder) all(ctx context.Context, inputs []ingestInput) error {
 			f.meter.bad(err)
 		}
 		if f.progress != nil && in.leftOut == nil && mayPass(err) {
-			f.meter.printLine("the run ends here; the same command continues it")
+			f.meter.reportLine("the run ends here; the same command continues it")
 			return nil
 		}
 		if f.progress != nil {
@@ -82,19 +80,19 @@ func (f *feeder) file(ctx context.Context, input ingestInput) error {
 		return err
 	}
 	defer in.Close()
-	if f.flags.Size != "" {
+	if f.opts.Size != "" {
 		data, err := io.ReadAll(io.LimitReader(in, wire.MaxFrame+1))
 		if err != nil {
 			return err
 		}
-		picture, err := PictureOf(data, input.path, f.flags.Size)
+		picture, err := PictureOf(data, input.path, f.opts.Size)
 		if err != nil {
 			return err
 		}
 		return f.sendPicture(picture)
 	}
 	r := bufio.NewReaderSize(in, 64<<10)
-	format := f.flags.Format
+	format := f.opts.Format
 	if format == FormatAuto {
 		format = detectFormat(r)
 	}
@@ -110,7 +108,7 @@ func (f *feeder) file(ctx context.Context, input ingestInput) error {
 // open opens an input that is read once, in order. Its size is -1 if it is not known.
 func (f *feeder) open(ctx context.Context, input ingestInput) (io.ReadCloser, int64, error) {
 	if input.path == "-" {
-		return io.NopCloser(f.stdin), -1, nil
+		return io.NopCloser(f.opts.Stdin), -1, nil
 	}
 	file, size, err := input.open(ctx)
 	if errors.Is(err, errNotRegular) {
@@ -176,7 +174,7 @@ func (f *feeder) images(r io.Reader) error {
 func (f *feeder) picture(img images.Image) error {
 	if f.path != "" && img.Format != images.JPEG {
 		if format := video.Animation(bytes.NewReader(img.Data)); format != "" {
-			f.meter.printLine(fmt.Sprintf("warning: %s: this animated %s is stored as one frame. With --wait-for, a GIF or PNG file is read as a video", f.path, format))
+			f.meter.reportLine(fmt.Sprintf("warning: %s: this animated %s is stored as one frame. With --wait-for, a GIF or PNG file is read as a video", f.path, format))
 			f.path = ""
 		}
 	}
@@ -221,11 +219,11 @@ func (f *feeder) send(frame ingest.Frame) error {
 	if f.index++; !f.progress.take(f.index - 1) {
 		return nil
 	}
-	if frame.Count == nil && f.counted {
-		frame.Count = &f.flags.Count
+	if frame.Count == nil {
+		frame.Count = f.opts.Count
 	}
 	if frame.TTL == 0 {
-		frame.TTL = f.flags.TTL.Truncate(time.Millisecond)
+		frame.TTL = f.opts.TTL.Truncate(time.Millisecond)
 	}
 	if f.writer != nil {
 		f.ended = f.writer.send(frame)

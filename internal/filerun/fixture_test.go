@@ -32,3 +32,11 @@ func gray(w, h int) []byte {
 	}
 	return b.Bytes()
 }
+
+// transcript is a Reporter that keeps all notes and lines.
+type transcript struct{ bytes.Buffer }
+
+func (r *transcript) Note(text string)               { r.Line(text) }
+func (r *transcript) Display(func() Summary) Display { return r }
+func (r *transcript) Line(text string)               { r.WriteString(text + "\n") }
+func (r *transcript) Close()                         {}

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/cobra"
 )
 
 func animatedGIF(t *testing.T) []byte {
@@ -31,13 +29,16 @@ func TestIngestSkipsCompanionsOfVideos(t *testing.T) {
 		"GX010001.MP4": mp4, "GL010001.LRV": mp4, "GX010001.THM": gray(1, 1), "GX010001.en.srt": []byte("1\n"),
 		"GX010001.png": gray(1, 1), "alone.LRV": mp4, "beside.gif": animatedGIF(t),
 	})
-	var notes bytes.Buffer
-	s := &session{cmd: new(cobra.Command)}
-	s.cmd.SetErr(&notes)
+	var notes transcript
+	s := &session{reporter: &notes}
 	all, err := s.listInputs(t.Context(), []string{dir}, &Options{Format: FormatAuto})
 	var got []string
 	for _, in := range all {
-		got = append(got, filepath.Base(in.path)+map[bool]string{true: " video"}[in.isVideo()])
+		name := filepath.Base(in.path)
+		if in.isVideo() {
+			name += " video"
+		}
+		got = append(got, name)
 	}
 	slices.Sort(got)
 	if want := []string{"GX010001.MP4 video", "GX010001.png", "alone.LRV video", "beside.gif video"}; err != nil || !slices.Equal(got, want) || strings.Count(notes.String(), "belongs to the video GX010001.MP4") != 3 {
@@ -87,8 +88,7 @@ func TestInputsAreNamedByTheirPathsBelowTheArgument(t *testing.T) {
 		"x/tue/a.png x/tue/a.png":   "a.png a.png",
 		"x/tue y/mon x/mon/../mon/": "tue/a.png y/mon/a.png x/mon/a.png x/mon/b.png",
 	} {
-		s := &session{cmd: new(cobra.Command)}
-		s.cmd.SetErr(new(bytes.Buffer))
+		s := &session{reporter: new(transcript)}
 		all, err := s.listInputs(t.Context(), strings.Fields(root+"/"+strings.ReplaceAll(args, " ", " "+root+"/")), &Options{Format: FormatAuto, Recursive: true})
 		var got []string
 		for _, in := range all {

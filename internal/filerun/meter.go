@@ -1,37 +1,19 @@
 package filerun
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/retry"
 )
 
-// Summary is the summary that ingest prints when it finishes.
-type Summary struct {
-	Frames     int `json:"frames"` // acknowledged
-	Duplicates int `json:"duplicates"`
-	// Spooled counts frames that went to the agent's disk because their instance is down or
-	// slow. Consumers see them later.
-	Spooled int `json:"spooled"`
-	Failed  int `json:"failed"`
-}
-
-// ingestMeter counts results and draws a status line on a terminal. It reports the first
-// failure in each file immediately, because a camera's stream never ends.
+// ingestMeter counts results. It reports the first failure in each file immediately,
+// because a camera's stream never ends.
 type ingestMeter struct {
-	s      *session
-	level  ingest.Level
-	source wire.SourceID
-	start  time.Time
-	stop   context.CancelFunc
-	drawn  sync.WaitGroup
+	level   ingest.Level
+	display Display
 
 	mu       sync.Mutex
 	sum      Summary        // guarded by mu
@@ -67,12 +49,9 @@ func (m *ingestMeter) sent() {
 	m.files[len(m.files)-1].last++
 }
 
-func (s *session) newIngestMeter(ctx context.Context, source wire.SourceID, level ingest.Level) *ingestMeter {
-	ctx, stop := context.WithCancel(ctx)
-	m := &ingestMeter{s: s, level: level, source: source, start: time.Now(), stop: stop}
-	if s.terminal(s.cmd.ErrOrStderr()) {
-		m.drawn.Go(func() { m.draw(ctx) })
-	}
+func (s *session) newIngestMeter(level ingest.Level) *ingestMeter {
+	m := &ingestMeter{level: level}
+	m.display = s.reporter.Display(m.totals)
 	return m
 }
 
@@ -102,7 +81,7 @@ func (m *ingestMeter) bad(err error) {
 	m.failedLocked(len(m.files)-1, err)
 }
 
-// failedLocked counts a failure, and prints it if it is the first in its file.
+// failedLocked counts a failure, and reports it if it is the first in its file.
 func (m *ingestMeter) failedLocked(file int, err error) {
 	m.sum.Failed++
 	if m.first == nil {
@@ -120,15 +99,15 @@ func (m *ingestMeter) failedLocked(file int, err error) {
 		return
 	}
 	if !m.ended {
-		m.writeLocked(err.Error() + "\n")
+		m.display.Line(err.Error())
 	}
 }
 
-// printLine prints a line.
-func (m *ingestMeter) printLine(text string) {
+// reportLine passes a line to the display.
+func (m *ingestMeter) reportLine(text string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.writeLocked(text + "\n")
+	m.display.Line(text)
 }
 
 // damage returns the first failure with the name of its file, or nil.
@@ -148,41 +127,18 @@ func (m *ingestMeter) damage() error {
 	return m.first
 }
 
-// writeLocked writes to stderr. On a terminal it overwrites the status line.
-func (m *ingestMeter) writeLocked(text string) {
-	w := m.s.cmd.ErrOrStderr()
-	if m.s.terminal(w) {
-		text = "\r\x1b[K" + text
-	}
-	fmt.Fprint(w, text)
-}
-
-// draw shows rate, lag and spool until ctx ends.
-func (m *ingestMeter) draw(ctx context.Context) {
-	last, at := 0, m.start
-	for retry.Sleep(ctx, ratePause/2) {
-		m.mu.Lock()
-		frames, failed := m.sum.Frames, m.sum.Failed
-		m.mu.Unlock()
-		rate := float64(frames-last) / time.Since(at).Seconds()
-		last, at = frames, time.Now()
-		line := fmt.Sprintf("%s: %d frames, %.1f a second, %d failed", m.source, frames, rate, failed)
-		if st, err := m.s.client.IngestStatus(ctx, m.source); err == nil {
-			line += m.s.spoolLine(st)
-		}
-		m.mu.Lock()
-		m.writeLocked(line)
-		m.mu.Unlock()
-	}
-}
-
-// finish stops drawing and returns the totals.
-func (m *ingestMeter) finish() (sum Summary, err error) {
-	m.stop()
-	m.drawn.Wait()
+// totals returns the counts so far.
+func (m *ingestMeter) totals() Summary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.writeLocked("")
+	return m.sum
+}
+
+// finish closes the display and returns the totals.
+func (m *ingestMeter) finish() (sum Summary, err error) {
+	m.display.Close() // without mu, because it may wait for a call of totals
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.ended = true
 	if m.first != nil {
 		e := &failedFrames{frames: m.sum.Failed, files: len(m.files), first: m.first}
@@ -194,7 +150,7 @@ func (m *ingestMeter) finish() (sum Summary, err error) {
 	return m.sum, err
 }
 
-// failedFrames summarizes failures that have already been printed.
+// failedFrames summarizes failures that have already been reported.
 type failedFrames struct {
 	frames     int
 	bad, files int

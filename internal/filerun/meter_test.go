@@ -1,11 +1,8 @@
 package filerun
 
 import (
-	"bytes"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
@@ -13,10 +10,8 @@ import (
 
 // A camera's stream never ends, so the report cannot wait for the end.
 func TestIngestReportsFirstFailureImmediately(t *testing.T) {
-	var stderr bytes.Buffer
-	cmd := &cobra.Command{}
-	cmd.SetErr(&stderr)
-	m := &ingestMeter{s: &session{terminal: func(any) bool { return false }, cmd: cmd}, stop: func() {}}
+	var lines transcript
+	m := &ingestMeter{display: &lines}
 	for _, reason := range []string{"", "no such size", "another"} {
 		r := ingest.Result{}
 		if reason != "" {
@@ -24,7 +19,7 @@ func TestIngestReportsFirstFailureImmediately(t *testing.T) {
 		}
 		m.result(r)
 	}
-	if got := stderr.String(); got != "frame 2 was rejected: no such size\n" {
+	if got := lines.String(); got != "frame 2 was rejected: no such size\n" {
 		t.Errorf("said %q", got)
 	}
 	if sum, err := m.finish(); sum.Failed != 2 || wire.CodeOf(err) != wire.CodeInvalidArgument || strings.Contains(err.Error(), "size") {

@@ -6,6 +6,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// PictureOf returns the content of the file name as one size of a frame. If size is empty, data
+// must be exactly one picture, whose header gives the size. Otherwise data is taken as it is.
 func PictureOf(data []byte, name, size string) (ingest.Size, error) {
 	if len(data) == 0 {
 		return ingest.Size{}, wire.Errorf(wire.CodeInvalidArgument, "%s is empty: a frame needs at least one byte", name)

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,9 +28,6 @@ const (
 	// modification would not survive a copy.
 	sampleBytes = 4 << 10
 )
-
-// progressOptions are the flags that decide which frames are sent, and to whom.
-const progressOptions = "source wait-for from to fps keyframes sizes pixels rotate fit start size format"
 
 // progressRecord is the content of the file of --resume, as JSON.
 type progressRecord struct {
@@ -140,13 +136,11 @@ type progressFile struct {
 	places   []place // guarded by mu: element n is where to continue once n more frames are finished
 }
 
-// openProgress reads the file of --resume, if it exists, and compares it with the command. It
+// openProgress reads the file of --resume, if it exists, and compares it with this call. It
 // changes nothing.
-func (s *session) openProgress(ctx context.Context, path string, inputs []ingestInput, began time.Time) (_ *progressFile, err error) {
+func (s *session) openProgress(ctx context.Context, path string, identity map[string]string, inputs []ingestInput, began time.Time) (_ *progressFile, err error) {
 	want := progressRecord{Format: progressFormat, Options: map[string]string{}, Inputs: len(inputs), Next: place{Times: videoTimes{End: began}}}
-	for _, name := range strings.Fields(progressOptions) {
-		want.Options[name] = s.cmd.Flag(name).Value.String()
-	}
+	maps.Copy(want.Options, identity)
 	if want.Digest, err = digestOf(ctx, inputs); errors.Is(err, errNotRegular) {
 		return nil, usagef("--resume: %v, so it cannot be read again", err)
 	} else if err != nil {

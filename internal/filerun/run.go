@@ -1,7 +1,6 @@
 package filerun
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,16 +17,17 @@ import (
 	"github.com/framedb/framedb/internal/video"
 )
 
-// VideoOptions checks the flags. The default sizes are those that ingestion stores for the source.
-func (s *session) VideoOptions(ctx context.Context, source wire.SourceID, o RunOptions) (video.Options, error) {
+// VideoOptions returns how videos are decoded for a run. The default sizes are those that ingestion
+// stores for the source.
+func VideoOptions(ctx context.Context, c *client.Client, o RunOptions) (video.Options, error) {
 	opts := video.Options{FPS: o.FPS, Sizes: o.Sizes, Pixels: o.Pixels}
 	if len(opts.Sizes) > 0 {
 		return opts, nil
 	}
-	in, err := s.client.Ingestion(ctx, source)
+	in, err := c.Ingestion(ctx, o.Source)
 	if opts.Sizes = in.Sizes; len(opts.Sizes) == 0 && (err == nil || errors.Is(err, wire.ErrNotFound)) {
 		var routes wire.SourceRoutes
-		routes, err = s.client.Source(ctx, source)
+		routes, err = c.Source(ctx, o.Source)
 		for _, r := range routes.Routes {
 			opts.Sizes = append(opts.Sizes, metadata.Parse(r.Metadata).Sizes...)
 		}
@@ -80,25 +80,36 @@ func (w *runWriter) picture(f video.Frame, at time.Time, meta string) error {
 	return w.sendHeld(frame, f)
 }
 
-// writeRun makes one run of the frames that feed writes, and prints its progress and its result.
+// Write is like [Send], for frames that do not come from files. It makes one run of the frames that
+// feed passes to send, and reports failures under name. send blocks while the groups are behind.
+// If the run ends early, Write returns without waiting for feed.
+func Write(ctx context.Context, c *client.Client, o RunOptions, r Reporter, name string, feed func(send func(ingest.Frame) error) error) (*Summary, error) {
+	s := &session{client: c, reporter: r}
+	return s.writeRun(ctx, o, func(w *runWriter) error {
+		w.begin(name)
+		return feed(w.send)
+	})
+}
+
+// writeRun makes one run of the frames that feed writes, and reports its progress.
 // feed must call begin before its first frame. It is left behind if ctx ends, because a read of
 // stdin cannot be canceled.
-func (s *session) writeRun(ctx context.Context, source wire.SourceID, o RunOptions, feed func(*runWriter) error) error {
-	w := &runWriter{ingestMeter: s.newIngestMeter(ctx, source, o.Level)}
+func (s *session) writeRun(ctx context.Context, o RunOptions, feed func(*runWriter) error) (*Summary, error) {
+	w := &runWriter{ingestMeter: s.newIngestMeter(o.Level)}
 	if o.Pixels == wire.PixelsBGR24 {
 		w.format = string(o.Pixels)
 	}
 	var err error
-	w.run, err = s.startRun(ctx, source, o.follows, client.RunOptions{
+	w.run, err = s.startRun(ctx, o.Source, o.follows, client.RunOptions{
 		WaitFor: o.WaitFor, Level: o.Level, Each: w.stored, Progress: o.progress,
-		Waiting: func(missing []wire.GroupName) { w.printLine(waitingFor(source, missing)) },
-		Stalled: func(err error) { w.printLine(fmt.Sprintf("the run pauses, because frames cannot be stored: %v", err)) },
+		Waiting: func(missing []wire.GroupName) { w.reportLine(waitingFor(o.Source, missing)) },
+		Stalled: func(err error) { w.reportLine(fmt.Sprintf("the run pauses, because frames cannot be stored: %v", err)) },
 	})
 	if err != nil {
 		w.finish()
-		return err
+		return nil, err
 	}
-	w.printLine("every frame goes to " + namedGroups(w.run.Awaited()))
+	w.reportLine("every frame goes to " + namedGroups(w.run.Awaited()))
 	fed := make(chan error, 1)
 	go func() { fed <- feed(w) }()
 	select {
@@ -112,7 +123,7 @@ func (s *session) writeRun(ctx context.Context, source wire.SourceID, o RunOptio
 		err = w.run.Abort(err)
 	}
 	sum, _ := w.finish()
-	return cmp.Or(err, s.print(source, &sum))
+	return &sum, err
 }
 
 // killedRunEnds is a little more than the time after which a run without a writer ends.
@@ -151,12 +162,4 @@ func namedGroups(groups []wire.GroupName) string {
 		return "group " + names[0]
 	}
 	return "groups " + strings.Join(names, ", ")
-}
-
-// Write makes one run of the frames that feed sends. Failures are reported under name.
-func (s *session) Write(ctx context.Context, o RunOptions, name string, feed func(send func(ingest.Frame) error) error) error {
-	return s.writeRun(ctx, o.Source, o, func(w *runWriter) error {
-		w.begin(name)
-		return feed(w.send)
-	})
 }

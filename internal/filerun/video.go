@@ -15,9 +15,9 @@ import (
 // needsRun reports whether the inputs make a run: one of them is a video that can be read, or is
 // no video while groups are awaited.
 func (f *feeder) needsRun(ctx context.Context, inputs []ingestInput) (bool, error) {
-	fl := &f.flags
+	o := &f.opts
 	if slices.ContainsFunc(inputs, ingestInput.isVideo) {
-		if err := video.Check(ctx, fl.Decoding); err != nil {
+		if err := video.Check(ctx, o.Decoding); err != nil {
 			return false, err
 		}
 	}
@@ -25,12 +25,12 @@ func (f *feeder) needsRun(ctx context.Context, inputs []ingestInput) (bool, erro
 	for _, in := range inputs {
 		if !in.isVideo() {
 			pictures = pictures || in.leftOut == nil
-		} else if v, err := fl.openVideo(ctx, in); err == nil || ctx.Err() != nil {
+		} else if v, err := o.openVideo(ctx, in); err == nil || ctx.Err() != nil {
 			f.opened = v
 			return true, err
 		}
 	}
-	return pictures && fl.awaitsGroups() || f.progress != nil && f.progress.isResumed, nil
+	return pictures && o.awaitsGroups() || f.progress != nil && f.progress.isResumed, nil
 }
 
 // videoTimes says when each of consecutive videos begins. Progress files have it.
@@ -78,7 +78,7 @@ type openedVideo struct {
 }
 
 // openVideo reads the header of a video.
-func (fl *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVideo, err error) {
+func (o *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVideo, err error) {
 	v = &openedVideo{path: in.path}
 	if in.object == nil {
 		v.File, err = video.Probe(ctx, "", in.path)
@@ -86,7 +86,7 @@ func (fl *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVide
 		v.File, err = video.ProbeContent(ctx, "", io.NewSectionReader(v.object, 0, v.object.info.Size))
 	}
 	if err == nil {
-		v.File, err = v.Within(fl.Period)
+		v.File, err = v.Within(o.Period)
 	}
 	return v, videoError(err)
 }
@@ -106,19 +106,19 @@ func videoError(err error) error {
 func (f *feeder) video(ctx context.Context, in ingestInput) error {
 	v, err := f.opened, error(nil)
 	if f.opened = nil; v == nil || v.path != in.path {
-		if v, err = f.flags.openVideo(ctx, in); err != nil {
+		if v, err = f.opts.openVideo(ctx, in); err != nil {
 			return err
 		}
 	}
 	if f.writer == nil {
 		return readFailure{errors.New("the file has changed since the command began: run it again")}
 	}
-	d, err := v.Decode(ctx, f.flags.Decoding)
+	d, err := v.Decode(ctx, f.opts.Decoding)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	start := f.times.begin(v.Created, f.flags.Start != "")
+	start := f.times.begin(v.Created, !f.opts.Start.IsZero())
 	for {
 		frame, err := d.Next()
 		if err != nil {

@@ -18,6 +18,7 @@ type Name struct {
 	Key string
 }
 
+// Parse splits arg at its first slash. It validates the ID but not the key, which may be a prefix.
 func Parse(arg string) (Name, error) {
 	id, key, _ := strings.Cut(arg, "/")
 	n := Name{wire.FrameDBID(id), key}
