@@ -2,31 +2,86 @@
 import { h } from './dom.js';
 
 const maxLabel = 40; // characters
+const minLabelledWidth = 240; // pixels; labels would cover a thumbnail
+const labelFont = '600 12px system-ui, sans-serif';
+const [labelAscent, labelDescent, labelMargin] = [14, 4, 2]; // pixels
 
-// boxOf returns the corners and the caption of [x1, y1, x2, y2] or { box, label, score }, or null.
+// boxOf returns the corners, the label and the score of [x1, y1, x2, y2] or { box, label, score }, or null.
 function boxOf(item) {
 	const corners = Array.isArray(item) ? item : item?.box;
 	if (!Array.isArray(corners) || corners.length !== 4 || !corners.every(Number.isFinite)) return null;
 	const [x1, y1, x2, y2] = corners;
 	const label = ['string', 'number'].includes(typeof item.label) ? String(item.label).slice(0, maxLabel) : '';
 	const score = Number.isFinite(item.score) ? item.score.toFixed(2) : '';
-	return { x: Math.min(x1, x2), y: Math.min(y1, y2), width: Math.abs(x2 - x1), height: Math.abs(y2 - y1), caption: `${label} ${score}`.trim() };
+	return { left: Math.min(x1, x2), top: Math.min(y1, y2), right: Math.max(x1, x2), bottom: Math.max(y1, y2), label, score };
 }
 
 const dimensions = (size) => /^(\d+)x(\d+)$/.exec(typeof size === 'string' ? size : '')?.slice(1).map(Number) ?? [0, 0];
 
-// drawBoxes replaces the boxes over an <img>. Their pixels are those of meta.boxes_size, or else of the largest of sizes.
+const clamp = (value, min, max) => Math.max(min, Math.min(value, max));
+
+// Boxes are drawn in the pixels of the screen, so they are drawn again when a picture changes its size.
+const drawings = new WeakMap(); // by <img>: its boxes, and the size whose pixels they use
+const resizes = new ResizeObserver((entries) => {
+	for (const { target } of entries) redraw(target);
+});
+
+// drawBoxes replaces the boxes over an <img> that fills its parent. Their pixels are those of meta.boxes_size, or else of the largest of sizes.
 export function drawBoxes(img, meta, sizes = []) {
-	img.parentNode?.querySelector('svg.boxes')?.remove();
 	const [width, height] = meta?.boxes_size ? dimensions(meta.boxes_size) : sizes.map(dimensions).sort((a, b) => b[0] * b[1] - a[0] * a[1])[0] ?? [];
 	const boxes = Array.isArray(meta?.boxes) ? meta.boxes.map(boxOf).filter(Boolean) : [];
-	if (!boxes.length || !width || !height) return;
-	// The size may have another shape than the picture, so the drawing uses the picture's own pixels.
-	const [sx, sy] = [img.naturalWidth / width, img.naturalHeight / height];
-	const fit = getComputedStyle(img).objectFit === 'cover' ? 'slice' : 'meet';
-	const scale = Math[fit === 'slice' ? 'max' : 'min'](img.clientWidth / img.naturalWidth, img.clientHeight / img.naturalHeight);
-	const fontSize = 12 / (scale || 1);
-	img.after(h('svg.boxes', { viewBox: `0 0 ${img.naturalWidth} ${img.naturalHeight}`, preserveAspectRatio: `xMidYMid ${fit}`, 'aria-hidden': 'true' },
-		boxes.map((b) => h('rect', { x: b.x * sx, y: b.y * sy, width: b.width * sx, height: b.height * sy })),
-		boxes.map((b) => b.caption && h('text', { x: b.x * sx, y: Math.max(fontSize, b.y * sy - fontSize / 3), 'font-size': fontSize }, b.caption)).filter(Boolean)));
+	drawings.set(img, { boxes, width, height });
+
+	if (boxes.length) resizes.observe(img);
+	redraw(img);
+}
+
+function redraw(img) {
+	img.parentNode?.querySelector('svg.boxes')?.remove();
+	const { boxes, width, height } = drawings.get(img);
+	if (!boxes.length || !width || !height || !img.naturalWidth || !img.clientWidth) return;
+
+	// The size may have another shape than the picture, so each axis has its own scale.
+	const { whole, visible } = pictureAreas(img);
+	const x = (value) => clamp(whole.left + (value / width) * whole.width, visible.left, visible.right);
+	const y = (value) => clamp(whole.top + (value / height) * whole.height, visible.top, visible.bottom);
+	const isOutside = (b) => (b.left === b.right && [visible.left, visible.right].includes(b.left)) || (b.top === b.bottom && [visible.top, visible.bottom].includes(b.top));
+	const placed = boxes.map((b) => ({ ...b, left: x(b.left), top: y(b.top), right: x(b.right), bottom: y(b.bottom) })).filter((b) => !isOutside(b));
+
+	const labelled = img.clientWidth < minLabelledWidth ? [] : placed.filter((b) => b.label || b.score);
+	const svg = h('svg.boxes', { 'aria-hidden': 'true' },
+		placed.map((b) => h('rect', { x: b.left, y: b.top, width: b.right - b.left, height: b.bottom - b.top })),
+		labelled.map((b) => caption(b, visible)));
+	svg.style.font = labelFont;
+	img.after(svg);
+}
+
+// pictureAreas returns where the picture lies in its <img>, which may crop it or add bars, and the part of it that is visible.
+function pictureAreas(img) {
+	const outer = img.getBoundingClientRect();
+	const centered = (width, height) => new DOMRect((outer.width - width) / 2, (outer.height - height) / 2, width, height);
+
+	const scales = [outer.width / img.naturalWidth, outer.height / img.naturalHeight];
+	const scale = getComputedStyle(img).objectFit === 'cover' ? Math.max(...scales) : Math.min(...scales);
+	const whole = centered(img.naturalWidth * scale, img.naturalHeight * scale);
+
+	return { whole, visible: centered(Math.min(whole.width, outer.width), Math.min(whole.height, outer.height)) };
+}
+
+// ruler measures a text without a layout of the page.
+const ruler = Object.assign(document.createElement('canvas').getContext('2d'), { font: labelFont });
+
+// caption returns the text above a box. It is moved, and its label is shortened, so that it stays in the area.
+function caption({ left, top, label, score }, area) {
+	const room = area.width - 2 * labelMargin;
+	const kept = [...label];
+	let text = `${label} ${score}`.trim();
+	while (kept.length && ruler.measureText(text).width > room) {
+		kept.pop();
+		text = `${kept.join('')}… ${score}`.trim();
+	}
+
+	const x = clamp(left, area.left + labelMargin, area.right - labelMargin - ruler.measureText(text).width);
+	const y = clamp(top - labelDescent, area.top + labelAscent, area.bottom - labelDescent);
+	return h('text', { x, y }, text);
 }

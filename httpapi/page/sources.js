@@ -120,7 +120,7 @@ function tile(s) {
 		size.title = sizes.map(([name, n]) => `${name}, ${bytes(n)}`).join('\n');
 		size.textContent = sizes.length ? `${sizes[0][0].replace('x', ' × ')}${sizes.length > 1 ? ` and ${sizes.length - 1} more` : ''}` : '';
 		fps.replaceChildren(...(s.fps == null ? [] : [rate(s.fps), h('small', ' fps')]));
-		lags.replaceChildren(...inputLines(s.source_id), ...groupsOf(s).map((g) => h('li', { class: isLagging(g) && 'wrong' }, h('span', isLagging(g) && icon('warning'), g.group), h('span', lagText(s, g)))));
+		lags.replaceChildren(...inputLines(s.source_id), ...groupsOf(s).map((g) => h('li', { class: isLagging(g) && 'wrong' }, h('span', isLagging(g) && icon('warning'), h('bdi.names', { title: g.group }, g.group)), h('span', lagText(s, g)))));
 		rateChart.draw();
 	}
 	el.tile = t;
