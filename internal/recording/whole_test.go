@@ -127,3 +127,19 @@ func TestGapsFollowThePaceOfTheSource(t *testing.T) {
 		}
 	}
 }
+
+// A pause that ends after a loss says nothing about the source's pace, even if it is short.
+func TestLossIsNotTakenForThePaceOfTheSource(t *testing.T) {
+	before := Segment{Period: period(0, 0.001), Frames: 1}
+	after := Segment{Period: period(30, 30.001), Frames: 1, AfterLoss: true}
+	r := wire.Recording{Segments: []Segment{before, after}}
+
+	summarize(&r, period(0, 50), at(1e6))
+
+	if len(r.Ranges) != 2 || !r.Ranges[1].To.Equal(after.To) {
+		t.Errorf("got the ranges %v, want two, the second of which ends at %v", r.Ranges, after.To)
+	}
+	if len(r.Gaps) != 2 || !r.Gaps[1].From.Equal(after.To) {
+		t.Errorf("got the gaps %v, want the loss and a gap from %v", r.Gaps, after.To)
+	}
+}
