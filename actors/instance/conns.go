@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/redismaster"
 )
 
 // queryTimeout bounds one dial and one reply. It is ample for a healthy member, and short
@@ -41,7 +42,7 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	if rdb, ok := c.clients[e]; ok {
 		return rdb
 	}
-	rdb := redis.NewClient(&redis.Options{
+	rdb := redismaster.NewGoRedis(redis.Options{
 		Addr:     net.JoinHostPort(e.Host, strconv.Itoa(e.Port)),
 		Password: c.password,
 		Dialer:   c.dialer.Dial,

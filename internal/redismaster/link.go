@@ -260,7 +260,7 @@ func (l *link) client() (*redis.Client, error) {
 	if l.rdb == nil {
 		network, addr := l.network(l.socket())
 		user, password := resp.SplitLogin(l.password)
-		opts := &redis.Options{
+		opts := redis.Options{
 			Network: network, Addr: addr, Username: user, Password: password,
 			Protocol:                 2,
 			DisableIdentity:          true,
@@ -280,7 +280,7 @@ func (l *link) client() (*redis.Client, error) {
 			conn, err := l.connect(ctx, network, addr)
 			return conn, l.noteDial(ctx, err)
 		}
-		l.rdb = redis.NewClient(opts)
+		l.rdb = NewGoRedis(opts)
 	}
 	return l.rdb, nil
 }
