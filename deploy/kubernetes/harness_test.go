@@ -18,8 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/watch"
-	kube "k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 
@@ -43,9 +41,9 @@ type fixture struct {
 	*Driver
 	t       *testing.T
 	ctx     context.Context
-	api     kube.Interface  // the test's own client
-	client  Client          // the driver's
-	fake    *fake.Clientset // nil with a real API server
+	api     clientset      // the test's own client
+	client  Client         // the driver's
+	fake    *fakeClientset // nil with a real API server
 	servers *scriptedServers
 	watches atomic.Int32 // open at the fake
 	apiDown atomic.Bool  // the fake fails
@@ -79,7 +77,7 @@ func newFakeFixture(t *testing.T) *fixture {
 }
 
 func (fx *fixture) fakeAPI() {
-	fx.fake = fake.NewClientset()
+	fx.fake = newFakeClientset()
 	fx.api, fx.client = fx.fake, fakeClient{fx.fake}
 	fx.fake.PrependWatchReactor("*", fx.openWatch)
 	fx.fake.PrependReactor("*", "*", fx.fail)
@@ -126,16 +124,13 @@ func (fx *fixture) driver(namespace string) *Driver {
 }
 
 // realAPI makes a namespace that is removed with the test.
-func realAPI(t *testing.T, ctx context.Context, config string) (clientset kube.Interface, client Client, namespace string) {
+func realAPI(t *testing.T, ctx context.Context, config string) (set clientset, client Client, namespace string) {
 	t.Helper()
 	cfg, err := clientConfig(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	set, err := kube.NewForConfig(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	set = newRealClientset(t, cfg)
 	if client, err = NewClient(config); err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +148,7 @@ func realAPI(t *testing.T, ctx context.Context, config string) (clientset kube.I
 }
 
 // fakeClient is client-go's fake as a Client.
-type fakeClient struct{ *fake.Clientset }
+type fakeClient struct{ *fakeClientset }
 
 func (c fakeClient) Secrets(ns string) SecretResource           { return c.CoreV1().Secrets(ns) }
 func (c fakeClient) ConfigMaps(ns string) ConfigMapResource     { return c.CoreV1().ConfigMaps(ns) }
@@ -168,7 +163,7 @@ func (c fakeClient) Reviews() ReviewResource {
 }
 
 func (c fakeClient) Kinds(ctx context.Context, version schema.GroupVersion) (*metav1.APIResourceList, error) {
-	return c.Discovery().ServerResourcesForGroupVersion(version.String())
+	return c.discovery.ServerResourcesForGroupVersion(version.String())
 }
 
 // spec's tag is on no node, so that a real cluster starts no pod.

@@ -14,7 +14,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 )
 
@@ -124,7 +123,7 @@ func without(a, b []string) []string {
 }
 
 func TestForbiddenErrorNamesMissingRights(t *testing.T) {
-	api := fake.NewClientset()
+	api := newFakeClientset()
 	api.PrependReactor("create", "selfsubjectaccessreviews", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		review := a.(clienttesting.CreateAction).GetObject().(*authorizationv1.SelfSubjectAccessReview).DeepCopy()
 		at := review.Spec.ResourceAttributes
@@ -143,7 +142,7 @@ func TestForbiddenErrorNamesMissingRights(t *testing.T) {
 }
 
 func TestMissingOperatorIsReported(t *testing.T) {
-	api := fake.NewClientset()
+	api := newFakeClientset()
 	missing := func() string {
 		t.Helper()
 		got, err := OperatorMissing(t.Context(), fakeClient{api})

@@ -23,11 +23,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/apimachinery/pkg/watch"
-	fakediscovery "k8s.io/client-go/discovery/fake"
 	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
-	kube "k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -45,7 +42,7 @@ type tidbFixture struct {
 	*TiDB
 	t       *testing.T
 	ctx     context.Context
-	api     kube.Interface
+	api     clientset
 	client  Client
 	dyn     dynamic.Interface
 	fake    *dynamicfake.FakeDynamicClient // nil with a real API server
@@ -109,7 +106,7 @@ func (fx *tidbFixture) fakeAPI() {
 		return true, w, err
 	})
 	fx.dyn = fx.fake
-	api := fake.NewClientset()
+	api := newFakeClientset()
 	fx.api, fx.client = api, fakeClient{api}
 	fx.setOperatorInstalled(true)
 }
@@ -122,7 +119,7 @@ func (fx *tidbFixture) setOperatorInstalled(kinds bool) {
 			list.APIResources = append(list.APIResources, metav1.APIResource{Kind: string(k), Name: k.resource().Resource})
 		}
 	}
-	d := fx.api.Discovery().(*fakediscovery.FakeDiscovery)
+	d := fx.api.(*fakeClientset).discovery
 	d.Resources = nil
 	if kinds {
 		d.Resources = []*metav1.APIResourceList{list}
@@ -337,9 +334,9 @@ func (fx *tidbFixture) watching() {
 
 // requests starts recording requests to the fake API server, except watches.
 func (fx *tidbFixture) requests() func() []string {
-	begin, asked := len(fx.fake.Actions()), len(fx.api.(*fake.Clientset).Actions())
+	begin, asked := len(fx.fake.Actions()), len(fx.api.(*fakeClientset).Actions())
 	return func() (all []string) {
-		for _, a := range slices.Concat(fx.fake.Actions()[begin:], fx.api.(*fake.Clientset).Actions()[asked:]) {
+		for _, a := range slices.Concat(fx.fake.Actions()[begin:], fx.api.(*fakeClientset).Actions()[asked:]) {
 			if a.GetVerb() != "watch" {
 				all = append(all, a.GetVerb()+" "+a.GetResource().Resource)
 			}
