@@ -34,7 +34,7 @@ help: ## Print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
-setup: ## Install what is missing: Redis, MariaDB, ffmpeg and a C compiler, by the system's package manager
+setup: ## Install what is missing: Redis, MariaDB, ffmpeg, curl, a C compiler and Python's venv, with apt-get; it removes nothing
 	@deploy/dev/setup.sh
 
 .PHONY: build
@@ -63,7 +63,7 @@ image: ## Build the container image bin/image/framedb.tar, without Docker (IMAGE
 	@deploy/image.sh $(VERSION) $(IMAGE) bin/image
 
 .PHONY: run
-run: setup build ## Set up, build, start a dev agent, run the main job, leave the agent up
+run: setup build ## Set up, build, start a dev agent, run the demo, leave the agent up
 	@deploy/dev/run.sh
 
 .PHONY: stop

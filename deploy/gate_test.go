@@ -45,7 +45,7 @@ func TestSummaryShowsFailuresAndTimes(t *testing.T) {
 	}
 	wantOutput(t, summary("./good"), false, `^ok .*== Packages\n.*== Slowest tests\n.* s  m/good TestIt\n1 passed, 0 failed, 0 skipped\n$`)
 	wantOutput(t, summary("-run None ./good"), true, `0 passed`)
-	wantOutput(t, summary("./..."), true, `undefined: missing`, `== Failures.*FAIL: m/broken\n`, `== Failures.*FAIL: m/bad TestIt\n[^\n]*wrong bytes`,
+	wantOutput(t, summary("./..."), true, `undefined: missing`, `== Failures.*FAIL: m/broken\n.*undefined: missing`, `== Failures.*FAIL: m/bad TestIt\n[^\n]*wrong bytes`,
 		`== Failures.*FAIL: m/crashed TestIt\npanic: in a goroutine`, `1 passed, 2 failed`)
 }
 

@@ -28,8 +28,10 @@ else
 fi
 
 addr="unix://$data/agent.sock"
-status=0
+status=0 SECONDS=0
+echo "Running the demo:"
 bin/framedb demo --addr "$addr" "$@" || status=$?
+if ((status == 0)); then echo "The demo has passed in $SECONDS s"; else echo "The demo has FAILED after $SECONDS s"; fi
 cat <<EOF
 
 The agent stays up, and shows itself in a browser at http://${FRAMEDB_LISTEN:-127.0.0.1:5000}/. Look around, and end it, its Redis and its data by make stop:

@@ -32,6 +32,7 @@ class Report:
 
     def __init__(self) -> None:
         self.output: dict[tuple[str, str], list[str]] = defaultdict(list)  # of unfinished tests and packages
+        self.builds: dict[str, list[str]] = defaultdict(list)  # the compiler's messages
         self.packages: list[tuple[float, str]] = []
         self.tests: list[tuple[float, str]] = []
         self.failures: list[str] = []
@@ -43,6 +44,7 @@ class Report:
         action, package, test = event["Action"], event.get("Package", ""), event.get("Test", "")
         if action == "build-output":
             print(event["Output"], end="")
+            self.builds[event["ImportPath"]].append(event["Output"])
         elif action in ("run", "cont"):
             self.output.setdefault((package, test), [])
         elif action == "pause" and not self.output[package, test]:
@@ -52,6 +54,7 @@ class Report:
         elif action in ("pass", "fail", "skip") and test:
             self.end_test(package, test, action, event.get("Elapsed", 0))
         elif action in ("pass", "fail", "skip"):
+            self.output[package, ""] += self.builds.pop(event.get("FailedBuild", ""), [])
             self.end_package(package, action, event.get("Elapsed", 0))
 
     def end_test(self, package: str, test: str, result: str, seconds: float) -> None:
