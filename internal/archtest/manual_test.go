@@ -3,6 +3,7 @@
 package archtest
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,9 +35,30 @@ func anchorsOf(page string) (anchors []string) {
 	return anchors
 }
 
+// designPages returns the paths of all files named DESIGN.md.
+func designPages(t *testing.T) (pages []string) {
+	t.Helper()
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == ".cache" || d.Name() == ".git"):
+			return fs.SkipDir
+		case d.Name() == "DESIGN.md":
+			pages = append(pages, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages
+}
+
 func TestManualHasNoDeadLinks(t *testing.T) {
 	t.Parallel()
 	pages, _ := filepath.Glob("../../docs/*.md")
+	pages = append(pages, designPages(t)...)
 	for _, page := range append(pages, "../../README.md", "../../.github/SECURITY.md", "../../.github/CONTRIBUTING.md") {
 		for _, link := range markdownLink.FindAllStringSubmatch(readPage(t, page), -1) {
 			file, anchor, _ := strings.Cut(link[1], "#")
