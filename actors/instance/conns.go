@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
@@ -47,20 +46,19 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 		Password: c.password,
 		Dialer:   c.dialer.Dial,
 		// The next round retries. A retry here would only prolong this one.
-		MaxRetries:               -1,
-		ReadBufferSize:           4 << 10, // replies are short, and there are many connections
-		WriteBufferSize:          4 << 10,
-		PoolSize:                 2,
-		PipelinePoolSize:         -1, // no separate pool: its connections take 256 KiB each
-		MaxIdleConns:             2,
-		DialTimeout:              queryTimeout,
-		ReadTimeout:              queryTimeout,
-		WriteTimeout:             queryTimeout,
-		ContextTimeoutEnabled:    true,
-		Protocol:                 2,
-		DisableIdentity:          true,
-		DialerRetries:            1,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		MaxRetries:            -1,
+		ReadBufferSize:        4 << 10, // replies are short, and there are many connections
+		WriteBufferSize:       4 << 10,
+		PoolSize:              2,
+		PipelinePoolSize:      -1, // no separate pool: its connections take 256 KiB each
+		MaxIdleConns:          2,
+		DialTimeout:           queryTimeout,
+		ReadTimeout:           queryTimeout,
+		WriteTimeout:          queryTimeout,
+		ContextTimeoutEnabled: true,
+		Protocol:              2,
+		DisableIdentity:       true,
+		DialerRetries:         1,
 	})
 	c.clients[e] = rdb
 	if c.closed {

@@ -67,7 +67,7 @@ func (r realServers) withClient(ctx context.Context, host string, port int, user
 		Username: user, Password: password,
 		Protocol:                 2,
 		DisableIdentity:          true,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled, EndpointType: maintnotifications.EndpointTypeNone},
 		ReadBufferSize:           4 << 10, // requests and replies are small
 		WriteBufferSize:          4 << 10,
 		PoolSize:                 1,

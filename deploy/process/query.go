@@ -49,7 +49,7 @@ func (d *Driver) withConnAt(ctx context.Context, network, addr, password string,
 		Password:                 password,
 		Protocol:                 2,
 		DisableIdentity:          true,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled, EndpointType: maintnotifications.EndpointTypeNone},
 		ReadBufferSize:           4 << 10, // requests and replies are small
 		WriteBufferSize:          4 << 10,
 		PoolSize:                 1,

@@ -9,14 +9,21 @@ import (
 	"syscall"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
 // NewGoRedis returns a go-redis client that closes a connection whose login has failed.
 // opts needs a Dialer and DisableIdentity. Its OnConnect may send ROLE and INFO.
 //
 // go-redis 9.22 leaves such a connection to the garbage collector, whether the password was
-// refused, the server did not answer, or OnConnect failed. With 9.23, redis.NewClient will do.
+// refused, the server did not answer, or OnConnect failed. 9.23 closes it.
 func NewGoRedis(opts redis.Options) *redis.Client {
+	// Without an endpoint type, redis.NewClient looks up the host's name and waits up to 2 s for the answer.
+	opts.MaintNotificationsConfig = &maintnotifications.Config{
+		Mode:         maintnotifications.ModeDisabled,
+		EndpointType: maintnotifications.EndpointTypeNone,
+	}
+
 	dial := opts.Dialer
 	opts.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)

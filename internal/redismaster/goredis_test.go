@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -156,5 +157,21 @@ func TestGoRedisKeepsAConnectionAfterItsLogin(t *testing.T) {
 
 	if len(dialed) != 2 {
 		t.Errorf("got %d connections, want 2: one for the subscription and one for commands", len(dialed))
+	}
+}
+
+func TestGoRedisLeavesNamesToItsDialer(t *testing.T) {
+	var lookups atomic.Int32
+	resolver := net.DefaultResolver
+	defer func() { net.DefaultResolver = resolver }()
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		lookups.Add(1)
+		return nil, errors.New("no name server")
+	}}
+
+	NewGoRedis(redis.Options{Addr: "redis.invalid:6379"}).Close()
+
+	if got := lookups.Load(); got != 0 {
+		t.Errorf("got %d calls to the name server, want none", got)
 	}
 }

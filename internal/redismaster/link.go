@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/resp"
@@ -262,19 +261,18 @@ func (l *link) client() (*redis.Client, error) {
 		user, password := resp.SplitLogin(l.password)
 		opts := redis.Options{
 			Network: network, Addr: addr, Username: user, Password: password,
-			Protocol:                 2,
-			DisableIdentity:          true,
-			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-			MaxRetries:               -1,
-			DialerRetries:            1,
-			DialTimeout:              dialTimeout,
-			ReadTimeout:              StallTimeout,
-			WriteTimeout:             StallTimeout,
-			ContextTimeoutEnabled:    true,
-			PoolSize:                 4,
-			PipelinePoolSize:         -1, // no separate pool for pipelines
-			MaxActiveConns:           64, // each subscription needs one outside the pool
-			OnConnect:                func(ctx context.Context, cn *redis.Conn) error { return l.noteDial(ctx, l.check(ctx, cn)) },
+			Protocol:              2,
+			DisableIdentity:       true,
+			MaxRetries:            -1,
+			DialerRetries:         1,
+			DialTimeout:           dialTimeout,
+			ReadTimeout:           StallTimeout,
+			WriteTimeout:          StallTimeout,
+			ContextTimeoutEnabled: true,
+			PoolSize:              4,
+			PipelinePoolSize:      -1, // no separate pool for pipelines
+			MaxActiveConns:        64, // each subscription needs one outside the pool
+			OnConnect:             func(ctx context.Context, cn *redis.Conn) error { return l.noteDial(ctx, l.check(ctx, cn)) },
 		}
 		opts.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := l.connect(ctx, network, addr)
