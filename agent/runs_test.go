@@ -389,8 +389,10 @@ func (fx *runFixture) video(spec videotest.Spec) []byte {
 }
 
 func runOfVideos(fx *runFixture) {
+	created := []string{"-metadata", "creation_time=2020-05-06T07:08:09Z"} // --start wins over it
 	dir := folder(fx.t, map[string][]byte{
-		"clip2.mp4": fx.video(videotest.Spec{Frames: 10, FPS: 10}), "clip10.mkv": fx.video(videotest.Spec{Frames: 10, FPS: 10, First: 10, Name: "v.mkv"}),
+		"clip2.mp4":  fx.video(videotest.Spec{Frames: 10, FPS: 10, Args: created}),
+		"clip10.mkv": fx.video(videotest.Spec{Frames: 10, FPS: 10, First: 10, Name: "v.mkv", Args: created}),
 	})
 	wait := fx.command("ingest --source SOURCE --fps 5 --sizes 160x120,80x60 --start 2026-01-02T03:04:05Z "+dir, 0, "in a named group", "every frame goes to group videos-g", "videos 10 0 0 0")
 	fx.awaitRun()

@@ -120,6 +120,14 @@ func TestGateRunsEachTier(t *testing.T) {
 	wantOutput(t, gate, false, `make test: ok`, `make test-race: ok`, `make python-oldest: ok`, `make test-ffmpeg: ok`, `make e2e: ok`, `make lint: ok`)
 }
 
+func TestRaceTargetAsksForTheRaceDetector(t *testing.T) {
+	if _, err := os.Stat("../Makefile"); err != nil { // so go test's cache notices a change
+		t.Fatal(err)
+	}
+
+	wantOutput(t, exec.Command("make", "-n", "-C", "..", "test-race"), false, `test-go\.sh -race`)
+}
+
 func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {
 	logs := t.TempDir()
 	step := func(status string) *exec.Cmd {
