@@ -33,7 +33,9 @@ const (
 	featureGroups       = 5 // the commands and tables of recorded groups
 	featureVideo        = 6 // cameras, recordings and the other fields of data format 3
 	featureStages       = 7 // stages and the other fields of data format 4
-	featureLevel        = featureStages
+
+	featureFleet = state.FleetLevel // data format 5; from here on, the store records the level
+	featureLevel = featureFleet
 )
 
 // dataFormat returns the newest data format that an agent of a feature level knows.
@@ -42,6 +44,8 @@ func dataFormat(level int) int {
 	switch {
 	case level > featureLevel:
 		return 0 // only that later version knows
+	case level >= featureFleet:
+		return 5
 	case level >= featureStages:
 		return 4
 	case level >= featureVideo:
@@ -59,6 +63,10 @@ func (a *agent) register(ctx context.Context) error {
 		a.log.Warn(note)
 	}
 	if err := a.awaitJoin(ctx); err != nil {
+		return err
+	}
+	// This comes first, so that a new deployment has its level when its agents are ready.
+	if err := a.followFeatureLevel(ctx); err != nil {
 		return err
 	}
 	memory := int64(0)
@@ -151,16 +159,11 @@ func (a *agent) allSupportMemory() bool {
 }
 
 func (a *agent) allSupportAddress() bool {
-	return allSupport(featureAddress, a.node, a.gossip.Members(), a.store.View().Nodes())
+	return len(a.agentsBelowLevel(featureAddress)) == 0
 }
 
 func (a *agent) allHaveFailoverUser() bool {
-	return allSupport(featureFailoverUser, a.node, a.gossip.Members(), a.store.View().Nodes())
-}
-
-// agentsBelowLevel returns the registered agents that lack a feature level.
-func (a *agent) agentsBelowLevel(level int) []wire.NodeName {
-	return unsupportingAgents(level, a.node, a.gossip.Members(), a.store.View().Nodes())
+	return len(a.agentsBelowLevel(featureFailoverUser)) == 0
 }
 
 // allSupport reports whether all registered agents support a feature level. An agent that

@@ -81,9 +81,24 @@ func TestAllAgentsRegisterNodeMemory(t *testing.T) {
 
 // Released agents gossip these levels, so they are given as numbers.
 func TestDataFormatFollowsFromTheFeatureLevel(t *testing.T) {
-	for level, want := range map[int]int{0: 1, 4: 1, 5: 2, 6: 3, 7: 4, featureLevel + 1: 0} {
+	for level, want := range map[int]int{0: 1, 4: 1, 5: 2, 6: 3, 7: 4, 8: 5, featureLevel + 1: 0} {
 		if got := dataFormat(level); got != want {
 			t.Errorf("level %d: got format %d, want %d", level, got, want)
 		}
+	}
+}
+
+func TestFeatureLevelWaitsForAgentsThatAreNotRegisteredYet(t *testing.T) {
+	older := cluster.Member{Name: "b", Alive: true, Meta: cluster.Meta{Fields: featureStages}}
+	if mayRecordLevel("self", []cluster.Member{older}, nil) {
+		t.Error("the level is recorded while an older agent joins")
+	}
+
+	older.Alive = false
+	if mayRecordLevel("self", []cluster.Member{older}, []*wire.Node{{Name: "b"}}) {
+		t.Error("the level is recorded while an older agent is down")
+	}
+	if !mayRecordLevel("self", []cluster.Member{older}, nil) {
+		t.Error("an agent that was removed holds up the level")
 	}
 }

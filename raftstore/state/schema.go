@@ -15,6 +15,7 @@ import (
 const (
 	tableCameras   = "cameras"
 	tableCounters  = "counters"
+	tableFeatures  = "features" // one row, see features
 	tableGroups    = "groups"
 	tableHandovers = "handovers"
 	tableLeftovers = "leftovers"
@@ -96,6 +97,8 @@ func schema() *memdb.DBSchema {
 			index(byID, singleIndex[mappings](func(*mappings) []byte { return key(tableMappings) }))),
 		tableCounters: table(tableCounters,
 			index(byID, singleIndex[counter](func(c *counter) []byte { return key(c.Name) }))),
+		tableFeatures: table(tableFeatures,
+			index(byID, singleIndex[features](func(*features) []byte { return key(tableFeatures) }))),
 		tableGroups: table(tableGroups,
 			index(byID, singleIndex[Group](func(g *Group) []byte { return key(string(g.Name)) }))),
 		tableHandovers: table(tableHandovers,

@@ -199,6 +199,9 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	RemoveGroup{}.Type():      read[RemoveGroup],
 	JoinGroup{}.Type():        read[JoinGroup],
 	ReportGroups{}.Type():     read[ReportGroups],
+
+	// Data format 5:
+	RecordFeatureLevel{}.Type(): read[RecordFeatureLevel],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {
