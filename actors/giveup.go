@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -8,9 +9,10 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// GiveUpNode prepares the removal of a node that is gone for good. A cluster with backup
-// waits for its node indefinitely, so if the node owns one, GiveUpNode assigns all its
-// clusters to other nodes, which recreate them empty. Otherwise it does nothing.
+// GiveUpNode prepares the removal of a node that is gone for good. A pinned cluster
+// waits for its node indefinitely, so if the node has one, GiveUpNode assigns all its
+// clusters to other nodes. They remove the clusters that name the node, and recreate the
+// others empty. Otherwise it does nothing.
 //
 // Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster that
 // no other node can take; nothing was changed), and those of the store.
@@ -29,17 +31,36 @@ func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
 		return wire.Errorf(wire.CodeConflict, "node %q responds: stop its agent first", name)
 	}
 	for _, cmd := range assign {
+		// The removal comes first, or else the new owner would start the cluster.
+		if row, _ := view.Cluster(cmd.Cluster); row.Node == name {
+			if _, err := a.cfg.Store.Propose(ctx, "", state.RemoveCluster{Name: cmd.Cluster}); err != nil {
+				return err
+			}
+		}
+
 		a.log.Warn("giving up the data of a cluster, because its node is being removed", "cluster", cmd.Cluster, "node", name, "owner", cmd.Owner)
-		if _, err := a.cfg.Store.Propose(ctx, "", cmd); err != nil {
+		if _, err := a.cfg.Store.Propose(ctx, "", cmd); err != nil && !a.ownerChanged(ctx, cmd) {
 			return err
 		}
 	}
 	return nil
 }
 
+// ownerChanged reports whether the cluster has got another owner, or is gone, since cmd was
+// planned. The leader, too, assigns an owner as soon as a cluster is being removed.
+func (a *Actors) ownerChanged(ctx context.Context, cmd state.AssignOwner) bool {
+	if a.cfg.Store.CatchUp(ctx) != nil {
+		return false
+	}
+
+	row, exists := a.cfg.Store.View().Cluster(cmd.Cluster)
+	return !exists || row.Status.OwnerEpoch != cmd.Epoch
+}
+
 // planGiveUp returns new owners for all clusters of a node, or none.
 func planGiveUp(in owners, name wire.NodeName) ([]state.AssignOwner, error) {
-	if !slices.ContainsFunc(in.items, func(i item) bool { return i.owner == name && i.Cluster != "" && i.binding == pinned }) {
+	onNode := func(i item) bool { return cmp.Or(i.owner, i.node) == name }
+	if !slices.ContainsFunc(in.items, func(i item) bool { return onNode(i) && i.Cluster != "" && i.binding == pinned }) {
 		return nil, nil
 	}
 	if in.alive[name] {
@@ -47,8 +68,12 @@ func planGiveUp(in owners, name wire.NodeName) ([]state.AssignOwner, error) {
 	}
 	p := newOwnersPlanner(in)
 	for _, i := range in.items {
+		if i.node == name {
+			i.phase = wire.PhaseRemoving
+		}
+
 		switch {
-		case i.owner != name:
+		case !onNode(i):
 		case i.Storage != "":
 			return nil, wire.Errorf(wire.CodeConflict, "node %q owns the persistent instance %q: remove that, or wait until another node owns it", name, i.Storage)
 		case !p.place(&i):

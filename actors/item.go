@@ -14,8 +14,8 @@ const (
 	// bound items hold frames in the memory of the owner's node. A new owner recreates them
 	// empty.
 	bound
-	// pinned items have data on the owner's disk. They get a new owner only when they or
-	// their node are removed.
+	// pinned items have data on the owner's disk, or name their node. They get a new owner
+	// only when they or their node are removed.
 	pinned
 )
 
@@ -23,6 +23,7 @@ const (
 type item struct {
 	state.Item
 	tag         wire.NodeTag
+	node        wire.NodeName // the only node that may run it, if it names one
 	phase       wire.Phase
 	reason      string
 	owner       wire.NodeName
@@ -38,12 +39,12 @@ type bindings struct{ clusters, storage bool }
 
 func (b bindings) cluster(c *wire.Cluster) item {
 	i := item{
-		Item: state.Item{Cluster: c.Name}, tag: c.NodeTag, phase: c.Status.Phase, reason: c.Status.Reason,
+		Item: state.Item{Cluster: c.Name}, tag: c.NodeTag, node: c.Node, phase: c.Status.Phase, reason: c.Status.Reason,
 		owner: c.Status.Owner, epoch: c.Status.OwnerEpoch, created: c.CreateIndex, generation: c.Generation, acrossNodes: c.AcrossNodes,
 	}
 	switch {
 	case c.AcrossNodes:
-	case b.clusters && c.Backup:
+	case c.Node != "", b.clusters && c.Backup:
 		i.binding = pinned
 	case b.clusters:
 		i.binding = bound

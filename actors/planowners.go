@@ -117,7 +117,7 @@ func (p *ownersPlanner) overdue(i *item) bool {
 // place assigns the item to the eligible node that owns the fewest items. It returns false
 // if no node is eligible.
 func (p *ownersPlanner) place(i *item) bool {
-	candidates := p.eligible(func(n *wire.Node) bool { return n.Carries(i.tag) })
+	candidates := p.eligible(func(n *wire.Node) bool { return n.Carries(i.tag) && (i.node == "" || i.node == n.Name) })
 	if len(candidates) == 0 && i.removing() {
 		candidates = p.eligible(func(*wire.Node) bool { return true })
 	}
@@ -146,6 +146,9 @@ func (p *ownersPlanner) eligible(fits func(*wire.Node) bool) []*wire.Node {
 
 // waitsFor explains why a pinned item stays with its owner.
 func (p *ownersPlanner) waitsFor(i *item, cause string) string {
+	if i.node != "" {
+		return p.waitsForNode(i)
+	}
 	reason := fmt.Sprintf("its data is on node %s, which %s", i.owner, cause)
 	if i.Cluster != "" && !p.alive[i.owner] {
 		reason += fmt.Sprintf("; if it will not return, `framedb node remove %s` recreates the cluster empty", i.owner)
@@ -153,8 +156,25 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 	return reason
 }
 
+// waitsForNode explains why the node that a cluster names does not run it.
+func (p *ownersPlanner) waitsForNode(i *item) string {
+	node, registered := p.byName[i.node]
+	switch {
+	case !registered:
+		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster", i.node)
+	case !p.alive[i.node]:
+		return fmt.Sprintf("its node %s is gone; if it will not return, `framedb node remove %[1]s` removes the cluster", i.node)
+	case !node.Carries(i.tag):
+		return fmt.Sprintf("its node %s does not carry %s any more: give it the tag again, or remove the cluster", i.node, i.tag)
+	}
+	return fmt.Sprintf("its node %s is draining", i.node)
+}
+
 // whyNoneEligible explains why no node is eligible.
 func (p *ownersPlanner) whyNoneEligible(i *item, reason string) string {
+	if i.node != "" && !i.removing() {
+		return p.waitsForNode(i)
+	}
 	if i.owner != "" {
 		reason = fmt.Sprintf("its owner %s %s", i.owner, reason)
 	}

@@ -79,6 +79,11 @@ func TestPlanOwners(t *testing.T) {
 		}
 		return in
 	}
+	onN2 := func(in owners) owners {
+		in.items[0].node = "n2"
+		in.items[0].binding = bindings{}.cluster(&wire.Cluster{ClusterSpec: wire.ClusterSpec{Node: "n2"}}).binding
+		return in.unfitFor(past)
+	}
 	withReason := func(in owners, reason string) owners {
 		in.items[0].phase, in.items[0].reason = wire.PhaseDegraded, reason
 		return in
@@ -107,6 +112,12 @@ func TestPlanOwners(t *testing.T) {
 		{"nobody can take over", ownersOf("x@n1", "-n1:a n2:b").unfitFor(past), "x: its owner n1 is gone, and no other live node carries a"},
 		{"the tag went and nobody has it", ownersOf("x@n1", "n1:b").unfitFor(past), "x: its owner n1 does not carry a any more, and no other live node carries a"},
 		{"that is told once", withReason(ownersOf("x@n1", "-n1:a").unfitFor(past), "its owner n1 is gone, and no other live node carries a"), ""},
+		{"a node's cluster goes to that node", onN2(ownersOf("x y@n2", "n1:a n2:a")), "x>n2@0"},
+		{"and to no other", onN2(ownersOf("x", "n1:a ~n2:a")), "x: its node n2 is draining"},
+		{"it stays during a drain", onN2(ownersOf("x@n2", "n1:a ~n2:a")), ""},
+		{"it waits for its dead node", onN2(ownersOf("x@n2", "n1:a -n2:a")), "x: its node n2 is gone; if it will not return, `framedb node remove n2` removes the cluster"},
+		{"it waits for the tag", onN2(ownersOf("x@n2", "n1:a n2:b")), "x: its node n2 does not carry a any more: give it the tag again, or remove the cluster"},
+		{"another node may remove it", onN2(ownersOf("x@n2!", "n1:a -n2:a")), "x>n1@4"},
 		{"to end one needs no tag", ownersOf("x@n1!", "-n1:a n2:b").unfitFor(past), "x>n2@4"},
 		{"one with the tag is preferred", ownersOf("x@n1!", "-n1:a n2:b n3:a").unfitFor(past), "x>n3@4"},
 		{"its owner ends it without the tag", ownersOf("x@n1!", "n1:b n2:a").unfitFor(past), ""},

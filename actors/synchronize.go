@@ -133,6 +133,9 @@ func (a *Actors) adopt(ctx context.Context, f deploy.Found) error {
 			return nil
 		}
 		cmd.Owner = a.cfg.Node // only this node has the cluster's data
+		if cmd.Spec.Node != "" {
+			cmd.Spec.Node = a.cfg.Node // the node may have a new name
+		}
 	}
 	_, err := a.cfg.Store.Propose(ctx, "", cmd)
 	if err != nil && !errors.Is(err, wire.ErrAlreadyExists) {

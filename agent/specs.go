@@ -6,6 +6,9 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 )
 
+// fleetSpecVersion is the wire.SpecVersion of data format 5.
+const fleetSpecVersion = 3
+
 // specs implements httpapi.Specs.
 type specs struct{ agent *agent }
 
@@ -14,6 +17,16 @@ func (s specs) Versions() map[wire.NodeName]int {
 	for _, m := range s.agent.gossip.Members() {
 		versions[m.Name] = m.Meta.Spec
 	}
+
+	// Gossip may not have seen a node that is down, but the store knows that it was upgraded.
+	if view := s.agent.store.View(); view.HasFleet() {
+		for _, n := range view.Nodes() {
+			if _, seen := versions[n.Name]; !seen {
+				versions[n.Name] = fleetSpecVersion
+			}
+		}
+	}
+
 	versions[s.agent.node] = wire.SpecVersion
 	return versions
 }

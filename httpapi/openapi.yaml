@@ -2542,6 +2542,7 @@ components:
         name: {$ref: '#/components/schemas/ClusterName'}
         <<: &spec
           node_tag: {$ref: '#/components/schemas/NodeTag'}
+          node: {type: string, description: 'the node of the tag on which the cluster stays; it is never recreated elsewhere, and is removed with the node; chosen at creation'}
           replicas: {$ref: '#/components/schemas/Replicas'}
           quorum: {$ref: '#/components/schemas/Quorum'}
           <<: &settings

@@ -95,3 +95,22 @@ func TestAcrossNodesNeedsThreeNodes(t *testing.T) {
 	a.do("POST", "/v1/clusters", `{"name":"old","node_tag":"node-1","replicas":3,"quorum":2}`).want(t, 201)
 	a.do("PATCH", "/v1/clusters/old", `{"across_nodes":true}`).refused(t, wire.CodeInvalidArgument, "across_nodes")
 }
+
+func TestClusterNodeNeedsAUsableNodeAndUpgradedAgents(t *testing.T) {
+	versions := specVersions{"n1": wire.SpecVersion, "n2": 2}
+	a := newAPI(t, func(c *httpapiConfig) { c.Specs = versions })
+	create := func(node string) answer {
+		return a.do("POST", "/v1/clusters", `{"name":"own","node_tag":"node-1","replicas":1,"quorum":1,"node":"`+node+`"}`)
+	}
+	create("n1").refused(t, wire.CodeConflict, "node")
+
+	versions["n2"] = wire.SpecVersion
+	create("N 1").refused(t, wire.CodeInvalidArgument, "node")
+	create("n2").refused(t, wire.CodeNoLiveNode, "node")
+	create("n9").refused(t, wire.CodeNoLiveNode, "node")
+
+	if c := decoded[wire.Cluster](t, create("n1").want(t, 201)); c.Node != "n1" {
+		t.Errorf("got the node %q, want n1", c.Node)
+	}
+	a.do("PATCH", "/v1/clusters/own", `{"node":"n2"}`).refused(t, wire.CodeUnknownField, "node")
+}

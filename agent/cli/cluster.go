@@ -72,6 +72,9 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 	t := newTable(s.out)
 	t.row("Cluster", c.Name)
 	t.row("Node tag", c.NodeTag)
+	if c.Node != "" {
+		t.row("Node", c.Node)
+	}
 	t.row("Phase", c.Status.Phase)
 	if c.Status.Reason != "" {
 		t.row("Reason", c.Status.Reason)

@@ -17,6 +17,7 @@ type createOptions struct {
 	nodeTag          wire.NodeTag
 	replicas, quorum int
 	acrossNodes      bool
+	eachNode         bool
 }
 
 func (a *app) clusterCreate() *cobra.Command {
@@ -27,8 +28,12 @@ func (a *app) clusterCreate() *cobra.Command {
 		Long: `Create a cluster: one Redis master, its replicas, and a Sentinel beside each.
 
 Without --node-tag it goes to the first tag of the agent's node. If --wait expires,
-the creation continues and the exit code is 5.`,
-		Example: "  framedb cluster create cameras --node-tag node-1 --replicas 3 --max-memory 4GiB",
+the creation continues and the exit code is 5.
+
+With --each-node, create the cluster NAME-NODE for each live node of the tag that
+lacks it; repeat the command when nodes are added. Such a cluster stays on its node,
+and is removed with it. A name that does not fit is shortened with a hash.`,
+		Example: "  framedb cluster create cameras --node-tag node-1 --replicas 3 --max-memory 4GiB\n  framedb cluster create cameras --node-tag site --each-node",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			return s.createCluster(ctx, wire.ClusterName(args[0]), o)
@@ -39,6 +44,7 @@ the creation continues and the exit code is 5.`,
 	f.IntVar(&o.replicas, "replicas", 1, "number of Redis members, including the master")
 	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
 	f.BoolVar(&o.acrossNodes, "across-nodes", false, "put each member on a different node of the tag, so that the cluster survives the loss of one (3 members and --down-after 5s by default)")
+	f.BoolVar(&o.eachNode, "each-node", false, "create one cluster on each live node of the tag, named NAME-NODE")
 	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
@@ -83,7 +89,13 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 		}
 		spec.NodeTag = tag
 	}
-	cluster, err := s.client.CreateCluster(ctx, wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}, 0)
+
+	request := wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}
+	if o.eachNode {
+		return s.createOnEachNode(ctx, request, o.wait)
+	}
+
+	cluster, err := s.client.CreateCluster(ctx, request, 0)
 	if err != nil {
 		return err
 	}

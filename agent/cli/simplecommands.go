@@ -53,7 +53,7 @@ func (a *app) simpleCommands() []simpleCommand {
 
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
-			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes.",
+			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes. Its clusters of cluster create --each-node are\nremoved, and their sources move as with cluster remove.",
 			complete: a.completeFrom(1, nodeNames, nil), question: "Forget node %s, and give up the data of its clusters?", run: byName(api.RemoveNode, (*session).printForgotten)},
 
 		{group: "raft", use: "status", short: "Show the leader, the voters and this agent's log index", run: showRaft},

@@ -61,6 +61,24 @@ func (s *ClusterSpec) CheckNodes(usable int) error {
 	return nil
 }
 
+// CheckNode rejects a new cluster whose Node cannot run it now. members is Status.Members.
+func (s *ClusterSpec) CheckNode(members []Member) error {
+	if s.Node == "" {
+		return nil
+	}
+
+	i := slices.IndexFunc(members, func(m Member) bool { return m.Name == s.Node })
+	switch {
+	case i < 0 || !members[i].Alive:
+		return InField("node", Errorf(CodeNoLiveNode, "no agent runs on %q: start it, or choose a live node of framedb node list", s.Node))
+	case !slices.Contains(members[i].Tags, s.NodeTag):
+		return InField("node", Errorf(CodeNoLiveNode, "%s does not carry %q: run framedb node label %[1]s %[2]s, or choose another node", s.Node, s.NodeTag))
+	case members[i].Draining:
+		return InField("node", Errorf(CodeNoLiveNode, "%s is draining: run framedb node drain %[1]s --undo, or choose another node", s.Node))
+	}
+	return nil
+}
+
 // UsableNodes counts the live nodes that carry the tag and are not draining.
 func UsableNodes(members []Member, tag NodeTag) (n int) {
 	for _, m := range members {

@@ -36,6 +36,9 @@ var MemoryPolicies = []string{"noeviction", "allkeys-lru", "allkeys-lfu", "allke
 // and is valid.
 type ClusterSpec struct {
 	NodeTag NodeTag `json:"node_tag"`
+	// Node, if set, keeps the cluster's owner and members on that node of the tag. The cluster
+	// is never recreated elsewhere, and is removed with the node. It is chosen at creation.
+	Node NodeName `json:"node,omitempty"`
 	// Replicas is the number of Redis members, including the master (1..MaxReplicas).
 	Replicas int `json:"replicas"`
 	// Quorum is how many Sentinels must agree that the master is down (1..Replicas).
@@ -100,12 +103,14 @@ func (k KubernetesSpec) IsZero() bool { return reflect.ValueOf(k).IsZero() }
 // SpecVersion is the newest version of ClusterSpec. Agents announce it by gossip.
 // An agent drops fields that it does not know, so every new field needs a new
 // version, here and in ClusterSpec.RequiredVersion.
-const SpecVersion = 2
+const SpecVersion = 3
 
 // RequiredVersion returns the SpecVersion that all agents need in order to store s,
 // and the JSON name of the field that requires it.
 func (s *ClusterSpec) RequiredVersion() (version int, field string) {
 	switch {
+	case s.Node != "":
+		return 3, "node"
 	case s.AcrossNodes:
 		return 2, "across_nodes"
 	case s.TLS:
@@ -212,7 +217,14 @@ func (s *ClusterSpec) Validate() error {
 	if err := s.NodeTag.Validate(); err != nil {
 		return InField("node_tag", err)
 	}
+	if s.Node != "" {
+		if err := s.Node.Validate(); err != nil {
+			return InField("node", err)
+		}
+	}
 	switch {
+	case s.Node != "" && s.AcrossNodes:
+		return InField("node", Errorf(CodeInvalidArgument, "a cluster across nodes cannot stay on one node: omit node or across_nodes"))
 	case s.Replicas < 1 || s.Replicas > MaxReplicas:
 		return InField("replicas", Errorf(CodeInvalidArgument, "%d is out of range: give 1 to %d (members in all, the master among them)", s.Replicas, MaxReplicas))
 	case s.Quorum < 1 || s.Quorum > s.Replicas:

@@ -13,7 +13,7 @@ import (
 // A setting that is added to ClusterSpec fails here until it can be updated and
 // requires a newer SpecVersion.
 func TestSettingsAreUpdatableAndVersioned(t *testing.T) {
-	fixed := []string{"node_tag", "max_memory_default"}
+	fixed := []string{"node_tag", "node", "max_memory_default"}
 	original := strings.Fields("replicas quorum enable_metrics backup max_memory max_memory_policy down_after_ms failover_timeout_ms parallel_syncs settings")
 	examples := map[reflect.Kind]string{
 		reflect.Int: `1`, reflect.Int64: `1`, reflect.Bool: `true`, reflect.String: `"a"`,

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
@@ -151,6 +153,23 @@ func TestAcrossNodesForbidsSharingANode(t *testing.T) {
 	for name, value := range terms[0].LabelSelector.MatchLabels {
 		if pod.Labels[name] != value {
 			t.Errorf("the cluster's pods lack the label %s=%s", name, value)
+		}
+	}
+}
+
+func TestClusterNodeNarrowsEachAffinityTerm(t *testing.T) {
+	zone := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "zone", Operator: corev1.NodeSelectorOpExists}}}
+	twoTerms := &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{zone, zone}}}
+	node := []corev1.NodeSelectorRequirement{{Key: "metadata.name", Operator: corev1.NodeSelectorOpIn, Values: []string{"n2"}}}
+	both := corev1.NodeSelectorTerm{MatchExpressions: zone.MatchExpressions, MatchFields: node}
+
+	for affinity, want := range map[*corev1.NodeAffinity][]corev1.NodeSelectorTerm{nil: {{MatchFields: node}}, twoTerms: {both, both}} {
+		d := design(t, func(d *Design) { d.Spec.Node = "n2" })
+		d.overrides.affinity = affinity
+
+		got := d.pod().Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got the terms %+v, want %+v", got, want)
 		}
 	}
 }

@@ -98,6 +98,9 @@ func (d *Design) pod() corev1.PodSpec {
 	if d.overrides.affinity != nil {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity}
 	}
+	if d.Spec.Node != "" {
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.affinityToNode()}
+	}
 	if d.Spec.AcrossNodes {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity, PodAntiAffinity: &corev1.PodAntiAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
@@ -112,6 +115,28 @@ func (d *Design) pod() corev1.PodSpec {
 		pod.ImagePullSecrets = append(pod.ImagePullSecrets, corev1.LocalObjectReference{Name: name})
 	}
 	return pod
+}
+
+// affinityToNode narrows the user's node affinity to the cluster's node. It matches the node's
+// name, because the hostname label may differ from that, and spec.nodeName would bypass the
+// scheduler, which honors a cordon and binds volumes.
+func (d *Design) affinityToNode() *corev1.NodeAffinity {
+	affinity := new(corev1.NodeAffinity)
+	if d.overrides.affinity != nil {
+		affinity = d.overrides.affinity.DeepCopy()
+	}
+	if affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		affinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
+	}
+
+	// The terms are alternatives, so each must require the node.
+	terms := affinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+	for i := range terms {
+		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{
+			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{string(d.Spec.Node)},
+		})
+	}
+	return affinity
 }
 
 func (d *Design) volumes() []corev1.Volume {

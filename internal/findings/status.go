@@ -158,7 +158,7 @@ func settings(s *wire.Status) (list []wire.Finding) {
 func sharedServers(s *wire.Status) (list []wire.Finding) {
 	usable := map[wire.NodeTag]int{}
 	for _, c := range s.Clusters {
-		if s.Driver != "process" || c.AcrossNodes || c.Replicas < 2 || c.Status.Owner == "" || c.Status.Phase == wire.PhaseRemoving {
+		if s.Driver != "process" || c.AcrossNodes || c.Node != "" || c.Replicas < 2 || c.Status.Owner == "" || c.Status.Phase == wire.PhaseRemoving {
 			continue
 		}
 		if _, counted := usable[c.NodeTag]; !counted {

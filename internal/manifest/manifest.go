@@ -37,6 +37,7 @@ type Manifest struct {
 type cluster struct {
 	Name    wire.ClusterName `json:"name"`
 	NodeTag wire.NodeTag     `json:"node_tag"`
+	Node    wire.NodeName    `json:"node,omitempty"`
 	wire.UpdateCluster
 }
 
@@ -135,7 +136,7 @@ func (f missingFile) Error() string { return fmt.Sprintf("%q is missing", string
 
 // spec returns the cluster's spec with its defaults, except that of max_memory.
 func (c cluster) spec() wire.ClusterSpec {
-	spec := wire.ClusterSpec{NodeTag: c.NodeTag, Replicas: 1}
+	spec := wire.ClusterSpec{NodeTag: c.NodeTag, Node: c.Node, Replicas: 1}
 	if c.AcrossNodes != nil && *c.AcrossNodes {
 		spec.Replicas = wire.MinAcrossNodes
 	}
@@ -172,7 +173,7 @@ func clusterOf(name wire.ClusterName, s wire.ClusterSpec, metadata json.RawMessa
 	for name, value := range s.Settings {
 		u.Settings[name] = &value
 	}
-	return cluster{name, s.NodeTag, u}
+	return cluster{name, s.NodeTag, s.Node, u}
 }
 
 func normalizeStorage(s wire.StorageSpec) wire.StorageSpec {

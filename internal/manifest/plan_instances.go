@@ -25,13 +25,39 @@ func (p *planner) planClusters() {
 		}
 		old, exists := live[c.Name]
 		switch {
-		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), wanted.CheckFor(&old.ClusterSpec),
+		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), checkSameNode(old.Node, c.Node), wanted.CheckFor(&old.ClusterSpec),
 			(&wire.UpdateCluster{AcrossNodes: &spec.AcrossNodes}).CheckFixed(&old.ClusterSpec), p.checkKubernetes(&spec)):
 			p.updateCluster(e, old, wanted)
-		case !exists && p.check(e, p.checkNew(e, KindStorage, c.NodeTag), spec.CheckNew(), spec.CheckNodes(wire.UsableNodes(p.live.members, c.NodeTag)), p.checkKubernetes(&spec)):
+		case !exists && p.check(e, p.checkNew(e, KindStorage, c.NodeTag), spec.CheckNew(), p.checkNode(&spec),
+			spec.CheckNodes(wire.UsableNodes(p.live.members, c.NodeTag)), p.checkKubernetes(&spec)):
 			p.create(e, nil, wanted.create)
 		}
 	}
+}
+
+// checkNode checks the node of a new cluster.
+func (p *planner) checkNode(spec *wire.ClusterSpec) error {
+	var older []wire.NodeName
+	for _, m := range p.live.members {
+		if m.Alive && m.DataFormat > 0 && m.DataFormat < 5 {
+			older = append(older, m.Name)
+		}
+	}
+	if spec.Node != "" && len(older) > 0 {
+		return invalid("node", "the agents on %v do not support it: upgrade them", older)
+	}
+
+	return spec.CheckNode(p.live.members)
+}
+
+func checkSameNode(old, node wire.NodeName) error {
+	switch old {
+	case node:
+		return nil
+	case "":
+		return invalid("node", "it is chosen at creation: omit it, or give the entry a new name")
+	}
+	return invalid("node", "the cluster stays on %q: write that, or give the entry a new name", old)
 }
 
 func (c cluster) create(ctx context.Context, api *client.Client) error {

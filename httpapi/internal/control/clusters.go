@@ -30,7 +30,7 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec 
 	}
 	v := s.cfg.Store.View()
 	if !slices.ContainsFunc(names, func(n wire.ClusterName) bool { return isNameTaken(v, wire.FrameDBID(n)) }) {
-		if err := web.FirstError(s.checkAlive(v, spec.NodeTag), s.checkNodes(v, &spec)); err != nil {
+		if err := web.FirstError(s.checkAlive(v, spec.NodeTag), s.checkNodes(v, &spec), s.checkNode(v, &spec)); err != nil {
 			return nil, err
 		}
 	}
@@ -92,6 +92,17 @@ func (s *Service) checkNodes(v *state.View, spec *wire.ClusterSpec) error {
 		}
 	}
 	return spec.CheckNodes(usable)
+}
+
+// checkNode rejects a cluster for a node that cannot run it.
+func (s *Service) checkNode(v *state.View, spec *wire.ClusterSpec) error {
+	node, registered := v.Node(spec.Node)
+	if !registered {
+		return spec.CheckNode(nil)
+	}
+
+	tags := append(slices.Clone(node.Tags), node.Label)
+	return spec.CheckNode([]wire.Member{{Name: node.Name, Alive: s.Alive(node.Name), Draining: node.Draining, Tags: tags}})
 }
 
 // Alive reports whether gossip considers a node alive.

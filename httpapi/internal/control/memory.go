@@ -20,6 +20,9 @@ func withDefaultMaxMemory(v *state.View, spec wire.ClusterSpec) wire.ClusterSpec
 		}
 	}
 	nodes := v.NodesWithTag(spec.NodeTag)
+	if node, found := v.Node(spec.Node); found {
+		nodes = []*wire.Node{node}
+	}
 	if len(nodes) == 0 {
 		return spec
 	}
