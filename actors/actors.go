@@ -68,6 +68,9 @@ type Config struct {
 	// responded. It is called before another node takes over that node's clusters and
 	// persistent instances. It may be nil.
 	Answers func(context.Context, *wire.Node) bool
+	// MayTakeOver reports whether this leader may give a node's work to another; see
+	// raftstore.Store.MayTakeOver. Nil means that it may.
+	MayTakeOver func(from wire.NodeName) bool
 	// AllKeepAddress reports whether every registered agent knows the field
 	// wire.ClusterStatus.StableAddress. Nil means that they do.
 	AllKeepAddress func() bool

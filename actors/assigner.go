@@ -50,7 +50,7 @@ func (a *assigner) reconcile(ctx context.Context, view *state.View) {
 	}
 	in := owners{
 		now: time.Now(), items: a.bindings().all(view), nodes: view.Nodes(), alive: a.cfg.Alive(),
-		unfit: a.unfit, grace: a.cfg.Ownership.Grace,
+		unfit: a.unfit, grace: a.cfg.Ownership.Grace, mayTakeOver: a.mayTakeOver,
 	}
 	plan := planOwners(in)
 	if a.answer(ctx, &in, plan.replaced) {
@@ -65,6 +65,12 @@ func (a *assigner) reconcile(ctx context.Context, view *state.View) {
 		a.log.Warn("an item has no working owner", "item", cmd.Item.String(), "reason", cmd.Reason)
 		a.propose(ctx, cmd.Item, cmd)
 	}
+}
+
+// mayTakeOver guards each move of a node's work that nobody has asked for. A node that seems dead
+// may be on the larger side of a split, where its cameras go on.
+func (a *Actors) mayTakeOver(from wire.NodeName) bool {
+	return a.cfg.MayTakeOver == nil || a.cfg.MayTakeOver(from)
 }
 
 // answer probes the seemingly dead owners that are about to be replaced. It adds those

@@ -19,6 +19,8 @@ type owners struct {
 	// unfit records since when each owner has been unable to manage its item.
 	unfit map[tenure]time.Time
 	grace time.Duration
+	// mayTakeOver reports whether a node may lose its items. Nil means that each may.
+	mayTakeOver func(wire.NodeName) bool
 }
 
 // tenure identifies one owner epoch of an item.
@@ -114,8 +116,15 @@ func (p *ownersPlanner) overdue(i *item) bool {
 	return p.now.Sub(since) >= p.grace
 }
 
-// place assigns the item to the eligible node that owns the fewest items. It returns false
-// if no node is eligible.
+// isWithheld reports whether the item's owner may be at work beyond a split. That does not matter
+// once an operator removes the item or the node.
+func (p *ownersPlanner) isWithheld(i *item) bool {
+	_, registered := p.byName[i.owner]
+	return registered && !i.removing() && p.mayTakeOver != nil && !p.mayTakeOver(i.owner)
+}
+
+// place assigns the item to the eligible node that owns the fewest items, unless the item is
+// withheld. It returns false if no node is eligible.
 func (p *ownersPlanner) place(i *item) bool {
 	candidates := p.eligible(func(n *wire.Node) bool { return n.Carries(i.tag) && (i.node == "" || i.node == n.Name) })
 	if len(candidates) == 0 && i.removing() {
@@ -123,6 +132,10 @@ func (p *ownersPlanner) place(i *item) bool {
 	}
 	if len(candidates) == 0 {
 		return false
+	}
+	if p.isWithheld(i) {
+		p.leave(i, fmt.Sprintf("its owner %s is unreachable, and is not replaced until the leader reaches half of the agents", i.owner))
+		return true
 	}
 	best := slices.MinFunc(candidates, func(a, b *wire.Node) int {
 		return cmp.Or(cmp.Compare(p.owned[a.Name], p.owned[b.Name]), cmp.Compare(a.Name, b.Name))

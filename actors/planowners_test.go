@@ -331,3 +331,21 @@ func TestOwnershipTimersAreValidated(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnersStayWhileTheLeaderReachesTooFew(t *testing.T) {
+	const withheld = "x: its owner n1 is unreachable, and is not replaced until the leader reaches half of the agents"
+	for _, c := range []struct{ items, nodes, want string }{
+		{"x@n1", "-n1:a n2:a", withheld},
+		{"//x@n1", "~n1:a n2:a", withheld},
+		{"x@", "-n1:a n2:a", "x>n2@0"},
+		{"x@n1!", "-n1:a n2:a", "x>n2@4"},
+		{"x@n1", "n2:a", "x>n2@4"},
+	} {
+		in := ownersOf(c.items, c.nodes).unfitFor(time.Hour)
+		in.mayTakeOver = func(wire.NodeName) bool { return false }
+
+		if got := planOwners(in).text(); got != c.want {
+			t.Errorf("%s on %s: got %q, want %q", c.items, c.nodes, got, c.want)
+		}
+	}
+}

@@ -313,7 +313,7 @@ func (a *agent) openStore(context.Context) error {
 	store, err := raftstore.Open(raftstore.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RaftDir), Bind: a.cfg.RaftBind, Label: a.cfg.GossipLabel,
 		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: &network,
-		Logger: a.log, Registerer: a.metrics,
+		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {
 		return err
@@ -352,8 +352,8 @@ func (a *agent) startActors(context.Context) error {
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds, AllKeepAddress: a.allSupportAddress, RestrictFailover: a.allHaveFailoverUser,
-		SpecVersions: specs{a}.Versions,
-		Logger:       a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
+		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
+		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 	})
 	if err != nil {
 		return err

@@ -112,6 +112,12 @@ func (a *agent) raftFindings() (list []wire.Finding) {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, What: conflict,
 			Remedy: "Keep the old data directory until the agent has joined again.", Command: "framedb raft status"})
 	}
+
+	if reached, registered := a.store.Reach(); 2*reached < registered {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: a.node, Command: "framedb node list",
+			What:   fmt.Sprintf("the leader %s reaches only %d of %d agents, so it takes over no cluster and no camera: the others may still run them", a.node, reached, registered),
+			Remedy: "Repair the network, or start the agents that are down. Remove the nodes that are gone for good."})
+	}
 	return list
 }
 

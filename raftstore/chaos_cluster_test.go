@@ -294,7 +294,7 @@ func (n *node) start() {
 	cfg.hooks = hooks{
 		now:  func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		call: c.messages.call,
-		transport: func(t *raft.NetworkTransport) raft.Transport {
+		transport: func(t *raft.NetworkTransport) fullTransport {
 			return &transport{NetworkTransport: t, name: n.name, messages: c.messages}
 		},
 	}

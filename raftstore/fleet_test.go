@@ -101,6 +101,7 @@ func (f *fleet) config(name wire.NodeName) Config {
 		Node: name, Dir: filepath.Join(f.root, fmt.Sprint(name, "-", f.restarts[name])), Bind: "127.0.0.1:0",
 		Peers: f.gossip, Membership: fastMembership(),
 	}
+	cfg.hooks.hash = func(wire.NodeName) uint64 { return 0 } // the first names vote
 	f.change(&cfg)
 	return cfg
 }

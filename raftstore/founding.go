@@ -92,15 +92,24 @@ func (m *membership) gossipIsStable(others []Peer) bool {
 	return false
 }
 
-// plan returns a founding by this node and the first Expect-1 other agents.
+// plan returns a founding by this node and Expect-1 other agents.
 func (m *membership) plan(others []Peer, reported map[wire.NodeName]StatusReply) Founding {
 	n := m.s.cfg.Expect
 	f := Founding{
 		ID: rand.Text(), Voters: oddUpTo(min(n, m.s.cfg.MaxVoters)),
 		Members: []Member{{Name: m.s.cfg.Node, Addr: m.s.Addr(), DataID: m.s.DataID()}},
 	}
-	for _, p := range others[:n-1] {
-		f.Members = append(f.Members, Member{Name: p.Name, Addr: p.Addr, DataID: reported[p.Name].DataID})
+
+	var candidates []server
+	addrs := map[wire.NodeName]string{}
+	for _, p := range others {
+		candidates = append(candidates, server{Name: p.Name, Alive: true, Tags: reported[p.Name].Tags, Hash: m.s.cfg.hooks.hash(p.Name)})
+		addrs[p.Name] = p.Addr
+	}
+
+	founder := server{Name: m.s.cfg.Node, Alive: true, Tags: m.s.cfg.Tags}
+	for _, s := range foundingOrder(founder, candidates, f.Voters)[1:n] {
+		f.Members = append(f.Members, Member{Name: s.Name, Addr: addrs[s.Name], DataID: reported[s.Name].DataID})
 	}
 	return f
 }

@@ -4,12 +4,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // hooks let tests intercept a Store's network, disk and clock. Zero values select the real ones.
 type hooks struct {
 	// transport wraps Raft's transport.
-	transport func(*raft.NetworkTransport) raft.Transport
+	transport func(*raft.NetworkTransport) fullTransport
 	// fsm wraps the state machine.
 	fsm func(raft.BatchingFSM) raft.BatchingFSM
 	// call wraps an RPC to the leader. It may drop or duplicate it.
@@ -22,11 +24,15 @@ type hooks struct {
 	failureDelay time.Duration
 	// voterCheck overrides voterCheckTimeout.
 	voterCheck time.Duration
+	// split overrides defaultSplitTiming.
+	split splitTiming
+	// hash overrides hashName.
+	hash func(wire.NodeName) uint64
 }
 
 func (h *hooks) fill() {
 	if h.transport == nil {
-		h.transport = func(t *raft.NetworkTransport) raft.Transport { return t }
+		h.transport = func(t *raft.NetworkTransport) fullTransport { return t }
 	}
 	if h.fsm == nil {
 		h.fsm = func(f raft.BatchingFSM) raft.BatchingFSM { return f }
@@ -36,6 +42,12 @@ func (h *hooks) fill() {
 	}
 	if h.now == nil {
 		h.now = time.Now
+	}
+	if h.split == (splitTiming{}) {
+		h.split = defaultSplitTiming()
+	}
+	if h.hash == nil {
+		h.hash = hashName
 	}
 	if h.voterCheck == 0 {
 		h.voterCheck = voterCheckTimeout

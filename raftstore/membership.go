@@ -29,7 +29,7 @@ type membership struct {
 	log     *slog.Logger
 	ctx     context.Context // ends when Close begins
 	cancel  context.CancelFunc
-	working sync.WaitGroup // waits for run
+	working sync.WaitGroup // waits for run and pollLeaderless
 
 	mu        sync.Mutex
 	record    record                     // guarded by mu; a copy of the stored record
@@ -41,6 +41,9 @@ type membership struct {
 	checkedTerm  atomic.Uint64 // the last term in which mayLead did so
 
 	heartbeats *heartbeats
+
+	pollWanted   chan struct{}             // wakes pollLeaderless
+	leaderlessAt atomic.Pointer[time.Time] // when most agents last had no leader
 
 	// changing is a semaphore held during a configuration change. It also guards term and
 	// seen.
@@ -59,14 +62,17 @@ type membership struct {
 func newMembership(s *Store, r record) *membership {
 	m := &membership{
 		s: s, record: r, log: s.cfg.Logger.With("component", "membership"),
-		conflicts: map[wire.NodeName]conflict{},
-		changing:  make(chan struct{}, 1), heartbeats: newHeartbeats(s.raft, s.cfg.hooks.failureDelay),
+		conflicts: map[wire.NodeName]conflict{}, pollWanted: make(chan struct{}, 1),
+		changing: make(chan struct{}, 1), heartbeats: newHeartbeats(s.raft, s.cfg.hooks.failureDelay),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
-func (m *membership) start() { m.working.Go(m.run) }
+func (m *membership) start() {
+	m.working.Go(m.run)
+	m.working.Go(m.pollLeaderless)
+}
 
 // wait waits for the goroutines. Call it after end, once Raft has stopped.
 func (m *membership) wait() {

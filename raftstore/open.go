@@ -173,7 +173,9 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	if err := s.port.SetCluster(context.Background(), deploymentID.deploymentID()); err != nil {
 		return record{}, err
 	}
-	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, s.cfg.hooks.transport(s.transport))
+	s.contacts = newContacts(s.cfg.hooks.split.gap)
+	transport := contactTransport{s.cfg.hooks.transport(s.transport), s.contacts}
+	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport)
 	return deploymentID, err
 }
 

@@ -57,13 +57,22 @@ func (s *Store) reaches(name wire.NodeName, known bool) bool {
 // response proves that it is alive, whatever gossip and heartbeats say. No response proves
 // nothing.
 func (s *Store) Answers(ctx context.Context, name wire.NodeName) bool {
+	_, answered := s.statusOf(ctx, name)
+	return answered
+}
+
+// statusOf asks an agent directly. An agent of another deployment counts as silent.
+func (s *Store) statusOf(ctx context.Context, name wire.NodeName) (_ StatusReply, answered bool) {
 	to := Peer{Name: name, Addr: s.addrOf(name)}
 	if to.Addr == "" {
-		return false
+		return StatusReply{}, false
 	}
+
 	var reported StatusReply
-	err := s.membership.call(ctx, to, "Status", struct{}{}, &reported)
-	return err == nil && reported.Cluster != "" && reported.Cluster == s.Deployment()
+	if s.membership.call(ctx, to, "Status", struct{}{}, &reported) != nil {
+		return StatusReply{}, false
+	}
+	return reported, reported.Cluster != "" && reported.Cluster == s.Deployment()
 }
 
 // addrOf returns an agent's address from gossip, or else from Raft's configuration. It

@@ -84,7 +84,7 @@ func TestStoppingLeaderTransfersLeadership(t *testing.T) {
 	var transferred atomic.Bool
 	f.change = func(c *Config) {
 		c.Expect = 3
-		c.hooks.transport = func(t *raft.NetworkTransport) raft.Transport { return transferSpy{t, &transferred} }
+		c.hooks.transport = func(t *raft.NetworkTransport) fullTransport { return transferSpy{t, &transferred} }
 	}
 	f.startAll(names(3)...)
 	f.ready(names(3)...)

@@ -41,6 +41,9 @@ type Config struct {
 	// agents replicate the state without voting. More voters tolerate more failures; fewer
 	// make a write wait for fewer disks.
 	MaxVoters int
+	// Tags are this node's tags, across which the first voters are spread. Later choices use
+	// the registered tags.
+	Tags []wire.NodeTag
 	// Membership holds the timing of membership changes. The zero value means
 	// DefaultMembership.
 	Membership Membership
@@ -126,6 +129,7 @@ type Store struct {
 	logs      *logStore
 	port      *peer.Port
 	transport *raft.NetworkTransport
+	contacts  *contacts
 	calls     *peer.Server
 	leader    *leaderLink
 	reads     *reads

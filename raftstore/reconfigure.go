@@ -78,11 +78,12 @@ func (m *membership) voterView(unready map[wire.NodeName]bool) voterView {
 			at = liveness{alive, now}
 		}
 		seen[name] = at
-		node, registered := view.Node(name)
-		e.Servers = append(e.Servers, server{
-			Name: name, Voter: in.Suffrage == raft.Voter, Alive: at.alive, For: now.Sub(at.since),
-			Draining: registered && node.Draining,
-		})
+
+		s := server{Name: name, Voter: in.Suffrage == raft.Voter, Alive: at.alive, For: now.Sub(at.since), Hash: m.s.cfg.hooks.hash(name)}
+		if node, registered := view.Node(name); registered {
+			s.Draining, s.Tags = node.Draining, node.AllTags()
+		}
+		e.Servers = append(e.Servers, s)
 	}
 	m.seen = seen
 	return e

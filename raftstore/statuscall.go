@@ -34,6 +34,10 @@ type StatusReply struct {
 	// DiskFull means that the last write to the log ran out of space. Older agents
 	// leave it false.
 	DiskFull bool
+	// Leaderless means that no leader has been heard for some seconds. Older agents leave it false.
+	Leaderless bool
+	// Tags is Config.Tags. Older agents leave it empty.
+	Tags []wire.NodeTag
 }
 
 // Status returns this agent's status without involving the leader.
@@ -49,6 +53,7 @@ func (m *membership) status() StatusReply {
 		DataID: m.s.DataID(), Expect: m.s.cfg.Expect, HasState: m.s.hasState(),
 		Cluster: r.Cluster, Abandoned: r.Abandoned, Former: r.Former,
 		Leader: leader, LeaderAddr: addr, Applied: m.s.View().Index(), DiskFull: m.s.DiskFull() != nil,
+		Leaderless: m.s.isLeaderless(), Tags: m.s.cfg.Tags,
 	}
 	if r.Promise != nil {
 		reported.Promise = r.Promise.ID

@@ -16,6 +16,8 @@ type server struct {
 	// For is how long it has been alive, or dead.
 	For      time.Duration
 	Draining bool
+	Tags     []wire.NodeTag
+	Hash     uint64 // of Name
 }
 
 // changeKind is a kind of configuration change.
@@ -145,12 +147,13 @@ func (e voterView) count(match func(server) bool) int {
 
 // best returns the matching server that is most suitable as a voter.
 func (e voterView) best(match func(server) bool) (server, bool) {
-	return e.first(match, e.compare)
+	return e.first(match, e.order())
 }
 
 // worst is the opposite of best.
 func (e voterView) worst(match func(server) bool) (server, bool) {
-	return e.first(match, func(a, b server) int { return e.compare(b, a) })
+	order := e.order()
+	return e.first(match, func(a, b server) int { return order(b, a) })
 }
 
 func (e voterView) first(match func(server) bool, order func(a, b server) int) (server, bool) {
@@ -166,14 +169,25 @@ func (e voterView) first(match func(server) bool, order func(a, b server) int) (
 	return slices.MinFunc(matching, order), true
 }
 
-// compare orders agents that should vote before those that should not.
-func (e voterView) compare(a, b server) int {
-	return cmp.Or(
-		-compareBools(e.isPresent(a), e.isPresent(b)),
-		-compareBools(a.Alive, b.Alive),
-		compareBools(a.Draining, b.Draining),
-		compareNames(a.Name, b.Name),
-	)
+// order returns a comparison that puts agents that should vote before those that should not.
+func (e voterView) order() func(a, b server) int {
+	var staying []server
+	for _, s := range e.Servers {
+		if s.Voter && e.isPresent(s) && !s.Draining {
+			staying = append(staying, s)
+		}
+	}
+
+	return func(a, b server) int {
+		return cmp.Or(
+			-compareBools(e.isPresent(a), e.isPresent(b)),
+			-compareBools(a.Alive, b.Alive),
+			compareBools(a.Draining, b.Draining),
+			cmp.Compare(sharedTags(a, staying), sharedTags(b, staying)),
+			cmp.Compare(a.Hash, b.Hash),
+			compareNames(a.Name, b.Name),
+		)
+	}
 }
 
 func compareBools(a, b bool) int {

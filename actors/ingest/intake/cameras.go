@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxStaleness is how long a camera runs without word from the leader. It is well below the
-	// time after which another node takes its cluster over.
+	// maxStaleness is the Config.Staleness at which a camera stops. It is below the time after
+	// which another node takes the camera over.
 	maxStaleness = 10 * time.Second
 	// confirmInterval is how often that is checked.
 	confirmInterval = 500 * time.Millisecond
@@ -45,11 +45,16 @@ func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	return ingest.Input{Kind: ingest.InputCamera, Camera: in}
 }
 
+// isConfirmed reports whether this node is sure that no other node runs the source's camera.
+func (i *Intake) isConfirmed(source wire.SourceID) bool {
+	return i.cfg.Staleness() < maxStaleness || !couldBeTakenOver(i.cfg.View(), i.cfg.Node, source)
+}
+
 // runConfirmed runs a camera while this node is sure to be its place. Unlike a queue's elements,
 // its frames would be stored twice if two nodes ran it.
 func (i *Intake) runConfirmed(ctx context.Context, f *ingest.Fetcher) {
 	await := func(ctx context.Context, confirmed bool) {
-		for i.cfg.Staleness() < maxStaleness != confirmed && retry.Sleep(ctx, retry.NextTick(confirmInterval)) {
+		for i.isConfirmed(f.Source) != confirmed && retry.Sleep(ctx, retry.NextTick(confirmInterval)) {
 		}
 	}
 	for await(ctx, true); ctx.Err() == nil; await(ctx, true) {

@@ -23,6 +23,7 @@ func TestCameraRunsOnlyWhileItsOwnerIsConfirmed(t *testing.T) {
 		t.Errorf("nobody owns the cluster, and the inputs are %+v", got)
 	}
 	fx.do(state.AssignOwner{Item: state.Item{Cluster: "c1"}, Owner: "n1"})
+	fx.do(state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t1"}}})
 	service, err := ingest.New(ingest.Config{Router: fx, Agent: "n1", SpoolDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -37,5 +38,39 @@ func TestCameraRunsOnlyWhileItsOwnerIsConfirmed(t *testing.T) {
 			inputs := fx.Inputs()
 			return len(inputs) == 1 && inputs[0].Camera.Cause == cause
 		}))
+	}
+}
+
+func TestCameraNeedsALeaderOnlyIfItCouldBeTakenOver(t *testing.T) {
+	for name, c := range map[string]struct {
+		otherTag          wire.NodeTag
+		driver            string
+		backup, upgrading bool
+		goesOn            bool
+	}{
+		"alone on its tag":            {otherTag: "other", goesOn: true},
+		"alone, during an upgrade":    {otherTag: "other", upgrading: true, goesOn: true},
+		"a shared tag":                {otherTag: "site", driver: "process"},
+		"a backup on the node's disk": {otherTag: "site", driver: "process", backup: true, goesOn: true},
+		"a backup, during an upgrade": {otherTag: "site", driver: "process", backup: true, upgrading: true},
+		"a backup on a pod's volume":  {otherTag: "site", driver: "kubernetes", backup: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fx := newFixture(t)
+			fx.cfg.Staleness = func() time.Duration { return time.Hour }
+			if !c.upgrading {
+				fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
+			}
+
+			fx.do(state.RegisterNode{Node: wire.Node{Name: "n1", Driver: c.driver, Tags: []wire.NodeTag{"site"}}})
+			fx.do(state.RegisterNode{Node: wire.Node{Name: "n2", Driver: c.driver, Tags: []wire.NodeTag{c.otherTag}}})
+			fx.do(state.CreateClusters{Names: []wire.ClusterName{"c3"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1, Backup: c.backup}})
+			fx.do(state.CreateMapping{Source: "gate", NodeTag: "site"})
+			fx.do(state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}}})
+
+			if got := fx.isConfirmed("gate"); got != c.goesOn {
+				t.Errorf("the camera goes on: got %v, want %v", got, c.goesOn)
+			}
+		})
 	}
 }

@@ -32,7 +32,8 @@ type Config struct {
 	FFmpeg   string          // empty for the one in PATH
 	HWAccel  string          // as in video.Options
 	Recorder ingest.Recorder // nil for none
-	// Staleness returns the time since the leader was last heard. Only cameras need it.
+	// Staleness returns the time since this node last knew that nobody takes its work over; see
+	// raftstore.Store.Isolation. Only cameras need it.
 	Staleness func() time.Duration
 }
 

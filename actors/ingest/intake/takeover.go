@@ -1,0 +1,42 @@
+package intake
+
+import (
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// couldBeTakenOver reports whether a leader could, unasked, give the camera of a source to another
+// node than self, which runs it. It follows the steps of View.CameraNode.
+func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) bool {
+	row, found := v.Ingestion(source)
+	if !found || row.Camera == nil || row.Camera.Node != "" {
+		return false
+	}
+
+	// What has its data on this node's disk keeps its owner, but not under every older leader.
+	node, registered := v.Node(self)
+	diskPins := registered && node.Driver == "process" && v.HasFleet()
+
+	if p, found := v.Persistent(row.Target); found {
+		stays := diskPins && p.External == nil
+		return !stays && anotherCarries(v, self, p.NodeTag)
+	}
+
+	mappings := v.MappingsOf(source)
+	if len(mappings) == 0 {
+		return false
+	}
+	c, found := v.Cluster(mappings[0].Cluster)
+	if !found {
+		return false
+	}
+
+	stays := diskPins && c.Backup && !c.AcrossNodes
+	return !stays && anotherCarries(v, self, c.NodeTag)
+}
+
+func anotherCarries(v *state.View, self wire.NodeName, tag wire.NodeTag) bool {
+	return slices.ContainsFunc(v.Nodes(), func(n *wire.Node) bool { return n.Name != self && n.Carries(tag) })
+}
