@@ -118,7 +118,7 @@ func (a *announcer) follow(ctx context.Context) error {
 			}
 		case now := <-grown:
 			grown = nil
-			if err := a.announce(ctx, a.assembled.announcements(a.assembled.overdue(now))); err != nil {
+			if err := a.announceOverdue(ctx, now, pubsub, messages); err != nil {
 				return err
 			}
 		case <-check:
@@ -134,6 +134,21 @@ func (a *announcer) follow(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// announceOverdue announces the frames that the assembler has held back for long enough. The timer may
+// fire between the notifications of one transaction, so a count without data first waits for the rest.
+func (a *announcer) announceOverdue(ctx context.Context, now time.Time, pubsub *redis.PubSub, messages <-chan any) error {
+	var complete []groupstore.Announcement
+	if a.assembled.hasLoneCount() {
+		keys, err := drain(ctx, pubsub, messages)
+		if err != nil {
+			return err
+		}
+		complete = a.assembled.addAll(keys)
+	}
+
+	return a.announce(ctx, append(complete, a.assembled.announcements(a.assembled.overdue(now))...))
 }
 
 // verify checks that messages still arrive, because the Redis client reports no error when

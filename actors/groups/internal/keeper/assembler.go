@@ -162,9 +162,12 @@ func (a *assembler) releaseExpected(ready []wire.FrameKey) []wire.FrameKey {
 	return append(ready, frame)
 }
 
+// hasLoneCount reports whether the last notification was a count without data.
+func (a *assembler) hasLoneCount() bool { return a.counted != (wire.FrameKey{}) }
+
 // isHolding reports whether frames wait for a call of grown.
 func (a *assembler) isHolding() bool {
-	return len(a.newSources) > 0 || a.counted != (wire.FrameKey{}) || a.expected != (wire.FrameKey{})
+	return len(a.newSources) > 0 || a.hasLoneCount() || a.expected != (wire.FrameKey{})
 }
 
 // addAll records keys and returns the frames that can now be announced.
