@@ -2310,6 +2310,7 @@ components:
       properties:
         source: {$ref: '#/components/schemas/SourceID'}
         consumer: {type: string, description: ID of the consumer that receives the frames}
+        remote: {type: boolean, description: the consumer is on another node than the source's pixels}
         waiting: {type: integer}
         lag_ms: {type: integer, description: the age of the oldest frame that waits}
         pending: {type: integer, description: given to a consumer and not acknowledged}

@@ -2,7 +2,6 @@ package groups
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -17,13 +16,29 @@ var unused = groupstore.Return{Unused: true}
 
 // End acknowledges the frames in ack and requeues those in nack, whose deliveries count. It
 // ignores frames that the consumer does not hold. If the consumer uses several clusters and
-// one is down, that cluster receives its updates when it recovers.
+// one is slow or down, that cluster receives its updates later.
 func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
+	c.locked(func() {
+		c.ackLocked(ack)
+		c.returnLocked(nack, groupstore.Return{})
+		for _, m := range c.memberships {
+			m.failure = nil
+		}
+		c.flushAllLocked()
+	})
+	if err := c.awaitUpdates(ctx); err != nil {
+		return err
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ackLocked(ack)
-	c.returnLocked(nack, groupstore.Return{})
-	return c.flushLocked(ctx)
+	for _, m := range c.memberships {
+		if c.hasOneClusterLocked() {
+			return m.failure
+		}
+	}
+
+	return nil
 }
 
 // Return is like End for frames that go back to the group as ret says.
@@ -55,12 +70,13 @@ func (c *Consumer) returnLocked(ids []string, ret groupstore.Return) {
 		c.endLoan(id)
 	}
 	if slices.Contains(ids, wire.AllFrames) { // the program may still read them, so their loans stay
-		c.releaseDeferredLocked()
+		c.releaseUnsentLocked()
 		ids = slices.Collect(maps.Keys(c.held))
 	}
 	for _, id := range ids {
 		if h, ok := c.forgetLocked(id); ok {
 			h.membership.returns[h.Mark] = ret
+			c.releaseLateLocked(h.membership) // they would overtake this frame
 		}
 	}
 }
@@ -69,39 +85,44 @@ func (c *Consumer) forgetLocked(id string) (heldFrame, bool) {
 	h, ok := c.held[id]
 	delete(c.held, id)
 	delete(c.claimed, id)
-	c.deferred = slices.DeleteFunc(c.deferred, func(d delivery) bool { return d.id() == id })
+	if h.unsent {
+		c.pruneFetchedLocked()
+	}
 	return h, ok
 }
 
-// flushLocked sends the pending updates to the clusters.
-func (c *Consumer) flushLocked(ctx context.Context) error {
-	var errs []error
-	for _, m := range c.memberships {
-		if !m.member || len(m.acks)+len(m.returns) == 0 && !m.uncertain || m.down != nil && len(c.memberships) > 1 {
-			continue
-		}
-		ctx, cancel := c.boundLocked(ctx)
-		if err := c.reconcileLocked(ctx, m); err != nil {
-			errs = append(errs, m.failLocked(err))
-		}
-		cancel()
-	}
-	if len(c.memberships) > 1 {
-		return nil
-	}
-	return errors.Join(errs...)
+// hasUpdatesLocked reports whether the program has finished frames of which the cluster does not know.
+func (m *membership) hasUpdatesLocked() bool {
+	return len(m.acks)+len(m.returns)+len(m.forwards) > 0
 }
 
-// reconcileLocked sends a membership's updates.
+// reconcileLocked sends a membership's updates. The caller holds m.calls too. Updates that are noted
+// during the calls stay for the next time.
 func (c *Consumer) reconcileLocked(ctx context.Context, m *membership) error {
+	if err := c.sendForwardsLocked(ctx, m); err != nil {
+		return err
+	}
 	if m.uncertain {
 		m.credit.revokeLocked()
 	}
-	if err := c.updatesLocked(m).send(ctx, m.cluster, c.self); err != nil {
+
+	sent := c.updatesLocked(m)
+	m.uncertain = false
+	if err := c.unlocked(func() error { return sent.send(ctx, m.cluster, c.self) }); err != nil {
+		m.uncertain = true
 		return err
 	}
-	m.acks, m.uncertain, m.credit.revoked = nil, false, 0
-	clear(m.returns)
+
+	m.acks = slices.Delete(m.acks, 0, len(sent.acks))
+	for _, marks := range sent.returns {
+		for _, mark := range marks {
+			delete(m.returns, mark)
+		}
+	}
+	if m.credit.revoked == sent.revoked {
+		m.credit.revoked = 0
+	}
+
 	return nil
 }
 

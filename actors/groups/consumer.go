@@ -19,7 +19,6 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -41,31 +40,32 @@ type Consumer struct {
 	stop    context.CancelFunc
 	workers *job.Group
 	opened  chan struct{} // closed when Open has succeeded
-	ready   chan struct{} // signals that frames may be waiting
+	ready   chan struct{} // signals that a membership has news for the current request
 	moves   *moves        // keeps the frames of moved sources in order
+	sharer  *sharer       // assigns the sources of the group
 	witness *witness      // follows the ends of runs
 	// readSet is replaced with mu held. Callbacks read it without the lock.
 	readSet atomic.Pointer[readSet]
 	// superseded is set when a cluster has a newer session of the consumer.
 	superseded atomic.Bool
 
-	// mu is held during the Redis calls that deliver or finish frames, so that held can be
-	// compared with the state in Redis.
+	// mu is never held during a call to a cluster.
 	mu          sync.Mutex
 	memberships map[wire.ClusterName]*membership // guarded by mu
 	held        map[string]heldFrame             // guarded by mu; by frame ID
 	claimed     map[string]bool                  // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
-	deferred    []delivery                       // guarded by mu: frames that have failed before, each returned alone by a later Take
+	fetched     []fetchedFrame                   // guarded by mu: the held frames that wait for an answer to the program
+	lent        map[string]*framecache.Loan      // guarded by mu; by frame ID: what the program sees in shared memory
 	exclusive   string                           // guarded by mu: the ID of the latest frame that was on its last delivery
 	overdue     bool                             // guarded by mu: the consumer exceeded AckWithin and has left its group
-	prepared    map[wire.SourceID]uint64         // guarded by mu: the CreateIndex of each target whose recording it has prepared
 
 	idle idleState
 
 	// Used only by the goroutine that answers requests:
-	retryIn time.Duration               // when to ask again for a frame that is held back; 0 if none is
-	largest int                         // bytes of the largest frame so far
-	lent    map[string]*framecache.Loan // by frame ID: what the consumer sees in shared memory
+	largest  int                      // bytes of the largest frame so far
+	answered time.Time                // when the last Take returned
+	worked   time.Duration            // how long the program took before its last Take
+	prepared map[wire.SourceID]uint64 // the CreateIndex of each target whose recording it has prepared
 }
 
 // readSet says what a consumer reads, as of one view. It is never modified.
@@ -79,7 +79,8 @@ type readSet struct {
 type heldFrame struct {
 	membership *membership
 	groupstore.Delivery
-	since time.Time
+	since  time.Time
+	unsent bool // the program does not have it yet
 }
 
 // delivery is a frame that Redis has assigned to the consumer, before its data is read.
@@ -131,6 +132,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	if err != nil {
 		return nil, wire.Consuming{}, err
 	}
+	c.sharer.shareIfDue(ctx)
 	if isNew && !c.self.Group.Anonymous() {
 		c.reportReturn(ctx, view)
 	}
@@ -141,6 +143,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	close(c.opened)
 	c.workers.Go(func() { c.followMappings(view, m) })
 	c.workers.Go(func() { c.moves.run(c.ctx) })
+	c.workers.Go(func() { c.sharer.run(c.ctx) })
 	c.workers.Go(func() { c.witness.run(c.ctx) })
 	if !c.self.Group.Anonymous() {
 		c.workers.Go(func() { c.keepRecorded(isNew) })
@@ -171,6 +174,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	}
 	c.moves = newMoves(h, &c.spec, c)
 	c.witness = newWitness(h, c.self, c.spec.Sources, c.ready, c)
+	c.sharer = newSharer(c)
 	c.times = h.metrics.timesOf(group)
 	for _, id := range in.Held {
 		c.claimed[id] = true
@@ -254,7 +258,7 @@ func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
 			job.Signal(m.changed)
 		}
 		if m.wanted = wanted[name]; renamed {
-			job.Signal(m.needsAssign)
+			m.redescribeLocked()
 		}
 	}
 	return errors.Join(errs...)
@@ -294,7 +298,7 @@ func (c *Consumer) Close(resumable bool) {
 	c.stop()
 	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
-	c.locked(c.releaseDeferredLocked)
+	c.locked(c.releaseUnsentLocked)
 	var leaving job.Group
 	for _, m := range c.all() {
 		if !m.member {
@@ -308,7 +312,7 @@ func (c *Consumer) Close(resumable bool) {
 			case c.superseded.Load(): // the newer session may be about to take over on this cluster
 				err = c.sendLastUpdates(ctx, m)
 			case resumable:
-				_, err = clusterpool.Groups(m.cluster).JoinGroup(ctx, c.joining(m, shutdownTTL))
+				err = c.suspend(ctx, m)
 			default:
 				err = c.depart(ctx, m)
 			}
@@ -318,6 +322,7 @@ func (c *Consumer) Close(resumable bool) {
 		})
 	}
 	c.hub.contain(leaving.Wait)
+	c.hub.contain(func() { c.sharer.shareIfDue(c.hub.ctx) })
 }
 
 func (c *Consumer) warn(msg string, err error) {

@@ -1,20 +1,16 @@
 package groups
 
 import (
-	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/timing"
-	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // credit is a membership's permission for Redis to push one frame. One is out only while Take waits.
 type credit struct {
-	ready  chan struct{}        // Consumer.ready
 	latest atomic.Pointer[push] // from the listener
 
 	// Guarded by Consumer.mu:
@@ -68,15 +64,7 @@ func (cr *credit) isRecentLocked() bool { return cr.out != 0 && time.Since(cr.si
 func (cr *credit) revokeLocked() {
 	if cr.out != 0 {
 		cr.revoked, cr.out = cr.out, 0
-		job.Signal(cr.ready)
 	}
-}
-
-// isPushedTo reports whether the consumer has a credit out.
-func (c *Consumer) isPushedTo() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.creditedLocked() != nil
 }
 
 // creditedLocked returns the membership that has a credit out, or nil.
@@ -87,29 +75,4 @@ func (c *Consumer) creditedLocked() *membership {
 		}
 	}
 	return nil
-}
-
-// withdraw ends the credit that is out, if there is one, and returns the frame that was
-// delivered against it. After an error, the membership's next updates return that frame to the group.
-func (c *Consumer) withdraw(ctx context.Context) []delivery {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.creditedLocked()
-	if m == nil {
-		return nil
-	}
-	got, _ := c.takeFromMembershipLocked(ctx, m, groupstore.Demand{Most: math.MaxInt32}, false)
-	return got
-}
-
-// checkCreditLocked makes sure that Redis has no credit of which the membership does not know. A new
-// master may have one that the former master had spent, and the consumer may not ask for long.
-func (c *Consumer) checkCreditLocked(ctx context.Context, m *membership) error {
-	if m.credit.last == 0 || m.credit.out != 0 || !m.member { // a waiting Take checks itself
-		return nil
-	}
-	if m.checkMasterLocked(); !m.uncertain {
-		return nil
-	}
-	return c.reconcileLocked(ctx, m)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
@@ -15,7 +16,8 @@ import (
 )
 
 // forward acknowledges a frame and hands it on to the stage's source. It ignores a frame that the
-// consumer does not hold. After an error, the consumer still holds the frame.
+// consumer does not hold. After an error, the consumer still holds the frame. If the consumer uses several
+// clusters and the frame's is slow or down, the frame is handed on later.
 //
 // Errors: ErrInvalidArgument, ErrTooLarge (the meta), ErrForbidden, ErrConflict (the stage has given
 // up the frame's source), ErrUnavailable, ErrOutcomeUnknown.
@@ -23,11 +25,10 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward) error {
 	if !c.spec.Forward {
 		return wire.InField("forward", wire.Errorf(wire.CodeInvalidArgument, "the consumer is no stage: connect with forward set"))
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	h, holds := c.held[f.ID]
-	if !holds {
-		return c.forwardUnheldLocked(f.ID)
+	var h heldFrame
+	c.locked(func() { h = c.held[f.ID] })
+	if h.membership == nil || h.unsent {
+		return c.forwardUnheld(f.ID)
 	}
 	m, d := h.membership, &h.Delivery
 	v, target, err := c.stageOf(ctx, d.Frame.Source(), m.cluster.Name())
@@ -38,36 +39,83 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward) error {
 	if err != nil {
 		return err
 	}
-	c.prepareRecordingLocked(ctx, v, target)
-	ctx, cancel := c.boundLocked(ctx)
-	defer cancel()
-	if err := c.sendForward(ctx, v, m, target, groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta}); err != nil {
-		return m.failLocked(err)
+	c.prepareRecording(ctx, v, target)
+
+	step := &forwarding{target: target, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta}}
+	c.locked(func() {
+		m.failure = nil
+		m.forwards = append(m.forwards, step)
+		c.flushLocked(m)
+	})
+	err = c.awaitUpdates(ctx)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	isUnreachable := errors.Is(m.failure, wire.ErrUnavailable) || errors.Is(m.failure, wire.ErrOutcomeUnknown)
+	if err == nil && (c.hasOneClusterLocked() || !isUnreachable) {
+		err = m.failure
 	}
+	if err != nil && m.removeForwardLocked(step) {
+		return err
+	}
+
 	c.endLoan(f.ID)
 	c.forgetLocked(f.ID)
 	c.timeLocked(&h)
 	return nil
 }
 
-// forwardUnheldLocked answers for a frame that is finished, or that others have got. A consumer that
-// has reconnected may also hold it on a cluster that it has not reached yet.
-func (c *Consumer) forwardUnheldLocked(id string) error {
+// forwarding is a frame that the program has handed on.
+type forwarding struct {
+	groupstore.Forwarding
+	target *wire.Mapping
+}
+
+// removeForwardLocked reports whether the step was still waiting.
+func (m *membership) removeForwardLocked(step *forwarding) bool {
+	at := slices.Index(m.forwards, step)
+	if at >= 0 {
+		m.forwards = slices.Delete(m.forwards, at, at+1)
+	}
+
+	return at >= 0
+}
+
+// sendForwardsLocked hands on a membership's waiting frames, in order. The caller holds m.calls too.
+func (c *Consumer) sendForwardsLocked(ctx context.Context, m *membership) error {
+	for len(m.forwards) > 0 {
+		step := m.forwards[0]
+		if err := c.unlocked(func() error { return c.sendForward(ctx, m, step) }); err != nil {
+			return err
+		}
+		m.removeForwardLocked(step)
+	}
+
+	return nil
+}
+
+// forwardUnheld answers for a frame that is finished, or that others have got. A consumer that has
+// reconnected may also hold it on a cluster that it has not reached yet. After the timeout, the
+// program goes on, and that cluster delivers the frame again if it returns.
+func (c *Consumer) forwardUnheld(id string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for name, m := range c.memberships {
-		if c.claimed[id] && !m.member && !c.overdue {
+		if c.claimed[id] && !m.member && !c.overdue && time.Since(c.began) < c.hub.clusterTimeout {
 			return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
 		}
 	}
 	c.endLoan(id)
-	c.forgetLocked(id)
+	delete(c.claimed, id)
 	return nil
 }
 
 // sendForward first subscribes the next groups if the cluster's owner has not done so yet. A frame on a
 // cluster that its source has left goes to the subscriptions that remain there.
-func (c *Consumer) sendForward(ctx context.Context, v *state.View, m *membership, target *wire.Mapping, f groupstore.Forwarding) error {
-	store := clusterpool.Groups(m.cluster)
-	if target.Cluster == m.cluster.Name() {
+func (c *Consumer) sendForward(ctx context.Context, m *membership, step *forwarding) error {
+	v, store, f := c.hub.cfg.View(), clusterpool.Groups(m.cluster), step.Forwarding
+	target, mapped := v.Mapping(step.target.Source, step.target.NodeTag) // it may have moved while the step waited
+	if mapped && target.Cluster == m.cluster.Name() {
 		f.Index = target.ModifyIndex
 	}
 	err := store.Forward(ctx, c.self, f)

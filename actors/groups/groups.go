@@ -59,6 +59,7 @@ type Hub struct {
 	metrics        hubMetrics
 	clusterTimeout time.Duration
 	recordTimeout  time.Duration
+	patience       patience
 	leader         *catchup.Limiter
 
 	ctx  context.Context // ends with Close
@@ -79,7 +80,7 @@ func New(cfg Config) *Hub {
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
 	}
-	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: patience{healthy: healthyPatience, slow: slowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

@@ -3,8 +3,6 @@ package groups
 import (
 	"sync/atomic"
 	"time"
-
-	"github.com/framedb/framedb/actors/internal/job"
 )
 
 // idleAfter is how long a consumer keeps its sources after its loop has ended. A program
@@ -22,7 +20,7 @@ type idleState struct {
 func (c *Consumer) Idle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.releaseDeferredLocked()
+	c.releaseUnsentLocked()
 	if c.idle.timer != nil {
 		return
 	}
@@ -51,6 +49,6 @@ func (c *Consumer) declareIdleLocked(idle bool) {
 		return
 	}
 	for _, m := range c.memberships {
-		job.Signal(m.needsAssign)
+		m.redescribeLocked()
 	}
 }

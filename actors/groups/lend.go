@@ -22,7 +22,7 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, m *membership, got []d
 	var others []delivery
 	var remoteKeys []string
 	for i, loan := range c.hub.cfg.Memory.Lend(ctx, c.spec.Memory, m.cluster.Name(), keys, marks) {
-		if loan != nil && c.lent[got[i].id()] != nil { // delivered again while the consumer still has it
+		if loan != nil && c.isLent(got[i].id()) { // delivered again while the consumer still has it
 			loan.End()
 			loan = nil
 		}
@@ -33,10 +33,16 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, m *membership, got []d
 		at := loan.Location()
 		f := describe(&got[i], keys[i], loan.Start(int(at.Length)))
 		f.Memory = &wire.SharedMemory{Segment: uint64(at.Segment), Offset: at.Offset}
-		c.lent[f.ID] = loan
 		all.List = append(all.List, Frame{ConsumedFrame: f, loan: loan})
 	}
 	return others, remoteKeys
+}
+
+func (c *Consumer) isLent(id string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.lent[id] != nil
 }
 
 // endLoan releases the shared memory of a frame that the consumer is done with. Remaining

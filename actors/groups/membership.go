@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/assign"
@@ -21,7 +20,7 @@ import (
 )
 
 // membership ties a consumer to its group on one cluster. Each one has its own
-// goroutine, so a cluster that is down does not hold up the others.
+// goroutines, so a cluster that is down does not hold up the others.
 type membership struct {
 	cluster     *frames.Cluster
 	listener    *listener
@@ -30,6 +29,7 @@ type membership struct {
 	needsAssign chan struct{}      // signals that the group's sources must be assigned again
 	unowned     chan wire.SourceID // sources that have frames and no consumer
 	credit      credit
+	loopState
 
 	// Guarded by Consumer.mu:
 	wanted       targets                               // the sources that are mapped here
@@ -38,6 +38,10 @@ type membership struct {
 	down         error                                 // why the last call to the cluster failed
 	acks         []groupstore.Mark                     // acknowledged by the consumer, and not yet in Redis
 	returns      map[groupstore.Mark]groupstore.Return // returned by the consumer, and not yet in Redis
+	forwards     []*forwarding                         // handed on by the consumer, and not yet in Redis
+	downSince    time.Time                             // when the first of the failed calls began
+	redescribed  bool                                  // the consumer's description has changed in a way that moves sources
+	hasPeers     bool                                  // the group has other consumers here
 	times        groupstore.Times                      // of the frames that were acknowledged since the last report
 	uncertain    bool                                  // Redis may think that the consumer holds more than it does
 	reconciledAt int64                                 // the listener's connects at the last reconciliation
@@ -48,6 +52,7 @@ type membership struct {
 	rebalance   bool            // all sources must be assigned again
 	joined      targets         // the value of wanted last stored in Redis; nil if unknown
 	incarnation string          // identifies this incarnation of the group
+	shared      sharedAt        // when the consumer last had the sources shared
 	synced      int64           // the listener's connects at the last sync
 }
 
@@ -68,10 +73,12 @@ func (c *Consumer) addMembershipLocked(v *state.View, name wire.ClusterName) err
 	}
 	ctx, stop := context.WithCancel(c.ctx)
 	m := &membership{cluster: to, listener: c.hub.listen(to), stop: stop, returns: map[groupstore.Mark]groupstore.Return{}, changed: make(chan struct{}, 1), needsAssign: make(chan struct{}, 1)}
-	m.unowned, m.credit.ready = make(chan wire.SourceID, maxUnowned), c.ready
+	m.unowned = make(chan wire.SourceID, maxUnowned)
+	m.work = make(chan struct{}, 1)
 	m.times = groupstore.NewTimes(time.Now())
 	c.memberships[name] = m
 	c.workers.Go(func() { c.maintain(ctx, m) })
+	c.workers.Go(func() { c.runLoop(ctx, m) })
 	return nil
 }
 
@@ -86,13 +93,21 @@ func (c *Consumer) joinCluster(name wire.ClusterName) {
 
 func (c *Consumer) removeMembershipLocked(m *membership) {
 	m.stop()
+	m.abandonFetchLocked()
 	m.credit.revokeLocked()
 	maps.DeleteFunc(c.memberships, func(_ wire.ClusterName, other *membership) bool { return other == m })
 	maps.DeleteFunc(c.held, func(_ string, h heldFrame) bool { return h.membership == m })
-	c.deferred = slices.DeleteFunc(c.deferred, func(d delivery) bool { return d.membership == m })
+	c.pruneFetchedLocked()
+	job.Signal(c.ready)
 }
 
-// maintain is the goroutine of a membership.
+// redescribeLocked has the consumer's new description stored, and the sources assigned again.
+func (m *membership) redescribeLocked() {
+	m.redescribed = true
+	job.Signal(m.changed)
+}
+
+// maintain is the goroutine that keeps a membership in Redis.
 func (c *Consumer) maintain(ctx context.Context, m *membership) {
 	defer c.hub.unlisten(m.listener)
 	select {
@@ -138,7 +153,7 @@ func (c *Consumer) maintain(ctx context.Context, m *membership) {
 // subscribe connects a membership to the notifications of its cluster.
 func (c *Consumer) subscribe(m *membership) {
 	ready := func(source wire.SourceID) {
-		job.Signal(c.ready)
+		c.markDue(m)
 		c.moves.notified(m.cluster.Name(), source)
 	}
 	m.listener.subscribe(c.hub.ctx, c.self.ReadyChannel(), m, func(source string) { ready(wire.SourceID(source)) })
@@ -176,8 +191,8 @@ func (c *Consumer) groupPlan(cluster wire.ClusterName) (g groupstore.GroupPlan) 
 	return g
 }
 
-// boundLocked adds a timeout to ctx if the consumer uses several clusters, so that a slow
-// cluster cannot block the others.
+// boundLocked adds a timeout to ctx if the consumer uses several clusters, so that a cluster
+// that does not answer comes to count as down.
 func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.CancelFunc) {
 	if len(c.memberships) > 1 {
 		return context.WithTimeout(ctx, c.hub.clusterTimeout)
@@ -187,14 +202,31 @@ func (c *Consumer) boundLocked(ctx context.Context) (context.Context, context.Ca
 
 // failLocked records a failed call to the membership's cluster and returns the error for the
 // consumer. Requests skip the membership until a sync succeeds.
-func (m *membership) failLocked(err error) error {
+func (m *membership) failLocked(err error, began time.Time) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", m.cluster.Name())
+	}
+	if m.down == nil {
+		m.downSince = began
 	}
 	m.down, m.uncertain = err, true
 	m.credit.revokeLocked()
 	job.Signal(m.changed)
 	return err
+}
+
+// skipReason returns an error if a cluster has kept failing for the timeout, and the consumer has others.
+// Work that concerns several clusters then leaves it out instead of waiting for it again.
+func (c *Consumer) skipReason(name wire.ClusterName) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	m := c.memberships[name]
+	if m == nil || c.hasOneClusterLocked() || time.Since(m.downSince) < c.hub.clusterTimeout {
+		return nil
+	}
+
+	return m.down
 }
 
 // checkMasterLocked raises doubt after a new connection, because a new master may not know of
@@ -213,6 +245,7 @@ func (c *Consumer) sync(ctx context.Context, m *membership) error {
 	defer cancel()
 	wanted, expired, late := m.wanted, m.expired, c.overdue
 	c.mu.Unlock()
+	began := time.Now()
 	var err error
 	if expired {
 		err = c.depart(ctx, m)
@@ -226,18 +259,26 @@ func (c *Consumer) sync(ctx context.Context, m *membership) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil {
-		err = c.checkCreditLocked(ctx, m)
-	}
 	if err != nil {
-		m.joined = nil
-		return m.failLocked(err)
+		m.joined, m.claims = nil, nil
+		c.markDue(m) // a waiting Take may have to report the error
+		return m.failLocked(err, began)
 	}
-	// Asking again makes up for a lost message, which a recent request has done already.
-	if !late && !(m.routine && m.down == nil && m.credit.isRecentLocked()) {
-		job.Signal(c.ready)
+
+	// Asking again makes up for a lost push, which a recent request has done already.
+	hasOldCredit := m.credit.out != 0 && !m.credit.isRecentLocked()
+	if !late && (!m.routine || m.down != nil || hasOldCredit) {
+		c.markDue(m)
 	}
 	m.down = nil
+
+	// The program may not ask for long. Meanwhile, a new master may have a credit that the former one
+	// had spent, and a cluster that was down lacks its updates.
+	if !m.asked.IsZero() && m.fetch == nil && m.credit.out == 0 {
+		m.checkMasterLocked()
+		c.releaseStaleLocked(m)
+		c.flushLocked(m)
+	}
 	return nil
 }
 
@@ -251,6 +292,8 @@ func (c *Consumer) joining(m *membership, d time.Duration) groupstore.Join {
 }
 
 func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) error {
+	redescribed := false
+	c.locked(func() { redescribed, m.redescribed = m.redescribed, false })
 	connects := m.listener.connects.Load()
 	join := groupstore.Store.JoinGroup
 	if c.isOpen() {
@@ -270,6 +313,7 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	unneeded := false
 	c.locked(func() {
 		c.claimLocked(m, held)
+		m.hasPeers = j.Consumers > 1
 		m.member, m.uncertain = true, m.uncertain || first
 		if unneeded = j.Empty && len(m.wanted) == 0; unneeded {
 			c.removeMembershipLocked(m)
@@ -285,7 +329,14 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	if j.Moving {
 		defer c.moves.wake()
 	}
-	return c.addSources(ctx, m, wanted)
+	if j.Waiting { // makes up for a lost notification
+		c.markDue(m)
+	}
+	m.rebalance = m.rebalance || redescribed || m.joined == nil
+	if err := c.addSources(ctx, m, wanted); err != nil {
+		return err
+	}
+	return c.assignSources(ctx, m, j, redescribed)
 }
 
 func (c *Consumer) isOpen() bool {
@@ -301,12 +352,12 @@ func (c *Consumer) isOpen() bool {
 func (c *Consumer) claimLocked(m *membership, held []groupstore.Delivery) {
 	for _, d := range held {
 		if del := (delivery{Delivery: d}); c.claimed[del.id()] && c.names(d.Frame.Source()) {
-			c.held[del.id()] = heldFrame{m, d, time.Now()}
+			c.held[del.id()] = heldFrame{membership: m, Delivery: d, since: time.Now()}
 		}
 	}
 }
 
-// addSources adds the sources that the group may lack, and shares them among its consumers.
+// addSources adds the sources that the group may lack.
 func (c *Consumer) addSources(ctx context.Context, m *membership, wanted targets) error {
 	p := groupstore.Plan{Index: c.readSet.Load().index, Groups: map[wire.GroupName]groupstore.GroupPlan{c.self.Group: c.groupPlan(m.cluster.Name())}, Asked: true}
 	for source, t := range wanted {
@@ -315,30 +366,33 @@ func (c *Consumer) addSources(ctx context.Context, m *membership, wanted targets
 			m.claims = append(m.claims, source)
 		}
 	}
-	claims, all := m.claims, m.rebalance || m.joined == nil
-	m.claims, m.rebalance = nil, false // after an error, m.joined is nil
 	if err := clusterpool.Groups(m.cluster).Subscribe(ctx, p); err != nil {
 		return err
 	}
 	if m.joined = wanted; wanted == nil {
 		m.joined = targets{}
 	}
-	if !all {
-		if done, err := clusterpool.Groups(m.cluster).ClaimSources(ctx, c.self, claims); done || err != nil {
-			return err
-		}
-	}
-	return assign.Balance(ctx, m.cluster, c.self.Group)
+	return nil
 }
 
 // sendLastUpdates sends what a cluster has yet to learn of the consumer's frames, and revokes its credit.
 func (c *Consumer) sendLastUpdates(ctx context.Context, m *membership) error {
-	var unsent updates
-	c.locked(func() {
-		m.credit.revokeLocked()
-		unsent = c.updatesLocked(m)
-	})
-	return unsent.send(ctx, m.cluster, c.self)
+	m.calls.Lock()
+	defer m.calls.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	m.credit.revokeLocked()
+	return c.reconcileLocked(ctx, m)
+}
+
+// suspend keeps the consumer in its group on one cluster, so that it can resume at any agent.
+func (c *Consumer) suspend(ctx context.Context, m *membership) error {
+	if _, err := clusterpool.Groups(m.cluster).JoinGroup(ctx, c.joining(m, shutdownTTL)); err != nil {
+		return err
+	}
+
+	return c.sendLastUpdates(ctx, m)
 }
 
 // depart leaves the group on one cluster. The remaining consumers get this consumer's
@@ -352,15 +406,16 @@ func (c *Consumer) depart(ctx context.Context, m *membership) error {
 		return err
 	}
 	defer c.reportTimes(ctx, m)
-	c.mu.Lock()
-	m.member, m.expired, m.acks, m.credit.revoked = false, false, nil, 0
-	clear(m.returns)
-	c.mu.Unlock()
+	c.locked(func() { m.member, m.expired = false, false })
 	if c.spec.Group == "" {
 		return nil
 	}
 	if held > 0 {
 		c.log.Info("a consumer left with frames that it had not acknowledged; they go to others", "frames", held)
+	}
+	if c.hub.cfg.View().HasFleet() {
+		c.sharer.shareIn(0)
+		return nil
 	}
 	return assign.Balance(ctx, m.cluster, c.self.Group)
 }

@@ -59,3 +59,30 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 	})
 	wantSeries(2)
 }
+
+func TestMetricsCountSourcesThatAreReadOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 3)
+	defer f[0].joinAs("a").Close(false)
+
+	for i, want := range []float64{0, 3} {
+		fx := f[i]
+		owner := keeper.NewStepper(fx.cluster, fx.state, false)
+		v := fx.state.View()
+		fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, fx.cluster.Name()))))
+		registry := prometheus.NewPedanticRegistry()
+		registry.MustRegister(owner.Metrics())
+		families, err := registry.Gather()
+		fx.must(err)
+
+		got := -1.0
+		for _, family := range families {
+			if family.GetName() == "framedb_group_remote_sources" {
+				got = family.GetMetric()[0].GetGauge().GetValue()
+			}
+		}
+		if got != want {
+			t.Errorf("cluster %s: got %v, want %v", fx.cluster.Name(), got, want)
+		}
+	}
+}

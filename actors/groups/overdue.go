@@ -22,13 +22,13 @@ func (c *Consumer) expireIfOverdue() {
 	defer c.mu.Unlock()
 	overdue := false
 	for _, h := range c.held {
-		overdue = overdue || time.Since(h.since).Milliseconds() > c.spec.AckWithin
+		overdue = overdue || (!h.unsent && time.Since(h.since).Milliseconds() > c.spec.AckWithin)
 	}
 	if !overdue {
 		return
 	}
 	c.log.Warn("a consumer did not acknowledge in time; its frames and sources go to others of its group", "frames", len(c.held), "ack_within_ms", c.spec.AckWithin)
-	c.releaseDeferredLocked()
+	c.releaseUnsentLocked()
 	clear(c.held)
 	c.overdue = true
 	for _, m := range c.memberships {
@@ -45,6 +45,6 @@ func (c *Consumer) rejoinLocked() {
 	}
 	c.overdue = false
 	for _, m := range c.memberships {
-		job.Signal(m.changed)
+		m.redescribeLocked()
 	}
 }

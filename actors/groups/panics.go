@@ -25,3 +25,12 @@ func (c *Consumer) locked(f func()) {
 	defer c.mu.Unlock()
 	f()
 }
+
+// unlocked releases c.mu, which the caller holds, for a call to a cluster. Anything that c.mu guards
+// may have changed when it returns.
+func (c *Consumer) unlocked(call func() error) error {
+	c.mu.Unlock()
+	defer c.mu.Lock()
+
+	return call()
+}

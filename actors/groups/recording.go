@@ -35,9 +35,9 @@ func (h *Hub) prepareRecording(ctx context.Context, cmd state.Command, index uin
 	}
 }
 
-// prepareRecordingLocked creates the group of a recording before a stage first forwards to its source.
-// A stage's source is mapped without a request to the API, so prepareRecording never sees it.
-func (c *Consumer) prepareRecordingLocked(ctx context.Context, v *state.View, target *wire.Mapping) {
+// prepareRecording creates the group of a recording before a stage first forwards to its source.
+// A stage's source is mapped without a request to the API, so Hub.prepareRecording never sees it.
+func (c *Consumer) prepareRecording(ctx context.Context, v *state.View, target *wire.Mapping) {
 	if !lacksRecordingGroup(v, target.Source) || c.prepared[target.Source] == target.CreateIndex {
 		return
 	}

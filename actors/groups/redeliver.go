@@ -12,42 +12,35 @@ import (
 // after they have received the next one.
 const exclusiveFor = 5 * time.Second
 
-// nextDeferredLocked returns the first frame of c.deferred, or nothing while that frame waits for
-// the consumer to finish its others.
-func (c *Consumer) nextDeferredLocked() []delivery {
-	if len(c.deferred) == 0 {
-		return nil
-	}
-	d := c.deferred[0]
-	h := c.held[d.id()]
-	if d.Failures >= groupstore.MaxFailures-1 {
-		if remaining := exclusiveFor - time.Since(h.since); remaining > 0 && len(c.held) > len(c.deferred) {
-			c.retryIn = remaining
-			return nil
-		}
-		c.exclusive = d.id()
-	}
-	h.since = time.Now()
-	c.held[d.id()], c.deferred = h, c.deferred[1:]
-	return []delivery{d}
-}
-
-// exclusiveForLocked returns how long the consumer gets no other frame because it holds one
-// on its last delivery.
-func (c *Consumer) exclusiveForLocked() time.Duration {
-	h, held := c.held[c.exclusive]
-	if !held {
+// pauseLocked returns until when the program gets no frame, because the one that it holds or the next one
+// is on its last delivery. It returns the zero time if there is no such pause.
+func (c *Consumer) pauseLocked(now time.Time) time.Time {
+	if h, held := c.held[c.exclusive]; !held || h.unsent {
 		c.exclusive = ""
-		return 0
+	} else if until := h.since.Add(exclusiveFor); now.Before(until) {
+		return until
 	}
-	return max(0, exclusiveFor-time.Since(h.since))
+	if len(c.fetched) == 0 {
+		return time.Time{}
+	}
+
+	next := c.held[c.fetched[0].ID]
+	if until := next.since.Add(exclusiveFor); next.isLastDelivery() && now.Before(until) && c.isWorkingLocked() {
+		return until
+	}
+
+	return time.Time{}
 }
 
-// releaseDeferredLocked returns the frames that were taken for the consumer but not sent.
-func (c *Consumer) releaseDeferredLocked() {
-	for _, d := range c.deferred {
-		delete(c.held, d.id())
-		d.membership.returns[d.Mark] = unused
+func (h *heldFrame) isLastDelivery() bool { return h.Failures >= groupstore.MaxFailures-1 }
+
+// isWorkingLocked reports whether the program has a frame that it has not finished.
+func (c *Consumer) isWorkingLocked() bool {
+	for _, h := range c.held {
+		if !h.unsent {
+			return true
+		}
 	}
-	c.deferred = nil
+
+	return false
 }

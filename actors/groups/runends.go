@@ -179,6 +179,13 @@ func (e *runEnds) pass() {
 	e.passed, e.sent = append(e.passed, e.sent...), nil
 }
 
+func (e *runEnds) hasPassed(to *frames.Cluster) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	return slices.ContainsFunc(e.passed, func(r *knownRun) bool { return r.cluster == to })
+}
+
 // nextPassed returns an end that was passed, of which a cluster does not know yet.
 func (e *runEnds) nextPassed(to *frames.Cluster) (end wire.RunEnd, found bool) {
 	e.mu.Lock()

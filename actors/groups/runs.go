@@ -23,8 +23,8 @@ const drainInterval = 100 * time.Millisecond
 // calls to Redis, and keeps what it has learned in [runEnds].
 //
 // The goroutine of run polls the clusters. A listener's callback calls notified, which never blocks.
-// The goroutine that answers requests calls the rest, in this order: passEnds, reportPassed for
-// each cluster that it asks for frames, hasUnsent before it waits, and addEnds.
+// A membership's loop calls reportPassed before it asks for frames. The goroutine that answers requests
+// calls the rest, in this order: passEnds, hasPassed and hasUnsent before it waits, and addEnds.
 //
 // The lock order is polling, then runEnds.mu. No goroutine holds both polling and Consumer.mu.
 type witness struct {
@@ -40,10 +40,11 @@ type witness struct {
 	polling sync.Mutex
 }
 
-// witnessConsumer is what a witness needs from its Consumer. joinedClusters takes Consumer.mu.
+// witnessConsumer is what a witness needs from its Consumer. joinedClusters and skipReason take Consumer.mu.
 type witnessConsumer interface {
 	currentTargets() targets
 	joinedClusters() []*frames.Cluster
+	skipReason(wire.ClusterName) error
 }
 
 func newWitness(hub *Hub, self groupstore.Consumer, patterns []string, ready chan struct{}, consumer witnessConsumer) *witness {
@@ -90,6 +91,11 @@ func (w *witness) run(ctx context.Context) {
 
 // pollRuns asks a cluster about the runs of origins. After an error, run asks again.
 func (w *witness) pollRuns(ctx context.Context, to *frames.Cluster, origins map[wire.SourceID]bool) error {
+	if err := w.consumer.skipReason(to.Name()); err != nil {
+		w.ends.markChanged(to, slices.Collect(maps.Keys(origins))...)
+		return err
+	}
+
 	w.polling.Lock()
 	defer w.polling.Unlock()
 	runs, err := w.queryRuns(ctx, to, origins)
@@ -154,7 +160,12 @@ func (w *witness) passEnds() {
 	w.ends.pass()
 }
 
-// reportPassed tells a cluster which ends the program has passed. The caller may hold Consumer.mu.
+// hasPassed reports whether reportPassed has something to tell a cluster.
+func (w *witness) hasPassed(to *frames.Cluster) bool {
+	return w.ends.hasPassed(to)
+}
+
+// reportPassed tells a cluster which ends the program has passed.
 func (w *witness) reportPassed(ctx context.Context, to *frames.Cluster) error {
 	for {
 		end, found := w.ends.nextPassed(to)

@@ -4,17 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
-	"math/rand/v2"
-	"slices"
+	"math"
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
-	"github.com/framedb/framedb/actors/groups/internal/timing"
-	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
@@ -90,366 +84,228 @@ func (c *Consumer) takeOrInterrupt(ctx context.Context, w Want, interrupt *inter
 	return all, err
 }
 
+// taking is the state of one Take.
+type taking struct {
+	Want
+	all *Frames
+	// until is when the wait ends: after Wait, or Linger after the first frame.
+	until       time.Time
+	interrupted bool // the program has sent another request or is gone
+	full        bool // the answer takes no further frame
+	swept       bool // all clusters have been made due
+	flushed     bool // the updates are on their way
+	err         error
+}
+
+// take lets the memberships' loops fetch frames until the answer is complete. It makes no call itself.
 func (c *Consumer) take(ctx context.Context, w Want, interrupt *interruption) (*Frames, error) {
-	c.locked(func() { c.ackLocked(w.Done) }) // sent with the request for frames, which saves a round trip
-	all := &Frames{}
-	until := time.NewTimer(w.Wait)
-	defer until.Stop()
+	t := &taking{Want: w, all: &Frames{}, until: time.Now().Add(w.Wait), full: w.Frames <= 0}
+	c.locked(func() { c.beginLocked(t) })
+
+	timer := time.NewTimer(maxWaiting)
+	defer timer.Stop()
+	requests, canceled := interrupt.requests, ctx.Done()
 	for {
-		before := len(all.List)
+		var wakeAt time.Time
+		c.locked(func() { wakeAt = c.advanceLocked(t, time.Now()) })
+		if wakeAt.IsZero() {
+			break
+		}
+
+		timer.Reset(time.Until(wakeAt))
 		select {
-		case <-c.ready: // collect covers it
-		default:
+		case <-c.ready:
+		case <-timer.C:
+		case <-c.ctx.Done():
+		case <-canceled:
+			t.interrupted, canceled = true, nil
+		case r, more := <-requests:
+			interrupt.note(r, more)
+			t.interrupted, requests = true, nil
 		}
-		full, err := c.collect(c.ctx, all, w) // not ctx: a started Redis call must finish
-		switch {
-		case err != nil && len(all.List) == 0:
-			all.Release() // it may pin a local source's frames
-			return nil, err
-		case err != nil || full || len(all.List) >= w.Frames:
-			return all, nil
-		case before == 0 && len(all.List) > 0:
-			until.Reset(w.Linger)
+	}
+
+	c.locked(c.endTakeLocked)
+	c.awaitUpdates(c.ctx)
+	c.answered = time.Now()
+	if t.err != nil && len(t.all.List) == 0 {
+		return nil, t.err
+	}
+
+	return t.all, nil
+}
+
+func (c *Consumer) beginLocked(t *taking) {
+	c.ackLocked(t.Done)
+	c.rejoinLocked()
+	if !c.answered.IsZero() {
+		c.worked = time.Since(c.answered)
+	}
+
+	for _, m := range c.memberships {
+		m.failure, m.exhausted = nil, false
+		if m.fetch != nil {
+			m.fetch.last = false // it belongs to an earlier Take
 		}
-		if c.witness.hasUnsent() || !c.await(ctx, until.C, interrupt) {
-			if err := c.read(c.ctx, all, c.withdraw(c.ctx)); err != nil {
-				all.Release()
-				return nil, err
-			}
-			return all, nil
+		// The call to an only cluster also carries the acknowledgements, and leaves a credit.
+		if c.hasOneClusterLocked() || !m.askAt.IsZero() || m.fetch != nil {
+			m.due.Store(true)
 		}
 	}
 }
 
-// await waits until frames may be there. It returns false if the wait is over.
-func (c *Consumer) await(ctx context.Context, until <-chan time.Time, interrupt *interruption) bool {
-	var retryTimer <-chan time.Time
-	if c.retryIn > 0 || !c.isPushedTo() { // otherwise the membership's renewal makes up for lost messages
-		retryTimer = time.After(min(cmp.Or(c.retryIn, timing.PollInterval), timing.PollInterval))
+// endTakeLocked gives up a credit that a slow cluster has not withdrawn in time.
+func (c *Consumer) endTakeLocked() {
+	if m := c.creditedLocked(); m != nil {
+		m.credit.revokeLocked()
+		m.uncertain = true
+		c.flushLocked(m)
 	}
-	select {
-	case <-c.ready:
-	case <-retryTimer:
-	case <-until:
-		return false
-	case r, more := <-interrupt.requests:
-		interrupt.note(r, more)
-		return false
-	case <-ctx.Done():
-		return false
+}
+
+// advanceLocked adds the frames that have arrived to the answer, and asks for further ones. It returns
+// when to call it again at the latest, or the zero time if the answer is complete.
+func (c *Consumer) advanceLocked(t *taking, now time.Time) time.Time {
+	if c.ctx.Err() != nil {
+		t.err = wire.Errorf(wire.CodeUnavailable, "the consumer is closed")
+		return time.Time{}
 	}
-	return true
+
+	pausedUntil := c.fillLocked(t, now)
+	t.err = cmp.Or(t.err, c.takeErrorLocked())
+	over := t.full || t.err != nil || t.interrupted || !now.Before(t.until) || c.witness.hasUnsent()
+	wantsMore := !t.full && t.err == nil && len(c.fetched) == 0 && pausedUntil.IsZero()
+
+	// Clusters are asked one at a time, so that no more frames are fetched than the answer takes.
+	patientUntil, fetching := c.patienceLocked(now, isFetching)
+	if patientUntil.IsZero() && c.askNextLocked(t, now, wantsMore, over) {
+		patientUntil, fetching = c.patienceLocked(now, isFetching)
+	}
+	if !t.flushed {
+		t.flushed = true
+		c.flushAllLocked()
+	}
+
+	switch {
+	case !patientUntil.IsZero() && !t.full:
+		return patientUntil
+	case !over && wantsMore:
+		return earliest(t.until, c.nextRetryLocked(now))
+	case !over:
+		return earliest(t.until, pausedUntil)
+	case fetching && wantsMore && len(t.all.List) == 0 && !t.interrupted:
+		return now.Add(c.hub.patience.healthy) // no other cluster has a frame, so waiting for the slow one delays none
+	}
+
+	return time.Time{}
+}
+
+// askNextLocked starts the next fetch, if there is a reason for one.
+func (c *Consumer) askNextLocked(t *taking, now time.Time, wantsMore, over bool) bool {
+	var next *membership
+	if wantsMore {
+		next = c.nextDueLocked(now)
+	}
+
+	// A program that does not wait may be ahead of the notification of a frame that it has just written.
+	if next == nil && wantsMore && t.Wait == 0 && len(t.all.List) == 0 && !t.swept {
+		t.swept = true
+		for _, m := range c.memberships {
+			m.due.Store(true)
+		}
+		next = c.nextDueLocked(now)
+	}
+
+	if next != nil {
+		// A spread group has no owner to push to.
+		push := len(t.all.List) == 0 && !over && !c.spec.Spread
+		c.startFetchLocked(next, &fetch{Demand: c.demandOf(t), push: push, last: over})
+		return true
+	}
+	if m := c.creditedLocked(); over && m != nil && m.fetch == nil && c.mayCallLocked(m) {
+		c.startFetchLocked(m, &fetch{Demand: groupstore.Demand{Most: math.MaxInt32}, last: true}) // withdraws the credit
+		return true
+	}
+
+	return false
 }
 
 // maxAnswer is the size in bytes at which no more frames are added to an answer.
 const maxAnswer = 32 << 20
 
-// collect adds the frames that are waiting now, up to w.Frames and about maxAnswer bytes
-// in total. It reports whether the answer can take no more.
-func (c *Consumer) collect(ctx context.Context, all *Frames, w Want) (full bool, err error) {
-	for len(all.List) < w.Frames {
-		room := maxAnswer - all.bytes()
-		if room <= 0 {
-			return true, nil
-		}
-		n := 1 // the frame size is unknown until one has been read
-		if c.largest > 0 {
-			n = max(1, room/c.largest)
-		}
-		got, err := c.takeFromRedis(ctx, min(n, w.Frames-len(all.List)), all.List, w)
-		if len(got) == 0 || err != nil {
-			return false, err
-		}
-		if err := c.read(ctx, all, got); err != nil {
-			return false, err
-		}
-		for _, f := range all.List {
-			c.largest = max(c.largest, int(f.Length))
-		}
-		if got[0].Failures > 0 && len(all.List) > 0 {
-			return true, nil
-		}
+// demandOf asks for the frames that an answer still has room for.
+func (c *Consumer) demandOf(t *taking) groupstore.Demand {
+	n := 1 // the frame size is unknown until one has been read
+	if c.largest > 0 {
+		n = max(1, (maxAnswer-t.all.bytes())/c.largest)
 	}
-	return false, nil
+
+	demand := groupstore.Demand{Frames: min(n, t.Frames-len(t.all.List)), Most: max(wire.MinHeld, 4*t.Frames)}
+	for _, f := range t.all.List {
+		demand.Batch = append(demand.Batch, f.Source)
+	}
+
+	return demand
 }
 
-// takeFromRedis takes up to n frames from Redis to add to batch.
-func (c *Consumer) takeFromRedis(ctx context.Context, n int, batch []Frame, w Want) ([]delivery, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rejoinLocked()
-	c.retryIn = c.exclusiveForLocked()
-	if c.retryIn > 0 || len(c.deferred) > 0 || len(c.memberships) > 1 {
-		defer c.flushLocked(ctx) // for the memberships that are not asked
-	}
-	if c.retryIn > 0 {
-		return nil, nil
-	}
-	if len(c.deferred) == 0 {
-		demand := groupstore.Demand{Frames: n, Most: max(wire.MinHeld, 4*w.Frames)}
-		for _, f := range batch {
-			demand.Batch = append(demand.Batch, f.Source)
+// nextDueLocked returns the membership that may have frames and was asked longest ago, or nil.
+func (c *Consumer) nextDueLocked(now time.Time) (next *membership) {
+	for _, m := range c.memberships {
+		if m.fetch != nil || m.exhausted || m.expired || !c.mayCallLocked(m) {
+			continue
 		}
-		// Several clusters could each push a frame, and a spread group has no owner to push to.
-		push := len(batch) == 0 && w.Wait > 0 && len(c.memberships) == 1 && !c.spec.Spread
-		if got, err := c.takeFromMembershipsLocked(ctx, demand, push); len(got) > 0 || err != nil {
-			return got, err
+		if m.credit.out != 0 && !c.hasOneClusterLocked() { // the credit must end, whatever the others have
+			return m
+		}
+
+		isRetryDue := !m.askAt.IsZero() && !now.Before(m.askAt)
+		isDue := m.due.Load() || isRetryDue || c.witness.hasPassed(m.cluster)
+		if isDue && (next == nil || m.asked.Before(next.asked)) {
+			next = m
 		}
 	}
-	if len(batch) > 0 {
-		return nil, nil
-	}
-	return c.nextDeferredLocked(), nil
+
+	return next
 }
 
-// takeFromMembershipsLocked asks the clusters until the demand is met. It stops at a frame that has
-// failed before, and adds that to c.deferred.
-func (c *Consumer) takeFromMembershipsLocked(ctx context.Context, demand groupstore.Demand, push bool) ([]delivery, error) {
-	memberships := slices.Collect(maps.Values(c.memberships))
-	rand.Shuffle(len(memberships), func(i, j int) { memberships[i], memberships[j] = memberships[j], memberships[i] }) // for fairness among clusters
-	if i := slices.Index(memberships, c.creditedLocked()); i > 0 {                                                     // its credit must end, whatever the others have
-		memberships[0], memberships[i] = memberships[i], memberships[0]
+// nextRetryLocked returns when a cluster must be asked without a notification, or the zero time.
+func (c *Consumer) nextRetryLocked(now time.Time) (at time.Time) {
+	for _, m := range c.memberships {
+		if m.askAt.After(now) {
+			at = earliest(at, m.askAt)
+		}
 	}
-	var got []delivery
-	var errs []error
-	for _, m := range memberships {
-		batch, err := c.takeFromMembershipLocked(ctx, m, demand, push)
+
+	return at
+}
+
+// takeErrorLocked returns the error that ends a Take: a refusal, or the failure of all clusters.
+func (c *Consumer) takeErrorLocked() (last error) {
+	failed := 0
+	for _, m := range c.memberships {
+		err := m.failure
+		if err == nil && (!c.hasOneClusterLocked() || errors.Is(m.down, wire.ErrConflict)) {
+			err = m.down
+		}
+		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
+			return err
+		}
 		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if len(batch) == 1 && batch[0].Failures > 0 {
-			c.deferred = append(c.deferred, batch[0])
-			return got, nil
-		}
-		got = append(got, batch...)
-		if demand.Frames -= len(batch); demand.Frames == 0 {
-			break
-		}
-		for _, d := range batch {
-			demand.Batch = append(demand.Batch, d.Frame.Source())
+			failed, last = failed+1, err
 		}
 	}
-	if len(got) > 0 {
-		return got, nil
-	}
-	for _, err := range errs {
-		if len(errs) == len(memberships) || errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
-			return nil, err
-		}
-	}
-	return nil, nil
-}
-
-// takeFromMembershipLocked asks one cluster, unless it has pushed a frame. With push, it leaves a credit
-// if it gets none.
-func (c *Consumer) takeFromMembershipLocked(ctx context.Context, m *membership, demand groupstore.Demand, push bool) ([]delivery, error) {
-	if d, ok := m.credit.redeemLocked(); ok {
-		return c.holdLocked(m, []groupstore.Delivery{d}), nil
-	}
-	if m.down != nil && (len(c.memberships) > 1 || errors.Is(m.down, wire.ErrConflict)) {
-		return nil, m.down
-	}
-	if !m.member || m.expired {
-		return nil, nil
-	}
-	ctx, cancel := c.boundLocked(ctx)
-	defer cancel()
-	if m.checkMasterLocked(); m.uncertain && m.credit.out != 0 {
-		// Reconciling would return a frame whose message is on its way. That follows next time.
-		demand.Frames, push = 0, false
-		job.Signal(c.ready)
-	} else if m.uncertain || len(m.returns) > 0 {
-		if err := c.reconcileLocked(ctx, m); err != nil {
-			return nil, m.failLocked(err)
-		}
-	}
-	if err := c.witness.reportPassed(ctx, m.cluster); err != nil {
-		return nil, m.failLocked(err)
-	}
-	demand.Done = m.acks
-	m.credit.renewLocked(&demand, push)
-	taken, err := clusterpool.Groups(m.cluster).Deliver(ctx, c.self, demand)
-	if err != nil && demand.Withdraw != 0 {
-		m.uncertain = true
-	}
-	switch {
-	case errors.Is(err, wire.ErrNotFound):
-		job.Signal(m.changed) // makes sync rejoin the group
-		err = nil
-	case err != nil && !errors.Is(err, wire.ErrTooLarge):
-		return nil, m.failLocked(err)
-	}
-	m.acks = m.acks[:0]
-	if !taken.Credited {
-		m.credit.out = 0
-	}
-	if taken.RetryIn > 0 {
-		c.retryIn = min(cmp.Or(c.retryIn, taken.RetryIn), taken.RetryIn)
-	}
-	if taken.Unreadable > 0 {
-		job.Signal(c.ready) // others may wait behind them
-	}
-	return c.holdLocked(m, taken.List), err
-}
-
-// holdLocked records that the consumer holds frames. Every frame passes here on its way to a
-// program. One of a source that the consumer does not name goes back: Redis may not have assigned
-// that source again since the consumer's ID came back with other sources.
-func (c *Consumer) holdLocked(m *membership, list []groupstore.Delivery) []delivery {
-	got := make([]delivery, 0, len(list))
-	for _, d := range list {
-		if !c.names(d.Frame.Source()) {
-			m.returns[d.Mark] = unused
-			job.Signal(m.needsAssign)
-			continue
-		}
-		held := delivery{Delivery: d, membership: m}
-		got, c.held[held.id()] = append(got, held), heldFrame{m, d, time.Now()}
-	}
-	return got
-}
-
-// names reports whether the consumer may get the frames of a source.
-func (c *Consumer) names(source wire.SourceID) bool {
-	r := c.readSet.Load()
-	return r.targets[source] != nil || r.named.Has(source)
-}
-
-// read fetches the data of deliveries and appends the frames to all.List. The group skips
-// a frame whose data is gone or that lacks the requested size. If Redis fails, every
-// delivery is requeued.
-func (c *Consumer) read(ctx context.Context, all *Frames, got []delivery) error {
-	var ids []string
-	byMembership := map[*membership][]delivery{}
-	var order []*membership
-	for _, d := range got {
-		ids = append(ids, d.id())
-		if byMembership[d.membership] == nil {
-			order = append(order, d.membership)
-		}
-		byMembership[d.membership] = append(byMembership[d.membership], d)
-	}
-	for _, m := range order {
-		if err := c.readMembership(ctx, all, m, byMembership[m]); err != nil {
-			all.List = slices.DeleteFunc(all.List, func(f Frame) bool { return slices.Contains(ids, f.ID) })
-			return errors.Join(err, c.Return(context.WithoutCancel(ctx), ids, unused))
-		}
-	}
-	return nil
-}
-
-func (c *Consumer) readMembership(ctx context.Context, all *Frames, m *membership, got []delivery) error {
-	var keys []string
-	var readable, unreadable []delivery
-	for _, d := range got {
-		size := pickSize(d.Sizes, c.spec.Size)
-		if size == "" {
-			unreadable = append(unreadable, d)
-			continue
-		}
-		readable, keys = append(readable, d), append(keys, d.Frame.Data(size))
-	}
-	before := len(all.List)
-	rest, remoteKeys := c.lend(ctx, all, m, readable, keys)
-	lost, err := c.copy(ctx, all, m, rest, remoteKeys)
-	if err != nil {
-		return err
-	}
-	sortForDelivery(all.List[before:], readable)
-	return errors.Join(c.skip(ctx, m, groupstore.Lost, lost), c.skip(ctx, m, groupstore.WithoutSize, unreadable))
-}
-
-// sortForDelivery sorts frames into delivery order.
-func sortForDelivery(list []Frame, got []delivery) {
-	at := make(map[string]int, len(got))
-	for i, d := range got {
-		at[d.id()] = i
-	}
-	slices.SortFunc(list, func(a, b Frame) int { return at[a.ID] - at[b.ID] })
-}
-
-// copy reads frames from Redis and appends them to all.List. It returns the deliveries
-// whose data is gone or too large.
-func (c *Consumer) copy(ctx context.Context, all *Frames, m *membership, got []delivery, keys []string) (lost []delivery, err error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
-	batch, current, err := m.cluster.GetMarked(ctx, keys, marksOf(got))
-	if errors.Is(err, wire.ErrTooLarge) {
-		if i := slices.Index(keys, wire.AsError(err).Field); i >= 0 {
-			lost, err = c.copy(ctx, all, m, slices.Concat(got[:i], got[i+1:]), slices.Concat(keys[:i], keys[i+1:]))
-			return append(lost, got[i]), err
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	all.releases = append(all.releases, batch.Release)
-	for i, d := range got {
-		data, isCurrent := batch.Frames[i].Data, current[i]
-		if isCurrent && batch.Frames[i].Missing {
-			if data, isCurrent, err = c.copyLocal(ctx, all, d, keys[i]); err != nil {
-				return nil, err
-			}
-		}
-		if isCurrent {
-			all.List = append(all.List, Frame{ConsumedFrame: describe(&d, keys[i], data), Data: data})
-		} else {
-			lost = append(lost, d)
-		}
-	}
-	return lost, nil
-}
-
-func marksOf(got []delivery) []frames.Marked {
-	marks := make([]frames.Marked, len(got))
-	for i, d := range got {
-		marks[i] = frames.Marked{Frame: d.Frame, Mark: d.Mark}
-	}
-	return marks
-}
-
-// skip finishes frames without showing them to the consumer.
-func (c *Consumer) skip(ctx context.Context, m *membership, reason groupstore.Outcome, got []delivery) error {
-	if len(got) == 0 {
+	if failed < len(c.memberships) {
 		return nil
 	}
-	marks := make([]groupstore.Mark, len(got))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i, d := range got {
-		marks[i] = d.Mark
-		delete(c.held, d.id())
-	}
-	_, err := clusterpool.Groups(m.cluster).EndFrames(ctx, c.self, reason, marks)
-	m.uncertain = m.uncertain || err != nil
-	return err
+
+	return last
 }
 
-// pickSize returns want if the frame has that size, and "" if not. An empty want selects the
-// largest size.
-func pickSize(sizes []string, want string) string {
-	if want != "" {
-		if slices.Contains(sizes, want) {
-			return want
-		}
-		return ""
+// earliest returns the earlier time. A zero time stands for never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
 	}
-	best, maxPixels := "", -1
-	for _, size := range sizes {
-		if w, h := dimensions(size); w*h > maxPixels {
-			best, maxPixels = size, w*h
-		}
-	}
-	return best
-}
 
-// describe returns the description of a frame.
-func describe(g *delivery, key string, data []byte) wire.ConsumedFrame {
-	format, width, height := identify(g, key, data)
-	return wire.ConsumedFrame{
-		ID: g.id(), Source: g.Frame.Source(), Origin: groupstore.OriginOf(&g.Delivery), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
-		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
-	}
+	return a
 }

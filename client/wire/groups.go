@@ -105,6 +105,8 @@ type GroupSource struct {
 	// Consumer is the ID of the consumer assigned to the source. It is empty if there is none,
 	// or if the group spreads its frames.
 	Consumer string `json:"consumer,omitempty"`
+	// Remote is set if that consumer is on another node than the source's pixels.
+	Remote bool `json:"remote,omitempty"`
 	// Waiting counts the undelivered frames. LagMS is the age of the oldest.
 	Waiting int64 `json:"waiting"`
 	LagMS   int64 `json:"lag_ms"`

@@ -58,6 +58,8 @@ type Delivered struct {
 	RetryIn time.Duration
 	// Credited means that Redis has kept Demand.Credit.
 	Credited bool
+	// More means that further frames wait, which no notification will announce. Their sources may be paused.
+	More bool
 }
 
 // Deliver acknowledges frames and then delivers waiting ones, without blocking. The
@@ -74,7 +76,7 @@ func (st Store) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, e
 	args := []string{d.Withdraw.text(), d.Credit.text(), string(m.Group), m.ID, m.Session, strconv.Itoa(d.Frames), strconv.Itoa(d.Most), batch.String()}
 	reply, err := st.master.Call(ctx, Library, fnAwait, false, nil, withMarks(args, d.Done))
 	answer, _ := reply.([]any)
-	if err != nil || len(answer) != 3 {
+	if err != nil || len(answer) != 4 {
 		return Delivered{}, cmp.Or(err, resp.ErrProtocol)
 	}
 	list, lost := parseEntries(answer[0])
@@ -89,7 +91,7 @@ func (st Store) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, e
 	}
 	retryIn, _ := answer[2].(int64)
 	credited := d.Credit != 0 && len(list)+len(lost) == 0
-	return Delivered{List: list, Unreadable: len(lost), RetryIn: time.Duration(retryIn) * time.Millisecond, Credited: credited}, nil
+	return Delivered{List: list, Unreadable: len(lost), RetryIn: time.Duration(retryIn) * time.Millisecond, Credited: credited, More: answer[3] == int64(1)}, nil
 }
 
 // TakeFrames is a short form of [Store.Deliver].

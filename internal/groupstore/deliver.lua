@@ -160,7 +160,7 @@ local function has_moved(info, session) return (session_of(info) or session) ~= 
 -- The functions below share the state of one group_take in a table: g, c, now (ms), ready
 -- (a key), names (see named_by; only if the group's consumers share ready), live (keep_last is 1),
 -- moved (sources may be held back), and the results:
--- taken (entries), restarted (marks), retry (ms), and aside (sources to put back into
+-- taken (entries), restarted (marks), retry (ms), drained (ready was emptied), and aside (sources to put back into
 -- ready, with their scores).
 
 -- first_mark returns the mark of a source's next frame, or infinity. It skips the frames up to the mark last
@@ -261,7 +261,8 @@ local function take(t, n, turn, batch)
   for source in (t.live and batch or ''):gmatch('%S+') do full[source] = true end
   while #t.taken < n do
     local source, at = next_source(t, full)
-    if not source then return end
+    t.drained = not source
+    if t.drained then return end
     local list = 'framedb:waiting:' .. t.g .. ':' .. source
     local entry, suspect = next_entry(t.g, source)
     if suspect and #t.taken > 0 then
@@ -278,8 +279,8 @@ end
 
 -- group_take delivers waiting frames. ARGV: G, C, its session, the number of frames, the
 -- most that C may hold, the sources of the batch so far, and marks to acknowledge first.
--- Returns the entries, the marks of those that report a restart, and the milliseconds
--- after which a paused source may have a frame, or 0.
+-- Returns the entries, the marks of those that report a restart, the milliseconds after which
+-- a paused source may have a frame (or 0), and 1 if further frames wait.
 local function group_take(keys, args)
   local g, c, n = args[1], args[2], tonumber(args[4])
   ack(g, c, field.acknowledged, args, 7)
@@ -296,7 +297,7 @@ local function group_take(keys, args)
   }
   take(t, n, turn, args[6])
   for source, at in pairs(t.aside) do redis.call('ZADD', t.ready, at, source) end
-  return {t.taken, t.restarted, t.retry or 0}
+  return {t.taken, t.restarted, t.retry or 0, t.drained and not next(t.aside) and 0 or redis.call('EXISTS', t.ready)}
 end
 
 -- group_ack releases frames. ARGV: G, C, the counter's letter, marks. Returns how many of

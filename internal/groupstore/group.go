@@ -160,6 +160,11 @@ type Joined struct {
 	Entered   bool   // the consumer is a new member
 	Moving    bool   // sources are held back; see CopyGroups
 	Empty     bool   // the group has no source
+
+	Waiting    bool   // frames wait for the consumer
+	Consumers  int    // how many the group has
+	First      bool   // no other consumer has a lower ID
+	Generation string // see GroupState
 }
 
 // JoinGroup adds a consumer to a group, creating the group if necessary. The group
@@ -185,10 +190,14 @@ func (st Store) join(ctx context.Context, j Join, arrival string) (Joined, error
 	}
 	reply, err := st.call(ctx, fnJoin, args)
 	f := redismaster.Strings(reply)
-	if err != nil || len(f) != 6 {
+	if err != nil || len(f) != 10 {
 		return Joined{}, cmp.Or(err, resp.ErrProtocol)
 	}
-	return Joined{Born: f[0], Created: f[1] == "1", Restarted: f[2] == "1", Entered: f[3] == "1", Moving: f[4] == "1", Empty: f[5] == "1"}, nil
+	consumers, _ := strconv.Atoi(f[7])
+	return Joined{
+		Born: f[0], Created: f[1] == "1", Restarted: f[2] == "1", Entered: f[3] == "1", Moving: f[4] == "1", Empty: f[5] == "1",
+		Waiting: f[6] == "1", Consumers: consumers, First: f[8] == "1", Generation: f[9],
+	}, nil
 }
 
 // GroupsKey returns the key of the Redis hash that lists a source's groups.

@@ -66,6 +66,17 @@ end
 -- opened_at returns when the session in a consumer's description began, or 0.
 local function opened_at(info) return tonumber(info and info:match('"opened_us":(%d+)') or 0) end
 
+-- standing returns 1 if frames wait for c, the number of consumers, 1 if c has the lowest ID, and the
+-- group's generation.
+local function standing(g, c)
+  local spread, generation = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'spread', 'generation'))
+  local members, first = redis.call('HKEYS', 'framedb:members:' .. g), 1
+  for _, other in ipairs(members) do
+    if other < c then first = 0 end
+  end
+  return redis.call('EXISTS', 'framedb:ready:' .. g .. ':' .. (spread == '1' and '' or c)), #members, first, generation or ''
+end
+
 -- group_join creates or renews a consumer and adds sources to its group. ARGV: G, C,
 -- keep_last, spread (0 or 1), TTL in milliseconds, last (see begin), description, born
 -- (empty for a session's first call), arrival (0 for new, 1 for resumed, 2 for a session that is
@@ -92,7 +103,8 @@ local function group_join(keys, args)
     end
   end
   if changed then redis.call('HINCRBY', group, 'generation', 1) end
-  return {born, created, ended, entered, redis.call('EXISTS', 'framedb:moved:' .. g), 1 - redis.call('EXISTS', 'framedb:sources:' .. g)}
+  return {born, created, ended, entered, redis.call('EXISTS', 'framedb:moved:' .. g), 1 - redis.call('EXISTS', 'framedb:sources:' .. g),
+    standing(g, c)}
 end
 
 -- schedule decides when a group ends, unless it has consumers.

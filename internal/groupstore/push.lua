@@ -53,7 +53,7 @@ local function group_await(keys, args)
   if answer.err then return answer end
   if entry then
     local source = source_of((select(5, parse(entry))))
-    return {{entry}, redis.call('HGET', 'framedb:group:' .. g, field.restart .. source) == mark and {mark} or {}, 0}
+    return {{entry}, redis.call('HGET', 'framedb:group:' .. g, field.restart .. source) == mark and {mark} or {}, 0, answer[4]}
   end
   if number ~= '0' and #answer[1] == 0 then redis.call('HSET', 'framedb:group:' .. g, field.credit .. c, session .. ' ' .. number) end
   return answer

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/locality"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -95,7 +96,9 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 			break
 		}
 		described := activity.DescribeGroup(cluster, g, s, time.Now())
+		remote := locality.Remote(l.view, cluster, s)
 		for i, source := range s.Sources {
+			described.Sources[i].Remote = remote[source.Source]
 			read[source.Source], described.Sources[i].Ended = true, runs.Ended(source.Source, source.Newest)
 			described.Sources[i].LastMinute = times[source.Source]
 		}

@@ -1,13 +1,9 @@
-// Package assign shares the sources of a group among its consumers. The Hub does that when a consumer
-// comes or goes, and the Keeper when one expires.
+// Package assign shares the sources of a group among its consumers. [Plan] decides for all
+// clusters together, and [Balance] assigns on one.
 package assign
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"maps"
-	"slices"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
@@ -44,7 +40,8 @@ func (s Selection) Has(source wire.SourceID) bool {
 // maxBalances bounds the retries of an assignment when the group changes concurrently.
 const maxBalances = 10
 
-// Balance shares the sources of a group among its consumers.
+// Balance shares the sources of one cluster evenly. That is all that a group with one consumer needs,
+// and all that agents before data format 5 agree with.
 func Balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	for range maxBalances {
 		s, err := clusterpool.Groups(to).GroupOwners(ctx, g)
@@ -62,62 +59,7 @@ func Balance(ctx context.Context, to *frames.Cluster, g wire.GroupName) error {
 	return wire.Errorf(wire.CodeUnavailable, "group %q changes too often to assign its sources", g)
 }
 
-// assign returns the new owner of each source whose owner changes. An idle consumer gets
-// only the sources that no other one subscribes to.
+// assign is Plan for one cluster, without regard to nodes.
 func assign(s groupstore.GroupState) map[wire.SourceID]string {
-	active, idle := map[string]Selection{}, map[string]Selection{}
-	for id, info := range s.Consumers {
-		var t Description
-		json.Unmarshal(info, &t) // a consumer without a description gets no source
-		if t.Idle {
-			idle[id] = t.Selection
-		} else {
-			active[id] = t.Selection
-		}
-	}
-	owners := map[wire.SourceID]string{}
-	assignOwners(assignOwners(s.Sources, active, owners), idle, owners)
-	changed := map[wire.SourceID]string{}
-	for _, source := range s.Sources {
-		if owner := owners[source.Source]; owner != cmp.Or(source.Next, source.Owner) {
-			changed[source.Source] = owner
-		}
-	}
-	return changed
-}
-
-// assignOwners records an owner for each source, and returns those that no consumer in subscribed
-// subscribes to. A consumer keeps its sources up to its share, the number of sources per
-// consumer rounded up. Each remaining source goes to the subscribed consumer that has the
-// fewest sources.
-func assignOwners(sources []groupstore.GroupSource, subscribed map[string]Selection, owners map[wire.SourceID]string) (unwanted []groupstore.GroupSource) {
-	if len(subscribed) == 0 {
-		return sources
-	}
-	ids := slices.Sorted(maps.Keys(subscribed))
-	share, owned := (len(sources)+len(ids)-1)/len(ids), map[string]int{}
-	var rest []groupstore.GroupSource
-	for _, source := range sources {
-		if owner := cmp.Or(source.Next, source.Owner); subscribed[owner].Has(source.Source) && owned[owner] < share {
-			owned[owner]++
-			owners[source.Source] = owner
-		} else {
-			rest = append(rest, source)
-		}
-	}
-	for _, source := range rest {
-		best := ""
-		for _, id := range ids {
-			if subscribed[id].Has(source.Source) && (best == "" || owned[id] < owned[best]) {
-				best = id
-			}
-		}
-		if best == "" {
-			unwanted = append(unwanted, source)
-			continue
-		}
-		owned[best]++
-		owners[source.Source] = best
-	}
-	return unwanted
+	return Plan(Group{Clusters: []Cluster{{State: s}}})[""]
 }

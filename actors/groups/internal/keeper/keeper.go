@@ -125,6 +125,9 @@ func (k *Keeper) maintainOnce(ctx context.Context, log *slog.Logger, expire bool
 			break
 		}
 		log.Warn("a consumer expired; its frames are redelivered to its group", "group", m.Group, "consumer", m.ID, "frames", held)
+		if k.Store != nil && k.Store.View().HasFleet() {
+			continue // the other consumers share its sources, because only they see all clusters
+		}
 		if err := assign.Balance(ctx, k.Cluster, m.Group); err != nil {
 			return ended, err
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/locality"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // ObserveInterval is the refresh interval of the groups' metrics.
@@ -22,13 +24,14 @@ type groupMetrics struct {
 
 	lag, age, pending, pendingAge, newest, frames, redelivered *prometheus.Desc
 
-	announces, sourceAnnounced, sourceNewest *prometheus.Desc
-	announced                                atomic.Int64
+	announces, sourceAnnounced, sourceNewest, remoteSources *prometheus.Desc
+	announced                                               atomic.Int64
 
 	mu      sync.Mutex
 	at      time.Time                                // guarded by mu; when the cluster was asked
 	groups  map[wire.GroupName]groupstore.GroupState // guarded by mu; never modified
 	ends    groupstore.RunEnds                       // guarded by mu; never modified
+	remote  map[wire.GroupName]int                   // guarded by mu; never modified
 	sources []groupstore.SourceState                 // guarded by mu; never modified
 }
 
@@ -48,6 +51,8 @@ func newGroupMetrics(cluster wire.ClusterName, summed bool) *groupMetrics {
 			"Frames of the source that were announced, by their writer or by the agent.", []string{"source", "by"}, prometheus.Labels{"cluster": string(cluster)}),
 		sourceNewest: prometheus.NewDesc("framedb_group_source_last_frame_seconds",
 			"Age of the source's newest frame, also while no group reads it. Absent after the end of a run.", []string{"source"}, prometheus.Labels{"cluster": string(cluster)}),
+		remoteSources: prometheus.NewDesc("framedb_group_remote_sources",
+			"Sources whose consumer is on another node than their pixels.", []string{"group"}, prometheus.Labels{"cluster": string(cluster)}),
 		lag:         desc("lag_frames", "Frames that wait for the group."),
 		age:         desc("lag_seconds", "Age of the oldest frame that waits for the group."),
 		pending:     desc("pending_frames", "Frames that were delivered to the group and are not yet acknowledged."),
@@ -60,7 +65,7 @@ func newGroupMetrics(cluster wire.ClusterName, summed bool) *groupMetrics {
 
 // Describe implements prometheus.Collector.
 func (m *groupMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.announces, m.sourceAnnounced, m.sourceNewest, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered} {
+	for _, d := range []*prometheus.Desc{m.announces, m.sourceAnnounced, m.sourceNewest, m.remoteSources, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered} {
 		ch <- d
 	}
 }
@@ -69,7 +74,7 @@ func (m *groupMetrics) Describe(ch chan<- *prometheus.Desc) {
 func (m *groupMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(m.announces, prometheus.CounterValue, float64(m.announced.Load()))
 	m.mu.Lock()
-	groups, sources, ends := m.groups, m.sources, m.ends
+	groups, sources, ends, remote := m.groups, m.sources, m.ends, m.remote
 	age := m.ageLocked()
 	m.mu.Unlock()
 	for _, s := range sources {
@@ -82,6 +87,9 @@ func (m *groupMetrics) Collect(ch chan<- prometheus.Metric) {
 	for name, state := range groups {
 		if name.Anonymous() {
 			continue
+		}
+		if n, counted := remote[name]; counted {
+			ch <- prometheus.MustNewConstMetric(m.remoteSources, prometheus.GaugeValue, float64(n), string(name))
 		}
 		read := slices.Clone(state.Sources)
 		for i, s := range read {
@@ -141,6 +149,22 @@ func (m *groupMetrics) set(groups map[wire.GroupName]groupstore.GroupState, sour
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.groups, m.sources, m.ends, m.at = groups, sources, ends, time.Now()
+}
+
+// countRemote notes how many of a cluster's sources each group reads on another node.
+func (m *groupMetrics) countRemote(v *state.View, name wire.ClusterName, groups map[wire.GroupName]groupstore.GroupState) {
+	cluster, exists := v.Cluster(name)
+	if !exists {
+		return
+	}
+	remote := map[wire.GroupName]int{}
+	for group, s := range groups {
+		remote[group] = len(locality.Remote(v, cluster, s))
+	}
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.remote = remote
 }
 
 // ageLocked returns a function that computes ages in seconds as of the last query of the

@@ -73,6 +73,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 	if err != nil {
 		return err
 	}
+	sr.metrics.countRemote(v, sr.cluster.Name(), groups)
 	sr.metrics.set(groups, states, ends)
 	strays := map[wire.SourceID]time.Time{}
 	isGone := func(source wire.SourceID) bool {

@@ -1,0 +1,196 @@
+package groups
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// newImpatientFleet returns a fleet whose first Hub has an agent's patience. No call times out, so
+// a request that waited for a stalled cluster would never end.
+func newImpatientFleet(t *testing.T, nodes int) fleet {
+	f := newFleet(t, nodes, 1)
+	f[0].clusterTimeout = time.Hour
+	f[0].patience = patience{healthy: healthyPatience, slow: slowPatience}
+
+	return f
+}
+
+// stall stops the fixture's Redis until resume is called, which may be done twice.
+func (fx *fixture) stall() (resume func()) {
+	fx.servers.Servers[0].Pause()
+	return fx.servers.Servers[0].Resume
+}
+
+// fetchLate has a frame of the second cluster arrive after the answer for which it was asked.
+func (f fleet) fetchLate(c *Consumer, number int) {
+	t := f[0].t
+	t.Helper()
+	f[1].put("cam-2a", number)
+	resume := f[1].stall()
+	defer resume()
+	polltest.Until(t, "a call to the stalled cluster", polltest.Holds(func() (calling bool) {
+		c.locked(func() { c.markDue(c.memberships["c2"]) })
+		f[0].put("cam-1a", 0)
+		f[0].want(c, 0)
+		c.locked(func() { calling = isFetching(c.memberships["c2"]) })
+		return calling
+	}))
+
+	resume()
+	polltest.Until(t, "its end", polltest.Holds(func() (ended bool) {
+		c.locked(func() { ended = !isFetching(c.memberships["c2"]) })
+		return ended
+	}))
+}
+
+func TestStalledClustersDelayOnlyTheirOwnSources(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 3)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	f[1].put("cam-2a", 100, 101, 102)
+	_, held := f[0].take(c, 1)
+	resumeSecond, resumeThird := f[1].stall(), f[2].stall()
+	defer resumeSecond()
+	defer resumeThird()
+
+	f[0].put("cam-1a", 0)
+	f[0].must(c.End(t.Context(), held, nil))
+	for n := range 10 {
+		f[0].put("cam-1a", n+1)
+		f[0].want(c, n)
+	}
+	f[0].want(c, 10)
+
+	resumeSecond()
+	resumeThird()
+	f[0].want(c, 101, 102)
+	f[1].await("g", "each frame is acknowledged", func(s groupstore.GroupSource) bool { return s.Acknowledged == 3 && s.Pending == 0 })
+}
+
+func TestForwardGoesOnWhileAClusterIsStalled(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	stage := f[0].join(wire.Consume{Sources: []string{"cam-*"}, Group: "d", KeepLast: 10, Forward: true})
+	defer stage.Close(false)
+	defer f[0].join(recorder("d.*")).Close(false)
+	f[1].put("cam-2a", 1)
+	_, stuck := f[0].take(stage, 1)
+	resume := f[1].stall()
+	defer resume()
+
+	f[0].put("cam-1a", 2)
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: stuck[0]}))
+	_, healthy := f[0].take(stage, 1)
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: healthy[0]}))
+	f[0].await("g", "the healthy camera's frame", func(s groupstore.GroupSource) bool { return s.Waiting == 1 })
+
+	resume()
+	f[1].await("g", "the other frame, without a further request", func(s groupstore.GroupSource) bool { return s.Waiting == 1 })
+	f[1].await("d", "it is forwarded once", func(s groupstore.GroupSource) bool { return s.Forwarded == 1 && s.Pending+s.Waiting == 0 })
+}
+
+func TestForwardWaitsInTheAgentWhileAClusterIsDown(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 1)
+	stage := f[0].join(wire.Consume{Sources: []string{"cam-*"}, Group: "d", KeepLast: 10, Forward: true})
+	defer stage.Close(false)
+	f[1].put("cam-2a", 1)
+	_, ids := f[0].take(stage, 1)
+
+	f[1].must(f[1].rdb.HSet(t.Context(), "framedb:group:d", "ending", 1).Err()) // Redis refuses the renewals
+	polltest.Until(t, "the cluster is down", polltest.Holds(func() (down bool) {
+		stage.locked(func() { down = stage.memberships["c2"].down != nil })
+		return down
+	}))
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}))
+
+	f[1].must(f[1].rdb.HDel(t.Context(), "framedb:group:d", "ending").Err())
+	f[1].await("d", "it is forwarded once", func(s groupstore.GroupSource) bool { return s.Forwarded == 1 && s.Pending+s.Waiting == 0 })
+}
+
+func TestLateFrameDoesNotOvertakeAReturnedOne(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	f[1].put("cam-2a", 100)
+	_, held := f[0].take(c, 1)
+
+	f.fetchLate(c, 101)
+	f[0].must(c.Return(t.Context(), held, unused))
+	f[0].want(c, 100, 101)
+}
+
+func TestLateFrameGoesBackIfTheProgramDoesNotAsk(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+
+	f.fetchLate(c, 100)
+	f[1].await("g", "the frame waits again", func(s groupstore.GroupSource) bool { return s.Waiting == 1 && s.Pending == 0 })
+	f[0].want(c, 100)
+}
+
+// A new subscription makes the consumer ask once more, so the median counts.
+func TestTakeMakesTwoCallsForAFrameOnAnyNumberOfClusters(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3, 1)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	monitors := []func() []string{f[0].monitor(), f[1].monitor(), f[2].monitor()}
+	sources := []wire.SourceID{"cam-1a", "cam-2a", "cam-3a"}
+
+	var counts []int
+	var done []string
+	for n := range 30 {
+		f[n%3].put(sources[n%3], n)
+		got, err := c.Take(t.Context(), Want{Frames: 1, Wait: time.Minute, Done: done})
+		f[0].must(err)
+		done = []string{f[0].wantFirstDelivery(got.List, n)}
+		got.Release()
+
+		calls := 0
+		for _, commands := range monitors {
+			text := strings.Join(commands(), "\n")
+			calls += strings.Count(text, "group_await") + strings.Count(text, "group_ack")
+		}
+		counts = append(counts, calls)
+	}
+
+	slices.Sort(counts)
+	if counts[len(counts)/2] != 2 {
+		t.Errorf("got %v calls for each frame, want 2", counts)
+	}
+}
+
+func TestTakeFindsFramesWhoseNotificationWasLost(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 1)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	polltest.Until(t, "the consumer listens", polltest.Holds(func() bool {
+		return len(f[1].rdb.PubSubChannels(t.Context(), c.self.RunChannel()).Val()) > 0
+	}))
+	var m *membership
+	c.locked(func() { m = c.memberships["c2"] })
+	m.listener.unsubscribe(t.Context(), m)
+
+	for n := range 2 { // by a renewal
+		f[1].put("cam-2a", n)
+		f[0].want(c, n)
+	}
+
+	f[1].put("cam-2a", 2)
+	got, err := c.Take(t.Context(), Want{Frames: 1}) // by asking all clusters
+	f[0].must(err)
+	defer got.Release()
+	f[0].wantFirstDelivery(got.List, 2)
+}
