@@ -133,7 +133,14 @@ func affectedBy(cmd state.Command, index uint64) func(*state.View) plan.ByCluste
 		if !grouped {
 			return nil
 		}
-		return func(v *state.View) plan.ByCluster { return plan.Sources(v, s) }
+		return func(v *state.View) plan.ByCluster {
+			// The readers of a stage come first, so that they learn of the stage's first gap.
+			var chain []wire.SourceID
+			for _, m := range v.StagesOf(s) {
+				chain = append(chain, m.Source)
+			}
+			return plan.Sources(v, append(slices.Compact(chain), s)...)
+		}
 	}
 	group := func(name wire.GroupName) func(*state.View) plan.ByCluster {
 		return func(v *state.View) plan.ByCluster { return plan.WholeGroup(v, name) }

@@ -286,6 +286,21 @@ func (c *Consumer) joinedClusters() []*frames.Cluster {
 	return clusters
 }
 
+// downClusters returns the joined clusters whose last call has failed.
+func (c *Consumer) downClusters() map[wire.ClusterName]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	down := map[wire.ClusterName]bool{}
+	for name, m := range c.memberships {
+		if m.down != nil {
+			down[name] = true
+		}
+	}
+
+	return down
+}
+
 // currentTargets returns the copies of sources that the consumer reads now. It takes no lock.
 func (c *Consumer) currentTargets() targets {
 	return c.readSet.Load().targets

@@ -111,21 +111,32 @@ func (c *Consumer) forwardUnheld(id string) error {
 }
 
 // sendForward first subscribes the next groups if the cluster's owner has not done so yet. A frame on a
-// cluster that its source has left goes to the subscriptions that remain there.
+// cluster that its source has left is forwarded there.
 func (c *Consumer) sendForward(ctx context.Context, m *membership, step *forwarding) error {
 	v, store, f := c.hub.cfg.View(), clusterpool.Groups(m.cluster), step.Forwarding
-	target, mapped := v.Mapping(step.target.Source, step.target.NodeTag) // it may have moved while the step waited
-	if mapped && target.Cluster == m.cluster.Name() {
-		f.Index = target.ModifyIndex
+	f.Former = true
+	for _, target := range v.MappingsOf(f.To) { // it may have moved while the step waited
+		if target.Cluster == m.cluster.Name() {
+			f.Index, f.Former = target.ModifyIndex, false
+		}
 	}
+
+	var readers groupstore.Plan
+	if f.Former {
+		readers, f.Index = plan.Readers(v, step.target, m.cluster.Name())
+	}
+
 	err := store.Forward(ctx, c.self, f)
 	if errors.Is(err, groupstore.ErrUnplanned) {
-		if err = store.Subscribe(ctx, plan.Sources(v, target.Source)[target.Cluster]); err == nil {
+		if !f.Former {
+			readers = plan.Sources(v, f.To)[m.cluster.Name()]
+		}
+		if err = store.Subscribe(ctx, readers); err == nil {
 			err = store.Forward(ctx, c.self, f)
 		}
 	}
 	if errors.Is(err, groupstore.ErrUnplanned) {
-		return wire.Errorf(wire.CodeUnavailable, "cluster %s has lost its subscriptions", target.Cluster)
+		return wire.Errorf(wire.CodeUnavailable, "cluster %s has lost its subscriptions", m.cluster.Name())
 	}
 	return err
 }
@@ -135,7 +146,7 @@ func (c *Consumer) stageOf(ctx context.Context, parent wire.SourceID, name wire.
 	for caughtUp := false; ; caughtUp = true {
 		v := c.hub.cfg.View()
 		if cluster, exists := v.Cluster(name); exists {
-			if m, mapped := v.StageOf(c.self.Group, parent, cluster.NodeTag); mapped {
+			if m, mapped := plan.Target(v, c.self.Group, parent, cluster.NodeTag); mapped {
 				return v, m, c.checkWritable(m.Source)
 			}
 		}

@@ -40,6 +40,8 @@ type matcher struct {
 	lost     map[wire.SourceID]bool
 	isMember func(wire.ClusterName) bool
 
+	previous uint64 // the index of the view before the last
+
 	// As of the last view:
 	index, clusters uint64 // its index, and that of the table of clusters
 	record          *state.Group
@@ -99,6 +101,7 @@ func (m *matcher) advance(v *state.View) (changed bool) {
 		}
 	}
 	sources = slices.DeleteFunc(append(sources, plan.HandedOver(m.handovers, handovers)...), func(s wire.SourceID) bool { return !plan.Matches(m.spec.Sources, s) })
+	m.previous = m.index
 	m.index, m.clusters, m.record, m.handovers = v.Index(), clusters, record, handovers
 	if !changed && len(sources) == 0 {
 		return false
@@ -177,6 +180,7 @@ func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping)
 		s.Last = m.spec.Last
 	case before != nil && before.Cluster == now.Cluster:
 		s = before.subscription
+	case now.Stage != nil && now.CreateIndex > m.previous: // the stage has moved, and reports its own gaps
 	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
 		s.Last, s.Restart, s.Stay = 0, true, v.Index()
 	}

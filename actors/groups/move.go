@@ -45,11 +45,12 @@ type moves struct {
 	toCheck map[wire.SourceID]bool // guarded by mu: sources to check in any case
 }
 
-// movesConsumer is what moves needs from its Consumer. joinedClusters and joinCluster take
+// movesConsumer is what moves needs from its Consumer. The methods about clusters take
 // Consumer.mu, so only the goroutine of run calls them.
 type movesConsumer interface {
 	currentTargets() targets
 	joinedClusters() []*frames.Cluster
+	downClusters() map[wire.ClusterName]bool
 	joinCluster(wire.ClusterName)
 	warn(msg string, err error)
 }
@@ -173,10 +174,17 @@ func (m *moves) run(ctx context.Context) {
 // for clusterTimeout.
 func (m *moves) order(ctx context.Context) (retryTimer bool) {
 	v := m.hub.cfg.View()
+	var down map[wire.ClusterName]bool // asked only about the sources that they may have
+	if m.hasHandovers(v) {
+		down = m.consumer.downClusters()
+	}
 	var joined []wire.ClusterName
 	for _, to := range m.consumer.joinedClusters() {
-		joined = append(joined, to.Name())
+		if !down[to.Name()] {
+			joined = append(joined, to.Name())
+		}
 	}
+
 	first, failed := m.backlogs(ctx, v, joined, m.takeMarked())
 	held, asked := map[wire.SourceID]bool{}, map[wire.SourceID]bool{}
 	for key, list := range first {
@@ -184,7 +192,7 @@ func (m *moves) order(ctx context.Context) (retryTimer bool) {
 			held[key.source] = true
 		}
 	}
-	clusters := slices.DeleteFunc(m.clustersWithFrames(v, joined, first), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
+	clusters := slices.DeleteFunc(m.clustersWithFrames(v, joined, down, first), func(name wire.ClusterName) bool { return failed[name] != nil || !isOpen(v, name) })
 	retryTimer = m.setHeld(held) // a notification may have come too early to count
 	second, failedLater := m.backlogs(ctx, v, clusters, slices.Collect(maps.Keys(asked)))
 	maps.Copy(failed, failedLater)
@@ -217,19 +225,26 @@ func (m *moves) order(ctx context.Context) (retryTimer bool) {
 }
 
 // clustersWithFrames returns the clusters that may have frames of the given sequences.
-func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, sequences map[sequenceKey][]backlog) []wire.ClusterName {
+func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, down map[wire.ClusterName]bool, sequences map[sequenceKey][]backlog) []wire.ClusterName {
 	if len(sequences) == 0 {
 		return nil
 	}
 	clusters, tags := slices.Clone(joined), map[wire.NodeTag]bool{}
 	for key, list := range sequences {
 		for _, b := range list {
-			tags[b.tag] = true
+			if !m.knowsFormerClusters(v, b) {
+				tags[b.tag] = true
+			}
 		}
-		for _, h := range v.HandoversOf(m.group, key.source) {
-			if key.tag == "" && h.Cluster != "" { // the consumer may not have joined a former copy's cluster yet
+		for _, h := range v.HandoversOf(m.group, key.source) { // the consumer may not have joined there yet
+			isDead := h.Restarted && down[h.Cluster]
+			if h.Cluster != "" && !isDead && (key.tag == "" || key.tag == h.NodeTag) {
 				clusters = append(clusters, h.Cluster)
 			}
+		}
+		if t := m.consumer.currentTargets()[key.source]; t != nil {
+			clusters = append(clusters, t.Cluster)
+			clusters = append(clusters, t.displaced...)
 		}
 	}
 	for tag := range tags {
@@ -239,6 +254,26 @@ func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, seq
 	}
 	slices.Sort(clusters)
 	return slices.Compact(clusters)
+}
+
+// hasHandovers reports whether each move of the group's sources leaves a handover.
+func (m *moves) hasHandovers(v *state.View) bool {
+	return v.HasFleet() && recordOf(v, m.spec) != nil
+}
+
+// knowsFormerClusters reports whether the view names each cluster whose frames may precede a backlog.
+// Otherwise all clusters of its node tag must be asked.
+func (m *moves) knowsFormerClusters(v *state.View, b backlog) bool {
+	if !m.hasHandovers(v) {
+		return false
+	}
+
+	mapping, mapped := v.Mapping(b.Source, b.tag)
+	if b.Waiting == 0 && (!mapped || mapping.Cluster != b.cluster.Name()) {
+		return true // nothing will be opened there, as when a move is only prepared
+	}
+
+	return b.LastStay <= v.Index() && len(v.HandoversOf(m.group, b.Source)) > 0
 }
 
 // sequenceKey names the frames of a source that form one sequence. The tag is empty if the group
@@ -291,6 +326,7 @@ func (m *moves) perform(ctx context.Context, s step) error {
 	var report groupstore.Report
 	for _, b := range s.drained {
 		report.Dropped, report.Restarted = report.Dropped+b.Unreported.Dropped, report.Restarted || b.Unreported.Restarted
+		report.DroppedBefore += b.Unreported.DroppedBefore
 		report.Index += b.Unreported.Index // the sum identifies the combined report
 	}
 	taken, err := clusterpool.Groups(s.cluster).OpenSource(ctx, m.group, s.Source, s.until, report)

@@ -130,6 +130,6 @@ func describe(g *delivery, key string, data []byte) wire.ConsumedFrame {
 	format, width, height := identify(g, key, data)
 	return wire.ConsumedFrame{
 		ID: g.id(), Source: g.Frame.Source(), Origin: groupstore.OriginOf(&g.Delivery), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
-		Meta: g.Meta, Dropped: g.Dropped, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
+		Meta: g.Meta, Dropped: g.Dropped, DroppedBefore: g.DroppedBefore, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
 	}
 }

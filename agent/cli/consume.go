@@ -110,6 +110,9 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 		if frame.Dropped > 0 && (consumer.KeepLast() > 1 || o.options.UntilEnd) { // otherwise it asks for the newest frame only
 			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frames dropped before %s: %d\n", frame.ID, frame.Dropped)
 		}
+		if frame.DroppedBefore > 0 && (consumer.KeepLast() > 1 || o.options.UntilEnd) {
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frames dropped by earlier stages before %s: %d\n", frame.ID, frame.DroppedBefore)
+		}
 		switch err := handle(ctx, frame); {
 		case errors.Is(err, errRedeliver):
 			if err := frame.Nack(ctx); err != nil {

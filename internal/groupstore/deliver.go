@@ -29,6 +29,8 @@ type Delivery struct {
 	Deliveries int   // including this one
 	Failures   int   // earlier deliveries that count towards MaxFailures
 	Restarted  bool  // the group was lost before this frame; see Join.Born
+	// DroppedBefore is like Dropped, for the frames that earlier stages missed.
+	DroppedBefore int64
 }
 
 // Demand holds the arguments of [Store.Deliver].
@@ -76,7 +78,7 @@ func (st Store) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, e
 	args := []string{d.Withdraw.text(), d.Credit.text(), string(m.Group), m.ID, m.Session, strconv.Itoa(d.Frames), strconv.Itoa(d.Most), batch.String()}
 	reply, err := st.master.Call(ctx, Library, fnAwait, false, nil, withMarks(args, d.Done))
 	answer, _ := reply.([]any)
-	if err != nil || len(answer) != 4 {
+	if err != nil || len(answer) != 5 {
 		return Delivered{}, cmp.Or(err, resp.ErrProtocol)
 	}
 	list, lost := parseEntries(answer[0])
@@ -86,7 +88,12 @@ func (st Store) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, e
 		}
 	}
 	restarted := redismaster.Strings(answer[1])
+	before := map[Mark]int64{}
+	for pairs := redismaster.Strings(answer[4]); len(pairs) >= 2; pairs = pairs[2:] {
+		before[Mark(pairs[0])], _ = strconv.ParseInt(pairs[1], 10, 64)
+	}
 	for i := range list {
+		list[i].DroppedBefore = before[list[i].Mark]
 		list[i].Restarted = slices.Contains(restarted, string(list[i].Mark))
 	}
 	retryIn, _ := answer[2].(int64)

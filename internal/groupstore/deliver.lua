@@ -1,5 +1,5 @@
 -- Delivery of frames to consumers. This file continues group.lua, which describes the keys.
--- luacheck: read globals field count_until drop finish is_marked make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
+-- luacheck: read globals field count_until digits drop finish gaps is_marked make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
 -- luacheck: ignore 211/group_.* 211/unreported 211/forget 212/keys 221/stands_at_end (used by later files, and called by Redis)
 
 local max_deliveries, keep_failed = 3, 10000
@@ -45,9 +45,10 @@ end
 -- forget deletes what the group's hash knows about a source.
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
-  local fields = {reported(source), field.ends .. source}
+  local fields = {reported(source), field.ends .. source, field.has_gaps .. source}
   for letter in ('honwadflrzmqux'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
+  redis.call('DEL', gaps.key(g, source))
 end
 
 -- skip counts a frame that the group gives up, as failed, lost or without its size.
@@ -60,7 +61,11 @@ end
 -- withdraw passes the reports of a frame that was not acknowledged to the next delivery.
 local function withdraw(g, source, mark, dropped)
   report_again(g, source, dropped)
-  if redis.call('HGET', 'framedb:group:' .. g, field.restart .. source) == mark then restart(g, source) end
+
+  local before, restarted = gaps.carried(g, source, mark)
+  if restarted then restart(g, source) end
+  if before > 0 then redis.call('HDEL', 'framedb:group:' .. g, field.dropped_before .. mark) end
+  gaps.put(g, source, 0, before, false)
 end
 
 -- counted returns how many of an entry's deliveries count towards the limit, and the
@@ -140,7 +145,10 @@ local function ack(g, c, letter, args, first)
       settle(g, source, mark)
       if letter == field.acknowledged then
         note(g, letter, source)
-        if redis.call('HGET', group, field.restart .. source) == mark then redis.call('HDEL', group, field.restart .. source) end
+        local before, restarted = gaps.carried(g, source, mark)
+        if restarted then redis.call('HDEL', group, field.restart .. source) end
+        if before > 0 then redis.call('HDEL', group, field.dropped_before .. mark) end
+        gaps.pass_on(g, source, dropped + before, restarted)
       else
         skip(g, letter, source)
         withdraw(g, source, mark, dropped)
@@ -160,8 +168,8 @@ local function has_moved(info, session) return (session_of(info) or session) ~= 
 -- The functions below share the state of one group_take in a table: g, c, now (ms), ready
 -- (a key), names (see named_by; only if the group's consumers share ready), live (keep_last is 1),
 -- moved (sources may be held back), and the results:
--- taken (entries), restarted (marks), retry (ms), drained (ready was emptied), and aside (sources to put back into
--- ready, with their scores).
+-- taken (entries), restarted (marks), before (marks, each followed by its dropped_before), retry (ms),
+-- drained (ready was emptied), and aside (sources to put back into ready, with their scores).
 
 -- first_mark returns the mark of a source's next frame, or infinity. It skips the frames up to the mark last
 -- that are gone, so that next_entry cannot pass that limit.
@@ -233,7 +241,7 @@ end
 local function deliver(t, source, entry)
   local group = 'framedb:group:' .. t.g
   local mark, deliveries, dropped, _, _, _, tail = parse(entry)
-  local n = redis.call('HMGET', group, field.dropped .. source, field.lost .. source, reported(source), field.restart .. source)
+  local n = redis.call('HMGET', group, field.dropped .. source, field.lost .. source, reported(source), field.restart .. source, field.has_gaps .. source)
   local all, now = (n[1] or 0) + (n[2] or 0), string.format('%.0f', t.now)
   local missed = math.max(0, all - (n[3] or 0))
   if missed > 0 then redis.call('HSET', group, reported(source), all, field.reported_at .. source, now) end
@@ -246,7 +254,16 @@ local function deliver(t, source, entry)
   else
     redis.call('ZADD', 'framedb:pending:' .. t.g .. ':' .. source, now, mark)
   end
-  if n[4] == '1' or n[4] and alone then -- library 6 finishes a frame without resetting x
+
+  local before, restarted = 0, false
+  if n[5] then before, restarted = gaps.take(t.g, source, tonumber(mark)) end
+  if before > 0 then
+    redis.call('HSET', group, field.dropped_before .. mark, digits(before))
+    table.insert(t.before, mark)
+    table.insert(t.before, digits(before))
+  end
+
+  if restarted or n[4] == '1' or (n[4] and alone) then -- library 6 finishes a frame without resetting x
     redis.call('HSET', group, field.restart .. source, mark)
     t.restarted[#t.restarted + 1] = mark
   end
@@ -280,7 +297,7 @@ end
 -- group_take delivers waiting frames. ARGV: G, C, its session, the number of frames, the
 -- most that C may hold, the sources of the batch so far, and marks to acknowledge first.
 -- Returns the entries, the marks of those that report a restart, the milliseconds after which
--- a paused source may have a frame (or 0), and 1 if further frames wait.
+-- a paused source may have a frame (or 0), 1 if further frames wait, and t.before.
 local function group_take(keys, args)
   local g, c, n = args[1], args[2], tonumber(args[4])
   ack(g, c, field.acknowledged, args, 7)
@@ -292,12 +309,12 @@ local function group_take(keys, args)
   local turn = micros()
   local t = {
     g = g, c = c, now = math.floor(turn / 1000), ready = 'framedb:ready:' .. g .. ':' .. (spread == '1' and '' or c),
-    live = keep == '1', moved = redis.call('EXISTS', 'framedb:moved:' .. g) == 1, taken = {}, restarted = {}, aside = {},
+    live = keep == '1', moved = redis.call('EXISTS', 'framedb:moved:' .. g) == 1, taken = {}, restarted = {}, before = {}, aside = {},
     names = spread == '1' and named_by(info),
   }
   take(t, n, turn, args[6])
   for source, at in pairs(t.aside) do redis.call('ZADD', t.ready, at, source) end
-  return {t.taken, t.restarted, t.retry or 0, t.drained and not next(t.aside) and 0 or redis.call('EXISTS', t.ready)}
+  return {t.taken, t.restarted, t.retry or 0, t.drained and not next(t.aside) and 0 or redis.call('EXISTS', t.ready), t.before}
 end
 
 -- group_ack releases frames. ARGV: G, C, the counter's letter, marks. Returns how many of

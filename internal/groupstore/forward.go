@@ -15,6 +15,9 @@ import (
 //go:embed forward.lua
 var forwardScript string
 
+//go:embed gaps.lua
+var gapsScript string
+
 const fnForward redismaster.Function = "group_forward"
 
 // NamesPrefix and a descriptor's ID name the set of the frames that were forwarded with that
@@ -32,7 +35,9 @@ type Forwarding struct {
 	Mark Mark
 	To   wire.SourceID
 	// Index is the least index of the cluster's plan for To; see [SourcePlan.History].
-	Index  uint64
+	Index uint64
+	// Former says that To is no longer mapped to the cluster.
+	Former bool
 	Format string
 	Meta   json.RawMessage // from ForwardedMeta
 }
@@ -43,7 +48,7 @@ type Forwarding struct {
 //
 // Errors: ErrUnplanned (nothing has changed).
 func (st Store) Forward(ctx context.Context, m Consumer, f Forwarding) error {
-	n, err := st.number(ctx, fnForward, []string{string(m.Group), m.ID, string(f.Mark), string(f.To), strconv.FormatUint(f.Index, 10), f.Format + " " + string(f.Meta)})
+	n, err := st.number(ctx, fnForward, []string{string(m.Group), m.ID, string(f.Mark), string(f.To), strconv.FormatUint(f.Index, 10), f.Format + " " + string(f.Meta), redismaster.Bool(f.Former)})
 	if n < 0 {
 		return ErrUnplanned
 	}

@@ -42,25 +42,36 @@ end
 
 -- keep_stay puts the frame that was just forwarded into the stay of the frame with the given mark. If the
 -- source has left this cluster and returned since, the target's later stays begin behind the new frame.
-local function keep_stay(source, mark, target)
+local function keep_stay(source, mark, target, is_former)
   local newest = redis.call('LINDEX', 'framedb:stays:' .. source, -1)
-  if not newest or tonumber(mark) > tonumber(newest:match('%d+$')) then return end
-  local later
+  if not newest or (not is_former and mark > tonumber(newest:match('%d+$'))) then return end
+
+  local own, later = 0, math.huge
   for _, it in ipairs(stays(source)) do
-    if not later and tonumber(it.mark) >= tonumber(mark) then later = it.index end
+    if tonumber(it.mark) < mark then own = it.index else later = math.min(later, it.index) end
   end
-  local last = redis.call('GET', 'framedb:mark')
-  for i, it in ipairs(later and stays(target) or {}) do
-    if it.index >= later then redis.call('LSET', 'framedb:stays:' .. target, i - 1, digits(it.index) .. ' ' .. last) end
+
+  local last, list, has_own = redis.call('GET', 'framedb:mark'), stays(target), false
+  for _, it in ipairs(list) do
+    if it.index >= later then it.mark = last end
+    has_own = has_own or (it.index >= own and it.index < later)
   end
+  if not has_own then -- the stage has begun after that stay
+    table.insert(list, {index = own, mark = digits(last - 1)})
+    table.sort(list, function(a, b) return a.index < b.index end)
+  end
+
+  redis.call('DEL', 'framedb:stays:' .. target)
+  for _, it in ipairs(list) do redis.call('RPUSH', 'framedb:stays:' .. target, digits(it.index) .. ' ' .. it.mark) end
 end
 
 -- group_forward forwards a frame. ARGV: G, C, the mark, the stage's source, the index of the plan
--- that this source needs, and the new entry's format and meta. Returns 1, 0 if C does not hold the
+-- that this source needs, the new entry's format and meta, and 1 if the source has left the cluster.
+-- Returns 1, 0 if C does not hold the
 -- frame or it is lost, or -1 if the plan is missing. No SET writes the new frame, so the cluster's
 -- owner gets no notification of it.
 local function group_forward(keys, args)
-  local g, c, mark, target, index, rest = unpack(args)
+  local g, c, mark, target, index, rest, former = unpack(args)
   local entry = redis.call('HGET', 'framedb:held:' .. c, mark)
   if not entry then return 0 end
   if tonumber(redis.call('GET', 'framedb:applied:' .. target) or 0) < tonumber(index) then return -1 end
@@ -71,10 +82,13 @@ local function group_forward(keys, args)
     ack(g, c, field.lost, {mark}, 1)
     return 0
   end
+
+  -- The acknowledgement comes first, so that the gaps which it passes on lie before the new frame.
+  ack(g, c, field.acknowledged, {mark}, 1)
   record_sizes(target, sizes)
   redis.call('INCR', count_prefix .. name)
   announce('w', 0, name, time, sizes, rest, true)
-  keep_stay(source, mark, target)
+  keep_stay(source, tonumber(mark), target, former == '1')
   note(g, field.forwarded, source)
-  return ack(g, c, field.acknowledged, {mark}, 1)
+  return 1
 end

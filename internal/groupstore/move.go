@@ -75,14 +75,14 @@ func (st Store) HoldSource(ctx context.Context, g wire.GroupName, source wire.So
 // later stays. If that opens the first waiting frame, the subscription takes over r, and
 // the result is true. A report with an Index is not taken over twice in a row.
 func (st Store) OpenSource(ctx context.Context, g wire.GroupName, source wire.SourceID, stay uint64, r Report) (bool, error) {
-	n, err := st.number(ctx, fnOpen, []string{string(g), string(source), strconv.FormatUint(stay, 10), strconv.FormatInt(r.Dropped, 10), redismaster.Bool(r.Restarted), strconv.FormatUint(r.Index, 10)})
+	n, err := st.number(ctx, fnOpen, []string{string(g), string(source), strconv.FormatUint(stay, 10), strconv.FormatInt(r.Dropped, 10), redismaster.Bool(r.Restarted), strconv.FormatUint(r.Index, 10), strconv.FormatInt(r.DroppedBefore, 10)})
 	return n == 1, err
 }
 
 // ForgetReport records that another subscription has taken over r. It does nothing unless
 // r is exactly what the subscription has to report.
 func (st Store) ForgetReport(ctx context.Context, g wire.GroupName, source wire.SourceID, r Report) error {
-	_, err := st.number(ctx, fnReported, []string{string(g), string(source), strconv.FormatInt(r.Dropped, 10), redismaster.Bool(r.Restarted)})
+	_, err := st.number(ctx, fnReported, []string{string(g), string(source), strconv.FormatInt(r.Dropped, 10), redismaster.Bool(r.Restarted), strconv.FormatInt(r.DroppedBefore, 10)})
 	return err
 }
 
@@ -126,7 +126,8 @@ func (st Store) RetireSource(ctx context.Context, g wire.GroupName, source wire.
 // pass r on to the source's next subscription.
 func (st Store) Unsubscribe(ctx context.Context, g wire.GroupName, source wire.SourceID, index uint64, handOver bool) (r Report, retired bool, err error) {
 	reply, err := st.call(ctx, fnRetire, []string{string(g), string(source), strconv.FormatUint(index, 10), redismaster.Bool(handOver)})
-	if answer := redismaster.Strings(reply); len(answer) == 2 {
+	if answer := redismaster.Strings(reply); len(answer) == 3 {
+		r.DroppedBefore, _ = strconv.ParseInt(answer[2], 10, 64)
 		r.Dropped, _ = strconv.ParseInt(answer[0], 10, 64)
 		r.Restarted, retired = answer[1] == "1", true
 	}

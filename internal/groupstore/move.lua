@@ -1,6 +1,6 @@
 
 -- Sources that move between clusters. This file continues group.lua.
--- luacheck: read globals field begin configure digits forget forget_stays linger_ms mark_at millis report_again reported restart
+-- luacheck: read globals field begin configure digits forget forget_stays gaps linger_ms mark_at millis report_again reported restart
 -- luacheck: read globals keep_position position_of schedule stamp subscriptions unreported
 -- luacheck: ignore 211/group_.* 211/begin_stay 212/keys (used by later files, and called by Redis)
 --
@@ -40,8 +40,9 @@ local function is_open(g, source)
 end
 
 -- take_over adds a predecessor's report to that of the next frame. dropped is given as digits.
-local function take_over(g, source, dropped, restarted)
+local function take_over(g, source, dropped, restarted, before)
   report_again(g, source, dropped)
+  gaps.put(g, source, 0, before, false)
   if restarted then restart(g, source) end
 end
 
@@ -54,14 +55,16 @@ local function backlog(g, source, now)
     if first > tonumber(it.mark) then stay = it.index end
   end
   local dropped, restarted = unreported(g, source)
+  local before, restarted_before = gaps.left(g, source)
+  restarted = restarted or restarted_before
   local last_stay, passed = #all > 0 and all[#all].index or 0, redis.call('HGET', subscriptions(g), 'passed ' .. source) or 0
   -- Successive reports differ in the stay or in passed. cjson writes only 14 digits, so the ID stays short.
-  local id = (dropped > 0 or restarted) and last_stay * 1000 + passed % 1000 or 0
+  local id = (dropped > 0 or before > 0 or restarted) and last_stay * 1000 + passed % 1000 or 0
   return cjson.encode({
     source = source, waiting = redis.call('LLEN', list), pending = tonumber(pending or 0), pending_ms = now - (since or now),
     stay = stay, last_stay = last_stay,
     held = held ~= false, held_ms = now - (held or now), open = is_open(g, source),
-    unreported = {index = id, dropped = math.max(0, dropped), restarted = restarted},
+    unreported = {index = id, dropped = math.max(0, dropped), dropped_before = before, restarted = restarted},
   })
 end
 
@@ -85,7 +88,7 @@ local function group_hold(keys, args)
 end
 
 -- group_open lets a group have the frames of a source up to a stay. ARGV: G, S, the stay's
--- index, and a report (dropped, restarted, its ID or 0) to take over if that opens the queue.
+-- index, and a report (dropped, restarted, its ID or 0, dropped_before) to take over if that opens the queue.
 -- Returns 1 if it does, unless another caller has brought the same report.
 local function group_open(keys, args)
   local g, source, index = args[1], args[2], tonumber(args[3])
@@ -102,22 +105,29 @@ local function group_open(keys, args)
     redis.call('HDEL', subscriptions(g), 'until ' .. source)
   end
   if was_open or not is_open(g, source) then return 0 end
-  local report = table.concat(args, ' ', 4)
+  local report = table.concat(args, ' ', 4, args[7] == '0' and 6 or 7) -- library 9 must recognize its own reports
   local is_new = args[6] == '0' or redis.call('HGET', subscriptions(g), 'taken ' .. source) ~= report
-  if is_new then take_over(g, source, args[4], args[5] == '1') end
+  if is_new then take_over(g, source, args[4], args[5] == '1', tonumber(args[7])) end
   if args[6] ~= '0' then redis.call('HSET', subscriptions(g), 'taken ' .. source, report) end
   redis.call('PUBLISH', 'framedb:ready:' .. g .. ':' .. (redis.call('HGET', 'framedb:group:' .. g, field.owner .. source) or ''), source)
   return is_new and 1 or 0
 end
 
 -- group_reported clears a report that another subscription has taken over. ARGV: G, S,
--- dropped, restarted.
+-- dropped, restarted, dropped_before.
 local function group_reported(keys, args)
   local g, source = args[1], args[2]
   local dropped, restarted = unreported(g, source)
-  if math.max(0, dropped) ~= tonumber(args[3]) or restarted ~= (args[4] == '1') then return 0 end
+  local before, restarted_before = gaps.left(g, source)
+  restarted = restarted or restarted_before
+  if math.max(0, dropped) ~= tonumber(args[3]) or restarted ~= (args[4] == '1') or before < tonumber(args[5]) then return 0 end
+
+  if before > 0 or restarted_before then -- the stage may have added to the gaps since
+    gaps.take(g, source, math.huge)
+    gaps.put(g, source, 0, before - args[5], false)
+  end
   if args[3] ~= '0' then redis.call('HINCRBY', 'framedb:group:' .. g, reported(source), args[3]) end
-  if dropped > 0 or restarted then redis.call('HINCRBY', subscriptions(g), 'passed ' .. source, 1) end
+  if dropped > 0 or before > 0 or restarted then redis.call('HINCRBY', subscriptions(g), 'passed ' .. source, 1) end
   return redis.call('HDEL', 'framedb:group:' .. g, field.restart .. source)
 end
 
@@ -176,7 +186,7 @@ local function unsubscribe(g, source)
   redis.call('SREM', 'framedb:sources:' .. g, source)
   redis.call('HDEL', 'framedb:groups:' .. source, g)
   redis.call('HDEL', 'framedb:moved:' .. g, source)
-  redis.call('HDEL', subscriptions(g), 'report ' .. source, 'ends ' .. source, 'until ' .. source, 'planned ' .. source, 'passed ' .. source, 'taken ' .. source)
+  redis.call('HDEL', subscriptions(g), 'report ' .. source, 'ends ' .. source, 'until ' .. source, 'planned ' .. source, 'passed ' .. source, 'taken ' .. source, 'to ' .. source)
   redis.call('HINCRBY', 'framedb:group:' .. g, 'generation', 1)
   forget_stays(source)
   if redis.call('EXISTS', 'framedb:sources:' .. g) == 0 then schedule(g) end
@@ -190,7 +200,7 @@ local function group_retire(keys, args)
   local g, source = args[1], args[2]
   local it = redis.call('SISMEMBER', 'framedb:sources:' .. g, source) == 1 and cjson.decode(backlog(g, source, 0))
   if not it or it.waiting + it.pending > 0 or math.max(it.last_stay, planned_at(g, source)) > tonumber(args[3]) then return {} end
-  if args[4] ~= '1' and (it.unreported.dropped > 0 or it.unreported.restarted) then return {} end
+  if args[4] ~= '1' and (it.unreported.dropped + it.unreported.dropped_before > 0 or it.unreported.restarted) then return {} end
   unsubscribe(g, source)
-  return {it.unreported.dropped, it.unreported.restarted and 1 or 0}
+  return {it.unreported.dropped, it.unreported.restarted and 1 or 0, it.unreported.dropped_before}
 end

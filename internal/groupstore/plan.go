@@ -86,6 +86,8 @@ type Subscription struct {
 	Held bool `json:"held,omitempty"`
 	// Reports is sorted by Index. The subscription takes each of them over once.
 	Reports []Report `json:"reports,omitempty"`
+	// ForwardTo is set for a stage. The groups of that source learn what the stage has missed.
+	ForwardTo wire.SourceID `json:"to,omitempty"`
 }
 
 // Report is what a subscription has not told its consumers yet.
@@ -93,6 +95,8 @@ type Report struct {
 	Index     uint64 `json:"index"`
 	Dropped   int64  `json:"dropped"`
 	Restarted bool   `json:"restarted,omitempty"`
+	// DroppedBefore counts the frames that earlier stages missed.
+	DroppedBefore int64 `json:"dropped_before,omitempty"`
 }
 
 // Subscribe creates what the cluster lacks of a plan. It removes nothing, and is idempotent.

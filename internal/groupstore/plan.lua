@@ -13,7 +13,8 @@
 --                               over), ends (when, if nobody asks for S), until (the last
 --                               mark that is delivered while S is held back), planned (the
 --                               index of the newest plan that has the subscription), passed (how many
---                               reports went to other clusters), taken (the last one from there)
+--                               reports went to other clusters), taken (the last one from there),
+--                               to (the source to which a stage forwards S)
 
 -- raise stores index unless the key holds a higher one.
 local function raise(key, index)
@@ -62,7 +63,7 @@ local function take_reports(g, source, reports)
   local last = tonumber(redis.call('HGET', subscriptions(g), 'report ' .. source) or 0)
   for _, r in ipairs(reports) do
     if r.index > last then
-      take_over(g, source, digits(r.dropped), r.restarted)
+      take_over(g, source, digits(r.dropped), r.restarted, r.dropped_before or 0)
       redis.call('HSET', subscriptions(g), 'report ' .. source, digits(r.index))
     end
   end
@@ -75,7 +76,11 @@ end
 
 local function subscribe(source, it, group, plan)
   local g = it.group
-  if plan.index > planned_at(g, source) then redis.call('HSET', subscriptions(g), 'planned ' .. source, digits(plan.index)) end
+  if plan.index > planned_at(g, source) then
+    redis.call('HSET', subscriptions(g), 'planned ' .. source, digits(plan.index))
+    redis.call('HDEL', subscriptions(g), 'to ' .. source)
+  end
+  if it.to then redis.call('HSET', subscriptions(g), 'to ' .. source, it.to) end
   if it.stay then begin_stay(source, it.stay) end
   if redis.call('SADD', 'framedb:sources:' .. g, source) == 1 then
     local lost = group.lost > 0 and it.since <= group.lost

@@ -34,13 +34,15 @@ func (c Consumer) PushChannel() string { return "framedb:push:" + c.Session }
 // ParsePush parses a message on a [Consumer.PushChannel]. After an error, withdraw the credit.
 func ParsePush(message string) (Credit, Delivery, error) {
 	number, rest, _ := strings.Cut(message, " ")
-	restarted, entry, _ := strings.Cut(rest, " ")
+	reports, entry, _ := strings.Cut(rest, " ")
+	restarted, before, _ := strings.Cut(reports, ",")
 	credit, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
 		return 0, Delivery{}, unreadable(message)
 	}
 	d, err := ParseEntry(entry)
 	d.Restarted = restarted == "1"
+	d.DroppedBefore, _ = strconv.ParseInt(before, 10, 64) // 0 if there is none
 	return Credit(credit), d, err
 }
 

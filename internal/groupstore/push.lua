@@ -1,6 +1,6 @@
 -- Push: a consumer that finds no frame leaves a credit, and the next announcement delivers
 -- against it. This file continues deliver.lua.
--- luacheck: read globals field deliver group_take parse put_back session_of signal source_of
+-- luacheck: read globals field deliver digits gaps group_take parse put_back session_of signal source_of
 -- luacheck: globals spend_credit
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 --
@@ -8,7 +8,8 @@
 -- by " <mark>" once a frame has been delivered against it. That record replaces a lost
 -- message. Libraries 6 and 7 ignore credits, and signal their frames as waiting.
 --
--- Channel framedb:push:<session> carries "<number> <restarted> <entry>".
+-- Channel framedb:push:<session> carries "<number> <restarted> <entry>". If the frame has a
+-- dropped_before, that follows <restarted> after a comma.
 
 -- spend_credit delivers a new frame to the owner of its source, if that consumer has a credit
 -- and group_take would give it the frame now. It reports whether it did, or else returns the
@@ -23,10 +24,11 @@ function spend_credit(g, source, mark, entry)
   if not session or session_of(redis.call('HGET', 'framedb:members:' .. g, c)) ~= session then return false, c end
   local channel = 'framedb:push:' .. session
   if redis.call('PUBSUB', 'NUMSUB', channel)[2] == 0 then return false, c end -- its agent is gone
-  local t = {g = g, c = c, now = math.floor(mark / 1000), taken = {}, restarted = {}}
+  local t = {g = g, c = c, now = math.floor(mark / 1000), taken = {}, restarted = {}, before = {}}
   deliver(t, source, entry)
   redis.call('HSET', group, field.credit .. c, credit .. ' ' .. mark)
-  signal(channel, number .. ' ' .. #t.restarted .. ' ' .. t.taken[1])
+  local reports = table.concat({#t.restarted, t.before[2]}, ',')
+  signal(channel, number .. ' ' .. reports .. ' ' .. t.taken[1])
   return true
 end
 
@@ -53,7 +55,8 @@ local function group_await(keys, args)
   if answer.err then return answer end
   if entry then
     local source = source_of((select(5, parse(entry))))
-    return {{entry}, redis.call('HGET', 'framedb:group:' .. g, field.restart .. source) == mark and {mark} or {}, 0, answer[4]}
+    local before, restarted = gaps.carried(g, source, mark)
+    return {{entry}, restarted and {mark} or {}, 0, answer[4], {mark, digits(before)}}
   end
   if number ~= '0' and #answer[1] == 0 then redis.call('HSET', 'framedb:group:' .. g, field.credit .. c, session .. ' ' .. number) end
   return answer

@@ -26,7 +26,7 @@ var Library = newLibrary()
 func newLibrary() *redismaster.Library {
 	l := &redismaster.Library{
 		Name: "framedb_groups", Version: "10",
-		Script: framekeys.Script + groupScript + patternsScript + deliverScript + pushScript + timesScript + memberScript + runEndScript + runScript + sourceScript + moveScript + forwardScript + planScript,
+		Script: framekeys.Script + groupScript + patternsScript + gapsScript + deliverScript + pushScript + timesScript + memberScript + runEndScript + runScript + sourceScript + moveScript + forwardScript + planScript,
 		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnNoteTimes, fnTimes,
 			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve,
 			fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,

@@ -24,6 +24,7 @@ func (t *tx) editGroup(name wire.GroupName) (g *Group, existed bool) {
 // putGroup stores a record whose patterns or settings may have changed.
 func (t *tx) putGroup(g *Group) {
 	t.stageChanged(g)
+	t.readerChanged(g)
 	t.insertGroup(g)
 }
 
@@ -137,7 +138,7 @@ func (c ReportGroups) apply(t *tx) (any, error) {
 			t.abandon(r.Group, r.Source)
 		case SourceRetired:
 			if h, ok := findOne[Handover](t.View, tableHandovers, byCluster, string(c.Cluster), string(r.Group), string(r.Source)); ok && h.Index == r.Index {
-				t.endHandover(h, r.Dropped, r.Restarted)
+				t.endHandover(h, r)
 			} else if _, recorded := t.Group(r.Group); recorded && r.Index == 0 {
 				t.leaveReport(Handover{Group: r.Group, Source: r.Source, NodeTag: cluster.NodeTag, Dropped: r.Dropped, Restarted: r.Restarted})
 			}
@@ -204,15 +205,15 @@ func (t *tx) handOver(old, m *wire.Mapping) {
 	}
 }
 
-func (t *tx) endHandover(h *Handover, dropped int64, restarted bool) {
+func (t *tx) endHandover(h *Handover, r GroupReport) {
 	t.remove(tableHandovers, h)
-	t.leaveReport(Handover{Group: h.Group, Source: h.Source, NodeTag: h.NodeTag, Dropped: dropped, Restarted: restarted})
+	t.leaveReport(Handover{Group: h.Group, Source: h.Source, NodeTag: h.NodeTag, Dropped: r.Dropped, DroppedBefore: r.DroppedBefore, Restarted: r.Restarted})
 }
 
 // leaveReport stores what the source's next subscription has to report, if there is anything.
 func (t *tx) leaveReport(h Handover) {
 	t.sourceChanged(h.Source)
-	if h.Index = t.index; h.Dropped > 0 || h.Restarted {
+	if h.Index = t.index; h.Dropped > 0 || h.DroppedBefore > 0 || h.Restarted {
 		t.insert(tableHandovers, &h)
 	}
 }
@@ -222,7 +223,7 @@ func (t *tx) leaveReport(h Handover) {
 func (t *tx) loseGroupsOn(cluster wire.ClusterName) {
 	for t.settleStages(); len(t.HandoversOn(cluster)) > 0; t.settleStages() { // a drained stage's source leaves, too
 		for _, h := range t.HandoversOn(cluster) {
-			t.endHandover(h, 0, true)
+			t.endHandover(h, GroupReport{Restarted: true})
 		}
 	}
 	for _, g := range t.Groups() {

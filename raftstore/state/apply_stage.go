@@ -77,8 +77,13 @@ func (t *tx) settleStages() {
 		origins := slices.Sorted(maps.Keys(t.stages.origins))
 		clear(t.stages.origins)
 		for _, origin := range origins {
-			if !t.followParents(names, origin) {
-				t.mapStages(names, origin)
+			if t.followParents(names, origin) {
+				continue
+			}
+
+			t.mapStages(names, origin)
+			if t.HasFleet() && !t.stages.origins[origin] { // its mappings are final
+				t.inheritHandovers(origin)
 			}
 		}
 	}
@@ -101,6 +106,9 @@ func (t *tx) followParents(names []wire.GroupName, origin wire.SourceID) (change
 				continue
 			default:
 				t.deleteMapping(m)
+				if t.HasFleet() {
+					t.keepDraining(m)
+				}
 			}
 			changed = true
 		}
@@ -109,7 +117,7 @@ func (t *tx) followParents(names []wire.GroupName, origin wire.SourceID) (change
 }
 
 // parentOf returns the copy that a stage reads for one of its mappings. If there is none, it
-// reports whether frames of a former one may still wait.
+// reports whether the mapping must stay for the frames of a former one.
 func (t *tx) parentOf(m *wire.Mapping) (parent *wire.Mapping, draining bool) {
 	g, recorded := t.Group(m.Stage.Group)
 	if !recorded || !g.Forward {
@@ -119,6 +127,9 @@ func (t *tx) parentOf(m *wire.Mapping) (parent *wire.Mapping, draining bool) {
 		if c.NodeTag == m.NodeTag && c.Origin() == m.Stage.Origin {
 			return c.Mapping, false
 		}
+	}
+	if t.HasFleet() && t.isSuperseded(g, m) {
+		return nil, false
 	}
 	cluster, exists := t.Cluster(m.Cluster)
 	return nil, exists && cluster.Status.Phase != wire.PhaseRemoving &&

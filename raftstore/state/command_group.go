@@ -61,10 +61,11 @@ type GroupReport struct {
 	Kind   GroupReportKind `json:"kind"`
 	Group  wire.GroupName  `json:"group"`
 	Source wire.SourceID   `json:"source_id,omitempty"`
-	// Index, Dropped and Restarted are as in Handover.
-	Index     uint64 `json:"index,omitempty"`
-	Dropped   int64  `json:"dropped,omitempty"`
-	Restarted bool   `json:"restarted,omitempty"`
+	// The remaining fields are as in Handover.
+	Index         uint64 `json:"index,omitempty"`
+	Dropped       int64  `json:"dropped,omitempty"`
+	Restarted     bool   `json:"restarted,omitempty"`
+	DroppedBefore int64  `json:"dropped_before,omitempty"`
 }
 
 // GroupReportKind says what a GroupReport reports.

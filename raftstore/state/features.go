@@ -22,6 +22,7 @@ type features struct {
 func (c RecordFeatureLevel) apply(t *tx) (any, error) {
 	if c.Level > t.FeatureLevel() {
 		t.insert(tableFeatures, &features{Level: c.Level})
+		t.upgradeStages()
 	}
 
 	return nil, nil

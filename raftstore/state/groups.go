@@ -61,6 +61,8 @@ type Handover struct {
 	// number of frames is gone.
 	Dropped   int64 `json:"dropped,omitempty"`
 	Restarted bool  `json:"restarted,omitempty"`
+	// DroppedBefore is like Dropped, for earlier stages. It is of data format 5.
+	DroppedBefore int64 `json:"dropped_before,omitempty"`
 }
 
 func handoverKey(h *Handover) []byte {

@@ -21,12 +21,14 @@ func (v *View) Selects(pattern string, source wire.SourceID) bool {
 }
 
 // StageOf returns the mapping of the source to which a group forwards a parent's frames. It outlasts
-// the parent's mapping until the group has finished those frames.
+// the parent's mapping until the group has finished those frames, or reads the parent on another tag.
+// An empty tag stands for any.
 func (v *View) StageOf(g wire.GroupName, parent wire.SourceID, tag wire.NodeTag) (*wire.Mapping, bool) {
 	for _, origin := range possibleOrigins(parent) {
-		m, mapped := v.Mapping(wire.Stage{Group: g, Origin: origin}.Source(), tag)
-		if mapped && m.Stage != nil && m.Stage.Parent == parent {
-			return m, true
+		for _, m := range v.stageMappings(g, origin) {
+			if m.Stage.Parent == parent && (tag == "" || m.NodeTag == tag) {
+				return m, true
+			}
 		}
 	}
 	return nil, false

@@ -41,6 +41,19 @@ def test_forward_hands_on_all_sizes_with_the_meta(db: framedb.FrameDB, source: s
             }
 
 
+def test_forward_passes_on_what_the_stage_has_dropped(db: framedb.FrameDB, source: str, group: str) -> None:
+    with (
+        db.consume(f"{group}.*", group=f"{group}-next") as second,
+        db.consume(source, group=group, forward=True) as first,
+    ):
+        for _ in range(3):
+            db.put(source, {"1x1": b"x"})
+        (frame,) = first.take()
+        frame.forward()
+        (got,) = second.take()
+        assert (frame.dropped, frame.dropped_before, got.dropped, got.dropped_before) == (2, 0, 0, 2)
+
+
 def test_forward_refuses_bad_calls_and_keeps_the_frame(db: framedb.FrameDB, source: str, group: str) -> None:
     for options, words in (
         ({}, "named group"),

@@ -34,7 +34,7 @@ func newReporter(cluster wire.ClusterName, store records.Store, log *slog.Logger
 }
 
 func reportKey(r state.GroupReport) state.GroupReport {
-	r.Dropped, r.Restarted = 0, false
+	r.Dropped, r.DroppedBefore, r.Restarted = 0, 0, false
 	return r
 }
 

@@ -75,9 +75,10 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 	}
 	sr.metrics.countRemote(v, sr.cluster.Name(), groups)
 	sr.metrics.set(groups, states, ends)
+	fed := fedSources(v, groups)
 	strays := map[wire.SourceID]time.Time{}
 	isGone := func(source wire.SourceID) bool {
-		if sources.Has(source) || plan.IsFed(v, source, sr.cluster.Name()) {
+		if sources.Has(source) || fed[source] || plan.IsFed(v, source, sr.cluster.Name()) {
 			return false
 		}
 		if strays[source] = sr.strays[source]; strays[source].IsZero() {
@@ -87,7 +88,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 	}
 	err = sr.setHistories(ctx, v, sources, states, isGone)
 	if err == nil {
-		err = sr.retire(ctx, v, groups, isGone)
+		err = sr.retire(ctx, v, groups, fed, isGone)
 	}
 	if err == nil {
 		err = sr.expireUnused(ctx, v, groups)
@@ -147,7 +148,7 @@ func (sr *sourceReconciler) setHistories(ctx context.Context, v *state.View, sou
 
 // retire removes the drained subscriptions to sources that have left the cluster, and to
 // copies that their group has given up. It ends the cluster's handovers.
-func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState, isGone func(wire.SourceID) bool) error {
+func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState, fed map[wire.SourceID]bool, isGone func(wire.SourceID) bool) error {
 	type subscription struct {
 		group  wire.GroupName
 		source wire.SourceID
@@ -178,14 +179,47 @@ func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups ma
 			}
 		}
 	}
-	for _, h := range handovers { // the subscription is gone, and nobody knows with how many frames
-		sr.endHandover(h, groupstore.Report{Restarted: true})
+	for _, h := range handovers {
+		if err := sr.handleMissing(ctx, v, h, fed); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
+// handleMissing handles a handover without a subscription. A group that has begun to read a stage after
+// the move has had none yet. Any other subscription is gone, and nobody knows with how many frames.
+func (sr *sourceReconciler) handleMissing(ctx context.Context, v *state.View, h *state.Handover, fed map[wire.SourceID]bool) error {
+	for source := h.Source; plan.IsFed(v, source, h.Cluster); source = v.MappingsOf(source)[0].Stage.Parent {
+		if fed[source] { // the stages in between may be new, too
+			readers, _ := plan.Readers(v, v.MappingsOf(h.Source)[0], h.Cluster)
+			return clusterpool.Groups(sr.cluster).Subscribe(ctx, readers)
+		}
+	}
+
+	sr.endHandover(h, groupstore.Report{Restarted: true})
+	return nil
+}
+
+// fedSources returns the sources whose stage has a subscription among the groups.
+func fedSources(v *state.View, groups map[wire.GroupName]groupstore.GroupState) map[wire.SourceID]bool {
+	fed := map[wire.SourceID]bool{}
+	for name, g := range groups {
+		if record, recorded := v.Group(name); !recorded || !record.Forward {
+			continue
+		}
+
+		for _, s := range g.Sources {
+			if m, mapped := v.StageOf(name, s.Source, ""); mapped {
+				fed[m.Source] = true
+			}
+		}
+	}
+	return fed
+}
+
 func (sr *sourceReconciler) endHandover(h *state.Handover, r groupstore.Report) {
-	sr.subscriber.reporter.add(state.GroupReport{Kind: state.SourceRetired, Group: h.Group, Source: h.Source, Index: h.Index, Dropped: r.Dropped, Restarted: r.Restarted})
+	sr.subscriber.reporter.add(state.GroupReport{Kind: state.SourceRetired, Group: h.Group, Source: h.Source, Index: h.Index, Dropped: r.Dropped, DroppedBefore: r.DroppedBefore, Restarted: r.Restarted})
 }
 
 // displaced returns a function that reports whether a source is mapped to this cluster,

@@ -18,13 +18,13 @@ func Group(g *state.Group, cluster wire.ClusterName) groupstore.GroupPlan {
 // Subscription plans how a group reads a copy. A pattern that is newer than the mapping
 // starts with the next frame. Otherwise the group expects all frames of the mapping.
 func Subscription(v *state.View, g wire.GroupName, c state.Copy) groupstore.Subscription {
-	s := groupstore.Subscription{Group: g, Last: groupstore.FromStart, Since: max(c.Pattern.Index, c.ModifyIndex)}
+	s := groupstore.Subscription{Group: g, Last: groupstore.FromStart, Since: max(c.Pattern.Index, c.ModifyIndex), ForwardTo: forwardTo(v, g, c.Mapping)}
 	if c.Pattern.Index > c.ModifyIndex {
 		s.Last = c.Pattern.Last
 	}
 	for _, h := range v.HandoversOf(g, c.Source) {
 		if h.Cluster == "" {
-			s.Reports = append(s.Reports, groupstore.Report{Index: h.Index, Dropped: h.Dropped, Restarted: h.Restarted})
+			s.Reports = append(s.Reports, groupstore.Report{Index: h.Index, Dropped: h.Dropped, DroppedBefore: h.DroppedBefore, Restarted: h.Restarted})
 		} else {
 			s.Held = true
 		}
@@ -43,7 +43,7 @@ func Subscription(v *state.View, g wire.GroupName, c state.Copy) groupstore.Subs
 // Equal reports whether two subscriptions are planned alike.
 func Equal(a, b groupstore.Subscription) bool {
 	return a.Group == b.Group && a.Last == b.Last && a.Since == b.Since && a.Stay == b.Stay &&
-		a.Restart == b.Restart && a.Held == b.Held && slices.Equal(a.Reports, b.Reports)
+		a.Restart == b.Restart && a.Held == b.Held && a.ForwardTo == b.ForwardTo && slices.Equal(a.Reports, b.Reports)
 }
 
 // ByCluster holds a plan for each cluster.
@@ -72,7 +72,7 @@ func Sources(v *state.View, sources ...wire.SourceID) ByCluster {
 			for _, g := range groups {
 				if sub, reads := subscriptionTo(v, g, m, mappings); reads {
 					s.Subscriptions = append(s.Subscriptions, sub)
-				} else if drains(v, g, m) {
+				} else if handoverOn(v, g.Name, source, m.Cluster) != nil {
 					s.Closed = append(s.Closed, g.Name)
 				}
 			}
@@ -82,9 +82,14 @@ func Sources(v *state.View, sources ...wire.SourceID) ByCluster {
 	return plans
 }
 
-// drains reports whether the group still has a subscription from an earlier mapping to m's cluster.
-func drains(v *state.View, g *state.Group, m *wire.Mapping) bool {
-	return slices.ContainsFunc(v.HandoversOf(g.Name, m.Source), func(h *state.Handover) bool { return h.Cluster == m.Cluster })
+// handoverOn returns the handover of a source that has left a cluster, or nil.
+func handoverOn(v *state.View, g wire.GroupName, source wire.SourceID, cluster wire.ClusterName) *state.Handover {
+	for _, h := range v.HandoversOf(g, source) {
+		if h.Cluster == cluster {
+			return h
+		}
+	}
+	return nil
 }
 
 // WholeGroup plans all subscriptions of one group.

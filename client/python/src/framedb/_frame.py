@@ -102,10 +102,12 @@ class Frame(FrameData):
     """The writer's own data, or None."""
     dropped: int
     """How many frames of the source the group did not get before this one."""
+    dropped_before: int
+    """Like `dropped`, for the frames that earlier stages did not get."""
     deliveries: int
     """1, or more when another consumer had it before."""
     restarted: bool
-    """True for the first frame after the group had ended, or Redis came back empty."""
+    """True for the first frame after the group or an earlier stage had ended, or Redis came back empty."""
 
     def __init__(self, told: dict[str, Any], data: memoryview, end: Callable[[str, str, dict[str, Any]], None]) -> None:
         super().__init__(told["key"], data, told.get("format", ""), told.get("width", 0), told.get("height", 0))
@@ -114,6 +116,7 @@ class Frame(FrameData):
         self.time = parse_time(told["time"])
         self.meta = told.get("meta")
         self.dropped = told.get("dropped", 0)
+        self.dropped_before = told.get("dropped_before", 0)
         self.deliveries = told.get("deliveries", 1)
         self.restarted = told.get("restarted", False)
         self._end = end
