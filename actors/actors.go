@@ -59,6 +59,8 @@ type Config struct {
 	Ingest func(ctx context.Context, jobs *sync.WaitGroup) actor.Actor
 	// Record is the job of the recorder actor. It runs until ctx ends, and may be nil.
 	Record func(ctx context.Context)
+	// Move is the job of the actor that moves placed sources. It runs until ctx ends, and may be nil.
+	Move func(ctx context.Context)
 
 	// Leader reports whether this node is the Raft leader, and the current term.
 	Leader func() (leads bool, term uint64)

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -43,10 +44,10 @@ func (b bindings) cluster(c *wire.Cluster) item {
 		owner: c.Status.Owner, epoch: c.Status.OwnerEpoch, created: c.CreateIndex, generation: c.Generation, acrossNodes: c.AcrossNodes,
 	}
 	switch {
-	case c.AcrossNodes:
-	case c.Node != "", b.clusters && c.Backup:
+	case !placement.StaysOnNode(c, b.clusters):
+	case c.Node != "", c.Backup:
 		i.binding = pinned
-	case b.clusters:
+	default:
 		i.binding = bound
 	}
 	return i

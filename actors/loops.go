@@ -24,6 +24,9 @@ func (a *Actors) loops() []*job.Loop {
 	if a.cfg.Record != nil {
 		all = append(all, &job.Loop{Part: crashlog.Recorder, Run: a.cfg.Record})
 	}
+	if a.cfg.Move != nil {
+		all = append(all, &job.Loop{Part: crashlog.Mover, Run: a.cfg.Move})
+	}
 	return all
 }
 

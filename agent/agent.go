@@ -39,6 +39,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore"
 )
 
@@ -93,6 +94,7 @@ type agent struct {
 	recorder  *recorder.Recorder
 	actors    *actors.Actors
 	mappings  mappingCheck
+	mover     *placement.Mover
 	// registered is true once the log is replayed and this node is in the store with its tags.
 	// Until then the store is stale.
 	registered atomic.Bool
@@ -162,10 +164,12 @@ func (a *agent) start(ctx context.Context) error {
 		a.openIngest,
 		a.openConsumers,
 		a.openGossip,
+		a.openMover,
 		a.startActors,
 		a.registerHealthMetrics,
 		a.serve,
 		a.register,
+		a.registerMaxCameras,
 		a.followLabel,
 	}
 	for _, step := range steps {
@@ -350,7 +354,7 @@ func (a *agent) startActors(context.Context) error {
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
-		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record,
+		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds, AllKeepAddress: a.allSupportAddress, RestrictFailover: a.allHaveFailoverUser,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
 		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
@@ -411,6 +415,7 @@ func (a *agent) serve(context.Context) error {
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		Older: func() []wire.NodeName { return a.agentsBelowLevel(featureVideo) }, ReadLocal: a.local.read, Offer: a.offerFrame,
 		BelowFormat4: func() []wire.NodeName { return a.agentsBelowLevel(featureStages) },
+		BelowFormat5: func() []wire.NodeName { return a.agentsBelowLevel(featureFleet) },
 	})
 	if err != nil {
 		return err

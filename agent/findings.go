@@ -37,6 +37,7 @@ func (a *agent) findings() []wire.Finding {
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
+	list = append(list, a.mover.Findings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	list = append(list, cameraFindings(a.ingest.intake.Inputs())...)

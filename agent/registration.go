@@ -99,6 +99,9 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 			return err
 		}
 		self.Node.Tags = a.nodeTags()
+		if a.store.View().HasFleet() {
+			self.Node.MaxCameras = a.cfg.MaxCameras
+		}
 		_, err := a.store.Propose(ctx, "", self)
 		switch {
 		case err == nil:

@@ -65,8 +65,8 @@ func (c *Client) LabelNode(ctx context.Context, name wire.NodeName, label wire.N
 	return doJSON[wire.Node](ctx, c, r)
 }
 
-// DrainNode starts or stops draining a node. A draining node gets no new work. Instances
-// whose data is on the node stay there.
+// DrainNode starts or stops draining a node. A draining node gets no new work, and its
+// placed sources move away; see [Client.DrainStatus]. Instances whose data is on the node stay there.
 //
 // Errors: ErrNotFound, ErrInvalidArgument, ErrNoLeader, ErrOutcomeUnknown.
 func (c *Client) DrainNode(ctx context.Context, name wire.NodeName, draining bool) (wire.Node, error) {

@@ -47,8 +47,8 @@ func (c *Client) Sources(ctx context.Context, prefix string) iter.Seq2[wire.Sour
 	}
 }
 
-// CreateMapping maps a source to a cluster on a node tag. The default cluster is the one
-// with the fewest sources.
+// CreateMapping maps a source to a cluster on a node tag. The default cluster is one that can
+// take frames now: that with the fewest cameras on its node, and then with the fewest sources.
 //
 // Errors: ErrAlreadyExists (the source has a mapping on the tag), ErrNoCluster
 // (no cluster on the tag), ErrNotFound (no such cluster), ErrInvalidArgument
@@ -58,8 +58,8 @@ func (c *Client) CreateMapping(ctx context.Context, source wire.SourceID, m wire
 	return doJSON[wire.Mapping](ctx, c, r)
 }
 
-// UpdateMapping moves a source on one node tag to another cluster, or replaces
-// the mapping's metadata.
+// UpdateMapping moves a source on one node tag to another cluster, replaces
+// the mapping's metadata, or sets whether it is placed.
 //
 // Errors: ErrNotFound (no such mapping or cluster), ErrConflict (the cluster
 // is on another tag or is being removed), ErrInvalidArgument with the field

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -56,7 +57,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Older: cfg.Older, BelowFormat4: cfg.BelowFormat4,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Older: cfg.Older, BelowFormat4: cfg.BelowFormat4, BelowFormat5: cfg.BelowFormat5,
 	})
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
@@ -117,12 +118,14 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Connections: cfg.connections(), Stopping: s.stopping,
 	})
+	planner := placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	return areas{
 		compat: compat.New(compat.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
 		}),
 		resources: resources.New(resources.Config{
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
+			Planner: planner,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,

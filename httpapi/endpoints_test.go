@@ -163,6 +163,8 @@ func endpoints() []endpoint {
 
 		{method: "GET", route: "/v1/nodes", path: "/v1/nodes", status: 200},
 		{"PUT", "/v1/nodes/:name/label", "/v1/nodes/n1/label", `{"label":"node-x"}`, []string{"label"}, 200},
+		{method: "GET", route: "/v1/balance", path: "/v1/balance?node_tag=node-1", status: 200},
+		{method: "GET", route: "/v1/nodes/:name/drain", path: "/v1/nodes/n1/drain", status: 200},
 		{"PUT", "/v1/nodes/:name/drain", "/v1/nodes/n1/drain", `{"draining":true}`, []string{"draining"}, 200},
 		{method: "DELETE", route: "/v1/nodes/:name", path: "/v1/nodes/n2", status: 200},
 		{method: "GET", route: "/v1/raft", path: "/v1/raft", status: 200},

@@ -43,6 +43,8 @@ type Config struct {
 	Older func() []wire.NodeName
 	// BelowFormat4 is the same for the fields of data format 4.
 	BelowFormat4 func() []wire.NodeName
+	// BelowFormat5 is the same for data format 5.
+	BelowFormat5 func() []wire.NodeName
 
 	// CheckStorage refuses a spec of a persistent instance that the driver cannot deploy. old is
 	// nil for a new instance. A nil function accepts every valid spec.

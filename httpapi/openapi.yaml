@@ -1113,7 +1113,7 @@ paths:
     patch:
       operationId: updateMapping
       tags: [sources]
-      summary: Move a mapping to another cluster on its tag, or replace its metadata; not both
+      summary: Move a mapping to another cluster on its tag, replace its metadata, or set whether it is placed
       parameters: *keyed
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateMapping'}}}}
       responses:
@@ -1125,6 +1125,17 @@ paths:
       summary: Remove a mapping
       parameters: *keyed
       responses: {'200': *oneMapping, default: *failure}
+  /v1/balance:
+    get:
+      operationId: planBalance
+      tags: [sources]
+      summary: List the fewest moves of placed sources that make node tags even
+      description: It changes nothing. Make each move with updateMapping.
+      parameters:
+      - {name: node_tag, in: query, description: "default: all tags", schema: {$ref: '#/components/schemas/NodeTag'}}
+      responses:
+        '200': {description: the moves, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Move'}}}}}
+        default: *failure
   /v1/frames/{source}:
     parameters: *sourcePath
     get:
@@ -1681,13 +1692,20 @@ paths:
         default: *failure
   /v1/nodes/{name}/drain:
     parameters: &nodePath [{name: name, in: path, required: true, schema: {$ref: '#/components/schemas/NodeName'}}]
+    get:
+      operationId: drainStatus
+      tags: [nodes]
+      summary: List the sources that a node's drain waits for, and those that stay
+      responses:
+        '200': {description: the state of the drain, content: {application/json: {schema: {$ref: '#/components/schemas/DrainStatus'}}}}
+        default: *failure
     put:
       operationId: drainNode
       tags: [nodes]
       summary: Start or stop draining a node
       description: >-
         A draining node gets no new instances and no vote. It gets new sources only if no other node on the tag can take
-        them. Instances with frames on the node stay there.
+        them. The leader moves its placed sources away. Instances with frames on the node stay there.
       parameters: *keyed
       requestBody:
         required: true
@@ -2649,6 +2667,8 @@ components:
         create_index: {type: integer}
         modify_index: {type: integer}
         stage: *stage
+        placed: &placed {type: boolean, description: "FrameDB may move the mapping within its tag: for a drain, after a death, and to balance."}
+        restart_index: {type: integer, description: the log index at which the mapping last left a dead node}
     Source:
       type: object
       required: [source_id, mappings]
@@ -2671,6 +2691,7 @@ components:
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         cluster: {$ref: '#/components/schemas/ClusterName'}
         metadata: {$ref: '#/components/schemas/Metadata'}
+        placed: *placed
     UpdateMapping:
       type: object
       additionalProperties: false
@@ -2679,6 +2700,30 @@ components:
       properties:
         cluster: {$ref: '#/components/schemas/ClusterName'}
         metadata: {$ref: '#/components/schemas/Metadata'}
+        placed: *placed
+    Move:
+      type: object
+      required: [source_id, node_tag, from, to]
+      properties:
+        source_id: {$ref: '#/components/schemas/SourceID'}
+        node_tag: {$ref: '#/components/schemas/NodeTag'}
+        from: {$ref: '#/components/schemas/ClusterName'}
+        to: {$ref: '#/components/schemas/ClusterName'}
+        camera: {type: boolean, description: The decoding of a camera moves too.}
+    DrainStatus:
+      type: object
+      required: [pending, staying]
+      properties:
+        pending: {type: array, description: what the drain waits for, items: {$ref: '#/components/schemas/DrainItem'}}
+        staying: {type: array, description: what the drain does not move, items: {$ref: '#/components/schemas/DrainItem'}}
+    DrainItem:
+      type: object
+      required: [reason]
+      properties:
+        source_id: {$ref: '#/components/schemas/SourceID'}
+        cluster: {$ref: '#/components/schemas/ClusterName'}
+        reason: {type: string}
+        command: {type: string, description: a shell command that moves it}
     FramePage:
       type: object
       required: [frames]
@@ -2763,6 +2808,7 @@ components:
         label: {$ref: '#/components/schemas/NodeTag'}
         data_id: {type: string, description: "Names the agent's data directory."}
         memory: {type: integer, description: bytes available to the node's instances; absent until all agents support this field}
+        max_cameras: {type: integer, description: the agent's setting; absent if there is no limit}
         draining: {type: boolean, description: The node takes no further work.}
         version: {type: string}
         driver: {type: string}

@@ -119,6 +119,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Post("/v1/sources/:source/mappings", web.Quick(resources.PlainMapping, s.resources.CreateMapping, "node_tag")),
 		web.Admin.Patch("/v1/sources/:source/mappings/:tag", web.Strict(s.resources.UpdateMapping)),
 		web.Admin.Delete("/v1/sources/:source/mappings/:tag", s.resources.RemoveMapping),
+		web.Reader.Get("/v1/balance", s.resources.PlanBalance),
 
 		web.Reader.Get("/v1/frames/:source", s.frames.ListFrames).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/frames/:source/picture", s.frames.Picture).Narrow(web.SourceInPath),
@@ -161,6 +162,7 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Reader.Get("/v1/nodes", s.control.Reads(s.resources.ListNodes, wire.TableNodes)),
 		web.Admin.Put("/v1/nodes/:name/label", web.Strict(s.resources.LabelNode, "label")),
+		web.Reader.Get("/v1/nodes/:name/drain", s.resources.DrainStatus),
 		web.Admin.Put("/v1/nodes/:name/drain", web.Strict(s.resources.DrainNode, "draining")),
 		web.Admin.Delete("/v1/nodes/:name", s.resources.RemoveNode),
 

@@ -184,10 +184,17 @@ func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping)
 	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
 		s.Last, s.Restart, s.Stay = 0, true, v.Index()
 	}
-	if s.Held = len(m.former[now.Source]) > 0; m.lost[now.Source] {
+	if s.Held = len(m.former[now.Source]) > 0; m.lost[now.Source] || leftDeadNode(v, before, now) {
 		s.Reports = []groupstore.Report{{Index: v.Index(), Restarted: true}}
 	}
 	return s
+}
+
+// leftDeadNode reports whether a source, or the origin of a stage's source, has moved away from
+// a dead node since before.
+func leftDeadNode(v *state.View, before *target, now *wire.Mapping) bool {
+	origin, mapped := v.Mapping(now.Origin(), now.NodeTag)
+	return mapped && before != nil && origin.RestartIndex > before.ModifyIndex
 }
 
 // isOpen reports whether a cluster exists and is not being removed.

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // drainPause is the polling interval during a drain. No event reports a change of voters.
@@ -22,10 +25,13 @@ func (a *app) nodeDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Stop assigning work to a node and move its work elsewhere",
-		Long: `Stop assigning work to a node, and wait until it has no vote in Raft and owns
-nothing that another agent could manage. Members of clusters across nodes move to
-a spare node, or else only give up the master role. Other frames do not move: those
-that stay on the node are listed. To move a source, framedb source reassign it first.
+		Long: `Stop assigning work to a node, and move its placed sources to the other clusters of
+their tags, a few cameras at a time. Runs finish first. Members of clusters across
+nodes move to a spare node, or else only give up the master role.
+
+The command waits until the groups that have consumers have finished the frames that
+were left behind, and the node has no vote in Raft and owns nothing that another
+agent could manage. It then lists what stays, with the command that moves it.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
@@ -38,11 +44,11 @@ If --wait expires, the drain continues and the exit code is 5.`,
 			if undo {
 				return s.print(node, func() { fmt.Fprintf(s.out, "%s takes work again\n", node.Name) })
 			}
-			voter, err := s.awaitDrained(ctx, node.Name, wait)
+			drained, err := s.awaitDrained(ctx, node, wait)
 			if err != nil {
 				return err
 			}
-			return s.printDrained(ctx, node, voter)
+			return s.printDrained(ctx, drained)
 		}),
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain, so that the node takes work again")
@@ -50,29 +56,59 @@ If --wait expires, the drain continues and the exit code is 5.`,
 	return cmd
 }
 
-// awaitDrained waits until the node is drained and reports whether it is still a voter. If
-// wait expires, it returns an ErrTimeout that names the remaining work.
-func (s *session) awaitDrained(ctx context.Context, name wire.NodeName, wait time.Duration) (voter bool, err error) {
+// awaitDrained waits until the node is drained. If wait expires, it returns an ErrTimeout that
+// names the remaining work.
+func (s *session) awaitDrained(ctx context.Context, node wire.Node, wait time.Duration) (drainOutput, error) {
 	deadline := time.After(wait)
 	tick := time.NewTicker(drainPause)
 	defer tick.Stop()
+
+	wasMoving := false
 	for {
 		status, err := s.client.Status(ctx)
 		if err != nil {
-			return false, err
+			return drainOutput{}, err
 		}
-		remaining := remainingWork(&status, name)
-		if remaining == "" {
-			return memberNamed(&status, name).Voter, nil
+		sources, err := s.client.DrainStatus(ctx, node.Name)
+		if err != nil && !errors.Is(err, wire.ErrNotFound) { // an older agent lacks the route, and has no placed sources
+			return drainOutput{}, err
 		}
+
+		drained := drainOutput{Node: node, Voter: memberNamed(&status, node.Name).Voter, Staying: sources.Staying}
+		unfinished := stillDraining(node.Name, remainingWork(&status, node.Name), sources.Pending)
+		// After a move, poll once more: a writer's last frame may be on its way to the former cluster.
+		if unfinished == nil && !wasMoving {
+			return drained, nil
+		}
+		wasMoving = len(sources.Pending) > 0
+
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return false, wire.Errorf(wire.CodeTimeout, "%s is still draining: it has %s; see framedb node list", name, remaining)
+			return drained, unfinished
 		case <-ctx.Done():
-			return false, ctx.Err()
+			return drainOutput{}, ctx.Err()
 		}
 	}
+}
+
+// stillDraining returns the error of a drain that has not ended, or nil if it has.
+func stillDraining(name wire.NodeName, work string, pending []wire.DrainItem) error {
+	switch {
+	case len(pending) > 0:
+		what := drainSubject(pending[0]) + ": " + pending[0].Reason
+		if len(pending) > 1 {
+			what += fmt.Sprintf(" (and %d more)", len(pending)-1)
+		}
+		return wire.Errorf(wire.CodeTimeout, "%s is still draining, and waits for %s; see framedb status", name, what)
+	case work != "":
+		return wire.Errorf(wire.CodeTimeout, "%s is still draining: it has %s; see framedb node list", name, work)
+	}
+	return nil
+}
+
+func drainSubject(item wire.DrainItem) string {
+	return cmp.Or(string(item.Source), "cluster "+string(item.Cluster))
 }
 
 // remainingWork describes the work that a draining node still has to hand over. It returns "" if
@@ -94,6 +130,9 @@ func remainingWork(st *wire.Status, name wire.NodeName) string {
 	}
 	movable := 0
 	for _, c := range st.Clusters {
+		if placement.StaysOnNode(&c, placement.IsNodeBound(st.Driver)) {
+			continue
+		}
 		if c.Status.Owner == name && others(func(m *wire.Member) bool { return slices.Contains(m.Tags, c.NodeTag) }) {
 			movable++
 		}
@@ -134,27 +173,52 @@ type drainOutput struct {
 	Voter bool `json:"voter"`
 	// Stays lists the instances whose frames remain on the node.
 	Stays []wire.Resolved `json:"stays"`
+	// Staying lists the sources that still use the node.
+	Staying []wire.DrainItem `json:"staying,omitempty"`
 }
 
-func (s *session) printDrained(ctx context.Context, node wire.Node, voter bool) error {
+func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 	instances, err := s.client.Instances(ctx, client.InstanceQuery{})
 	if err != nil {
 		return err
 	}
-	d := drainOutput{node, voter, []wire.Resolved{}}
+	d.Stays = []wire.Resolved{}
 	for _, i := range instances {
-		if i.Node == node.Name {
+		if i.Node == d.Name {
 			d.Stays = append(d.Stays, i)
 		}
 	}
 	return s.print(d, func() {
-		fmt.Fprintf(s.out, "%s is drained\n", node.Name)
-		if voter {
+		if len(d.Staying) == 0 {
+			fmt.Fprintf(s.out, "%s is drained\n", d.Name)
+		} else {
+			fmt.Fprintf(s.out, "%s has moved what it can, but is still in use\n", d.Name)
+		}
+		if d.Voter {
 			fmt.Fprintln(s.out, "it keeps its vote in Raft: no other agent can take it")
+		}
+		if len(d.Staying) > 0 {
+			fmt.Fprintln(s.out)
+			s.stayingTable(d.Staying)
 		}
 		if len(d.Stays) > 0 {
 			fmt.Fprintln(s.out, "\nthese instances keep their frames on the node:")
 			s.instanceTable(d.Stays)
 		}
 	})
+}
+
+// maxStayingRows keeps the output of a drain on one screen.
+const maxStayingRows = 30
+
+func (s *session) stayingTable(items []wire.DrainItem) {
+	t := newTable(s.out, "STAYS", "BECAUSE", "REMEDY")
+	for _, item := range items[:min(len(items), maxStayingRows)] {
+		t.row(drainSubject(item), item.Reason, item.Command)
+	}
+	t.flush()
+
+	if more := len(items) - maxStayingRows; more > 0 {
+		fmt.Fprintf(s.out, "and %d more; -o json lists all\n", more)
+	}
 }

@@ -19,6 +19,7 @@ func TestDrainWaitsUntilNodeHasNoVoteOrWork(t *testing.T) {
 	f.on("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 		st := status()
 		st.Members[2].Draining = false // node3 carries the tag, too, and does not vote
+		st.Driver = "kubernetes"
 		switch polls.Add(1) {
 		case 1:
 		case 2:
@@ -59,6 +60,7 @@ func TestDrainWaitsOnlyForMovableWork(t *testing.T) {
 	t.Parallel()
 	st := status()
 	st.Members[0].Leader = true
+	st.Driver = "kubernetes"
 	tagged := []wire.NodeTag{"node-1"}
 	const all = "a vote and 2 clusters that another agent can manage"
 	for name, tc := range map[string]struct {

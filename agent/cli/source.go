@@ -13,18 +13,22 @@ import (
 
 func (a *app) sourceCommand() *cobra.Command {
 	return group("source", "Map sources to clusters",
-		a.sourceMap(), a.sourceUnmap(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceMetadata())
+		a.sourceMap(), a.sourceUnmap(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceBalance(), a.sourceMetadata())
 }
 
 func (a *app) sourceMap() *cobra.Command {
 	var tag, cluster string
+	var placed bool
 	var metadata metadataFlags
 	cmd := &cobra.Command{
 		Use:   "map SOURCE",
 		Short: "Make a source write to a cluster",
 		Long: `Make a source write to a cluster: the least loaded one on the node tag, or the one
 given. Without --node-tag it is the cluster's tag, else the first tag of the agent's
-node.`,
+node.
+
+With --placed, the source moves to another cluster of the tag when its node drains
+or dies, and with framedb source balance. No other mapping moves unasked.`,
 		Example:           "  framedb source map camera-001 --node-tag node-1 --sizes 1920x1080,608x608 --ref-count 2",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -32,7 +36,7 @@ node.`,
 			if err != nil {
 				return err
 			}
-			m := wire.CreateMapping{NodeTag: wire.NodeTag(tag), Cluster: wire.ClusterName(cluster), Metadata: object}
+			m := wire.CreateMapping{NodeTag: wire.NodeTag(tag), Cluster: wire.ClusterName(cluster), Metadata: object, Placed: placed}
 			if m.NodeTag == "" {
 				if m.NodeTag, err = s.tagFor(ctx, m.Cluster); err != nil {
 					return err
@@ -44,6 +48,7 @@ node.`,
 	}
 	cmd.Flags().StringVar(&tag, "node-tag", "", "the node tag of the mapping")
 	cmd.Flags().StringVar(&cluster, "cluster", "", "the cluster (default: the least loaded one on the tag)")
+	cmd.Flags().BoolVar(&placed, "placed", false, "let FrameDB move the source within its node tag")
 	metadata.add(cmd)
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
@@ -159,7 +164,11 @@ func (a *app) sourceList() *cobra.Command {
 func (s *session) mappingTable(mappings []wire.Mapping) {
 	t := newTable(s.out, "SOURCE", "NODE TAG", "CLUSTER", "METADATA")
 	for _, m := range mappings {
-		t.row(m.Source, m.NodeTag, m.Cluster, string(m.Metadata))
+		cluster := string(m.Cluster)
+		if m.Placed {
+			cluster += " (placed)"
+		}
+		t.row(m.Source, m.NodeTag, cluster, string(m.Metadata))
 	}
 	t.flush()
 }

@@ -108,13 +108,16 @@ type CreateMapping struct {
 	NodeTag  NodeTag         `json:"node_tag"`
 	Cluster  ClusterName     `json:"cluster,omitempty"`
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	// Placed sets [Mapping.Placed].
+	Placed bool `json:"placed,omitempty"`
 }
 
 // UpdateMapping is the body of PATCH /v1/sources/{source}/mappings/{tag}:
-// either a cluster to move to or new metadata, not both.
+// a cluster to move to, new metadata, or a new value of [Mapping.Placed]. Give exactly one.
 type UpdateMapping struct {
 	Cluster  ClusterName     `json:"cluster,omitempty"`
 	Metadata json.RawMessage `json:"metadata,omitempty"`
+	Placed   *bool           `json:"placed,omitempty"`
 }
 
 // NodeLabel is the body of PUT /v1/nodes/{name}/label.

@@ -22,6 +22,12 @@ func (m *Mapping) AppendJSON(b []byte) []byte {
 		stage, _ := json.Marshal(m.Stage) // cannot fail
 		b = append(append(b, `,"stage":`...), stage...)
 	}
+	if m.Placed {
+		b = append(b, `,"placed":true`...)
+	}
+	if m.RestartIndex != 0 {
+		b = strconv.AppendUint(append(b, `,"restart_index":`...), m.RestartIndex, 10)
+	}
 	return append(b, '}')
 }
 
@@ -61,6 +67,10 @@ func ReadMapping(body []byte) (m Mapping, plain bool) {
 			m.ModifyIndex = r.index()
 		case name == "stage" && m.Stage == nil:
 			r.bad = json.Unmarshal([]byte(r.object()), &m.Stage) != nil || r.bad
+		case name == "placed" && !m.Placed:
+			m.Placed = r.isTrue()
+		case name == "restart_index" && m.RestartIndex == 0:
+			m.RestartIndex = r.index()
 		default:
 			r.bad = true
 		}
@@ -73,6 +83,18 @@ func (r *plainReader) nonEmpty() string {
 	s := strings.Clone(r.str())
 	r.bad = r.bad || s == ""
 	return s
+}
+
+// isTrue reads the word true. False is an empty value, and so is not plain.
+func (r *plainReader) isTrue() bool {
+	r.space()
+	end, ok := wordEnd(r.s, r.pos, "true")
+	if !ok {
+		r.bad = true
+		return false
+	}
+	r.pos = end
+	return true
 }
 
 // index reads a number above zero.

@@ -134,6 +134,11 @@ type Mapping struct {
 	ModifyIndex uint64          `json:"modify_index"`
 	// Stage is set if a stage forwards to the source.
 	Stage *Stage `json:"stage,omitempty"`
+	// Placed lets FrameDB move the mapping to another cluster of its tag: when its node
+	// drains or dies, and for framedb source balance.
+	Placed bool `json:"placed,omitempty"`
+	// RestartIndex is the log index at which the mapping last left a dead node, or 0.
+	RestartIndex uint64 `json:"restart_index,omitempty"`
 }
 
 // Node is an agent's registration.
@@ -154,6 +159,9 @@ type Node struct {
 	DataID string `json:"data_id,omitempty"`
 	// Draining is true if a user has drained the node, which then gets no new work.
 	Draining bool `json:"draining,omitempty"`
+	// MaxCameras is the agent's setting max_cameras. It is 0 if there is no limit, and until
+	// all agents know data format 5.
+	MaxCameras int `json:"max_cameras,omitempty"`
 	// Memory is the memory available to the node's instances, in bytes. It is 0 while any
 	// agent runs a version that does not register it.
 	Memory      int64  `json:"memory,omitempty"`

@@ -30,6 +30,7 @@ const (
 	Recording = "recording" // segments wait, are lost, or are deleted early
 	Sources   = "sources"   // a source is silent, or its metadata are unusable
 	Groups    = "groups"    // a consumer group is behind, abandoned, stuck or missing frames
+	Placement = "placement" // a placed source cannot move, or a tag is uneven
 	Crashes   = "crashes"   // a part of an agent has panicked
 )
 

@@ -201,3 +201,13 @@ func (st Store) RunEnds(ctx context.Context) (RunEnds, error) {
 	}
 	return ends, err
 }
+
+// SourcesWithRuns returns the sources for which HasRun is true.
+func (st Store) SourcesWithRuns(ctx context.Context) (map[wire.SourceID]bool, error) {
+	reply, err := st.master.Read(ctx, "HKEYS", "framedb:runs")
+	running := map[wire.SourceID]bool{}
+	for _, source := range redismaster.Strings(reply) {
+		running[wire.SourceID(source)] = true
+	}
+	return running, err
+}

@@ -3,11 +3,15 @@ package manifest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // parallel is the number of requests in flight, so that Raft writes several with one sync.
@@ -18,9 +22,14 @@ const parallel = 16
 func (p *Plan) Apply(ctx context.Context, c *client.Client, progress func(done int)) (applied []Change, err error) {
 	var mu sync.Mutex
 	count := 0
+	awaited := false
 	for rest := p.Changes; len(rest) > 0 && err == nil; {
 		stage := firstStage(rest)
 		rest = rest[len(stage):]
+		if !awaited && slices.ContainsFunc(stage, func(c Change) bool { return c.places != "" }) {
+			awaitNewClusters(ctx, c, applied)
+			awaited = true
+		}
 		done := make([]bool, len(stage))
 		g, failed := errgroup.WithContext(ctx)
 		g.SetLimit(parallel)
@@ -57,4 +66,31 @@ func firstStage(changes []Change) []Change {
 		}
 	}
 	return changes
+}
+
+const (
+	// startTimeout is how long placed mappings wait for new clusters, and startPoll how often
+	// they check.
+	startTimeout = 2 * time.Minute
+	startPoll    = 200 * time.Millisecond
+)
+
+// awaitNewClusters waits until the created clusters have started. Otherwise the first to be ready
+// would get all placed sources. After startTimeout, the agent chooses among those that are ready.
+func awaitNewClusters(ctx context.Context, c *client.Client, applied []Change) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+
+	for _, change := range applied {
+		if change.Kind != KindCluster || change.Action != Create {
+			continue
+		}
+
+		for {
+			cluster, err := c.Cluster(ctx, wire.ClusterName(change.Name))
+			if err != nil || cluster.Status.Phase != wire.PhaseCreating || !retry.Sleep(ctx, startPoll) {
+				break
+			}
+		}
+	}
 }

@@ -54,9 +54,21 @@ type storage struct {
 type mapping struct {
 	Source wire.SourceID `json:"source_id"`
 	// NodeTag defaults to that of the cluster.
-	NodeTag  wire.NodeTag     `json:"node_tag"`
-	Cluster  wire.ClusterName `json:"cluster"`
+	NodeTag wire.NodeTag `json:"node_tag"`
+	// Cluster is empty in a file if the mapping is placed.
+	Cluster  wire.ClusterName `json:"cluster,omitempty"`
 	Metadata json.RawMessage  `json:"metadata,omitempty"`
+
+	placed bool // only for a live mapping, which always has a Cluster
+}
+
+// inFile returns a live mapping as a file declares it.
+func (m mapping) inFile() mapping {
+	if m.placed {
+		m.Cluster = ""
+		m.placed = false
+	}
+	return m
 }
 
 type ingestion struct {

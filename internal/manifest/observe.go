@@ -45,9 +45,9 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 		}
 		for _, m := range source.Mappings {
 			if m.Stage == nil { // the agents maintain the others
-				d.mappings = append(d.mappings, mapping{m.Source, m.NodeTag, m.Cluster, nilIfEmpty(m.Metadata)})
+				d.mappings = append(d.mappings, mapping{m.Source, m.NodeTag, m.Cluster, nilIfEmpty(m.Metadata), m.Placed})
 			} else {
-				d.stages = append(d.stages, mapping{m.Source, m.NodeTag, m.Cluster, m.Metadata})
+				d.stages = append(d.stages, mapping{m.Source, m.NodeTag, m.Cluster, m.Metadata, false})
 			}
 		}
 	}
@@ -95,7 +95,10 @@ func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err e
 // Export returns the manifest of the deployment, and notes for the user. An instance names
 // a password file unless it is known to have the deployment's password.
 func (d *Deployment) Export() (m *Manifest, notes []string) {
-	m = &Manifest{Mappings: slices.Clone(d.mappings), Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups)}
+	m = &Manifest{Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups)}
+	for _, live := range d.mappings {
+		m.Mappings = append(m.Mappings, live.inFile())
+	}
 	for _, c := range d.clusters {
 		if c.Status.Phase != wire.PhaseRemoving {
 			m.Clusters = append(m.Clusters, clusterOf(c.Name, c.ClusterSpec, c.Metadata))

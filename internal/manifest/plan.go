@@ -44,8 +44,9 @@ type Change struct {
 	DeletesData bool   `json:"deletes_data,omitempty"`
 	Losses      []Loss `json:"losses,omitempty"`
 
-	run   request
-	risks []risk
+	run    request
+	risks  []risk
+	places wire.SourceID // set if the change creates a placed mapping
 }
 
 type request func(context.Context, *client.Client) error
@@ -129,6 +130,7 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 		}
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "nothing was changed:\n  %s", strings.Join(p.problems, "\n  "))
 	}
+	p.placeWithIngestions()
 	if prune {
 		p.prune()
 	}

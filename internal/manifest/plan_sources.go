@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -10,49 +9,6 @@ import (
 	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/internal/pattern"
 )
-
-func (m mapping) key() string { return string(m.Source) + "/" + string(m.NodeTag) }
-
-func (p *planner) planMappings() {
-	live := indexBy(p.live.mappings, mapping.key)
-	for i, m := range p.file.Mappings {
-		e := entry{entryID{KindMapping, string(m.Source)}, "mappings", i}
-		if !p.check(e, inField("source_id", m.Source.Validate()), inField("cluster", m.Cluster.Validate()), p.checkCluster("cluster", m.Cluster)) {
-			continue
-		}
-		to := p.clusters[m.Cluster]
-		m.NodeTag, m.Metadata = cmp.Or(m.NodeTag, to.NodeTag), nilIfEmpty(m.Metadata)
-		if m.NodeTag != to.NodeTag {
-			p.check(e, invalid("node_tag", "cluster %q is on %q, not on %.80q: omit this field", m.Cluster, to.NodeTag, m.NodeTag))
-			continue
-		}
-		if e.name = m.key(); !p.check(e, p.declare(e), checkObject(m.Metadata, wire.MaxMetadata)) {
-			continue
-		}
-		old, exists := live[e.name]
-		if !exists {
-			p.checkMetadata(e, m, to)
-			p.create(e, nil, func(ctx context.Context, c *client.Client) error {
-				return errorOf(c.CreateMapping(ctx, m.Source, wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}))
-			})
-			continue
-		}
-		values := changedValues(old, m)
-		fields := fieldsOf(values)
-		if len(fields) > 0 {
-			p.checkMetadata(e, m, to)
-		}
-		p.update(e, values, mappingRisks(old, m), func(ctx context.Context, c *client.Client) (err error) {
-			if slices.Contains(fields, "cluster") {
-				_, err = c.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Cluster: m.Cluster})
-			}
-			if err == nil && slices.Contains(fields, "metadata") {
-				_, err = c.UpdateMapping(ctx, m.Source, m.NodeTag, wire.UpdateMapping{Metadata: orEmpty(m.Metadata)})
-			}
-			return err
-		})
-	}
-}
 
 // checkMetadata refuses what the agent refuses. Other unusable values become notes, because
 // applications own the format.

@@ -207,7 +207,7 @@ func (t *tx) handOver(old, m *wire.Mapping) {
 
 func (t *tx) endHandover(h *Handover, r GroupReport) {
 	t.remove(tableHandovers, h)
-	t.leaveReport(Handover{Group: h.Group, Source: h.Source, NodeTag: h.NodeTag, Dropped: r.Dropped, DroppedBefore: r.DroppedBefore, Restarted: r.Restarted})
+	t.leaveReport(Handover{Group: h.Group, Source: h.Source, NodeTag: h.NodeTag, Dropped: r.Dropped, DroppedBefore: r.DroppedBefore, Restarted: r.Restarted && !h.Restarted})
 }
 
 // leaveReport stores what the source's next subscription has to report, if there is anything.

@@ -30,7 +30,7 @@ func (c CreateMapping) apply(t *tx) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	row := &wire.Mapping{Source: c.Source, NodeTag: to.NodeTag, Cluster: to.Name, Metadata: metadata, CreateIndex: t.index}
+	row := &wire.Mapping{Source: c.Source, NodeTag: to.NodeTag, Cluster: to.Name, Metadata: metadata, CreateIndex: t.index, Placed: c.Placed}
 	t.putMapping(nil, row)
 	return row, nil
 }
@@ -85,6 +85,9 @@ func (c ReassignSource) apply(t *tx) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.ModifyIndex != 0 && c.ModifyIndex != old.ModifyIndex {
+		return nil, wire.Errorf(wire.CodeConflict, "the mapping of %q has changed since index %d", c.Source, c.ModifyIndex)
+	}
 	if c.Cluster == "" {
 		return nil, wire.InField("cluster", wire.Errorf(wire.CodeMissingField, "name the cluster to move the source to"))
 	}
@@ -97,7 +100,13 @@ func (c ReassignSource) apply(t *tx) (any, error) {
 	}
 	row := *old
 	row.Cluster = to.Name
+	if c.Restarted {
+		row.RestartIndex = t.index
+	}
 	t.putMapping(old, &row)
+	if c.Restarted {
+		t.reportDeath(old)
+	}
 	return &row, nil
 }
 

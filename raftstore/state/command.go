@@ -158,6 +158,8 @@ type CreateMapping struct {
 	NodeTag  wire.NodeTag     `json:"node_tag"`
 	Cluster  wire.ClusterName `json:"cluster,omitempty"`
 	Metadata json.RawMessage  `json:"metadata,omitempty"`
+	// Placed is of data format 5.
+	Placed bool `json:"placed,omitempty"`
 }
 
 // RemoveMapping removes one mapping. Result: wire.Mapping as it was.
@@ -169,11 +171,19 @@ type RemoveMapping struct {
 
 // ReassignSource points one mapping at another cluster on the same tag.
 // Result: wire.Mapping. Errors: ErrNotFound (mapping or cluster), ErrConflict
-// (other tag, or being removed).
+// (other tag, being removed, or another ModifyIndex).
 type ReassignSource struct {
 	Source  wire.SourceID    `json:"source_id"`
 	NodeTag wire.NodeTag     `json:"node_tag"`
 	Cluster wire.ClusterName `json:"cluster"`
+
+	// The other fields are of data format 5.
+
+	// ModifyIndex, if not 0, refuses the move if the mapping has changed since it was planned.
+	ModifyIndex uint64 `json:"modify_index,omitempty"`
+	// Restarted says that the former cluster's node is dead. Each recorded group gets a report
+	// that frames are missing.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // ReassignInstance moves all sources of a cluster to the least loaded other

@@ -58,7 +58,7 @@ type Handover struct {
 	// Index is the log index at which the source left, or at which the report was made.
 	Index uint64 `json:"index"`
 	// Dropped counts the drops that no frame has reported. Restarted says that an unknown
-	// number of frames is gone.
+	// number of frames is gone; while Cluster is set, it says that this is reported already.
 	Dropped   int64 `json:"dropped,omitempty"`
 	Restarted bool  `json:"restarted,omitempty"`
 	// DroppedBefore is like Dropped, for earlier stages. It is of data format 5.

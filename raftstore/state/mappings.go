@@ -13,7 +13,7 @@ import (
 )
 
 // mappings is the mapping table at one index. It can have a million rows and gets the most
-// writes, so it uses two B-trees: a write to memdb's radix tree would copy a dozen nodes,
+// writes, so it uses B-trees: a write to memdb's radix tree would copy a dozen nodes,
 // each with a channel. The trees are stored as the only row of tableMappings, and so
 // commit atomically with the other tables.
 //
@@ -21,6 +21,7 @@ import (
 type mappings struct {
 	byID      *btree.BTreeG[*wire.Mapping] // source, tag
 	byCluster *btree.BTreeG[*wire.Mapping] // cluster, source, tag
+	placed    *btree.BTreeG[*wire.Mapping] // the placed ones of byCluster
 	// wakes has one signal per group of sources. A commit fires those of the groups it
 	// changed.
 	wakes   [wakeGroups]*signal
@@ -65,6 +66,7 @@ func newMappings() *mappings {
 			return cmp.Or(strings.Compare(string(a.Cluster), string(b.Cluster)), compareIDs(a, b)) < 0
 		}),
 	}
+	m.placed = m.byCluster.Clone()
 	for i := range m.wakes {
 		m.wakes[i] = new(signal)
 	}
@@ -80,13 +82,19 @@ func compareIDs(a, b *wire.Mapping) int {
 
 // clone returns a writable copy. Only the single writer may call it.
 func (m *mappings) clone() *mappings {
-	return &mappings{byID: m.byID.Clone(), byCluster: m.byCluster.Clone(), wakes: m.wakes, touched: map[int]bool{}, recent: m.recent, floor: m.floor}
+	return &mappings{byID: m.byID.Clone(), byCluster: m.byCluster.Clone(), placed: m.placed.Clone(), wakes: m.wakes, touched: map[int]bool{}, recent: m.recent, floor: m.floor}
 }
 
 // put replaces old with row. old is nil for a new mapping.
 func (m *mappings) put(old, row *wire.Mapping) {
 	if old != nil && old.Cluster != row.Cluster {
 		m.byCluster.Delete(old)
+	}
+	if old != nil && old.Placed {
+		m.placed.Delete(old)
+	}
+	if row.Placed {
+		m.placed.ReplaceOrInsert(row)
 	}
 	m.byID.ReplaceOrInsert(row)
 	m.byCluster.ReplaceOrInsert(row)
@@ -96,6 +104,7 @@ func (m *mappings) put(old, row *wire.Mapping) {
 func (m *mappings) delete(row *wire.Mapping) {
 	m.byID.Delete(row)
 	m.byCluster.Delete(row)
+	m.placed.Delete(row)
 	m.touched[groupOf(row.Source)] = true
 }
 

@@ -202,6 +202,7 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 
 	// Data format 5:
 	RecordFeatureLevel{}.Type(): read[RecordFeatureLevel],
+	SetPlaced{}.Type():          read[SetPlaced],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {
@@ -219,7 +220,7 @@ func read[C applier](body json.RawMessage) (applier, error) {
 func readCreateMapping(body json.RawMessage) (applier, error) {
 	if m, plain := wire.ReadMapping(body); plain {
 		// Unkeyed on purpose: a new field does not compile until it is copied here.
-		return CreateMapping{m.Source, m.NodeTag, m.Cluster, m.Metadata}, nil
+		return CreateMapping{m.Source, m.NodeTag, m.Cluster, m.Metadata, m.Placed}, nil
 	}
 	return read[CreateMapping](body)
 }

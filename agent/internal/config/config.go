@@ -190,6 +190,8 @@ type Config struct {
 	IngestSpillAfter time.Duration `koanf:"ingest_spill_after"`
 	// FFmpeg is the program that decodes cameras; default: looked up in PATH.
 	FFmpeg string `koanf:"ffmpeg"`
+	// MaxCameras is the number of cameras at which placement gives this node no more. 0 means no limit.
+	MaxCameras int `koanf:"max_cameras"`
 	// FFmpegHWAccel is ffmpeg's accelerator for decoding cameras, or "auto"; default: none.
 	FFmpegHWAccel string `koanf:"ffmpeg_hwaccel"`
 

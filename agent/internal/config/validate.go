@@ -46,6 +46,7 @@ func (c *Config) Validate() error {
 		{"advertise", checkAdvertise(c.Advertise)},
 		{"expect", checkExpect(c.Expect)},
 		{"max_voters", checkVoters(c.MaxVoters)},
+		{"max_cameras", checkMaxCameras(c.MaxCameras)},
 		{"raft_bind", CheckHostPort(c.RaftBind)},
 		{"gossip_bind", CheckHostPort(c.GossipBind)},
 		{"gossip_key_file", checkReadable(c.GossipKeyFile)},
@@ -292,4 +293,11 @@ func (c *Config) checkRedisTLS() error {
 		return nil
 	}
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, "%s", message))
+}
+
+func checkMaxCameras(n int) error {
+	if n < 0 {
+		return wire.Errorf(wire.CodeInvalidArgument, "%d is negative: give a number of cameras, or 0 for no limit", n)
+	}
+	return nil
 }

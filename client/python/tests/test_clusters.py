@@ -23,6 +23,12 @@ def beta(db: framedb.FrameDB) -> Iterator[framedb.Cluster]:
     assert [c.name for c in db.clusters()] == ["alpha"]
 
 
+def test_mapping_is_placed_on_request(db: framedb.FrameDB, source: str, beta: framedb.Cluster) -> None:
+    assert db.map(source, node_tag="node-a", placed=True).placed
+    assert {m.cluster: m.placed for m in db.sources(source) if m.source == source} == {"alpha": False, "beta": True}
+    db.unmap(source, "node-a")
+
+
 def test_source_writes_to_each_node_tag(db: framedb.FrameDB, source: str, beta: framedb.Cluster) -> None:
     assert (beta.node_tag, beta.replicas, beta.phase) == ("node-a", 2, "ready")
     assert db.map(source, node_tag="node-a", sizes=["1x1"]).cluster == "beta"

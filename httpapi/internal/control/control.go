@@ -57,6 +57,7 @@ type Config struct {
 	Members      func() []wire.Member
 	Older        func() []wire.NodeName
 	BelowFormat4 func() []wire.NodeName
+	BelowFormat5 func() []wire.NodeName
 
 	Clusters *clusterpool.Pool
 	// Others sends requests to other agents.

@@ -31,7 +31,13 @@ func Propose[R any](s *Service, c *gin.Context, cmd state.Command) (value R, ind
 // It waits like Propose, unless the client sends HeaderMinIndex. Such a client passes the
 // indexes of its writes to its reads, so it need not wait for a follower to catch up.
 func (s *Service) ProposeMapping(c *gin.Context, cmd state.Command) (web.Reply, error) {
-	res, err := s.apply(c, cmd)
+	return s.ProposeMappingAs(c, cmd, cmd)
+}
+
+// ProposeMappingAs is like ProposeMapping, for a command that the agent has completed. A retry
+// is recognized by requested, even if the agent then chooses another cluster.
+func (s *Service) ProposeMappingAs(c *gin.Context, requested, cmd state.Command) (web.Reply, error) {
+	res, err := s.applyAs(c, requested, cmd)
 	if err != nil {
 		return web.Reply{}, err
 	}

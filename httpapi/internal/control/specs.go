@@ -33,6 +33,11 @@ func (s *Service) RequireFormat4(field string) error {
 	return refuseForOlder(field, s.cfg.BelowFormat4)
 }
 
+// RequireFormat5 is like RequireUpgraded, for a field of data format 5.
+func (s *Service) RequireFormat5(field string) error {
+	return refuseForOlder(field, s.cfg.BelowFormat5)
+}
+
 func refuseForOlder(field string, list func() []wire.NodeName) error {
 	if list == nil {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -44,6 +45,9 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 			"some agents may not support subfolders: upgrade them, and remove nodes that are gone"))
 	}
 	if err := s.checkVideo(c, in); err != nil {
+		return web.Reply{}, err
+	}
+	if err := placement.CheckRoom(s.cfg.Store.View(), source, in); err != nil {
 		return web.Reply{}, err
 	}
 	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in})

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -17,6 +18,7 @@ type Config struct {
 	Raft     Raft
 	Web      *web.Server
 	Control  *control.Service
+	Planner  *placement.Planner
 	Stopping context.Context
 
 	GiveUpNode func(context.Context, wire.NodeName) error

@@ -58,10 +58,20 @@ func (s *Service) CreateMapping(c *gin.Context, in *wire.CreateMapping) (web.Rep
 	if err := web.FirstError(err, web.Check("node_tag", in.NodeTag), web.CheckOptional("cluster", in.Cluster)); err != nil {
 		return web.Reply{}, err
 	}
-	if err := web.FirstError(checkMetadata(in.Metadata), s.checkGroups(in.NodeTag, in.Cluster, in.Metadata)); err != nil {
+	if err := checkMetadata(in.Metadata); err != nil {
 		return web.Reply{}, err
 	}
-	rep, err := s.cfg.Control.ProposeMapping(c, state.CreateMapping{Source: source, NodeTag: in.NodeTag, Cluster: in.Cluster, Metadata: in.Metadata})
+
+	requested := state.CreateMapping{Source: source, NodeTag: in.NodeTag, Cluster: in.Cluster, Metadata: in.Metadata, Placed: in.Placed}
+	cmd, err := s.withCluster(c, requested)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if err := s.checkGroups(cmd.NodeTag, cmd.Cluster, cmd.Metadata); err != nil {
+		return web.Reply{}, err
+	}
+
+	rep, err := s.cfg.Control.ProposeMappingAs(c, requested, cmd)
 	rep.Status = http.StatusCreated
 	return rep, err
 }
@@ -89,8 +99,8 @@ func (s *Service) checkGroups(tag wire.NodeTag, name wire.ClusterName, text json
 // PlainMapping is the fast path for decoding a wire.CreateMapping; see web.Quick.
 func PlainMapping(body []byte) (in wire.CreateMapping, plain bool) {
 	m, plain := wire.ReadMapping(body)
-	others := m.Source != "" || m.CreateIndex != 0 || m.ModifyIndex != 0 || m.Stage != nil // fields that CreateMapping does not have
-	return wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata}, plain && m.NodeTag != "" && !others
+	others := m.Source != "" || m.CreateIndex != 0 || m.ModifyIndex != 0 || m.Stage != nil || m.RestartIndex != 0 // fields that CreateMapping does not have
+	return wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata, Placed: m.Placed}, plain && m.NodeTag != "" && !others
 }
 
 func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Reply, error) {
@@ -102,6 +112,13 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	v := s.cfg.Control.ViewOfSource(c.Request.Context(), source, tag)
 	var cmd state.Command
 	switch {
+	case in.Placed != nil && (in.Cluster != "" || in.Metadata != nil):
+		return web.Reply{}, wire.InField("placed", wire.Errorf(wire.CodeInvalidArgument, "change it in a request of its own, without a cluster or metadata"))
+	case in.Placed != nil:
+		if err := s.cfg.Control.RequireFormat5("placed"); err != nil {
+			return web.Reply{}, err
+		}
+		cmd = state.SetPlaced{Source: source, NodeTag: tag, Placed: *in.Placed}
 	case in.Cluster != "" && in.Metadata != nil:
 		return web.Reply{}, wire.InField("metadata", wire.Errorf(wire.CodeInvalidArgument, "give a cluster or metadata, not both"))
 	case in.Cluster != "":
@@ -119,7 +136,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 		}
 		cmd = state.UpdateMetadata{Source: source, NodeTag: tag, Metadata: in.Metadata}
 	default:
-		return web.Reply{}, wire.InField("cluster", wire.Errorf(wire.CodeMissingField, "give a cluster to move to, or metadata"))
+		return web.Reply{}, wire.InField("cluster", wire.Errorf(wire.CodeMissingField, "give a cluster to move to, metadata, or placed"))
 	}
 	return s.cfg.Control.ProposeMapping(c, cmd)
 }

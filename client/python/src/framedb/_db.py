@@ -41,6 +41,7 @@ class Mapping:
     node_tag: str
     cluster: str
     metadata: dict[str, Any] = field(default_factory=dict)
+    placed: bool = False
 
 
 @dataclass(frozen=True)
@@ -240,12 +241,13 @@ class FrameDB:
         ref_count: int = 0,
         sizes: Sequence[str] = (),
         history: int = 1,
+        placed: bool = False,
     ) -> Mapping:
         """Make a source write to a cluster: the one given, or the least loaded one on the node tag.
 
         `groups` enables consumer groups. `ref_count` is the number of programs that read by key and call `ack`.
         `sizes` limits the sizes that are stored; the default is all. `history` is the number of newest frames
-        kept for `consume(last=...)`.
+        kept for `consume(last=...)`. A `placed` source moves within its node tag when its node drains or dies.
         """
         if not node_tag:
             node_tag = self.cluster(cluster).node_tag if cluster else self._local_tag()
@@ -256,7 +258,11 @@ class FrameDB:
             metadata["sizes"] = list(sizes)
         if history != 1:
             metadata["history"] = history
-        body = {"node_tag": node_tag, "metadata": metadata, **({"cluster": cluster} if cluster else {})}
+        body: dict[str, Any] = {"node_tag": node_tag, "metadata": metadata}
+        if cluster:
+            body["cluster"] = cluster
+        if placed:
+            body["placed"] = True
         return _mapping(self._client.request("POST", path("sources", source, "mappings"), json_body=body).json())
 
     def unmap(self, source: str, node_tag: str = "") -> None:
@@ -391,7 +397,8 @@ def _group(fields: dict[str, Any]) -> Group:
 
 
 def _mapping(fields: dict[str, Any]) -> Mapping:
-    return Mapping(fields["source_id"], fields["node_tag"], fields["cluster"], fields.get("metadata") or {})
+    metadata = fields.get("metadata") or {}
+    return Mapping(fields["source_id"], fields["node_tag"], fields["cluster"], metadata, fields.get("placed", False))
 
 
 def _cluster(fields: dict[str, Any]) -> Cluster:

@@ -1,0 +1,162 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"image"
+	"image/jpeg"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/videotest"
+)
+
+// newPlacedSite starts three agents with the tag "site", and the clusters c-n1 to c-n3.
+func newPlacedSite(t *testing.T, env ...string) *threeAgents {
+	s := newThreeAgents(t)
+	env = append(env, "FRAMEDB_PASSWORD_FILE="+secretFile(t, "shared-password"), "FRAMEDB_NODE_TAG=site")
+	for i := range s.procs {
+		s.start(i, env...)
+	}
+	s.awaitAll()
+	s.procs[0].framedb("cluster create c --each-node --node-tag site", 0)
+	return s
+}
+
+// awaitOutput repeats a command until it has the exit code and prints the words.
+func (p *proc) awaitOutput(line string, code int, words ...string) {
+	p.t.Helper()
+	eventually(p.t, func() error { return p.execute(p.t.Context(), line, code, words...) })
+}
+
+func (p *proc) openConsumer(spec client.Consume) *client.Consumer {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), 3*polltest.Timeout)
+	p.t.Cleanup(cancel)
+
+	consumer, err := p.client().Consume(ctx, spec)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(func() { consumer.Close() })
+	return consumer
+}
+
+func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
+	t.Parallel()
+	p := newPlacedSite(t).procs[0]
+	for _, source := range []string{"cam-1", "cam-2"} {
+		p.framedb("source map "+source+" --groups --placed --cluster c-n1", 0)
+		p.framedb("source reassign "+source+" c-n2", 0, "c-n2 (placed)")
+	}
+	p.framedb("source map fixed --cluster c-n2", 0)
+	p.framedb("group create absent cam-1 --keep-last 10", 0)
+
+	var picture bytes.Buffer
+	if err := jpeg.Encode(&picture, image.NewGray(image.Rect(0, 0, 8, 8)), nil); err != nil {
+		t.Fatal(err)
+	}
+	reader := p.openConsumer(client.Consume{Sources: []string{"cam-1"}, Group: "reader", KeepLast: 10})
+	for range 3 {
+		p.send("image/jpeg", picture.Bytes())
+	}
+
+	p.awaitOutput("node drain n2 --wait 0s", 5, "cam-1: group reader has 3 frames to finish")
+	taken := 0
+	for f, err := range reader.All() {
+		if err != nil || f.Dropped != 0 || f.Restarted {
+			t.Fatalf("got %+v and %v, want a frame without a gap", f, err)
+		}
+		if err := f.Ack(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		taken++
+		if taken == 3 {
+			break
+		}
+	}
+	reader.Close()
+
+	p.framedb("node drain n2", 0, "still in use", "cam-1 group absent needs a consumer to finish 3 frames",
+		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")
+	p.framedb("source list", 0, "c-n1 (placed)", "c-n3 (placed)", "fixed site c-n2")
+
+	p.framedb("source unmap fixed", 0)
+	p.framedb("group remove absent --yes", 0)
+	p.framedb("node drain n2", 0, "n2 is drained")
+
+	p.framedb("source map cam-3 --placed", 0, "c-n1 (placed)")
+	p.framedb("source balance", 0, "no placed source needs to move")
+	p.framedb("node drain n2 --undo", 0)
+	p.awaitOutput("status", 0, "site is uneven", "framedb source balance --node-tag site")
+	p.framedb("source balance --dry-run", 0, "cam-3 site c-n1 c-n2", "1 source would move")
+	p.framedb("source balance --node-tag site", 0, "cam-3 site c-n1 c-n2", "1 source moved")
+	p.framedb("source balance", 0, "no placed source needs to move")
+
+	placed := secretFile(t, "mappings: [{source_id: cam-3, node_tag: site}]")
+	p.framedb("export", 0, "source_id: cam-2 node_tag: site metadata:")
+	p.framedb("apply -f "+placed, 0, "0 changes made")
+	p.framedb("apply -f "+secretFile(t, "mappings: [{source_id: cam-3, cluster: c-n3}]"), 0)
+	p.framedb("export", 0, "source_id: cam-3 node_tag: site cluster: c-n3")
+	p.framedb("apply -f "+placed, 0)
+	p.framedb("source list", 0, "cam-3 site c-n3 (placed)")
+
+	// A placed mapping waits for the cluster that the same file creates.
+	p.framedb("node label n1 annex", 0)
+	p.framedb("apply -f "+secretFile(t, "clusters: [{name: new, node_tag: annex}]\nmappings: [{source_id: door, node_tag: annex}]"), 0)
+}
+
+func TestDeathMovesACameraOnceThereIsRoom(t *testing.T) {
+	t.Parallel()
+	s := newPlacedSite(t, "FRAMEDB_MAX_CAMERAS=1")
+	p, dying := s.procs[0], s.procs[2]
+	api := p.client()
+	eventually(t, func() error {
+		nodes, err := api.Nodes(t.Context())
+		for _, n := range nodes {
+			if n.MaxCameras != 1 {
+				return fmt.Errorf("%s has registered max_cameras %d, want 1", n.Name, n.MaxCameras)
+			}
+		}
+		return err
+	})
+
+	url := videotest.NewCamera(t, videotest.Spec{Frames: 50, FPS: 5}, "").URL()
+	for i := 1; i <= 3; i++ {
+		p.framedb(fmt.Sprintf("source map cam-%d --groups --placed", i), 0, fmt.Sprint("c-n", i))
+		p.framedb(fmt.Sprintf("ingestion set cam-%d --sizes 64x36 --camera %s", i, url), 0)
+	}
+	p.framedb("source map extra --placed --cluster c-n3", 0)
+	p.framedb("ingestion set extra --camera "+url, 4, "max_cameras of 1")
+
+	consumers := map[string]*client.Consumer{
+		"named":   p.openConsumer(client.Consume{Sources: []string{"cam-3"}, Group: "detector"}),
+		"unnamed": p.openConsumer(client.Consume{Sources: []string{"cam-3"}}),
+	}
+
+	dying.kill()
+	dying.stopRedis()
+	p.awaitOutput("status", 0, "source cam-3 cannot leave the dead node n3", "max_cameras")
+	p.awaitOutput("source list", 0, "extra site c-n1 (placed)")
+
+	freed := time.Now()
+	p.framedb("ingestion delete cam-2", 0)
+	for name, consumer := range consumers {
+		for f, err := range consumer.All() {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if f.Time.Before(freed.Add(-5 * time.Second)) {
+				continue // from before the death
+			}
+			if !f.Restarted {
+				t.Errorf("the first frame of the %s group after the death lacks restarted", name)
+			}
+			break
+		}
+	}
+	p.framedb("source list", 0, "cam-3 site c-n2 (placed)")
+}

@@ -1,0 +1,30 @@
+package wire
+
+// Move is a planned move of a placed source, as GET /v1/balance lists them.
+type Move struct {
+	Source  SourceID    `json:"source_id"`
+	NodeTag NodeTag     `json:"node_tag"`
+	From    ClusterName `json:"from"`
+	To      ClusterName `json:"to"`
+	// Camera is set if the decoding of the source's camera moves too, which pauses it.
+	Camera bool `json:"camera,omitempty"`
+}
+
+// DrainStatus is the response to GET /v1/nodes/{name}/drain. For a node that is not draining,
+// it tells what a drain would find.
+type DrainStatus struct {
+	// Pending lists what the drain waits for: placed sources that have yet to move, and the
+	// frames that consumers have yet to finish.
+	Pending []DrainItem `json:"pending"`
+	// Staying lists what the drain does not move.
+	Staying []DrainItem `json:"staying"`
+}
+
+// DrainItem is a source that still uses a node, or a cluster there that could not be queried.
+type DrainItem struct {
+	Source  SourceID    `json:"source_id,omitempty"`
+	Cluster ClusterName `json:"cluster,omitempty"`
+	Reason  string      `json:"reason"`
+	// Command is a shell command that moves or shows what stays. Words in capitals are placeholders.
+	Command string `json:"command,omitempty"`
+}

@@ -1,0 +1,69 @@
+package resources
+
+import (
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// withCluster checks that a new mapping may be placed, and chooses its cluster if it names none.
+func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.CreateMapping, error) {
+	if cmd.Placed {
+		if err := s.cfg.Control.RequireFormat5("placed"); err != nil {
+			return cmd, err
+		}
+	}
+	if cmd.Cluster != "" {
+		return cmd, nil
+	}
+
+	v := s.cfg.Store.View()
+	if cmd.Placed {
+		v = s.currentView(c)
+	}
+	if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
+		return cmd, nil // the store refuses it, or repeats its answer to a retry
+	}
+
+	var err error
+	cmd.Cluster, err = s.cfg.Planner.Choose(v, cmd, placement.LeadsCamera(v, cmd.Source, cmd.NodeTag))
+	return cmd, err
+}
+
+// PlanBalance lists the moves of framedb source balance.
+func (s *Service) PlanBalance(c *gin.Context) (web.Reply, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	tag := wire.NodeTag(q.Get("node_tag"))
+	if err := web.CheckOptional("node_tag", tag); err != nil {
+		return web.Reply{}, err
+	}
+
+	moves, err := s.cfg.Planner.Balance(c.Request.Context(), s.currentView(c), tag)
+	return web.Reply{Body: moves}, err
+}
+
+// DrainStatus lists the sources that still use a node.
+func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.NodeName](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	v := s.currentView(c)
+	if _, registered := v.Node(name); !registered {
+		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
+	}
+	return web.OK(s.cfg.Planner.DrainStatus(c.Request.Context(), v, name))
+}
+
+// currentView catches up with the leader, if there is one. A follower may not have seen the
+// caller's previous change yet.
+func (s *Service) currentView(c *gin.Context) *state.View {
+	return s.cfg.Control.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
+}

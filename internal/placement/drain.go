@@ -1,0 +1,176 @@
+package placement
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// drainReport collects the status of one node's drain.
+type drainReport struct {
+	*fleet
+	wire.DrainStatus
+	name    wire.NodeName
+	running runs
+}
+
+// DrainStatus tells what the drain of a node waits for, and what stays there.
+func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.NodeName) wire.DrainStatus {
+	r := drainReport{fleet: p.fleet(v), name: name}
+	r.Pending, r.Staying = []wire.DrainItem{}, []wire.DrainItem{}
+
+	owned := v.ClustersOwnedBy(name)
+	working := map[wire.ClusterName]bool{}
+	for _, c := range owned {
+		working[c.Name] = r.alive[name] && r.hasMaster(c)
+	}
+	r.alive[name] = false // no source moves to another cluster of this node
+	r.running = p.runsOn(ctx, v, slices.DeleteFunc(slices.Clone(owned), func(c *wire.Cluster) bool { return !v.HasPlaced(c.Name) }), queryTimeout)
+
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	for _, c := range owned {
+		if !StaysOnNode(c, p.nodeBound) || c.Status.Phase == wire.PhaseRemoving {
+			continue
+		}
+		r.addMappings(c)
+
+		// A cluster that its owner finds working is only slow. Any other may never answer.
+		err := r.addFrames(ctx, p.clusters, c)
+		unknown := wire.DrainItem{Cluster: c.Name, Reason: "it does not answer, so frames may wait there", Command: "framedb cluster info " + string(c.Name)}
+		if err != nil && working[c.Name] {
+			r.Pending = append(r.Pending, unknown)
+		} else if err != nil {
+			r.Staying = append(r.Staying, unknown)
+		}
+	}
+	r.addInputs(p.nodeBound)
+
+	bySource := func(a, b wire.DrainItem) int { return cmp.Compare(a.Source, b.Source) }
+	slices.SortStableFunc(r.Pending, bySource)
+	slices.SortStableFunc(r.Staying, bySource)
+	return r.DrainStatus
+}
+
+// addMappings reports the sources that still write to a cluster.
+func (r *drainReport) addMappings(c *wire.Cluster) {
+	l := r.layout(c.NodeTag, nil)
+	from := l[slices.IndexFunc(l, func(other *cluster) bool { return other.name == c.Name })]
+	moves, stranded := l.vacate(from)
+
+	for _, m := range moves {
+		item := wire.DrainItem{Source: m.Source, Cluster: c.Name, Reason: "it has yet to move"}
+		if r.running[c.Name][m.Source] {
+			item.Reason = "its run finishes first"
+		}
+		r.Pending = append(r.Pending, item)
+	}
+
+	stays := func(m *wire.Mapping, reason string) {
+		to := wire.ClusterName("CLUSTER")
+		if best := l.emptiest(kindOf(m.Metadata)); best != nil {
+			to = best.name
+			best.sources++ // the next suggestion goes elsewhere
+		}
+		command := fmt.Sprintf("framedb source reassign %s %s --node-tag %s", m.Source, to, m.NodeTag)
+		r.Staying = append(r.Staying, wire.DrainItem{Source: m.Source, Cluster: c.Name, Reason: reason, Command: command})
+	}
+	for _, m := range stranded {
+		stays(m.Mapping, l.whyNoRoom(c.NodeTag, m.kind))
+	}
+	for _, m := range r.view.MappingsTo(c.Name) {
+		if !m.Placed && m.Stage == nil {
+			stays(m, "its mapping is not placed")
+		}
+	}
+}
+
+// addFrames reports the unfinished frames of the sources that have left a cluster.
+func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *wire.Cluster) error {
+	client, err := pool.Get(r.view, c.Name)
+	if err != nil {
+		return err
+	}
+	store := clusterpool.Groups(client)
+	if uses, err := store.UsesGroups(ctx); err != nil || !uses {
+		return err
+	}
+	groups, err := store.Groups(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, end := range groups {
+		g, err := store.GroupState(ctx, end.Group)
+		if err != nil {
+			return err
+		}
+
+		for _, s := range g.Sources {
+			m, mapped := r.view.Mapping(s.Source, c.NodeTag)
+			if (mapped && m.Cluster == c.Name) || s.Waiting+s.Pending == 0 {
+				continue
+			}
+
+			item := wire.DrainItem{Source: s.Source, Cluster: c.Name}
+			frames := findings.Count(int(s.Waiting+s.Pending), "frame")
+			if r.isAskedFor(s.Source, g.Consumers) {
+				item.Reason = fmt.Sprintf("group %s has %s to finish", end.Group, frames)
+				r.Pending = append(r.Pending, item)
+			} else if !end.Group.Anonymous() {
+				item.Reason = fmt.Sprintf("group %s needs a consumer to finish %s", end.Group, frames)
+				item.Command = "framedb group list --cluster " + string(c.Name)
+				r.Staying = append(r.Staying, item)
+			}
+		}
+	}
+	return nil
+}
+
+// isAskedFor reports whether one of a group's consumers reads a source.
+func (r *drainReport) isAskedFor(source wire.SourceID, consumers map[string]json.RawMessage) bool {
+	for _, info := range consumers {
+		var description struct {
+			Sources []string `json:"sources"`
+		}
+		if json.Unmarshal(info, &description) != nil {
+			continue
+		}
+		if slices.ContainsFunc(description.Sources, func(pattern string) bool { return r.view.Selects(pattern, source) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// addInputs reports the inputs that the node runs, wherever their sources are mapped.
+func (r *drainReport) addInputs(nodeBound bool) {
+	for _, row := range r.view.Ingestions() {
+		stays := func(reason, flags string) {
+			r.Staying = append(r.Staying, wire.DrainItem{Source: row.Source, Reason: reason, Command: fmt.Sprintf("framedb ingestion set %s %s OTHER-SETTINGS", row.Source, flags)})
+		}
+
+		switch {
+		case isPinned(r.view, row.Source, r.name):
+			stays("its camera is pinned to the node", "--camera-node NODE")
+		case row.Target != "" && r.view.CameraNode(row) == r.name:
+			stays("its camera writes to "+string(row.Target), "--camera-node NODE")
+		case row.Directory != nil && row.Directory.Node == r.name:
+			stays("its directory is on the node", "--directory-node NODE")
+		}
+
+		if row.Queue == nil {
+			continue
+		}
+		if c, found := r.view.Cluster(row.Queue.Cluster); found && c.Status.Owner == r.name && StaysOnNode(c, nodeBound) {
+			stays("its queue is on "+string(c.Name), "--queue-cluster CLUSTER")
+		}
+	}
+}
