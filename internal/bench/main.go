@@ -34,6 +34,7 @@ var groups = []group{
 	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
+	{"fleet", measureFleet},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -47,6 +48,7 @@ type bench struct {
 	python, pythonDir     string
 	cells                 []cell
 	rounds, starts, kills int
+	agents                int
 	slot, idle            time.Duration
 	json                  bool
 
@@ -94,6 +96,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.DurationVar(&b.slot, "slot", 120*time.Millisecond, "how long each side runs in a round, 10ms to 10s")
 	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
+	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
@@ -109,6 +112,8 @@ func (b *bench) parseFlags(args []string) error {
 		return fmt.Errorf("unexpected argument %q; select groups with -run", f.Arg(0))
 	case min(b.rounds, b.starts, b.kills) < 1 || max(b.rounds, b.starts, b.kills) > 100:
 		return errors.New("-rounds, -starts and -kills must be 1 to 100")
+	case b.agents < 3 || b.agents > 50:
+		return errors.New("-agents must be 3 to 50")
 	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
 		return errors.New("-slot must be 10ms to 10s")
 	}
