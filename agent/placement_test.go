@@ -64,6 +64,12 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 		p.send("image/jpeg", picture.Bytes())
 	}
 
+	p.openConsumer(client.Consume{Sources: []string{"cam-2"}, Group: "batch"})
+	run, err := p.client().Run(t.Context(), "cam-2", client.RunOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	p.awaitOutput("node drain n2 --wait 0s", 5, "cam-1: group reader has 3 frames to finish")
 	taken := 0
 	for f, err := range reader.All() {
@@ -79,6 +85,11 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 		}
 	}
 	reader.Close()
+
+	p.awaitOutput("node drain n2 --wait 0s", 5, "cam-2: its run finishes first")
+	if err := run.Finish(nil); err != nil {
+		t.Fatal(err)
+	}
 
 	p.framedb("node drain n2", 0, "still in use", "cam-1 group absent needs a consumer to finish 3 frames",
 		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")

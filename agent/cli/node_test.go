@@ -81,6 +81,22 @@ func TestDrainWaitsOnlyForMovableWork(t *testing.T) {
 	}
 }
 
+func TestDrainDoesNotWaitForClustersThatStay(t *testing.T) {
+	t.Parallel()
+	for driver, node := range map[string]wire.NodeName{"process": "", "kubernetes": "node1"} {
+		st := status()
+		st.Driver = driver
+		st.Members = []wire.Member{{Name: "node1"}, {Name: "b", Alive: true, Tags: []wire.NodeTag{"node-1"}}}
+		for i := range st.Clusters {
+			st.Clusters[i].Node = node
+		}
+
+		if got := remainingWork(&st, "node1"); got != "" {
+			t.Errorf("%s: got %q, want nothing to wait for", driver, got)
+		}
+	}
+}
+
 func TestNodeListMergesNodesAndMembers(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)

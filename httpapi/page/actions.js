@@ -53,7 +53,7 @@ export const removeCluster = (c, sources) => runAction({
 
 export const drainNode = (m, undo = false) => runAction({
 	title: undo ? `Let ${m.name} take work again?` : `Drain ${m.name}?`,
-	text: undo ? 'It can get clusters again.' : 'It takes no new work, and other nodes take over what they can. Frames do not move.',
+	text: undo ? 'It can get clusters again.' : 'It takes no new work, and other nodes take over what they can, including its placed sources. Stored frames do not move.',
 	line: () => `framedb node drain ${m.name}${undo ? ' --undo' : ''}`, confirm: undo ? 'End the drain' : 'Drain the node',
 	done: () => change('PUT', `v1/nodes/${path(m.name)}/drain`, { draining: !undo }),
 	success: () => (undo ? `${m.name} takes work again.` : `${m.name} is being drained.`),
