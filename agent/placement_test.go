@@ -64,7 +64,7 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 		p.send("image/jpeg", picture.Bytes())
 	}
 
-	p.openConsumer(client.Consume{Sources: []string{"cam-2"}, Group: "batch"})
+	batch := p.openConsumer(client.Consume{Sources: []string{"cam-2"}, Group: "batch"})
 	run, err := p.client().Run(t.Context(), "cam-2", client.RunOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -86,10 +86,16 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 	}
 	reader.Close()
 
+	// Programs may write to the former cluster for a minute. Without the group, that does not matter.
+	p.awaitOutput("node drain n2 --wait 0s", 5, "cam-1: group reader waits for late frames on c-n2")
+	p.awaitOutput("group remove reader --yes", 0)
+
 	p.awaitOutput("node drain n2 --wait 0s", 5, "cam-2: its run finishes first")
 	if err := run.Finish(nil); err != nil {
 		t.Fatal(err)
 	}
+	batch.Close()
+	p.awaitOutput("group remove batch --yes", 0)
 
 	p.framedb("node drain n2", 0, "still in use", "cam-1 group absent needs a consumer to finish 3 frames",
 		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")

@@ -21,6 +21,12 @@ type drainReport struct {
 	running runs
 }
 
+// subscription names a group's queue of one source.
+type subscription struct {
+	group  wire.GroupName
+	source wire.SourceID
+}
+
 // DrainStatus tells what the drain of a node waits for, and what stays there.
 func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.NodeName) wire.DrainStatus {
 	r := drainReport{fleet: p.fleet(v), name: name}
@@ -43,7 +49,7 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 		r.addMappings(c)
 
 		// A cluster that its owner finds working is only slow. Any other may never answer.
-		err := r.addFrames(ctx, p.clusters, c)
+		err := r.addFrames(ctx, p.clusters, c, working[c.Name])
 		unknown := wire.DrainItem{Cluster: c.Name, Reason: "it does not answer, so frames may wait there", Command: "framedb cluster info " + string(c.Name)}
 		if err != nil && working[c.Name] {
 			r.Pending = append(r.Pending, unknown)
@@ -93,7 +99,7 @@ func (r *drainReport) addMappings(c *wire.Cluster) {
 }
 
 // addFrames reports the unfinished frames of the sources that have left a cluster.
-func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *wire.Cluster) error {
+func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *wire.Cluster, working bool) error {
 	client, err := pool.Get(r.view, c.Name)
 	if err != nil {
 		return err
@@ -107,6 +113,7 @@ func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *
 		return err
 	}
 
+	unfinished := map[subscription]bool{}
 	for _, end := range groups {
 		g, err := store.GroupState(ctx, end.Group)
 		if err != nil {
@@ -119,6 +126,7 @@ func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *
 				continue
 			}
 
+			unfinished[subscription{end.Group, s.Source}] = true
 			item := wire.DrainItem{Source: s.Source, Cluster: c.Name}
 			frames := findings.Count(int(s.Waiting+s.Pending), "frame")
 			if r.isAskedFor(s.Source, g.Consumers) {
@@ -131,7 +139,38 @@ func (r *drainReport) addFrames(ctx context.Context, pool *clusterpool.Pool, c *
 			}
 		}
 	}
+
+	if working {
+		r.addHandovers(c, unfinished)
+	}
 	return nil
+}
+
+// addHandovers waits for the cluster's owner to close the empty queues of the sources that have
+// left. If the node went off before that, their groups would have to assume a loss.
+func (r *drainReport) addHandovers(c *wire.Cluster, unfinished map[subscription]bool) {
+	for _, h := range r.view.HandoversOn(c.Name) {
+		if !r.expectsFrames(c, subscription{h.Group, h.Source}, unfinished) {
+			reason := fmt.Sprintf("group %s waits for late frames on %s", h.Group, c.Name)
+			r.Pending = append(r.Pending, wire.DrainItem{Source: h.Source, Cluster: c.Name, Reason: reason})
+		}
+	}
+}
+
+// expectsFrames reports whether a queue, or that of a stage before it, has frames or a mapping on
+// the cluster. The report has an item for that already, which may be one that stays.
+func (r *drainReport) expectsFrames(c *wire.Cluster, s subscription, unfinished map[subscription]bool) bool {
+	for range wire.MaxStages + 1 {
+		mappings := r.view.MappingsOf(s.source)
+		if unfinished[s] || slices.ContainsFunc(mappings, func(m *wire.Mapping) bool { return m.Cluster == c.Name }) {
+			return true
+		}
+		if len(mappings) == 0 || mappings[0].Stage == nil {
+			break
+		}
+		s = subscription{mappings[0].Stage.Group, mappings[0].Stage.Parent}
+	}
+	return false
 }
 
 // isAskedFor reports whether one of a group's consumers reads a source.

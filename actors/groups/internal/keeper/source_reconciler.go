@@ -26,6 +26,7 @@ type sourceReconciler struct {
 	log        *slog.Logger
 	metrics    *groupMetrics
 
+	drain   drainTracker
 	lastRun time.Time
 	sources Sources                     // as of the last call of forget
 	strays  map[wire.SourceID]time.Time // sources in Redis without a mapping, and since when
@@ -86,9 +87,10 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 		}
 		return time.Since(strays[source]) >= strayTTL
 	}
+	drained := sr.drain.settled(v, sr.cluster.Name(), fed, time.Now())
 	err = sr.setHistories(ctx, v, sources, states, isGone)
 	if err == nil {
-		err = sr.retire(ctx, v, groups, fed, isGone)
+		err = sr.retire(ctx, v, groups, fed, func(source wire.SourceID) bool { return isGone(source) || drained[source] })
 	}
 	if err == nil {
 		err = sr.expireUnused(ctx, v, groups)
