@@ -156,7 +156,7 @@ func TestPlanGrowsLinearly(t *testing.T) {
 	allocations := func(n int) float64 {
 		d, text := running(), []byte("mappings:\n")
 		for i := range n {
-			d.mappings = append(d.mappings, mapping{wire.SourceID(fmt.Sprint("c", i)), "t", "a", nil})
+			d.mappings = append(d.mappings, mapping{wire.SourceID(fmt.Sprint("c", i)), "t", "a", nil, false})
 			text = fmt.Appendf(text, "- {source_id: c%d, cluster: a, metadata: {ref_count: 2}}\n", i)
 		}
 		return testing.AllocsPerRun(1, func() {
