@@ -1,6 +1,6 @@
 -- Groups and their consumers. This file continues group.lua, which describes the keys.
 -- luacheck: read globals field count_prefix digits finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
--- luacheck: read globals forget give has_moved put_back restart session_of subscriptions unreported
+-- luacheck: read globals forget give has_moved put_back reported restart session_of subscriptions unreported
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 
 -- restart_ms is how long the sources that are added to a restarted group report the restart.
@@ -234,24 +234,64 @@ local function group_assign(keys, args)
   return 1
 end
 
+-- piece_of returns those of the given sources that a group reads. It also returns, as HGETALL does,
+-- their fields with the group's settings, and when they moved here.
+local function piece_of(g, wanted)
+  local sources, moved = {}, {}
+  local is_read = redis.call('SMISMEMBER', 'framedb:sources:' .. g, unpack(wanted))
+  local moved_at = redis.call('HMGET', 'framedb:moved:' .. g, unpack(wanted))
+
+  for i, source in ipairs(wanted) do
+    if is_read[i] == 1 then sources[#sources + 1] = source end
+    if moved_at[i] then
+      moved[#moved + 1] = source
+      moved[#moved + 1] = moved_at[i]
+    end
+  end
+
+  local names, found = {'keep', 'spread', 'generation'}, {}
+  for _, source in ipairs(sources) do
+    for _, letter in pairs(field) do
+      names[#names + 1] = letter == field.reported and reported(source) or letter .. source
+    end
+  end
+
+  for i, value in ipairs(redis.call('HMGET', 'framedb:group:' .. g, unpack(names))) do
+    if value then
+      found[#found + 1] = names[i]
+      found[#found + 1] = value
+    end
+  end
+  return sources, found, moved
+end
+
 -- Without ARGV, group_list returns each group and the milliseconds until it expires (-1
 -- for never). Given G, it returns the group's hash, its consumers, its sources (name,
 -- number of waiting frames, first entry, newest history entry), the sources that moved here,
--- and 1 if it is permanent. With a second argument, it leaves out what is in the queues.
+-- and 1 if it is permanent. If ARGV[2] is "owners", it leaves out what is in the queues. Any
+-- further arguments are the sources to which the answer is limited.
 local function group_list(keys, args)
   if #args == 0 then
     local all, at = redis.call('ZRANGE', 'framedb:ends', 0, -1, 'WITHSCORES'), millis()
     for i = 2, #all, 2 do all[i] = all[i] == 'inf' and -1 or math.max(0, all[i] - at) end
     return all
   end
-  local g, queues, sources = args[1], #args == 1, {}
-  for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
+  local g, queues, sources = args[1], args[2] ~= 'owners', {}
+  local names, fields, moved
+  if #args > 2 then
+    names, fields, moved = piece_of(g, {unpack(args, 3)})
+  else
+    names = redis.call('SMEMBERS', 'framedb:sources:' .. g)
+    fields, moved = redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:moved:' .. g)
+  end
+
+  for _, source in ipairs(names) do
     local list = 'framedb:waiting:' .. g .. ':' .. source
     sources[#sources + 1] = source
     sources[#sources + 1] = queues and redis.call('LLEN', list) or 0
     sources[#sources + 1] = queues and redis.call('LINDEX', list, 0) or ''
     sources[#sources + 1] = queues and redis.call('LINDEX', 'framedb:waiting::' .. source, -1) or ''
   end
-  return {redis.call('HGETALL', 'framedb:group:' .. g), redis.call('HGETALL', 'framedb:members:' .. g), sources,
-    redis.call('HGETALL', 'framedb:moved:' .. g), redis.call('HEXISTS', subscriptions(g), 'permanent')}
+  return {fields, redis.call('HGETALL', 'framedb:members:' .. g), sources,
+    moved, redis.call('HEXISTS', subscriptions(g), 'permanent')}
 end

@@ -3,6 +3,7 @@ package groupstore
 import (
 	"context"
 	_ "embed"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,7 +28,24 @@ type SourceState struct {
 
 // SourceStates lists the sources that have a history.
 func (st Store) SourceStates(ctx context.Context) ([]SourceState, error) {
-	reply, err := st.call(ctx, fnSources, nil)
+	names, err := st.master.Read(ctx, "HKEYS", "framedb:histories")
+	if err != nil {
+		return nil, err
+	}
+
+	all := []SourceState{}
+	for piece := range slices.Chunk(redismaster.Strings(names), sourcesPerCall) {
+		states, err := st.sourceStates(ctx, piece)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, states...)
+	}
+	return all, nil
+}
+
+func (st Store) sourceStates(ctx context.Context, sources []string) ([]SourceState, error) {
+	reply, err := st.call(ctx, fnSources, sources)
 	rows, _ := reply.([]any)
 	states := make([]SourceState, 0, len(rows))
 	for _, row := range rows {

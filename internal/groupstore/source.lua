@@ -2,13 +2,16 @@
 -- The sources of consumer groups: histories and memory. This file continues group.lua, which
 -- describes the keys.
 
--- group_sources returns, for each source with a history: its name, the history's length,
+-- group_sources returns, for each source in ARGV with a history: its name, the history's length,
 -- its newest entry, and how many frames writers and agents announced.
-local function group_sources()
-  local all, answer = redis.call('HGETALL', 'framedb:histories'), {}
-  for i = 1, #all, 2 do
-    local by = redis.call('HMGET', 'framedb:announced', 'w' .. all[i], 'a' .. all[i])
-    answer[#answer + 1] = {all[i], all[i + 1], redis.call('LINDEX', 'framedb:waiting::' .. all[i], -1) or '', by[1] or 0, by[2] or 0}
+local function group_sources(keys, args)
+  local answer = {}
+  for i, length in ipairs(redis.call('HMGET', 'framedb:histories', unpack(args))) do
+    if length then
+      local source = args[i]
+      local by = redis.call('HMGET', 'framedb:announced', 'w' .. source, 'a' .. source)
+      answer[#answer + 1] = {source, length, redis.call('LINDEX', 'framedb:waiting::' .. source, -1) or '', by[1] or 0, by[2] or 0}
+    end
   end
   return answer
 end

@@ -13,6 +13,9 @@ import (
 	"github.com/framedb/framedb/internal/redismaster"
 )
 
+// sourcesPerCall bounds the sources whose state one call reads, because Redis serves nobody else meanwhile.
+const sourcesPerCall = 64
+
 // GroupEnd is a group and its remaining lifetime.
 type GroupEnd struct {
 	Group wire.GroupName
@@ -71,9 +74,47 @@ func (st Store) Groups(ctx context.Context) ([]GroupEnd, error) {
 	return groups, err
 }
 
-// GroupState returns the state of a group. The state of an unknown group is empty.
+// GroupState returns the state of a group. The state of an unknown group is empty. A large
+// group is read in pieces, but the counts of one source are always of one moment.
 func (st Store) GroupState(ctx context.Context, g wire.GroupName) (GroupState, error) {
-	return st.groupState(ctx, string(g))
+	reply, err := st.master.Read(ctx, "SMEMBERS", "framedb:sources:"+string(g))
+	if err != nil {
+		return GroupState{}, err
+	}
+
+	names := redismaster.Strings(reply)
+	if len(names) <= sourcesPerCall {
+		return st.groupState(ctx, string(g))
+	}
+	return st.groupStateInPieces(ctx, g, names)
+}
+
+// GroupStateOf is like GroupState, but has only those of the given sources that the group reads.
+func (st Store) GroupStateOf(ctx context.Context, g wire.GroupName, sources []wire.SourceID) (GroupState, error) {
+	names := make([]string, len(sources))
+	for i, source := range sources {
+		names[i] = string(source)
+	}
+	return st.groupStateInPieces(ctx, g, names)
+}
+
+func (st Store) groupStateInPieces(ctx context.Context, g wire.GroupName, sources []string) (all GroupState, _ error) {
+	slices.Sort(sources)
+
+	for piece := range slices.Chunk(slices.Compact(sources), sourcesPerCall) {
+		s, err := st.groupState(ctx, append([]string{string(g), "queues"}, piece...)...)
+		if err != nil {
+			return GroupState{}, err
+		}
+
+		// The first piece gives the generation, so that it is not newer than any source's state.
+		if piece[0] == sources[0] {
+			all = s
+		} else {
+			all.Sources = append(all.Sources, s.Sources...)
+		}
+	}
+	return all, nil
 }
 
 // GroupOwners is like GroupState, but much cheaper: it leaves out Waiting, Oldest and Newest.
