@@ -2,6 +2,8 @@ package agent
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
@@ -26,6 +28,49 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 	if len(list) > maxListedSources {
 		list[maxListedSources].What = fmt.Sprintf("%d more cameras have problems on node %s", len(list)-maxListedSources, list[0].Node)
 		list[maxListedSources].Source, list = "", list[:maxListedSources+1]
+	}
+	return list
+}
+
+// strandedCameras returns the cameras whose node is dead or removed, by node. Only the first live
+// agent returns any, so that a sum over the agents counts each once, also without a leader.
+func (a *agent) strandedCameras() map[wire.NodeName][]*wire.Ingestion {
+	alive := map[wire.NodeName]bool{}
+	for _, m := range a.members() {
+		if m.Alive && m.Name < a.node {
+			return nil
+		}
+		alive[m.Name] = m.Alive
+	}
+
+	v := a.store.View()
+	stranded := map[wire.NodeName][]*wire.Ingestion{}
+	for _, row := range v.Ingestions() {
+		if node := v.CameraNode(row); node != "" && !alive[node] {
+			stranded[node] = append(stranded[node], row)
+		}
+	}
+	return stranded
+}
+
+// strandedCameraFindings reports the pinned and the other cameras of each node, which have different remedies.
+func strandedCameraFindings(stranded map[wire.NodeName][]*wire.Ingestion) (list []wire.Finding) {
+	for _, node := range slices.Sorted(maps.Keys(stranded)) {
+		for _, pinned := range []bool{true, false} {
+			rows := slices.DeleteFunc(slices.Clone(stranded[node]), func(row *wire.Ingestion) bool { return (row.Camera.Node != "") != pinned })
+			if len(rows) == 0 {
+				continue
+			}
+
+			noun, remedy := "camera", "Start the node's agent. Otherwise each camera waits until its source or its cluster has moved to another node."
+			if pinned {
+				noun, remedy = "pinned camera", "Start the node's agent, or give each camera another --camera-node with framedb ingestion set."
+			}
+
+			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: node, Source: rows[0].Source, Sources: len(rows),
+				What:   fmt.Sprintf("node %s is unreachable, and with it %s, such as that of source %s", node, findings.Count(len(rows), noun), rows[0].Source),
+				Remedy: remedy, Command: "framedb ingestion list"})
+		}
 	}
 	return list
 }

@@ -34,12 +34,15 @@ func TestCamerasRunOnOneSideOfASplit(t *testing.T) {
 		worker.framedb(fmt.Sprintf("ingestion set %s --fps 2 --sizes 64x36 --camera %s", source, camera.URL()), 0)
 		worker.framedb("consume --count 1 "+source, 0)
 	}
+	worker.framedb("source map pinned --node-tag node-2", 0)
+	worker.framedb("ingestion set pinned --camera-node node-3 --camera rtsp://127.0.0.1:9/main", 0)
 	worker.framedb("node label node-1 site", 0)
 
 	// The worker is on the larger side. The leader waits for longer than a camera needs to stop.
 	l.cut(1, true)
 	await(leader, "cluster list", "node-2 is unreachable, and is not replaced")
-	await(leader, "status", "the leader node-1 reaches only 1 of 3 agents")
+	await(leader, "status", "the leader node-1 reaches only 1 of 3 agents", "node-3 is unreachable, and with it 1 pinned camera")
+	eventually(t, func() error { return containsAll(leader.metrics(), "\nframedb_ingest_cameras_down 3\n") })
 	await(worker, "ingest status shared", string(wire.CameraStreaming))
 	worker.framedb("consume --count 2 shared", 0)
 

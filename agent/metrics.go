@@ -82,9 +82,12 @@ func (h healthMetrics) collectInputs(out gauges) {
 			skipped += float64(s.Files)
 		}
 	}
+	for _, stranded := range h.strandedCameras() {
+		down += float64(len(stranded))
+	}
 	out.set("framedb_ingest_inputs_failing", "Watched directories and queues that cannot be read.", failing)
 	out.set("framedb_ingest_cameras", "Cameras that this agent runs.", cameras)
-	out.set("framedb_ingest_cameras_down", "Cameras of this agent that deliver no pictures.", down)
+	out.set("framedb_ingest_cameras_down", "Cameras of this agent that deliver no pictures. The first live agent adds those of dead nodes.", down)
 	out.set("framedb_ingest_skipped_files", "Files in watched directories that are skipped.", skipped)
 	out.set("framedb_ingest_dead_letters", "Files and queue elements that the running inputs have dead-lettered.", refused)
 }

@@ -1813,6 +1813,63 @@ paths:
                   inputs: {type: array, description: as in IngestStatus, items: {type: object, additionalProperties: true}}
                   refused_senders: {type: array, items: {$ref: '#/components/schemas/RefusedSender'}}
         default: *failure
+  /v1/backlog/groups:
+    get:
+      operationId: listGroupBacklogs
+      tags: [frames]
+      summary: Sum up each named consumer group over the clusters that answer
+      responses:
+        '200':
+          description: the groups, by name
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [record, consumers, waiting]
+                  properties:
+                    record: {$ref: '#/components/schemas/GroupRecord'}
+                    consumers: {type: integer}
+                    waiting: {type: integer}
+                    ends_in_ms: {type: integer}
+        default: *failure
+  /v1/backlog/sources:
+    get:
+      operationId: listSourceBacklogs
+      tags: [frames]
+      summary: List the consumer groups of some sources and of their chains of stages
+      parameters:
+      - {name: source, in: query, required: true, description: repeatable, schema: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/SourceID'}}}
+      responses:
+        '200':
+          description: a row for each group and source, on the clusters that answer
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [state, group, cluster, forward, behind]
+                  properties:
+                    state: {type: object, description: a source as in GroupList, additionalProperties: true}
+                    group: {type: string}
+                    cluster: {$ref: '#/components/schemas/ClusterName'}
+                    consumer: {type: object, description: a consumer as in GroupList, additionalProperties: true}
+                    ends_in_ms: {type: integer}
+                    forward: {type: boolean, description: the group is a stage}
+                    behind: {type: boolean, description: 'frames wait without a consumer, for over 2 s, or while others are dropped despite a keep_last above 1'}
+        default: *failure
+  /v1/backlog/behind:
+    get:
+      operationId: listSourcesBehind
+      tags: [frames]
+      summary: Name the sources on which a consumer group is behind
+      responses:
+        '200':
+          description: the sources of the clusters that answer, by cluster
+          content: {application/json: {schema: {type: object, additionalProperties: {type: array, items: {$ref: '#/components/schemas/SourceID'}}}}}
+        default: *failure
   /v1/newest:
     get:
       operationId: newestFrames

@@ -104,7 +104,7 @@ func TestSilentSourcesAreOneFinding(t *testing.T) {
 		announceAnHourAgo(t, to, frame, "8x8")
 	}
 	list := decoded[[]wire.Finding](t, a.get("/v1/findings").want(t, 200))
-	if len(list) != 3 || list[0].What != "8 sources have sent nothing for 60 min or more" || list[0].Sources != 8 {
+	if len(list) != 3 || list[0].What != "8 sources of cluster real have sent nothing for 60 min or more" || list[0].Sources != 8 {
 		t.Errorf("%+v", list)
 	}
 }

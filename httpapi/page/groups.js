@@ -4,32 +4,17 @@ import { change, get, hasRole, path } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { runAction, needsAdmin } from './actions.js';
-import { count, number, shell, sum, time } from './format.js';
+import { count, number, shell, time } from './format.js';
 
 export function groups() {
 	const body = h('div', h('p.none', 'Reading the groups …'));
 	poll(3000, async (signal) => {
-		const rows = summarize(await get('v1/groups', { signal }));
+		const rows = (await get('v1/backlog/groups', { signal })).map(({ record, ...sums }) => ({ ...record, ...sums }));
 		replaceIfChanged(body, JSON.stringify(rows), () => (rows.length
 			? h('div.panel', table('Consumer groups', [['Name'], ['Sources'], ['Consumers'], ['Waiting'], ['Keeps'], ['', 'acts']], rows.map(row)))
 			: empty('There is no group', 'A permanent group collects the frames of its sources, also while its program is down.', "framedb group create recorder 'camera-*' --keep-last 3000")));
 	});
 	return [head('Groups', button('Create a group', () => create(), { kind: 'main', needs: 'admin' })), !hasRole('admin') && needsAdmin('Changing a group'), body];
-}
-
-// summarize joins each group's record with its state on all clusters. A group may lack either.
-function summarize({ groups: states, records = [] }) {
-	const named = Map.groupBy(states.filter((g) => !g.group.startsWith('~')), (g) => g.group);
-	const recorded = new Map(records.map((r) => [r.group, r]));
-	return [...new Set([...recorded.keys(), ...named.keys()])].sort().map((name) => {
-		const parts = named.get(name) ?? [];
-		const sources = parts.flatMap((g) => g.sources);
-		const settings = recorded.get(name) ?? { group: name, keep_last: parts[0].keep_last, spread: parts[0].spread, sources: [...new Set(sources.map((s) => s.source))] };
-		return {
-			...settings, consumers: new Set(parts.flatMap((g) => g.consumers.map((c) => c.id))).size,
-			waiting: sum(sources, (s) => s.waiting), ends_in_ms: Math.max(0, ...parts.map((g) => g.ends_in_ms ?? 0)),
-		};
-	});
 }
 
 const row = (g) => [

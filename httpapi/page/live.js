@@ -73,30 +73,34 @@ export async function refreshAll(signal) {
 	for (const key of known.keys()) if (!listed.has(key)) known.delete(key);
 }
 
+const sourceQuery = (ids) => ids.map((id) => `source=${encodeURIComponent(id)}`).join('&');
+
 // refresh updates the given sources.
 export async function refresh(ids, signal) {
 	for (let i = 0; i < ids.length; i += 50) {
 		const batch = ids.slice(i, i + 50);
-		const rows = await get(`v1/newest?${batch.map((id) => `source=${encodeURIComponent(id)}`).join('&')}`, { signal });
+		const rows = await get(`v1/newest?${sourceQuery(batch)}`, { signal });
 		applyRows(rows);
 		const listed = new Set(rows.map(keyOf));
 		for (const [key, s] of known) if (batch.includes(s.source_id) && !listed.has(key)) known.delete(key);
 	}
 }
 
-// groupsBySource asks for all consumer groups.
-export async function groupsBySource(signal) {
-	const { groups, records = [] } = await get('v1/groups', { signal });
+// groupsBySource asks for the consumer groups of the given sources and of their stages.
+export async function groupsBySource(ids, signal) {
 	const by = new Map();
-	const stages = new Set(records.filter((r) => r.forward).map((r) => r.group));
-	for (const g of groups) {
-		for (const s of g.sources) {
-			const consumer = g.consumers.find((c) => c.id === s.consumer) ?? (g.spread ? g.consumers[0] : null);
-			const row = { ...s, group: g.group, cluster: g.cluster, consumer, ends_in_ms: g.ends_in_ms, keep_last: g.keep_last, forward: stages.has(g.group) };
-			by.set(s.source, [...(by.get(s.source) ?? []), row]);
-		}
+	for (let i = 0; i < ids.length; i += 50) {
+		const rows = await get(`v1/backlog/sources?${sourceQuery(ids.slice(i, i + 50))}`, { signal });
+		const flat = rows.map(({ state, ...group }) => ({ ...state, consumer: null, ...group }));
+		for (const [id, groups] of Map.groupBy(flat, (g) => g.source)) by.set(id, groups);
 	}
 	return by;
 }
-// A group with keep_last 1 asks for drops. Any other is behind when it drops frames.
-export const isLagging = (g) => g.waiting > 0 && (!g.consumer || g.lag_ms > 2000 || g.keep_last > 1 && g.last_minute?.dropped > 0);
+export const isLagging = (g) => g.behind;
+
+// sourcesBehind returns a test for the sources on which a group is behind.
+export async function sourcesBehind(signal) {
+	const byCluster = await get('v1/backlog/behind', { signal });
+	const behind = new Map(Object.entries(byCluster).map(([cluster, ids]) => [cluster, new Set(ids)]));
+	return (s) => behind.get(s.cluster)?.has(s.source_id) ?? false;
+}

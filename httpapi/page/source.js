@@ -103,7 +103,7 @@ export function source(id, tag, keys) {
 		frames = newest;
 		drawStrip();
 	};
-	poll(5000, refreshGroups);
+	poll(5000, () => refreshGroups([id], signal));
 	poll(5000, async () => {
 		await refreshInputs(signal, id);
 		replaceIfChanged(inputs, JSON.stringify(inputsOf(id)), () => inputPanels(id));

@@ -5,7 +5,7 @@ import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { firstSteps, mapSource } from './actions.js';
 import { addCamera, inputLines, inputProblem, refreshInputs } from './inputs.js';
-import { agentTime, groupsBySource, isLagging, refresh, refreshAll, sourceAddress, allSources } from './live.js';
+import { agentTime, groupsBySource, isLagging, refresh, refreshAll, sourceAddress, sourcesBehind, allSources } from './live.js';
 import { forEachLimited, Picture } from './pictures.js';
 import { bytes, number, rate, time } from './format.js';
 
@@ -13,7 +13,7 @@ const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 export const motion = { playing: !reducedMotion.matches };
 let groups = new Map(); // by source
 export const groupsOf = (s) => (groups.get(s.source_id) ?? []).filter((g) => g.cluster === s.cluster);
-export const refreshGroups = async (signal) => { groups = await groupsBySource(signal); };
+export const refreshGroups = async (ids, signal) => { groups = await groupsBySource(ids, signal); };
 
 export function sources() {
 	const wall = h('div.wall');
@@ -21,7 +21,8 @@ export function sources() {
 	const tiles = new Map(); // by mapping
 	const inView = new Set();
 	const watcher = new IntersectionObserver((seen) => { for (const e of seen) inView[e.isIntersecting ? 'add' : 'delete'](e.target.tile); }, { rootMargin: '80px' });
-	const kinds = { All: () => true, Silent: (s) => s.silent, Behind: (s) => groupsOf(s).some(isLagging) };
+	let isBehind = () => false;
+	const kinds = { All: () => true, Silent: (s) => s.silent, Behind: (s) => isBehind(s) };
 	const numbers = {};
 	let kind = 'All';
 	const search = h('input', { type: 'search', id: 'filter', placeholder: 'Filter by name', 'aria-label': 'Filter by name', autocomplete: 'off', spellcheck: 'false', oninput: applyFilter });
@@ -29,7 +30,7 @@ export function sources() {
 	// sort puts silent and troubled sources first, then those with a lagging group. Tiles stay in place if nothing changed.
 	let order = [];
 	function sort(list) {
-		const rank = (s) => (s.silent || inputProblem(s.source_id) ? 0 : groupsOf(s).some(isLagging) ? 1 : s.empty ? 3 : 2);
+		const rank = (s) => (s.silent || inputProblem(s.source_id) ? 0 : isBehind(s) ? 1 : s.empty ? 3 : 2);
 		const sorted = list.toSorted((a, b) => rank(a) - rank(b) || (a.source_id < b.source_id ? -1 : 1));
 		if (sorted.length === order.length && sorted.every((s, i) => s === order[i])) return;
 		order = sorted;
@@ -60,8 +61,19 @@ export function sources() {
 		if (list.length) { if (!wall.isConnected) body.replaceChildren(wall, noMatch); }
 		else body.replaceChildren(empty('No camera is mapped', 'Say where one writes, then send its frames.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', !status.clusters.length)));
 	});
-	poll(5000, async (signal) => { await refreshGroups(signal); sort(allSources()); applyFilter(); });
+	poll(5000, async (signal) => { isBehind = await sourcesBehind(signal); sort(allSources()); applyFilter(); });
 	poll(5000, async (signal) => { await refreshInputs(signal); sort(allSources()); applyFilter(); });
+	// The groups of the visible tiles are refreshed when another tile appears, and every five seconds.
+	let asked = { ids: new Set(), at: 0 };
+	poll(500, async (signal) => {
+		const shown = [...inView].filter((t) => !t.el.hidden);
+		const ids = new Set(shown.map((t) => t.s.source_id));
+		if (Date.now() - asked.at < 5000 && [...ids].every((id) => asked.ids.has(id))) return;
+
+		await refreshGroups([...ids], signal);
+		asked = { ids, at: Date.now() };
+		for (const t of shown) t.draw();
+	});
 	// A tile is refreshed when it becomes visible, and then once a second.
 	poll(200, async (signal) => {
 		const now = Date.now();

@@ -88,6 +88,12 @@ func TestPageLoadsOnlyVisibleSources(t *testing.T) {
 	if peak := b.eval("Math.max(..." + sourcesPerRequest + ")").(float64); peak > 50 {
 		t.Errorf("%v sources are asked for at once", peak)
 	}
+
+	const requests = "performance.getEntriesByType('resource').map((e) => e.name)"
+	b.waitUntil("the groups of the first tile are asked for", requests+".some((url) => url.includes('v1/backlog/sources?'))")
+	if got := b.eval(requests + ".filter((url) => /v1.groups|backlog.*cam-0900/.test(url)).join()"); got != "" {
+		t.Errorf("got the requests %v, want none for groups that are not shown", got)
+	}
 	b.press("/")
 	b.write("0500")
 	b.waitForText(".tile .why", "The frame cannot be shown as a picture: its data is not JPEG, PNG, WebP, GIF, PNM, BMP or raw pixels")

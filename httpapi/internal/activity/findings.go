@@ -30,7 +30,7 @@ const (
 )
 
 // Findings returns the problems of a cluster's master, sources and groups.
-func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, now time.Time) []wire.Finding {
+func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.NodeName]bool, now time.Time) []wire.Finding {
 	name := cluster.Name
 	if s.Err != nil {
 		if phase := cluster.Status.Phase; phase == wire.PhaseCreating || phase == wire.PhaseRemoving {
@@ -51,7 +51,7 @@ func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, now time.Time) [
 		list = append(list, stuckConsumers(DescribeGroup(cluster, end, s.groups[end.Group], s.at))...)
 		list = append(list, missedFrames(name, end.Group, s.groups[end.Group], now)...)
 	}
-	return slices.Concat(list, s.silentSources(v, name, now), s.groupFindings(name, now), skippedSources(v, name))
+	return slices.Concat(list, s.silentSources(v, name, alive, now), s.groupFindings(name, now), skippedSources(v, name))
 }
 
 // skippedSources reports each stage that cannot read some of the cluster's sources.
@@ -152,11 +152,28 @@ func moreConsumers(g groupstore.GroupState) string {
 // there are more, they share one finding.
 const eachSource = 5
 
-func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, now time.Time) []wire.Finding {
+// isStranded reports whether a source's frames come from a camera whose node is gone, which has a
+// finding of its own.
+func isStranded(v *state.View, m *wire.Mapping, alive map[wire.NodeName]bool) bool {
+	origin := m.Source
+	if m.Stage != nil {
+		origin = m.Stage.Origin
+	}
+
+	row, found := v.Ingestion(origin)
+	if !found {
+		return false
+	}
+
+	node := v.CameraNode(row)
+	return node != "" && !alive[node]
+}
+
+func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, alive map[wire.NodeName]bool, now time.Time) []wire.Finding {
 	var list []wire.Finding
 	for _, m := range v.MappingsTo(cluster) {
 		newest, found := s.Sources[m.Source]
-		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter && !s.Runs.Ended(m.Source, newest.Stored) {
+		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter && !s.Runs.Ended(m.Source, newest.Stored) && !isStranded(v, m, alive) {
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Source: m.Source, Cluster: cluster, Age: age.Milliseconds(),
 				What:    fmt.Sprintf("source %s has sent nothing for %s", m.Source, rounded(age)),
 				Remedy:  fmt.Sprintf("Look at the camera, its network and the program that writes its frames. Cluster %s answers.", cluster),
@@ -168,7 +185,7 @@ func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, now time
 	}
 	latest := slices.MinFunc(list, func(a, b wire.Finding) int { return cmp.Compare(a.Age, b.Age) })
 	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Cluster: cluster, Age: latest.Age, Sources: len(list),
-		What:    fmt.Sprintf("%d sources have sent nothing for %s or more", len(list), rounded(time.Duration(latest.Age)*time.Millisecond)),
+		What:    fmt.Sprintf("%d sources of cluster %s have sent nothing for %s or more", len(list), cluster, rounded(time.Duration(latest.Age)*time.Millisecond)),
 		Remedy:  fmt.Sprintf("Look at what they have in common, such as a switch or a program. Cluster %s answers.", cluster),
 		Command: "framedb source list"}}
 }

@@ -42,7 +42,12 @@ func (s *Service) ListGroups(c *gin.Context) (web.Reply, error) {
 		}
 		clusters = slices.DeleteFunc(slices.Clone(clusters), func(c *wire.Cluster) bool { return c.Name != name })
 	}
-	list := groupLister{server: s, view: v, list: wire.GroupList{Groups: []wire.Group{}}}
+	return web.Reply{Body: s.listGroups(c.Request.Context(), v, clusters, nil)}, nil
+}
+
+// listGroups asks the given clusters. Unless only is nil, the list has just those sources, and no events.
+func (s *Service) listGroups(ctx context.Context, v *state.View, clusters []*wire.Cluster, only map[wire.ClusterName][]wire.SourceID) wire.GroupList {
+	list := groupLister{server: s, view: v, only: only, list: wire.GroupList{Groups: []wire.Group{}}}
 	for _, g := range v.Groups() {
 		list.list.Records = append(list.list.Records, g.Record())
 	}
@@ -50,7 +55,7 @@ func (s *Service) ListGroups(c *gin.Context) (web.Reply, error) {
 	queries.SetLimit(maxParallelClusters)
 	for _, cluster := range clusters {
 		queries.Go(func() error {
-			list.query(c.Request.Context(), cluster)
+			list.query(ctx, cluster)
 			return nil
 		})
 	}
@@ -62,12 +67,13 @@ func (s *Service) ListGroups(c *gin.Context) (web.Reply, error) {
 		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Cluster, b.Cluster))
 	})
 	slices.SortStableFunc(list.list.Events, func(a, b wire.GroupEvent) int { return cmp.Compare(a.AtMS, b.AtMS) })
-	return web.Reply{Body: list.list}, nil
+	return list.list
 }
 
 type groupLister struct {
 	server *Service
 	view   *state.View
+	only   map[wire.ClusterName][]wire.SourceID
 
 	mu   sync.Mutex
 	list wire.GroupList // guarded by mu
@@ -88,8 +94,11 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 	read := map[wire.SourceID]bool{}
 	for _, g := range ends {
 		var s groupstore.GroupState
-		if s, err = clusterpool.Groups(to).GroupState(ctx, g.Group); err != nil {
+		if s, err = l.groupState(ctx, to, g.Group); err != nil {
 			break
+		}
+		if l.only != nil && len(s.Sources) == 0 {
+			continue
 		}
 		var times map[wire.SourceID]*wire.GroupTimes
 		if times, err = clusterpool.Groups(to).LastMinute(ctx, g.Group); err != nil {
@@ -106,7 +115,7 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 		l.list.Groups = append(l.list.Groups, described)
 		l.mu.Unlock()
 	}
-	if err == nil {
+	if err == nil && l.only == nil {
 		err = l.addEventsAndSources(ctx, cluster, to, read, runs)
 	}
 	if err != nil {
@@ -117,6 +126,13 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 		}
 		l.list.Unreachable[cluster.Name] = err.Error()
 	}
+}
+
+func (l *groupLister) groupState(ctx context.Context, to *frames.Cluster, g wire.GroupName) (groupstore.GroupState, error) {
+	if l.only == nil {
+		return clusterpool.Groups(to).GroupState(ctx, g)
+	}
+	return clusterpool.Groups(to).GroupStateOf(ctx, g, l.only[to.Name()])
 }
 
 // addEventsAndSources adds a cluster's events, and its sources that no group reads.

@@ -40,7 +40,9 @@ func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
 	status := s.statusOf(v, false)
 	ofAgents := make([][]wire.Finding, len(status.Members))
 	var wg sync.WaitGroup
+	alive := map[wire.NodeName]bool{}
 	for i, m := range status.Members {
+		alive[m.Name] = m.Alive
 		if m.Alive && m.Name != s.cfg.Node {
 			wg.Go(func() { ofAgents[i] = s.agentFindings(c.Request, &m) })
 		}
@@ -55,7 +57,7 @@ func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
 			uploads = s.cfg.Uploads(ctx, cluster.Name, a.Limit)
 			cancel()
 		}
-		ofClusters = append(ofClusters, activity.BlameUploads(a.Findings(v, cluster, time.Now()), uploads)...)
+		ofClusters = append(ofClusters, activity.BlameUploads(a.Findings(v, cluster, alive, time.Now()), uploads)...)
 	}
 	wg.Wait()
 	return web.OK(findings.Merge(s.knownFindings(&status), slices.Concat(ofAgents...), ofClusters))
