@@ -80,7 +80,7 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group process frames of one source concurrently")
 	f.BoolVar(&o.options.Forward, "forward", false, "hand each frame on, with the output of --exec as its meta")
 	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "redeliver a frame to another consumer if it is not acknowledged in this time (default: never)")
-	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: that of the agent's node)")
+	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: all tags, one copy of each source)")
 	f.StringVar(&o.dir, "dir", "", "write each frame to a file in this directory, named by its ID")
 	f.StringVar(&o.command, "exec", "", "run this shell command for each frame")
 	return cmd

@@ -28,6 +28,7 @@ func (a *app) groupCommand() *cobra.Command {
 
 func (a *app) groupList() *cobra.Command {
 	var cluster string
+	var all bool
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -39,7 +40,10 @@ were acknowledged, dropped because too many waited, abandoned after three delive
 and gone from Redis before they were read (LOST). Sources without a group are listed under "-".
 
 TIME is from a frame's delivery to its acknowledgement, and AGE from its capture. Both give the
-median and the P99 of the last minute. Rates are measured over one second. (!) marks what needs attention.`,
+median and the P99 of the last minute. Rates are measured over one second. (!) marks what needs attention.
+
+More than 50 rows are summed up as one row for each group, unless you give --all. JSON is always complete.
+A source is remote if it is read on another node than the one that has its pixels.`,
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			list, err := s.client.Groups(ctx, wire.ClusterName(cluster))
 			if err != nil {
@@ -55,10 +59,15 @@ median and the P99 of the last minute. Rates are measured over one second. (!) m
 			if !s.json() && (cluster != "" || len(list.Unreachable) > 0) {
 				list.Records = nil // their sources may be on the other clusters
 			}
-			return s.print(list, func() { s.groupTable(list, before, time.Since(sampledAt)) })
+			show := s.groupTable
+			if !all && groupRows(list) > maxGroupRows {
+				show = s.groupSummary
+			}
+			return s.print(list, func() { show(list, before, time.Since(sampledAt)) })
 		}),
 	}
 	cmd.Flags().StringVar(&cluster, "cluster", "", "only the groups of this cluster")
+	cmd.Flags().BoolVar(&all, "all", false, "print a row for each source, however many there are")
 	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
 	return cmd
 }
@@ -66,18 +75,7 @@ median and the P99 of the last minute. Rates are measured over one second. (!) m
 // groupTable prints list. It computes rates by comparing list with the earlier listing in
 // before.
 func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
-	type key struct {
-		group   wire.GroupName
-		cluster wire.ClusterName
-		source  wire.SourceID
-	}
-	earlier := map[key]wire.GroupSource{}
-	for _, g := range before.Groups {
-		for _, source := range g.Sources {
-			earlier[key{g.Name, g.Cluster, source.Source}] = source
-		}
-	}
-	rate := func(n int64) string { return fmt.Sprintf("%.1f", float64(max(0, n))/elapsed.Seconds()) }
+	earlier := sourcesByRow(before)
 	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "")
 	for _, g := range list.Groups {
 		name := string(g.Name)
@@ -85,27 +83,55 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 			name = "(own)"
 		}
 		for _, now := range g.Sources {
-			previous := earlier[key{g.Name, g.Cluster, now.Source}]
+			previous := earlier[groupRow{g.Name, g.Cluster, now.Source}]
 			dropped := fmt.Sprint(now.Dropped)
 			if now.Dropped > previous.Dropped { // drops are expected with keep_last 1
-				dropped = markIf(dropped+" ("+rate(now.Dropped-previous.Dropped)+"/s)", g.KeepLast > 1)
+				dropped = markIf(dropped+" ("+frameRate(now.Dropped-previous.Dropped, elapsed)+"/s)", g.KeepLast > 1)
 			}
 			took, age := timeCells(now.LastMinute)
-			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), rate(now.Acknowledged-previous.Acknowledged), lastFrameCell(now.NewestMS, now.Ended),
+			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), frameRate(now.Acknowledged-previous.Acknowledged, elapsed), lastFrameCell(now.NewestMS, now.Ended),
 				backlog(now.Waiting, now.LagMS), markIf(backlog(now.Pending, now.PendingMS), now.PendingMS >= stuckMS),
 				now.Acknowledged, dropped, now.Failed, now.Lost, took, age, groupNotes(g, now))
 		}
 	}
-	for _, r := range list.Records {
-		if !slices.ContainsFunc(list.Groups, func(g wire.Group) bool { return g.Name == r.Name && len(g.Sources) > 0 }) {
-			t.row(r.Name, r.NodeTag, "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "waits for "+strings.Join(r.Sources, " "))
-		}
+	for _, r := range recordsWithoutSources(list) {
+		t.row(r.Name, r.NodeTag, "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "waits for "+strings.Join(r.Sources, " "))
 	}
 	for _, u := range list.Unread {
 		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS, u.Ended), "-", "-", "-", "-", "-", "-", "-", "-", "")
 	}
 	t.flush()
+	s.remoteReads(list)
 	s.unreachableGroups(list)
+}
+
+// groupRow identifies a row of groupTable.
+type groupRow struct {
+	group   wire.GroupName
+	cluster wire.ClusterName
+	source  wire.SourceID
+}
+
+func sourcesByRow(list wire.GroupList) map[groupRow]wire.GroupSource {
+	rows := map[groupRow]wire.GroupSource{}
+	for _, g := range list.Groups {
+		for _, source := range g.Sources {
+			rows[groupRow{g.Name, g.Cluster, source.Source}] = source
+		}
+	}
+	return rows
+}
+
+func recordsWithoutSources(list wire.GroupList) []wire.GroupRecord {
+	sources := map[wire.GroupName]int{}
+	for _, g := range list.Groups {
+		sources[g.Name] += len(g.Sources)
+	}
+	return slices.DeleteFunc(slices.Clone(list.Records), func(r wire.GroupRecord) bool { return sources[r.Name] > 0 })
+}
+
+func frameRate(frames int64, elapsed time.Duration) string {
+	return fmt.Sprintf("%.1f", float64(max(0, frames))/elapsed.Seconds())
 }
 
 // timeCells formats the medians and P99s of a frame's time and age.
@@ -148,6 +174,9 @@ func groupNotes(g wire.Group, source wire.GroupSource) string {
 		remarks = append(remarks, "permanent")
 	} else if len(g.Consumers) == 0 {
 		remarks = append(remarks, "ends in "+(time.Duration(g.EndsIn)*time.Millisecond).Round(time.Second).String())
+	}
+	if source.Remote {
+		remarks = append(remarks, "remote")
 	}
 	if source.Forwarded > 0 {
 		remarks = append(remarks, fmt.Sprintf("%d forwarded", source.Forwarded))

@@ -16,6 +16,9 @@ import (
 // statusRows is how many rows of a kind fit on the status screen.
 const statusRows = 20
 
+// findingsOfAKind is how many similar findings the status screen shows.
+const findingsOfAKind = 3
+
 // errDegraded is returned by `status --check` when a finding is more than a notice.
 var errDegraded = errors.New("the deployment is degraded")
 
@@ -26,15 +29,17 @@ const phaseUnknown wire.Phase = "unknown"
 type statusReport struct {
 	wire.Status
 	Findings []wire.Finding `json:"findings"`
+
+	unfolded bool // every finding is printed
 }
 
 func (a *app) statusCommand() *cobra.Command {
-	var check bool
+	var check, all bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show an overview of the deployment and its problems",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) (err error) {
-			var st statusReport
+			st := statusReport{unfolded: all}
 			if st.Status, err = s.client.Status(ctx); err != nil {
 				return err
 			}
@@ -49,6 +54,7 @@ func (a *app) statusCommand() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "exit with code 6 when something is degraded")
+	cmd.Flags().BoolVar(&all, "all", false, "print every finding, not only three of each kind")
 	return cmd
 }
 
@@ -127,20 +133,27 @@ func (s *session) printStatus(st *statusReport, term uint64, addr string, now ti
 		s.noteMore(len(st.Storage), "framedb storage list")
 	}
 	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
-	s.printFindings("NOTICES", st.listed(true))
+	s.printFindings(st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
-		s.printFindings("DEGRADED", degraded)
+		s.printFindings(st, "DEGRADED", degraded)
 	} else {
 		fmt.Fprintln(s.out, "nothing is degraded")
 	}
 }
 
-func (s *session) printFindings(heading string, list []wire.Finding) {
+func (s *session) printFindings(st *statusReport, heading string, list []wire.Finding) {
 	if len(list) > 0 {
 		fmt.Fprintln(s.out, heading)
 	}
-	for _, f := range list {
-		fmt.Fprintf(s.out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
+
+	for _, kind := range findings.ByKind(list, &st.Status) {
+		for i, f := range kind {
+			if i == findingsOfAKind && !st.unfolded {
+				fmt.Fprintf(s.out, "  and %d more of this kind; see framedb status --all\n", len(kind)-i)
+				break
+			}
+			fmt.Fprintf(s.out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
+		}
 	}
 }
 
