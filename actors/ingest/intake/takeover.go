@@ -33,7 +33,7 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 		return false
 	}
 
-	stays := diskPins && c.Backup && !c.AcrossNodes
+	stays := c.Node != "" || (diskPins && c.Backup && !c.AcrossNodes)
 	return !stays && anotherCarries(v, self, c.NodeTag)
 }
 
