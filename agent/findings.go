@@ -34,13 +34,14 @@ const (
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
-	list = slices.Concat(list, a.space.findings(), a.recorder.Findings())
+	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, a.mover.Findings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	list = append(list, cameraFindings(a.ingest.intake.Inputs())...)
+	list = append(list, strandedCameraFindings(a.strandedCameras())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)
 		list = append(list, a.redisCertificateFindings(time.Now())...)
@@ -91,6 +92,21 @@ func (a *agent) addressFindings() []wire.Finding {
 		What:    fmt.Sprintf("node %s no longer has its address %s, so nothing can reach its agent and its clusters", a.node, a.cfg.Advertise),
 		Remedy:  "Restore the address. Or put the new one in advertise, if that is set, and restart the agent: the clusters move there with their frames.",
 		Command: "systemctl restart framedb"}}
+}
+
+// connectionFindings reports the databases that have refused this agent a connection.
+func (a *agent) connectionFindings() (list []wire.Finding) {
+	for _, id := range a.objects.Refusing() {
+		if _, exists := a.store.View().Persistent(id); !exists {
+			continue
+		}
+
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: a.node, Storage: id,
+			What:    fmt.Sprintf("persistent instance %s has recently refused node %s: too many connections", id, a.node),
+			Remedy:  "Raise the database's max_connections to eight for each agent and program, and max_prepared_stmt_count to 50 for each connection.",
+			Command: "framedb storage info " + string(id)})
+	}
+	return list
 }
 
 func skippedSettingFindings(skipped map[wire.ClusterName][]string) (list []wire.Finding) {

@@ -51,6 +51,7 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 		}
 		o, err := b.pool.acquire(ctx, place)
 		b.invalidate(err)
+		b.pool.noteRefusal(b.id, err)
 		if unavailable != nil && ctx.Err() != nil && err != nil {
 			return nil, fmt.Errorf("%w: %w", err, unavailable)
 		}
@@ -64,6 +65,7 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 
 func (b *backend) leave(o *instance, err error) {
 	b.invalidate(err)
+	b.pool.noteRefusal(b.id, err)
 	b.pool.release(o)
 }
 

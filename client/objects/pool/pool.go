@@ -49,9 +49,10 @@ type Pool struct {
 	stop context.CancelFunc
 	work sync.WaitGroup
 
-	mu     sync.Mutex
-	open   map[string]*instance // guarded by mu
-	closed bool                 // guarded by mu
+	mu      sync.Mutex
+	open    map[string]*instance         // guarded by mu
+	refused map[wire.FrameDBID]time.Time // guarded by mu; see Refusing
+	closed  bool                         // guarded by mu
 }
 
 // instance is an instance that is open or being opened.
@@ -90,7 +91,7 @@ func New(cfg Config) *Pool {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	p := &Pool{cfg: cfg, open: map[string]*instance{}}
+	p := &Pool{cfg: cfg, open: map[string]*instance{}, refused: map[wire.FrameDBID]time.Time{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }

@@ -42,7 +42,7 @@ type Config struct {
 const (
 	dialTimeout      = 5 * time.Second
 	answerTimeout    = 30 * time.Second
-	idleTimeout      = 2 * time.Minute
+	idleTimeout      = 5 * time.Second  // well below the pause between the uploads of a recording
 	connLifetime     = 10 * time.Minute // limits how long a connection stays with a former primary
 	lockWait         = "5"              // seconds
 	defaultPoolSize  = 8
