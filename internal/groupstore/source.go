@@ -28,13 +28,18 @@ type SourceState struct {
 
 // SourceStates lists the sources that have a history.
 func (st Store) SourceStates(ctx context.Context) ([]SourceState, error) {
-	names, err := st.master.Read(ctx, "HKEYS", "framedb:histories")
+	reply, err := st.master.Read(ctx, "HKEYS", "framedb:histories")
 	if err != nil {
 		return nil, err
 	}
 
-	all := []SourceState{}
-	for piece := range slices.Chunk(redismaster.Strings(names), sourcesPerCall) {
+	names := redismaster.Strings(reply)
+	if len(names) == 0 {
+		return st.sourceStates(ctx, nil) // the call loads the library, which writers need
+	}
+
+	var all []SourceState
+	for piece := range slices.Chunk(names, sourcesPerCall) {
 		states, err := st.sourceStates(ctx, piece)
 		if err != nil {
 			return nil, err

@@ -5,6 +5,8 @@
 -- group_sources returns, for each source in ARGV with a history: its name, the history's length,
 -- its newest entry, and how many frames writers and agents announced.
 local function group_sources(keys, args)
+  if #args == 0 then return {} end
+
   local answer = {}
   for i, length in ipairs(redis.call('HMGET', 'framedb:histories', unpack(args))) do
     if length then
