@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -9,7 +10,7 @@ import (
 )
 
 // Only node-1 votes, so it leads on either side of a split. node-2 runs two cameras, and
-// node-1 could take over one of them.
+// node-1 could take over one of them, with its cluster or as a placed source.
 func TestCamerasRunOnOneSideOfASplit(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
@@ -30,13 +31,14 @@ func TestCamerasRunOnOneSideOfASplit(t *testing.T) {
 	worker.framedb("node label node-2 site", 0)
 	for source, tag := range map[string]string{"shared": "site", "alone": "node-2"} {
 		worker.framedb(fmt.Sprintf("cluster create %s --node-tag %s --replicas 1", source, tag), 0)
-		worker.framedb(fmt.Sprintf("source map %s --node-tag %s --groups", source, tag), 0)
+		worker.framedb(fmt.Sprintf("source map %s --node-tag %s --groups --placed", source, tag), 0)
 		worker.framedb(fmt.Sprintf("ingestion set %s --fps 2 --sizes 64x36 --camera %s", source, camera.URL()), 0)
 		worker.framedb("consume --count 1 "+source, 0)
 	}
 	worker.framedb("source map pinned --node-tag node-2", 0)
 	worker.framedb("ingestion set pinned --camera-node node-3 --camera rtsp://127.0.0.1:9/main", 0)
 	worker.framedb("node label node-1 site", 0)
+	leader.framedb("cluster create spare --node-tag site --replicas 1", 0)
 
 	// The worker is on the larger side. The leader waits for longer than a camera needs to stop.
 	l.cut(1, true)
@@ -45,6 +47,10 @@ func TestCamerasRunOnOneSideOfASplit(t *testing.T) {
 	eventually(t, func() error { return containsAll(leader.metrics(), "\nframedb_ingest_cameras_down 3\n") })
 	await(worker, "ingest status shared", string(wire.CameraStreaming))
 	worker.framedb("consume --count 2 shared", 0)
+
+	if log := leader.log(); strings.Contains(log, "moved a placed source") {
+		t.Errorf("the leader has moved a camera that goes on:\n%s", log)
+	}
 
 	// Now the leader is.
 	l.cut(2, true)

@@ -46,10 +46,15 @@ func TestCameraNeedsALeaderOnlyIfItCouldBeTakenOver(t *testing.T) {
 		otherTag          wire.NodeTag
 		driver            string
 		backup, upgrading bool
+		placed            bool
+		node              wire.NodeName
 		goesOn            bool
 	}{
 		"alone on its tag":            {otherTag: "other", goesOn: true},
 		"alone, during an upgrade":    {otherTag: "other", upgrading: true, goesOn: true},
+		"placed, alone on its tag":    {otherTag: "other", placed: true, goesOn: true},
+		"a cluster of its node":       {otherTag: "site", node: "n1", goesOn: true},
+		"placed on such a cluster":    {otherTag: "site", node: "n1", placed: true},
 		"a shared tag":                {otherTag: "site", driver: "process"},
 		"a backup on the node's disk": {otherTag: "site", driver: "process", backup: true, goesOn: true},
 		"a backup, during an upgrade": {otherTag: "site", driver: "process", backup: true, upgrading: true},
@@ -64,8 +69,8 @@ func TestCameraNeedsALeaderOnlyIfItCouldBeTakenOver(t *testing.T) {
 
 			fx.do(state.RegisterNode{Node: wire.Node{Name: "n1", Driver: c.driver, Tags: []wire.NodeTag{"site"}}})
 			fx.do(state.RegisterNode{Node: wire.Node{Name: "n2", Driver: c.driver, Tags: []wire.NodeTag{c.otherTag}}})
-			fx.do(state.CreateClusters{Names: []wire.ClusterName{"c3"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1, Backup: c.backup}})
-			fx.do(state.CreateMapping{Source: "gate", NodeTag: "site"})
+			fx.do(state.CreateClusters{Names: []wire.ClusterName{"c3"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1, Backup: c.backup, Node: c.node}})
+			fx.do(state.CreateMapping{Source: "gate", NodeTag: "site", Cluster: "c3", Placed: c.placed})
 			fx.do(state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}}})
 
 			if got := fx.isConfirmed("gate"); got != c.goesOn {

@@ -33,8 +33,8 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 		return false
 	}
 
-	stays := c.Node != "" || (diskPins && c.Backup && !c.AcrossNodes)
-	return !stays && anotherCarries(v, self, c.NodeTag)
+	clusterStays := c.Node != "" || (diskPins && c.Backup && !c.AcrossNodes)
+	return (mappings[0].Placed || !clusterStays) && anotherCarries(v, self, c.NodeTag)
 }
 
 func anotherCarries(v *state.View, self wire.NodeName, tag wire.NodeTag) bool {
