@@ -34,6 +34,7 @@ const (
 type sharedAt struct {
 	generation string
 	master     wire.NodeName
+	nodes      uint64 // the index of that table, which says what is draining
 }
 
 // assignSources sees to it that a cluster's sources have the right consumers after a join or a renewal.
@@ -55,7 +56,7 @@ func (c *Consumer) assignSources(ctx context.Context, m *membership, j groupstor
 	}
 
 	before := m.shared
-	m.shared = sharedAt{j.Generation, locality.MasterNode(v, m.cluster.Name())}
+	m.shared = sharedAt{j.Generation, locality.MasterNode(v, m.cluster.Name()), v.TableIndex(wire.TableNodes)}
 	mayLackOwner := all || len(claims) > 0
 	switch {
 	case redescribed || !c.isOpen():

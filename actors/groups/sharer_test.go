@@ -116,3 +116,16 @@ func TestSourceGetsAnOwnerWhileTheFirstConsumerIsAway(t *testing.T) {
 	f[1].mapSource("cam-new", withGroups)
 	f.awaitShares(map[string]int{"a": 2, "b": 3}, 0)
 }
+
+func TestConsumerOnADrainingNodeKeepsOnlyLocalSources(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 3, 2)
+	defer f[0].joinAs("a").Close(false)
+	defer f[1].joinAs("b").Close(false)
+	f.awaitShares(map[string]int{"a": 3, "b": 3}, 2)
+
+	f[0].do(state.DrainNode{Name: "n2", Draining: true})
+	f.awaitShares(map[string]int{"a": 4, "b": 2}, 2)
+	f[0].do(state.DrainNode{Name: "n2"})
+	f.awaitShares(map[string]int{"a": 3, "b": 3}, 2)
+}

@@ -12,6 +12,8 @@ type Group struct {
 	Clusters []Cluster // those that have answered
 	// Silent has the nodes of the other clusters. Their consumers may have died with them.
 	Silent map[wire.NodeName]bool
+	// Draining has the nodes that are about to be switched off. Their consumers keep only local sources.
+	Draining map[wire.NodeName]bool
 }
 
 // Cluster is a group's state on one cluster.
@@ -28,7 +30,13 @@ type Cluster struct {
 // Describe adds what the store knows to the states that the agent on self has read. states lacks
 // the clusters that have not answered.
 func Describe(v *state.View, self wire.NodeName, clusters []wire.ClusterName, states map[wire.ClusterName]groupstore.GroupState) Group {
-	g := Group{Silent: map[wire.NodeName]bool{}}
+	g := Group{Silent: map[wire.NodeName]bool{}, Draining: map[wire.NodeName]bool{}}
+	for _, node := range v.Nodes() {
+		if node.Draining {
+			g.Draining[node.Name] = true
+		}
+	}
+
 	for _, name := range clusters {
 		row, exists := v.Cluster(name)
 		s, answered := states[name]

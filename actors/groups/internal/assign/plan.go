@@ -20,6 +20,7 @@ type consumer struct {
 	// doubtful is set if the consumer is missing on one of its clusters, or if its node is silent. It is
 	// probably coming, going or dead, so it keeps its sources and gets no further ones.
 	doubtful bool
+	draining bool // see Group
 
 	load         int // how many sources it has
 	fewest, most int // the bounds of its share
@@ -82,6 +83,7 @@ func consumersOf(g Group) []*consumer {
 			c := &consumer{id: id}
 			json.Unmarshal(info, &c.Description) // a consumer without a description gets no source
 			c.doubtful = g.Silent[c.Node]
+			c.draining = g.Draining[c.Node]
 			if byID[id] == nil || c.OpenedUS > byID[id].OpenedUS {
 				byID[id] = c
 			}
@@ -133,10 +135,13 @@ func (s *subscription) findTakers(consumers []*consumer) {
 	}
 }
 
-// preferTakers leaves out the idle and the doubtful takers, unless there are no others.
+// preferTakers leaves out the idle, the draining and the doubtful takers, unless there are no others.
 func (s *subscription) preferTakers() {
 	if slices.ContainsFunc(s.takers, func(c *consumer) bool { return !c.Idle }) {
 		s.takers = slices.DeleteFunc(s.takers, func(c *consumer) bool { return c.Idle })
+	}
+	if slices.ContainsFunc(s.takers, func(c *consumer) bool { return !c.draining }) {
+		s.takers = slices.DeleteFunc(s.takers, func(c *consumer) bool { return c.draining && c.Node != s.cluster.Homes[s.source] })
 	}
 	if slices.ContainsFunc(s.takers, func(c *consumer) bool { return !c.doubtful }) {
 		s.takers = slices.DeleteFunc(s.takers, func(c *consumer) bool { return c.doubtful && c.id != s.former })
