@@ -16,6 +16,7 @@ if [ "$(id -u)" != 0 ]; then
   start_lab=(sudo --preserve-env --set-home env "PATH=$PATH:/usr/sbin:/sbin" "KUBELAB_CACHE=$cache" "${start_lab[@]}")
 fi
 lab/build.sh || fail "the lab's programs could not be installed; see above"
+../dev/require.sh ffmpeg ffmpeg >&2 || fail "the cameras need ffmpeg"
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
