@@ -18,6 +18,6 @@ fi
 
 # The longest packages start first.
 if (($# == 0)); then
-  set -- ./agent ./internal/soak/groups ./httpapi ./internal/soak ./internal/backup ./deploy/process ./raftstore ./internal/video ./...
+  set -- ./agent ./internal/soak/groups ./internal/soak/fleet ./httpapi ./internal/soak ./internal/backup ./deploy/process ./raftstore ./internal/video ./...
 fi
 exec go test "${flags[@]}" "$@"
