@@ -16,7 +16,6 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 const (
@@ -65,7 +64,7 @@ func (b *bench) startFleet() *fleet {
 	var agents []*agent
 	var seed string
 	for i := range b.agents {
-		a, host, name := b.newAgent(), proctest.Loopback(), fmt.Sprintf("server-%02d", i+1)
+		a, host, name := b.newAgent(), fmt.Sprint("127.0.2.", i+1), fmt.Sprintf("server-%02d", i+1)
 		if i == 0 {
 			seed = host + ":15002"
 		}
@@ -147,7 +146,7 @@ func (f *fleet) signal(n *fleetNode, sig syscall.Signal) {
 
 	decoders := f.decoders(n.Pid)
 	n.Signal(sig)
-	for _, pid := range append(decoders, proctest.Below(n.dir, "")...) {
+	for _, pid := range append(decoders, n.serverPIDs("")...) {
 		syscall.Kill(pid, sig)
 	}
 }
