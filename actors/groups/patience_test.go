@@ -74,6 +74,69 @@ func TestStalledClustersDelayOnlyTheirOwnSources(t *testing.T) {
 	f[1].await("g", "each frame is acknowledged", func(s groupstore.GroupSource) bool { return s.Acknowledged == 3 && s.Pending == 0 })
 }
 
+func TestTakeAsksTheNextClusterAtOnceIfOneOwesAnUpdate(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	healthy, stalled := c.memberships["c1"], c.memberships["c2"]
+	healthy.asked = now
+	stalled.flushing, stalled.busySince = true, now.Add(-time.Second)
+	c.markDue(healthy)
+	c.markDue(stalled)
+
+	c.advanceLocked(&taking{Want: Want{Frames: 1, Wait: time.Minute}, all: &Frames{}, until: now.Add(time.Minute)}, now)
+	if !isFetching(healthy) {
+		t.Error("the Take sleeps although the healthy cluster has a frame")
+	}
+}
+
+func TestTakeGetsANewFrameWhileItWaitsForAStalledCluster(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	defer f[1].stall()()
+
+	answers := make(chan *Frames, 1)
+	go func() {
+		got, _ := c.Take(t.Context(), Want{Frames: 1})
+		answers <- got
+	}()
+	polltest.Until(t, "the healthy cluster has no frame", polltest.Holds(func() (exhausted bool) {
+		c.locked(func() { exhausted = c.memberships["c1"].exhausted })
+		return exhausted
+	}))
+
+	f[0].put("cam-1a", 1)
+	got := <-answers
+	if got == nil {
+		t.Fatal("the Take has failed")
+	}
+	defer got.Release()
+	f[0].wantFirstDelivery(got.List, 1)
+}
+
+func TestLateFrameIsNotTheSecondOfItsSourceInALiveBatch(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].join(wire.Consume{Sources: []string{"cam-*"}, Group: "g", KeepLast: 1})
+	defer c.Close(false)
+	f.fetchLate(c, 100)
+
+	batch := &Frames{List: []Frame{{ConsumedFrame: wire.ConsumedFrame{Source: "cam-2a"}}}}
+	defer batch.Release()
+	c.locked(func() { c.fillLocked(&taking{Want: Want{Frames: 2}, all: batch}, time.Now()) })
+	if len(batch.List) != 1 {
+		t.Fatalf("the batch has %d frames of one source, want 1", len(batch.List))
+	}
+	f[0].want(c, 100)
+}
+
 func TestForwardGoesOnWhileAClusterIsStalled(t *testing.T) {
 	t.Parallel()
 	f := newImpatientFleet(t, 2)

@@ -176,9 +176,10 @@ func (c *Consumer) advanceLocked(t *taking, now time.Time) time.Time {
 	over := t.full || t.err != nil || t.interrupted || !now.Before(t.until) || c.witness.hasUnsent()
 	wantsMore := !t.full && t.err == nil && len(c.fetched) == 0 && pausedUntil.IsZero()
 
-	// Clusters are asked one at a time, so that no more frames are fetched than the answer takes.
+	// Clusters are asked one at a time, so that no more frames are fetched than the answer takes. The
+	// patience with one that still owes the answer to an update may be over at once.
 	patientUntil, fetching := c.patienceLocked(now, isFetching)
-	if patientUntil.IsZero() && c.askNextLocked(t, now, wantsMore, over) {
+	for patientUntil.IsZero() && c.askNextLocked(t, now, wantsMore, over) {
 		patientUntil, fetching = c.patienceLocked(now, isFetching)
 	}
 	if !t.flushed {
@@ -194,10 +195,25 @@ func (c *Consumer) advanceLocked(t *taking, now time.Time) time.Time {
 	case !over:
 		return earliest(t.until, pausedUntil)
 	case fetching && wantsMore && len(t.all.List) == 0 && !t.interrupted:
+		if now.Sub(t.until) < c.hub.clusterTimeout && c.reconsiderLocked() {
+			return now
+		}
 		return now.Add(c.hub.patience.healthy) // no other cluster has a frame, so waiting for the slow one delays none
 	}
 
 	return time.Time{}
+}
+
+// reconsiderLocked lets a Take ask again the clusters that had no frame and have signaled one since.
+// It reports whether there are any.
+func (c *Consumer) reconsiderLocked() (found bool) {
+	for _, m := range c.memberships {
+		if m.exhausted && m.failure == nil && m.due.Load() {
+			m.exhausted, found = false, true
+		}
+	}
+
+	return found
 }
 
 // askNextLocked starts the next fetch, if there is a reason for one.
