@@ -49,6 +49,18 @@ func (f fleet) fetchLate(c *Consumer, number int) {
 	}))
 }
 
+// awaitCall waits until a membership's loop is at work.
+func awaitCall(t *testing.T, m *membership) {
+	t.Helper()
+	polltest.Until(t, "a call", polltest.Holds(func() bool {
+		isFree := m.calls.TryLock()
+		if isFree {
+			m.calls.Unlock()
+		}
+		return !isFree
+	}))
+}
+
 func TestStalledClustersDelayOnlyTheirOwnSources(t *testing.T) {
 	t.Parallel()
 	f := newImpatientFleet(t, 3)
@@ -189,6 +201,45 @@ func TestLateFrameDoesNotOvertakeAReturnedOne(t *testing.T) {
 	f.fetchLate(c, 101)
 	f[0].must(c.Return(t.Context(), held, unused))
 	f[0].want(c, 100, 101)
+}
+
+func TestFrameOnItsWayDoesNotOvertakeAReturnedOne(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	f[1].put("cam-2a", 100, 101)
+	_, held := f[0].take(c, 1)
+	resume := f[1].stall()
+	defer resume()
+
+	var m *membership
+	c.locked(func() {
+		m = c.memberships["c2"]
+		c.startFetchLocked(m, &fetch{Demand: groupstore.Demand{Frames: 1, Most: wire.MinHeld}})
+	})
+	awaitCall(t, m)
+	c.noteReturns(held, unused)
+
+	resume()
+	f[0].want(c, 100, 101)
+}
+
+func TestAcknowledgementDuringACallIsSentAfterIt(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 2)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	f[1].put("cam-2a", 100, 101)
+	_, held := f[0].take(c, 2)
+	resume := f[1].stall()
+	defer resume()
+
+	f[0].must(c.End(t.Context(), held[:1], nil))
+	f[0].must(c.End(t.Context(), held[1:], nil))
+
+	resume()
+	f[1].await("g", "both are acknowledged", func(s groupstore.GroupSource) bool { return s.Acknowledged == 2 })
 }
 
 func TestLateFrameGoesBackIfTheProgramDoesNotAsk(t *testing.T) {

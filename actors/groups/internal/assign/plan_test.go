@@ -235,3 +235,16 @@ func BenchmarkPlan(b *testing.B) {
 		})
 	}
 }
+
+// Each move alone would leave a consumer without a source.
+func TestPlanSwapsSourcesToBringBothHome(t *testing.T) {
+	t.Parallel()
+	f := newFleet(1, 1).joinEach(2)
+	f.Clusters[0].State.Sources[0].Owner = "c1"
+	f.Clusters[1].State.Sources[0].Owner = "c0"
+
+	f.apply()
+	if _, _, local := f.count(); local != 2 {
+		t.Errorf("got %d local sources, want 2", local)
+	}
+}
