@@ -85,16 +85,14 @@ func (f *fleet) measureDrain() {
 		check(errors.New("the drained node still decodes"))
 	}
 
-	var pause time.Duration
+	pause, uncaptured := c.longestPause(c.last, start)
+	plainPause, _ := c.longestPause(c.plain, start)
+	f.report("drain: a camera's longest pause behind two stages", pause, "s", goal{upper: 3},
+		fmt.Sprintf("%.1f s in a plain group, %.1f s between captures; the drain of %d cameras took %.1f s", plainPause, uncaptured, movedCameras, took.Seconds()))
+
 	for _, source := range c.sources {
-		got := c.last.since(start.Add(-time.Second), source)
-		for i := 1; i < len(got); i++ {
-			pause = max(pause, got[i].at.Sub(got[i-1].at))
-		}
 		must(f.agent.api.DeleteIngestion(f.ctx, source))
 	}
-	f.report("drain: a camera's longest pause behind two stages", pause.Seconds(), "s", goal{upper: 3}, fmt.Sprintf("the drain of %d cameras took %.1f s", movedCameras, took.Seconds()))
-
 	f.sleep(fleetWarmUp) // the last frames pass the stages
 	stored := c.delivered(c.plain) + c.dropped(c.plain)
 	delivered, counted := c.delivered(c.last), c.dropped(c.detector, c.tracker, c.last)
@@ -102,6 +100,21 @@ func (f *fleet) measureDrain() {
 		fmt.Sprintf("of %d, %d delivered and %d counted as dropped", stored, delivered, counted))
 
 	f.framedb("node drain %s --undo", n.name)
+}
+
+// longestPause returns the most seconds between two frames of a camera that a consumer has got
+// from start on: between their arrivals, and between their captures.
+func (c *cameraChain) longestPause(consumer *arrivals, start time.Time) (arrived, captured float64) {
+	for _, source := range c.sources {
+		got := consumer.since(time.Time{}, source)
+		for i := 1; i < len(got); i++ {
+			if got[i].at.After(start) {
+				arrived = max(arrived, got[i].at.Sub(got[i-1].at).Seconds())
+				captured = max(captured, got[i].captured.Sub(got[i-1].captured).Seconds())
+			}
+		}
+	}
+	return arrived, captured
 }
 
 // delivered counts the different frames that a consumer has got.
