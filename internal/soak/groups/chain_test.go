@@ -6,31 +6,39 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// chain is an origin of its own with three stages and a last group. It takes steps beside the scenario's
+// chain is an origin of its own that begins with three stages and a last group. It takes steps beside the scenario's
 // other groups, and suffers the same faults.
 type chain struct {
 	origin *source
 	local  bool
-	links  []*link
+	links  []*link // each stage before its readers
+	// sources has the origin, and the name to which each group so far would forward.
+	sources []wire.SourceID
+
+	damaged         bool // a fault may have destroyed frames and counts
+	mayRestart      bool // there was another cause for a restart
+	joinedAfterMove bool // a group has begun while frames may have waited on a former cluster
 }
 
 // link is a group of a chain, with its only consumer.
 type link struct {
 	*consumer
-	reads wire.SourceID
-	next  *link // nil for the last group
+	gaps
+	reads, writes wire.SourceID
+	stage         *link // nil for the first group
 	// owed has the frames that were written or forwarded to the group and are not finished, in that order.
 	owed []*hop
 }
@@ -38,21 +46,24 @@ type link struct {
 // hop is a frame on its way through one link.
 type hop struct {
 	number  int
-	meta    map[string]any // what the stages so far have added
-	id      string         // set while the consumer holds the frame
+	meta    map[string]any     // what the stages so far have added
+	id      string             // set while the consumer holds the frame
+	got     wire.ConsumedFrame // of its last delivery
 	crashes int
 	// doubtful is set once a fault may have destroyed the frame.
 	doubtful bool
 }
 
-var chainSteps = []step{
+// chainSteps are the steps that data format 4 copes with.
+var chainSteps = append([]step{{1, chainChange((*scenario).moveChain)}}, chainWork...)
+
+var chainWork = []step{
 	{3, chainStep(func(s *scenario, _ *link) { s.ingestInChain() })},
 	{12, chainStep(func(s *scenario, l *link) {
 		s.takeInChain(l)
 		s.finishInChain(l, pick(s, forwarded, forwarded, forwarded, forwardedTwice, onlyAcknowledged, kept))
 	})},
 	{2, chainStep((*scenario).restartInChain)},
-	{1, configStep((*scenario).moveChain)},
 }
 
 // chainStep returns a step on a link, preferably one with work. A local origin has none while its agent is down.
@@ -74,23 +85,16 @@ func chainStep(act func(*scenario, *link)) func(*scenario) bool {
 // startChain starts the consumers of a chain, the last one first.
 func (s *scenario) startChain() {
 	s.t.Helper()
-	origin := &source{id: wire.SourceID("chain-" + s.prefix + "0"), on: map[wire.NodeTag]wire.ClusterName{}, used: map[wire.ClusterName]bool{}, local: s.oneIn(2), allSizes: true}
-	s.chain = &chain{origin: origin, local: origin.local}
+	origin := &source{id: wire.SourceID("chain-" + s.prefix + "0"), on: map[wire.NodeTag]wire.ClusterName{}, used: map[wire.ClusterName]bool{}, local: s.oneIn(2) && s.pinned == nil, allSizes: true}
+	s.chain = &chain{origin: origin, local: origin.local, sources: []wire.SourceID{origin.id}}
 	s.mapTo(origin, pick(s, replicated, single))
 	s.catchUp()
-	reads, pattern := origin.id, string(origin.id)
+	var last *link
 	for i, size := range []string{small, large, small, large} {
-		g := &group{name: wire.GroupName(fmt.Sprint("stage-", s.prefix, i))}
-		l := &link{reads: reads, consumer: &consumer{group: g, hello: wire.Consume{Group: g.name, Sources: []string{pattern}, KeepLast: keepAll, Size: size, Forward: i < 3}}}
-		if i > 0 {
-			s.chain.links[i-1].next = l
-		}
-		s.chain.links = append(s.chain.links, l)
-		reads, pattern = wire.Stage{Group: g.name, Origin: origin.id}.Source(), string(g.name)+".*"
+		last = s.newLink(last, size, i < 3)
 	}
 	for _, l := range slices.Backward(s.chain.links) {
-		s.connectInChain(l)
-		s.waitRecorded(l.group, l.hello.Sources[0])
+		s.startLink(l)
 	}
 }
 
@@ -153,7 +157,9 @@ func (c *chain) doubt(name wire.ClusterName) {
 	if c == nil || !c.origin.used[name] {
 		return
 	}
+	c.damaged = true
 	for _, l := range c.links {
+		l.owesRestart = false
 		for _, h := range l.owed {
 			h.doubtful = true
 		}
@@ -161,10 +167,10 @@ func (c *chain) doubt(name wire.ClusterName) {
 }
 
 func (s *scenario) moveChain() bool {
-	if s.chain == nil {
+	origin := s.chain.origin
+	if origin.on[near] == "" {
 		return false
 	}
-	origin := s.chain.origin
 	to := map[wire.ClusterName]wire.ClusterName{replicated: single, single: replicated}[origin.on[near]]
 	s.logf("move %s to %s", origin.id, to)
 	_, err := s.api().UpdateMapping(s.t.Context(), origin.id, near, wire.UpdateMapping{Cluster: to})
@@ -183,7 +189,7 @@ func (s *scenario) ingestInChain() {
 	s.ingest(origin, at, ingest.Master)
 	s.waitSpool(at) // a slow write is answered from there
 	for n := before; n < len(origin.frames); n++ {
-		first.owed = append(first.owed, &hop{number: n, meta: map[string]any{}})
+		s.chain.owe(first, &hop{number: n, meta: map[string]any{}})
 	}
 }
 
@@ -193,7 +199,10 @@ func (s *scenario) takeInChain(l *link) {
 	got, err := l.request(wire.ConsumeRequest{Take: 3, Wait: 20})
 	s.must(err)
 	for _, f := range got {
-		s.logf("%v takes %s", l, f.Key)
+		s.logf("%v takes %s: dropped %d, dropped_before %d, restarted %v", l, f.Key, f.Dropped, f.DroppedBefore, f.Restarted)
+		if c := s.chain; f.Restarted && !c.damaged && !c.mayRestart && !c.joinedAfterMove {
+			s.t.Fatalf("%v: %s has restarted, but nothing was destroyed", l, f.Key)
+		}
 		if err := l.accept(s.chain.origin, f); err != nil {
 			s.t.Fatalf("%v: %s: %v", l, f.Key, err)
 		}
@@ -222,7 +231,7 @@ func (l *link) accept(origin *source, got received) error {
 	if want := origin.frames[h.number].sizes[size]; string(got.data) != string(want) {
 		return fmt.Errorf("it has the data %q, want %q", got.data, want)
 	}
-	h.id = got.ID
+	h.id, h.got = got.ID, got.ConsumedFrame
 	return nil
 }
 
@@ -244,11 +253,14 @@ func (s *scenario) finishInChain(l *link, how ending) {
 			continue
 		}
 		r := wire.ConsumeRequest{Ack: []string{h.id}}
-		if l.next != nil && how != onlyAcknowledged {
+		if l.hello.Forward && how != onlyAcknowledged {
 			h.meta[string(l.group.name)], h.meta["origin"] = h.id, string(s.chain.origin.id)
 			r = wire.ConsumeRequest{Forward: &wire.Forward{ID: h.id, Meta: fmt.Appendf(nil, `{%q: %q}`, l.group.name, h.id)}}
-			l.next.owed = append(l.next.owed, &hop{number: h.number, meta: h.meta, doubtful: h.doubtful})
+			for _, reader := range s.chain.readersOf(l) {
+				s.chain.owe(reader, &hop{number: h.number, meta: maps.Clone(h.meta), doubtful: h.doubtful})
+			}
 		}
+		s.chain.passGaps(l, h, r.Forward != nil)
 		s.logf("%v finishes frame %d; forwarded: %v", l, h.number, r.Forward != nil)
 		if how == forwardedTwice {
 			s.must(l.send(r))
@@ -256,12 +268,33 @@ func (s *scenario) finishInChain(l *link, how ending) {
 		}
 		_, err := l.request(r)
 		s.must(err)
+		s.waitFinished(l, h)
 		l.owed = slices.DeleteFunc(l.owed, func(other *hop) bool { return other == h })
 	}
 }
 
-// finishChain lets a last frame pass all stages behind the others, and checks that nothing is left.
-func (s *scenario) finishChain() {
+// waitFinished waits until Redis knows of a frame's end. An agent does not wait for a slow cluster, and the
+// frame would come again if the next step closed the connection.
+func (s *scenario) waitFinished(l *link, h *hop) {
+	s.t.Helper()
+	mark := strings.TrimPrefix(h.id, string(l.reads)+"-")
+	for name := range s.chain.origin.used {
+		if name == s.dead {
+			continue
+		}
+
+		s.onMaster(name, h.id+" is finished", func(ctx context.Context, rdb *redis.Client) error {
+			held, err := rdb.HExists(ctx, "framedb:held:"+l.hello.Consumer, mark).Result()
+			if held {
+				return errors.New("it is pending")
+			}
+			return err
+		})
+	}
+}
+
+// drainChain lets new frames pass all stages behind the others.
+func (s *scenario) drainChain() {
 	s.t.Helper()
 	s.ingestInChain()
 	for _, l := range s.chain.links {
@@ -274,18 +307,34 @@ func (s *scenario) finishChain() {
 			return nil
 		})
 	}
+}
+
+// reportInterval is the time between the frames that are written to fetch a late report.
+const reportInterval = 300 * time.Millisecond
+
+// finishChain drains the chain, and checks what its groups were told and that nothing is left.
+func (s *scenario) finishChain() {
+	s.t.Helper()
+	s.must(polltest.TryEvery(reportInterval, polltest.Timeout, func() error {
+		s.drainChain()
+		err := s.chain.checkGaps()
+
+		// A report that stayed on a former cluster follows after a minute, or with the next move.
+		if err != nil && (s.moveChain() || s.moveChainToOtherTag()) {
+			s.catchUp()
+		}
+		return err
+	}))
+
 	for _, l := range slices.Backward(s.chain.links) {
-		l.conn.Close()
-		s.waitGone(l.consumer)
-		_, err := s.api().RemoveGroup(s.t.Context(), l.group.name)
-		s.must(err)
+		s.removeLink(l)
 	}
-	s.unmap(s.chain.origin, near)
+	for tag := range s.chain.origin.on {
+		s.unmap(s.chain.origin, tag)
+	}
 	for name := range s.chain.origin.used {
 		s.onMaster(name, "no frame of the chain is left", func(ctx context.Context, rdb *redis.Client) error {
-			for _, l := range s.chain.links {
-				s.must(clusterpool.Groups(s.clusters[name]).ForgetSource(ctx, l.reads))
-			}
+			s.forgetChain(name)
 			keys, err := frameKeys(ctx, rdb, s.chain.origin)
 			if err == nil && len(keys) > 0 {
 				err = fmt.Errorf("keys %q", keys)

@@ -72,7 +72,7 @@ func (s *scenario) mapTo(src *source, name wire.ClusterName) {
 	if src.local {
 		metadata, src.local = json.RawMessage(`{"groups": true, "ref_count": 1, "local_source": true}`), false
 	}
-	_, err := pick(s, s.running()...).api.CreateMapping(s.t.Context(), src.id, wire.CreateMapping{NodeTag: tag, Cluster: name, Metadata: metadata})
+	_, err := pick(s, s.running()...).api.CreateMapping(s.t.Context(), src.id, wire.CreateMapping{NodeTag: tag, Cluster: name, Metadata: metadata, Placed: src.placed})
 	s.must(err)
 	src.on[tag], src.used[name] = name, true
 	s.subscribe()

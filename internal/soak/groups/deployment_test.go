@@ -54,26 +54,36 @@ func (n *node) web() *http.Client {
 }
 
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
-// tag, the second that of the far tag, and the third none.
+// tag, the second that of the far tag, and the third none, unless the clusters are pinned.
 type deployment struct {
 	t            *testing.T
 	nodes        []*node
 	passwordFile string
 	clusters     map[wire.ClusterName]*frames.Cluster
-	release      string       // the binary of the latest release
-	format3      string       // the binary of the last release without stages
-	format1      string       // the binary of the last release of data format 1
-	cleanup      func(func()) // of the test that started the deployment; t may be a subtest
+	pinned       map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
+	release      string                             // the binary of the latest release
+	format3      string                             // the binary of the last release without stages
+	format1      string                             // the binary of the last release of data format 1
+	cleanup      func(func())                       // of the test that started the deployment; t may be a subtest
 }
 
 // newDeployment starts agents of the given binary, with further settings.
 func newDeployment(t *testing.T, binary string, env ...string) *deployment {
-	d := &deployment{t: t, cleanup: t.Cleanup, passwordFile: filepath.Join(t.TempDir(), "password"), clusters: map[wire.ClusterName]*frames.Cluster{}}
+	d := &deployment{}
+	d.start(t, binary, []wire.NodeTag{near, far, "spare"}, env...)
+	return d
+}
+
+// start starts an agent for each tag, and the clusters.
+func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env ...string) {
+	d.t, d.cleanup = t, t.Cleanup
+	d.passwordFile = filepath.Join(t.TempDir(), "password")
+	d.clusters = map[wire.ClusterName]*frames.Cluster{}
 	_, d.release = agenttest.Release(t)
 	_, d.format3 = agenttest.Format3Release(t)
 	_, d.format1 = agenttest.Format1Release(t)
 	d.must(os.WriteFile(d.passwordFile, []byte("model-password"), 0o600))
-	for i, tag := range []wire.NodeTag{near, far, "spare"} {
+	for i, tag := range tags {
 		n := &node{name: wire.NodeName(fmt.Sprint("node-", i))}
 		n.Agent = agenttest.New(t, "FRAMEDB_NODE_NAME="+string(n.name), "FRAMEDB_NODE_TAG="+string(tag), "FRAMEDB_EXPECT=3",
 			"FRAMEDB_PASSWORD_FILE="+d.passwordFile)
@@ -101,7 +111,6 @@ func newDeployment(t *testing.T, binary string, env ...string) *deployment {
 	for name := range clusterSpecs {
 		d.connect(name)
 	}
-	return d
 }
 
 func (d *deployment) must(err error) {
@@ -158,7 +167,9 @@ func (d *deployment) catchUp() {
 
 func (d *deployment) createCluster(name wire.ClusterName) {
 	d.t.Helper()
-	_, err := d.api().CreateCluster(d.t.Context(), wire.CreateCluster{Name: name, ClusterSpec: clusterSpecs[name]}, 0)
+	spec := clusterSpecs[name]
+	spec.Node = d.pinned[name]
+	_, err := d.api().CreateCluster(d.t.Context(), wire.CreateCluster{Name: name, ClusterSpec: spec}, 0)
 	d.must(err)
 }
 

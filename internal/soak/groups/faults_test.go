@@ -45,7 +45,7 @@ func (s *scenario) withoutAgents(nodes ...*node) {
 		s.stopAgent(n, s.oneIn(2))
 	}
 	s.check()
-	s.run(15, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps)
+	s.run(15, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
 	s.startAgents()
 }
 
@@ -156,6 +156,9 @@ func (s *scenario) removeCluster() {
 		if src.on[near] == single {
 			s.forget(src, replicated)
 		}
+	}
+	if s.chain != nil && s.chain.origin.on[near] == single {
+		s.forgetChain(replicated)
 	}
 	_, err := s.api().RemoveMapping(s.t.Context(), anchor(single), near)
 	s.must(err)

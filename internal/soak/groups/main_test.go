@@ -18,7 +18,11 @@ func TestMain(m *testing.M) {
 // TestGroupsDeliverOrCount runs one random scenario for each fault, and repeats that under make soak.
 func TestGroupsDeliverOrCount(t *testing.T) {
 	t.Parallel()
-	d, seeds, scenarios := newDeployment(t, agenttest.Binary(), tokenSettings(t)...), soaktest.Random(t), 0
+	runScenarios(t, newDeployment(t, agenttest.Binary(), tokenSettings(t)...), faults)
+}
+
+func runScenarios(t *testing.T, d *deployment, faults []fault) {
+	seeds, scenarios := soaktest.Random(t), 0
 	soaktest.Repeat(t, func(t *testing.T) {
 		for _, f := range faults {
 			scenarios++
@@ -28,10 +32,10 @@ func TestGroupsDeliverOrCount(t *testing.T) {
 				if agenttest.Binary() != d.format3 {
 					s.startChain()
 				}
-				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps)
+				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
 				f.run(s)
 				s.check()
-				s.run(25, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps)
+				s.run(25, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
 				s.finish()
 			})
 			if !ok {

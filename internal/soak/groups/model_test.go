@@ -31,6 +31,7 @@ type source struct {
 	used     map[wire.ClusterName]bool         // every cluster that it was ever mapped to
 	frames   []*frame                          // by their numbers
 	local    bool                              // its next mapping is local
+	placed   bool                              // its mappings are placed
 	allSizes bool                              // each frame has both sizes
 }
 

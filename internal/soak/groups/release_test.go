@@ -48,13 +48,16 @@ func checkUpgrade(t *testing.T, tree, release string) {
 		g.keepLast, g.size = keepLast, "" // data format 1 does not report frames without the size
 		s.startConsumer(g, []string{"up-*"})
 	}
+	if release == s.release {
+		s.startChain()
+	}
 	for _, i := range s.rand.Perm(len(s.nodes)) {
 		if at, old := s.nodes[(i+1)%len(s.nodes)], s.nodes[i]; release == s.format1 {
 			s.run(25, plainWrites, plainConsumerSteps)
 			s.checkGroupIsRefused(at, old)
 			s.checkRunIsRefused(at, old)
 		} else {
-			s.run(25, plainWrites, oddWrites, plainConsumerSteps)
+			s.run(25, plainWrites, oddWrites, plainConsumerSteps, chainSteps)
 		}
 		s.stopAgent(s.nodes[i], false)
 		s.nodes[i].Binary = agenttest.Binary()
@@ -64,7 +67,10 @@ func checkUpgrade(t *testing.T, tree, release string) {
 	for _, g := range s.groups { // their consumers may have joined before there were records
 		s.waitRecorded(g, "up-*")
 	}
-	s.run(40, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges)
+	if s.chain != nil {
+		s.waitChainUpgraded()
+	}
+	s.run(40, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
 	s.finish()
 	t.Run("ClientsAtNewAgents", func(t *testing.T) { checkClients(t, d, "new", tree, release) })
 }

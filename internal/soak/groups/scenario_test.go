@@ -29,8 +29,9 @@ type scenario struct {
 	prefix  string
 	sources []*source
 	groups  []*group
-	chain   *chain // nil if an agent does not know stages
-	named   int    // groups so far
+	chain   *chain           // nil if an agent does not know stages
+	dead    wire.ClusterName // set while its node is lost
+	named   int              // groups so far
 	began   time.Time
 	steps   []string
 }
@@ -201,11 +202,7 @@ func (s *scenario) finish() {
 		}
 	}
 	s.check()
-	for _, src := range s.sources { // the last frame reports what was skipped before it
-		f := s.newFrame(src)
-		f.sizes[large] = []byte("the last frame")
-		s.store(src, f, src.clusters())
-	}
+	s.writeLastFrames()
 	s.check()
 	s.drain()
 	for _, sub := range s.subscriptions() {
@@ -227,6 +224,16 @@ func (s *scenario) finish() {
 	}
 }
 
+// writeLastFrames writes a frame of each source that every group takes. It reports what was skipped before it.
+func (s *scenario) writeLastFrames() {
+	s.t.Helper()
+	for _, src := range s.sources {
+		f := s.newFrame(src)
+		f.sizes[large] = []byte("the last frame")
+		s.store(src, f, src.clusters())
+	}
+}
+
 // startConsumers gives each group a consumer for all its sources, which drain needs.
 func (s *scenario) startConsumers() {
 	s.t.Helper()
@@ -239,17 +246,22 @@ func (s *scenario) startConsumers() {
 func (s *scenario) drain() {
 	s.t.Helper()
 	polltest.Until(s.t, "the groups are drained", func() error {
-		for _, c := range s.consumers() {
-			s.end(c, c.held, acknowledged)
-			s.take(c, 16, 0)
-			s.end(c, c.held, acknowledged)
-		}
+		s.takeAndAcknowledge()
 		queued, err := s.compare()
 		if err == nil && queued > 0 {
 			err = fmt.Errorf("%d frames are queued", queued)
 		}
 		return err
 	})
+}
+
+func (s *scenario) takeAndAcknowledge() {
+	s.t.Helper()
+	for _, c := range s.consumers() {
+		s.end(c, c.held, acknowledged)
+		s.take(c, 16, 0)
+		s.end(c, c.held, acknowledged)
+	}
 }
 
 // checkOutput checks what an operator reads.

@@ -1,0 +1,24 @@
+package groups
+
+import (
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func TestMoveAsksNoClusterThatIsDeadOrUninvolved(t *testing.T) {
+	t.Parallel()
+	f := newImpatientFleet(t, 3)
+	c := f[0].joinUntilEnd(recorder("cam-2a"))
+
+	f[1].must(f[1].rdb.HSet(t.Context(), "framedb:group:g", "ending", 1).Err()) // Redis refuses the renewals
+	polltest.Until(t, "the cluster is down", polltest.Holds(func() bool { return c.downClusters()["c2"] }))
+	defer f[1].stall()()
+	defer f[2].stall()()
+
+	f[0].request(state.ReassignSource{Source: "cam-2a", NodeTag: "t1", Cluster: "c1", Restarted: true})
+	polltest.Until(t, "the consumer follows", polltest.Holds(func() bool { return len(c.joinedClusters()) == 2 }))
+	f[0].put("cam-2a", 1)
+	f[0].wantPassed(c, "1 restarted")
+}
