@@ -194,7 +194,8 @@ func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups ma
 func (sr *sourceReconciler) handleMissing(ctx context.Context, v *state.View, h *state.Handover, fed map[wire.SourceID]bool) error {
 	for source := h.Source; plan.IsFed(v, source, h.Cluster); source = v.MappingsOf(source)[0].Stage.Parent {
 		if fed[source] { // the stages in between may be new, too
-			readers, _ := plan.Readers(v, v.MappingsOf(h.Source)[0], h.Cluster)
+			now := sr.subscriber.store.View() // the group may have been removed during this round
+			readers, _ := plan.Readers(now, v.MappingsOf(h.Source)[0], h.Cluster)
 			return clusterpool.Groups(sr.cluster).Subscribe(ctx, readers)
 		}
 	}

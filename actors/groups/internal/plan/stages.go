@@ -33,6 +33,7 @@ func Target(v *state.View, stage wire.GroupName, parent wire.SourceID, tag wire.
 // Readers plans the subscriptions to a stage's source on a cluster that this source has left. A plan of
 // the index since, or of a later one, has them all.
 func Readers(v *state.View, m *wire.Mapping, cluster wire.ClusterName) (p groupstore.Plan, since uint64) {
+	p = newPlan(v)
 	s := sourcePlan(m)
 	s.Stay = 0 // a forwarded frame brings the stay of its original
 
@@ -51,11 +52,13 @@ func Readers(v *state.View, m *wire.Mapping, cluster wire.ClusterName) (p groups
 		}
 		s.Subscriptions = append(s.Subscriptions, sub)
 		since = max(since, sub.Since)
+
+		// The stage's subscription has lasted, so a reader that is missing was not lost with the cluster's data.
+		p.Groups[g.Name] = Group(g, "")
 	}
 
-	plans := ByCluster{}
-	plans.add(v, cluster, s)
-	return plans[cluster], since
+	p.Sources = []groupstore.SourcePlan{s}
+	return p, since
 }
 
 // forwardTo returns the value of [groupstore.Subscription.ForwardTo]. Before data format 5, some agents
