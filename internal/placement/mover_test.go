@@ -72,6 +72,19 @@ func TestDeathWaitsInANewTermAndInAMinority(t *testing.T) {
 	s.roundAt(101, "[0 0 2]")
 }
 
+func TestDeathAvoidsASilentNodeThatGossipStillTrusts(t *testing.T) {
+	s := newSite(t, 0)
+	s.addCameras("c1", 2)
+	allAlive := s.members()
+	s.mover.Planner.members = func() []wire.Member { return allAlive }
+
+	s.dead["n1"] = true
+	s.roundAt(0, "[2 0 0]")
+
+	s.dead["n2"] = true
+	s.roundAt(12, "[0 0 2]")
+}
+
 func TestDeathIsReportedOnceToEachGroup(t *testing.T) {
 	s := newSite(t, 0)
 	s.do(state.RecordFeatureLevel{Level: state.FleetLevel})

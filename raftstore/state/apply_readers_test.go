@@ -41,6 +41,7 @@ func TestStageReadersFollowTheStage(t *testing.T) {
 		"a move to another tag":      {steps{fleet, onA, d, e, g, offA, onB}, allOnB, allLeftA},
 		"the new copy comes first":   {steps{fleet, onA, d, e, g, onB, offA}, allOnB, allLeftA},
 		"format 4 keeps its rules":   {steps{onA, d, e, g, offA, onB}, "d.cam<cam@a1 d.cam<cam@b1 e.cam<d.cam@a1", "d@a1"},
+		"format 4 inherits nothing":  {steps{onA, d, move, g, e}, "d.cam<cam@a2 e.cam<d.cam@a2", "d@a1"},
 		"format 5 begins afterwards": {steps{onA, d, e, g, offA, onB, fleet}, allOnB, allLeftA},
 		"the readers join late":      {steps{fleet, onA, d, offA, onB, e, g}, allOnB, allLeftA},
 		"the last one joins first":   {steps{fleet, onA, d, move, g, e}, "d.cam<cam@a2 e.cam<d.cam@a2", allLeftA},
