@@ -186,7 +186,7 @@ func (f *feeder) picture(img images.Image) error {
 func (f *feeder) sendPicture(picture ingest.Size) error {
 	frame := ingest.Frame{Sizes: []ingest.Size{picture}}
 	if f.name != "-" && f.writer != nil {
-		frame.Meta = fileMeta{File: f.name, Index: f.index, Frame: f.index}.String()
+		frame.Meta = fileMeta{File: f.name, Index: f.index, Frame: &f.index}.String()
 	}
 	return f.send(frame)
 }

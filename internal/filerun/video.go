@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -60,9 +61,9 @@ func (t *videoTimes) begin(created time.Time, hasStart bool) time.Time {
 // fileMeta is the meta of a frame from a file.
 type fileMeta struct {
 	File     string  `json:"file"`
-	Index    int64   `json:"index"`    // among the frames of the file that are sent
-	Frame    int64   `json:"frame"`    // among all frames of the file
-	Position float64 `json:"position"` // seconds
+	Index    int64   `json:"index"`           // among the frames of the file that are sent
+	Frame    *int64  `json:"frame,omitempty"` // among all frames of the file, if that is known
+	Position float64 `json:"position"`        // seconds
 }
 
 func (m fileMeta) String() string {
@@ -123,13 +124,19 @@ func (f *feeder) video(ctx context.Context, in ingestInput) error {
 		frame, err := d.Next()
 		if err != nil {
 			f.times.End = start.Add(d.End())
+			if remark := d.Remark(); remark != "" && err == io.EOF {
+				f.meter.reportLine(fmt.Sprintf("warning: %s: the video shows no damage, but ffmpeg remarks: %s", in.path, remark))
+			}
 			return v.finish(err)
 		}
 		if !f.progress.take(frame.Index) {
 			frame.Release()
 			continue
 		}
-		meta := fileMeta{in.name, frame.Index, frame.Number, float64(frame.PTS.Round(time.Microsecond).Microseconds()) / 1e6}
+		meta := fileMeta{in.name, frame.Index, nil, float64(frame.PTS.Round(time.Microsecond).Microseconds()) / 1e6}
+		if frame.Number != video.NoNumber {
+			meta.Frame = &frame.Number
+		}
 		if f.ended = f.writer.picture(frame, start.Add(frame.PTS), meta.String()); f.ended != nil {
 			return f.ended
 		}

@@ -24,7 +24,9 @@ func (f File) reader() *process {
 	if f.content != nil {
 		protocols, url = "concatf,pipe,http,tcp", contentURL
 	}
-	return &process{args: []string{"-protocol_whitelist", protocols, "-format_whitelist", containers, "-i", url}, secrets: []string{url}, content: f.content}
+	p := &process{args: []string{"-protocol_whitelist", protocols, "-format_whitelist", containers, "-i", url}, secrets: []string{url}, content: f.content}
+	p.log.health = health{format: f.format, headerErrors: f.headerErrors}
+	return p
 }
 
 // contentServer gives one ffmpeg the ranges of a video that is no local file. It listens on

@@ -32,12 +32,16 @@ func TestDamagedFileIsReportedWithPosition(t *testing.T) {
 		default:
 			clear(data[from:to])
 		}
+		number := int64(video.NoNumber)
+		if name == "v.mp4" { // its index counts the lost frames
+			number = 99
+		}
 		for _, fps := range []float64{0, 25} { // with one thread, and with several
 			all, err := drain(open(t.Context(), t, write(t, name, data), video.Options{FPS: fps}))
 			if !errors.Is(err, want) || len(all) < 50 || !regexp.MustCompile(`(from|near|at) [12]\.\d s`).MatchString(err.Error()) {
 				t.Errorf("%s at %v fps: %d frames, then %v", name, fps, len(all), err)
-			} else if last := all[len(all)-1]; want == video.ErrDamaged && last.Number != 99 {
-				t.Errorf("%s at %v fps: the last frame has the number %d, want 99", name, fps, last.Number)
+			} else if last := all[len(all)-1]; want == video.ErrDamaged && last.Number != number {
+				t.Errorf("%s at %v fps: the last frame has the number %d, want %d", name, fps, last.Number, number)
 			}
 		}
 	}

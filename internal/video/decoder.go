@@ -59,5 +59,14 @@ func (d *Decoder) End() time.Duration {
 	return 0
 }
 
+// Remark returns the first error that ffmpeg has reported for a file and that is no damage by
+// itself, or "".
+func (d *Decoder) Remark() string {
+	if r, isFile := d.from.(*fileReader); isFile {
+		return quotable(r.health().remark, r.pipeline.process.secrets)
+	}
+	return ""
+}
+
 // Close ends ffmpeg and releases the pictures that Next has not returned.
 func (d *Decoder) Close() { d.from.close() }

@@ -1,18 +1,13 @@
 package video
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"slices"
-	"strings"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -28,9 +23,6 @@ var (
 	ErrUnreadable = errors.New("the video cannot be read")
 )
 
-// tolerance is how much shorter than its declared duration a file may be.
-const tolerance = 500 * time.Millisecond
-
 // File is a video file.
 type File struct {
 	Path string
@@ -39,11 +31,18 @@ type File struct {
 	// Created is the creation time in the file's metadata, or zero.
 	Created time.Time
 
-	format, track, transfer               string        // as ffmpeg names them
+	format, codec, track, transfer        string        // as ffmpeg names them
 	width, height                         int           // 0 if they are not known
 	interval                              time.Duration // between frames, on average; 0 if it is not known
 	cut                                   bool          // its length does not fit its format
 	isYUV, hasBFrames, beginsWithKeyframe bool
+
+	size            int64
+	headerErrors    int  // see health
+	isReordered     bool // frames are stored in another order than they are shown
+	hasConstantRate bool // its index shows that
+	mayHaveFields   bool // a packet may be half a frame
+	startsLate      bool // there is room for frames before its first one
 
 	content  *io.SectionReader // replaces Path
 	firstPTS time.Duration     // of the video track
@@ -58,6 +57,10 @@ func (f File) Decode(ctx context.Context, opts Options) (*Decoder, error) {
 		Options: opts, track: f.track, transfer: f.transfer, isOdd: f.width%2+f.height%2 > 0,
 		quick: f.isYUV && opts.Pixels != wire.PixelsBGR24, skipUnreferenced: f.gainsBySkipping(opts), oneThread: f.needsOneThread(opts),
 	}}
+	r.structure = sync.OnceValues(f.readStructure)
+	r.timestamps = sync.OnceValue(r.readTimestamps)
+	r.hasStray = sync.OnceValue(f.hasStray)
+
 	if r.seek = f.seekTarget(opts); r.seek > 0 {
 		r.plan.skipUnreferenced = false
 	}
@@ -92,6 +95,12 @@ type fileReader struct {
 	slot     int64         // the latest frame's interval of FPS
 	seek     time.Duration // where decoding begins
 
+	closesPauses bool // see takesStrayForPause
+	// Each of these reads the file again, at its first call.
+	structure  func() (structure, error)
+	timestamps func() []int64
+	hasStray   func() bool
+
 	timeline timeline
 	ahead    *Frame // the next frame, whose timestamp judges that of the one before
 	result   error  // of the pipeline
@@ -100,7 +109,7 @@ type fileReader struct {
 
 func (r *fileReader) start() error {
 	p := r.file.reader()
-	p.args = append(seekArgs(r.seek), p.args...)
+	p.args = slices.Concat(r.pauseArgs(), seekArgs(r.seek), p.args)
 	p.log.health.strict = r.file.beginsWithKeyframe && r.seek == 0
 	started, err := decode(r.ctx, p, r.plan)
 	if err == nil {
@@ -147,6 +156,9 @@ func (r *fileReader) advance() {
 			r.seek = 0
 		case r.plan.skipUnreferenced && r.missesSlot(f, err):
 			r.plan.skipUnreferenced = false
+		case r.takesStrayForPause(f):
+			r.closesPauses = true
+			r.timestamps = sync.OnceValue(r.readTimestamps)
 		case err != nil:
 			r.result = err
 			continue
@@ -172,92 +184,6 @@ func (r *fileReader) missesSlot(f Frame, err error) bool {
 	if err != io.EOF || r.slotOf(r.file.Duration-r.file.interval) <= r.slot {
 		return false
 	}
-	lastPicture, _, err := r.file.scan(r.ctx, r.plan.Options)
-	return err != nil || r.slotOf(lastPicture) > r.slot
-}
-
-// finish returns io.EOF if the frames were the whole video: ffmpeg ends a truncated or damaged
-// file with exit code 0.
-func (r *fileReader) finish() error {
-	var h health
-	r.pipeline.process.withHealth(func(final *health) { h = *final })
-	if h.frames == 0 { // a wrapper hides ffmpeg's messages
-		h.last, h.highest, h.begun = r.timeline.last, r.timeline.last, r.taken > 0
-	}
-	r.end = ticksToDuration(max(h.last+r.timeline.offset, r.timeline.last)) + cmp.Or(ticksToDuration(h.step), r.file.interval)
-	err := r.result
-	if err == io.EOF {
-		err = r.checkEnd(&h)
-	}
-	if err == nil && h.first == nil {
-		h.first, err = r.file.findHole(h.hasGap)
-	}
-	if d := h.first; d != nil && r.ctx.Err() == nil && !errors.Is(err, ErrUnreadable) && !errors.Is(err, ErrTruncated) {
-		err = r.damageError(d)
-	}
-	if r.file.Duration > 0 && !r.timeline.repaired && (err != nil || r.plan.Keyframes || r.plan.skipUnreferenced) {
-		r.end = max(r.file.Duration, ticksToDuration(r.timeline.last+1)) // the last frames were not decoded
-	}
-	return cmp.Or(err, io.EOF)
-}
-
-func (r *fileReader) damageError(d *damage) error {
-	where := fmt.Sprintf("near %.1f s", d.from.Seconds())
-	if d.to > d.from {
-		where = fmt.Sprintf("from %.1f s to %.1f s", d.from.Seconds(), d.to.Seconds())
-	}
-	return fmt.Errorf("%w %s (%s); the frames up to the next keyframe may have wrong pixels", ErrDamaged, where, quotable(d.reason, r.pipeline.process.secrets))
-}
-
-// checkEnd compares the last decoded frame with the declared duration.
-func (r *fileReader) checkEnd(h *health) error {
-	last := ticksToDuration(h.highest)
-	switch {
-	case !h.begun:
-		return fmt.Errorf("%w: no picture could be decoded", ErrTruncated)
-	case r.file.cut:
-		return fmt.Errorf("%w: it ends at %.1f s, before its data is complete", ErrTruncated, last.Seconds())
-	case last+tolerance >= r.file.Duration:
-		return nil
-	}
-	// The gap is harmless if the sound is longer, the last picture stands, or the end was skipped.
-	lastPicture, end, err := r.file.scan(r.ctx, r.plan.Options)
-	if err != nil {
-		return err
-	}
-	if end+tolerance < r.file.Duration || last+tolerance < lastPicture {
-		return fmt.Errorf("%w: it ends at %.1f s of %.1f s", ErrTruncated, last.Seconds(), r.file.Duration.Seconds())
-	}
-	return nil
-}
-
-// scan reads the file's packets without decoding. It returns the PTS of the last picture that opts
-// lets ffmpeg decode, and the end of the longest track.
-func (f File) scan(ctx context.Context, opts Options) (lastPicture, end time.Duration, err error) {
-	r, w := io.Pipe()
-	var work errgroup.Group
-	work.Go(func() error {
-		defer w.Close()
-		p := f.reader()
-		p.program, p.stdout = opts.FFmpeg, w
-		p.args = slices.Concat(quietArgs(), seekArgs(f.seekTarget(opts)), p.args, strings.Fields("-map 0:"+cmp.Or(f.track, "V:0")+" -map 0:a? -map 0:s? -map 0:v -c copy -f framecrc pipe:1"))
-		if err := p.start(ctx); err != nil {
-			return err
-		}
-		return p.wait()
-	})
-	seconds := map[int64]float64{} // the time base of each stream
-	for lines := bufio.NewScanner(r); lines.Scan(); {
-		var stream, num, den int64
-		if p, err := parsePacket(lines.Text()); err == nil && p.pts >= 0 {
-			tick := seconds[p.stream] * float64(time.Second)
-			if end = max(end, time.Duration(float64(p.pts+p.duration)*tick)); p.stream == 0 && (p.key || !opts.Keyframes) {
-				lastPicture = max(lastPicture, time.Duration(float64(p.pts)*tick))
-			}
-		} else if n, _ := fmt.Sscanf(lines.Text(), "#tb %d: %d/%d", &stream, &num, &den); n == 3 && den > 0 {
-			seconds[stream] = float64(num) / float64(den)
-		}
-	}
-	r.Close()
-	return lastPicture, end, work.Wait()
+	e, err := r.file.measure(r.ctx, r.plan.FFmpeg, r.seek)
+	return err != nil || r.slotOf(e.lastPicture) > r.slot
 }

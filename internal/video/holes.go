@@ -3,31 +3,56 @@ package video
 import (
 	"bufio"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"iter"
 	"os"
 	"time"
 )
 
-// findHole looks for missing packets in the formats whose holes ffmpeg may pass in silence. It
-// returns nil if it finds none, or cannot tell. hasGap says that the frames' timestamps have one.
-func (f File) findHole(hasGap bool) (*damage, error) {
-	if f.format != "asf" && (f.format != "mpegts" || !hasGap) {
-		return nil, nil
+// structure is what the heads of a file's packets say about it, whatever ffmpeg says.
+type structure struct {
+	end   chainEnd
+	fault int64   // the offset that end is about
+	hole  *damage // in a format whose heads have times
+}
+
+// readStructure looks for the holes and ends that ffmpeg may pass in silence.
+func (f File) readStructure() (s structure, err error) {
+	err = f.read(func(data *io.SectionReader) (err error) {
+		switch chunks, isChain := chunkFormatOf(f.format); {
+		case isChain:
+			s.end, s.fault, err = chunks.follow(data)
+		case f.format == "asf" || f.format == "mpegts":
+			r := &watchedReader{Reader: data}
+			s.hole = findHole(f.format, r)
+			err = r.err
+		case f.format == "mxf" || (f.format == "flv" && !endsWithFLVTag(data)):
+			s.end = chainPadded // nothing speaks against the declared duration
+		}
+		return err
+	})
+	if err != nil {
+		return structure{}, err
 	}
-	r := new(watchedReader)
+	return s, nil
+}
+
+// read calls use with the file's bytes.
+func (f File) read(use func(*io.SectionReader) error) error {
 	if f.content != nil {
-		r.Reader = io.NewSectionReader(f.content, 0, f.content.Size())
-	} else if file, err := os.Open(f.Path); err != nil {
-		return nil, err
-	} else {
-		defer file.Close()
-		r.Reader = file
+		if err := use(io.NewSectionReader(f.content, 0, f.size)); err != nil {
+			return fmt.Errorf("%w: %w", ErrUnreadable, err)
+		}
+		return nil
 	}
-	if hole := findHole(f.format, r); r.err == nil {
-		return hole, nil
+
+	file, err := os.Open(f.Path)
+	if err != nil {
+		return err
 	}
-	return nil, r.err
+	defer file.Close()
+	return use(io.NewSectionReader(file, 0, f.size))
 }
 
 // watchedReader remembers an error, which findHole takes for the end.
@@ -123,10 +148,14 @@ func findHoleInTS(r *bufio.Reader) *damage {
 	var first, last, step int64
 	var gap damage
 	gaps := 0
+	isJoint := false // the latest table of programs had the counter 0
 	for packet := range tsPackets(r) {
 		id, counter, hasPayload := binary.BigEndian.Uint16(packet[1:])&0x1fff, packet[3]&15, packet[3]&0x10 != 0
 		if !hasPayload || id == 0x1fff { // these are not counted
 			continue
+		}
+		if id == 0 {
+			isJoint = counter == 0
 		}
 		if ticks, ok := videoTimestamp(packet); ok && video < 0 {
 			video, first, last = int(id), ticks, ticks
@@ -136,9 +165,10 @@ func findHoleInTS(r *bufio.Reader) *damage {
 			}
 			step, last = ticks-last, ticks
 		}
-		// A packet may be repeated, and its adaptation field may announce a break.
+		// A packet may be repeated, and its adaptation field may announce a break. Where another file
+		// begins, each stream counts from 0.
 		isAnnounced := packet[3]&0x20 != 0 && packet[4] > 0 && packet[5]&0x80 != 0
-		if s, known := streams[id]; known && s.gaps < gaps && (counter-s.counter)&15 > 1 && !isAnnounced {
+		if s, known := streams[id]; known && s.gaps < gaps && (counter-s.counter)&15 > 1 && !isAnnounced && (counter != 0 || !isJoint) {
 			return &gap
 		}
 		streams[id] = stream{counter, gaps}

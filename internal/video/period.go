@@ -1,7 +1,6 @@
 package video
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -86,34 +85,4 @@ func (r *fileReader) next() (Frame, error) {
 		}
 		f.Release()
 	}
-}
-
-// finishPeriod returns io.EOF, unless the video was damaged before the period's end.
-func (r *fileReader) finishPeriod() (err error) {
-	var first *damage
-	var hasGap bool
-	r.pipeline.process.withHealth(func(h *health) {
-		if hasGap = h.hasGap; h.first != nil {
-			first = new(*h.first)
-		}
-	})
-	if r.end = max(r.file.Duration, r.file.period.To); first == nil {
-		first, err = r.file.findHole(hasGap)
-	}
-	if first != nil && first.from < r.file.period.To {
-		return r.damageError(first)
-	}
-	return cmp.Or(err, io.EOF)
-}
-
-// numberOf returns a frame's number in its file. It is computed from the rate if frames before it
-// were not decoded.
-func (r *fileReader) numberOf(f Frame) int64 {
-	isCounted := !f.mark.damaged && r.seek == 0 && !r.plan.Keyframes && !r.file.gainsBySkipping(r.plan.Options)
-	if f.mark.count > 0 && (isCounted || r.file.interval == 0) {
-		return f.mark.count - 1
-	} else if r.file.interval == 0 { // a wrapper hides ffmpeg's messages
-		return r.taken - 1
-	}
-	return max(0, int64(math.Round(float64(f.PTS-r.file.firstPTS)/float64(r.file.interval))))
 }

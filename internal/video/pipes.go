@@ -47,25 +47,26 @@ func readDimensions(r *bufio.Reader) (string, error) {
 
 // packet is a line of the format framecrc. Its times are in the stream's time base.
 type packet struct {
-	stream, pts, duration int64
-	key                   bool
+	stream, dts, pts, duration, size int64
+	key                              bool
+	discarded                        bool // an edit list hides it
 }
 
 func parsePacket(line string) (p packet, err error) {
-	fields := strings.SplitN(line, ",", 5) // stream, DTS, PTS, duration, the rest
-	if len(fields) < 5 {
+	fields := strings.SplitN(line, ",", 6) // stream, DTS, PTS, duration, size, the rest
+	if len(fields) < 6 {
 		return p, errMalformed
 	}
-	for at, to := range []*int64{&p.stream, new(int64), &p.pts, &p.duration} {
+	for at, to := range []*int64{&p.stream, &p.dts, &p.pts, &p.duration, &p.size} {
 		if *to, err = strconv.ParseInt(strings.TrimSpace(fields[at]), 10, 64); err != nil {
 			return packet{}, errMalformed
 		}
 	}
 	flags := 1 // they are left out if they say only that it is a keyframe
-	if _, text, found := strings.Cut(fields[4], "F=0x"); found {
+	if _, text, found := strings.Cut(fields[5], "F=0x"); found {
 		_, _ = fmt.Sscanf(text, "%x", &flags)
 	}
-	p.key = flags&1 != 0
+	p.key, p.discarded = flags&1 != 0, flags&4 != 0
 	return p, nil
 }
 

@@ -94,7 +94,25 @@ func (f File) probe(ctx context.Context, program string, data *io.SectionReader)
 		f.Duration = 0
 	}
 	f.Path, f.content, f.cut = path, p.content, isCut(data, f.format)
-	return f, nil
+	f.size = data.Size()
+
+	if p.log.health.demuxerErrors > 0 || p.stderr != nil {
+		f.headerErrors, err = f.countHeaderErrors(ctx, program)
+	}
+	return f, err
+}
+
+// countHeaderErrors lets ffmpeg read the header and no packet.
+func (f File) countHeaderErrors(ctx context.Context, program string) (int, error) {
+	p := f.reader()
+	p.program = program
+	p.args = slices.Concat(quietArgs(), []string{"-nofind_stream_info"}, p.args)
+	if err := p.start(ctx); err != nil {
+		return 0, err
+	}
+
+	_ = p.wait() // it fails, because it has no output
+	return p.log.health.demuxerErrors, ctx.Err()
 }
 
 var (
@@ -125,7 +143,8 @@ func isCut(data *io.SectionReader, format string) bool {
 		var head [8]byte
 		_, _ = data.ReadAt(head[:], 0) // ffmpeg judges a shorter file
 		declared := binary.LittleEndian.Uint32(head[4:])
-		return declared != math.MaxUint32 && int64(declared) > data.Size()
+		isPlaceholder := declared == math.MaxUint32 || declared == math.MaxInt32
+		return !isPlaceholder && int64(declared) > data.Size()
 	case "mpegts":
 		var tail [204]byte // the longest packet
 		_, _ = data.ReadAt(tail[:], data.Size()-int64(len(tail)))
@@ -141,7 +160,7 @@ const (
 )
 
 const probeEntries = "format=format_name,start_time,duration:format_tags=creation_time:packet=flags:stream_disposition=default:" +
-	"stream=index,codec_name,width,height,pix_fmt,color_transfer,has_b_frames,avg_frame_rate,r_frame_rate,start_time"
+	"stream=index,codec_name,width,height,pix_fmt,color_transfer,has_b_frames,avg_frame_rate,r_frame_rate,start_time,nb_frames,field_order"
 
 // probed is ffprobe's output for probeEntries.
 type probed struct {
@@ -163,6 +182,8 @@ type probed struct {
 		Rate                 string `json:"avg_frame_rate"`
 		BaseRate             string `json:"r_frame_rate"`
 		Start                string `json:"start_time"`
+		Frames               string `json:"nb_frames"`
+		FieldOrder           string `json:"field_order"`
 		Disposition          struct{ Default int }
 	}
 }
@@ -188,9 +209,18 @@ func parseJSON(text string) (f File, hasVideo bool) {
 	f.width, f.height = s.Width, s.Height
 	f.hasBFrames = s.Codec == "h264" && s.Reordered > 0
 	f.interval = cmp.Or(intervalOf(s.Rate), intervalOf(s.BaseRate))
+	f.codec, f.isReordered = s.Codec, s.Reordered > 0
+
+	// Only in MP4 is the average rate that of all frames. Other formats declare it, or ffmpeg guesses.
+	frames, _ := strconv.Atoi(s.Frames)
+	isIndexed := f.format == "mov" && time.Duration(frames)*f.interval+tolerance >= f.Duration && frames > 0
+	f.hasConstantRate = isIndexed && s.Rate == s.BaseRate && f.interval > 0 && f.beginsWithKeyframe
+	f.mayHaveFields = s.Codec == "h264" && slices.Contains([]string{"tt", "bb", "tb", "bt"}, s.FieldOrder)
+
 	if first, err := time.ParseDuration(s.Start + "s"); err == nil && f.format != "mpegts" && f.format != "mpeg" { // those count from the video's start
 		start, _ := time.ParseDuration(p.Format.Start + "s")
 		f.firstPTS = first - start
+		f.startsLate = first >= time.Duration(s.Reordered+1)*f.interval
 	}
 	if f.format == "avi" { // it has no PTS, so reordering delays each frame
 		f.firstPTS += time.Duration(s.Reordered) * f.interval

@@ -45,7 +45,7 @@ func (heapBuffer) Release()        {}
 type Frame struct {
 	// Index counts the frames of a Decoder from 0.
 	Index int64
-	// Number is the number of a frame in its file, from 0, whichever frames are selected.
+	// Number is the number of a frame in its file, from 0, whichever frames are selected. It may be NoNumber.
 	Number int64
 	// PTS is the position in the video, and Ticks is the same in 1/90000 s. Both always grow.
 	PTS   time.Duration
