@@ -136,7 +136,7 @@ func (c *Camera) connect(ctx context.Context) error {
 			pumpFailure.Store(failureOf(err)) // ffmpeg still finishes what it has
 		}
 	})
-	p := &process{args: in.args, stdin: stdin, secrets: secrets(c.Address)}
+	p := &process{args: in.args, stdin: stdin, secrets: secrets(c.Address), log: messages{isLive: true}}
 	if !c.RecordOnly && !in.stills && !c.tooSlowForHDR {
 		if p.report, err = c.watchTransfer(&pumping, stop); err != nil {
 			stdin.Close()
@@ -215,6 +215,7 @@ func (c *Camera) deliver(d *pipeline, in *feed, recording Recording, alive func(
 			f.Release()
 			continue
 		}
+		d.process.log.worked(first.IsZero())
 		if alive(); first.IsZero() {
 			first = f.arrival
 		}

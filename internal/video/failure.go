@@ -39,6 +39,7 @@ const checkLogin = "check the user and the password"
 var (
 	loginRefused = regexp.MustCompile(`40[13] (Unauthorized|Forbidden)|Incorrect username/password|No credentials set`)
 	unreachable  = regexp.MustCompile(`Connection to \S+ failed|Failed to resolve|Connection refused|No route to host|is unreachable`)
+	closedByPeer = regexp.MustCompile(`Input/output error|I/O error|End of file|Connection reset|Broken pipe`)
 	noVideo      = regexp.MustCompile(`matches no streams|unconnected output|Output file.* does not contain any stream`)
 )
 
@@ -75,6 +76,10 @@ func failureOfFFmpeg(p *process, in *feed, err error) *Failure {
 		return &Failure{CauseUnreachable, messages}
 	case p.log.matches(noVideo):
 		return unsupported("the camera's stream has no video track")
+	case p.log.hasWorked && closedByPeer.MatchString(messages): // the process has ended
+		return failureOf(io.EOF)
+	case in.closedHint != "" && closedByPeer.MatchString(messages):
+		return &Failure{CauseNoPictures, in.closedHint}
 	case in.formatHint != "":
 		return unsupported("%s", in.formatHint)
 	case messages != "":

@@ -31,7 +31,7 @@ type feed struct {
 	broken atomic.Int64  // JPEGs that pump has left out
 	lag    time.Duration // by which frames are known to arrive late
 	// The hints explain why ffmpeg may fail.
-	loginHint, formatHint string
+	loginHint, formatHint, closedHint string
 }
 
 // open connects to the camera as far as that is not ffmpeg's work.

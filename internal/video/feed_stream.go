@@ -36,6 +36,7 @@ func (c *Camera) openStream(ctx context.Context) (*feed, error) {
 	protocols, options := "pipe,tcp,"+a.Scheme, []string{"fpsprobesize 0"}
 	switch {
 	case plain == "rtmp": // for which the option timeout would mean to listen
+		in.closedHint = "the server closed the connection without a reason: check the user, the password and the path, and that the stream is published"
 		options = append(options, "format_whitelist flv,live_flv", "analyzeduration "+flvProbe, "rw_timeout "+timeout)
 	case c.Address.Scheme == "rtsp":
 		protocols += ",udp,rtp"

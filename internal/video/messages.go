@@ -23,6 +23,8 @@ const (
 	keptErrors = 32
 	// maxDetail is the longest text of a camera or of ffmpeg that an error quotes, in bytes.
 	maxDetail = 500
+	// maxFlushed is how many frames may still follow the error that ends an input.
+	maxFlushed = 32
 )
 
 var (
@@ -37,12 +39,16 @@ var (
 
 // messages reads ffmpeg's standard error. It keeps the last errors, and gives the rest to health.
 type messages struct {
-	mu        sync.Mutex
-	line      []byte   // guarded by mu: the unfinished line
-	overlong  bool     // guarded by mu: the line is dropped, since a part of it could hold half a secret
-	errors    []string // guarded by mu
-	health    health   // guarded by mu
-	estimated bool     // guarded by mu: the input declares no duration
+	isLive bool // the input is a camera
+
+	mu          sync.Mutex
+	line        []byte   // guarded by mu: the unfinished line
+	overlong    bool     // guarded by mu: the line is dropped, since a part of it could hold half a secret
+	errors      []string // guarded by mu
+	framesSince int      // guarded by mu: decoded or copied since the latest error
+	hasWorked   bool     // guarded by mu: see worked
+	health      health   // guarded by mu
+	estimated   bool     // guarded by mu: the input declares no duration
 }
 
 func (m *messages) writeLocked(p []byte) {
@@ -64,6 +70,7 @@ func (m *messages) readLocked(line string) {
 		if at := strings.Index(number, "[warning] "); at >= 0 {
 			if n, err := strconv.ParseInt(number[at+len("[warning] "):], 10, 64); err == nil {
 				m.health.decoded(n>>2, n&2 != 0, n&1 != 0)
+				m.outliveLocked()
 				return
 			}
 		}
@@ -74,9 +81,36 @@ func (m *messages) readLocked(line string) {
 	}
 	m.estimated = m.estimated || strings.HasPrefix(text, estimating)
 	m.health.complained(component, text, isError)
-	if isError && text != "" {
+
+	// No connection that has had pictures ends because of its decoder.
+	endsNothing := m.isLive && m.health.begun && (videoDecoder.MatchString(component) || lostPacket.MatchString(text))
+	if isError && text != "" && !endsNothing {
+		m.framesSince = 0
 		m.errors = append(slices.DeleteFunc(m.errors, func(e string) bool { return e == text }), text)
 		m.errors = slices.Delete(m.errors, 0, max(0, len(m.errors)-keptErrors))
+	}
+}
+
+// outliveLocked counts a frame, and forgets the errors that a camera has survived.
+func (m *messages) outliveLocked() {
+	m.framesSince++
+	if m.isLive && m.framesSince > maxFlushed {
+		m.errors = nil
+	}
+}
+
+// worked notes that a camera has given a frame or a packet. No error before the first one can be
+// the reason for its end.
+func (m *messages) worked(isFirst bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if isFirst {
+		m.hasWorked = true
+		m.errors = slices.DeleteFunc(m.errors, func(e string) bool { return !refusesQuick.MatchString(e) })
+	}
+	if m.health.frames == 0 { // nothing is decoded
+		m.outliveLocked()
 	}
 }
 
