@@ -22,8 +22,11 @@ func (c *copies) extend(source wire.SourceID, at time.Time) {
 		c.periods = map[wire.SourceID]wire.Period{}
 	}
 	p := c.periods[source]
-	if p.To = at; p.From.IsZero() || at.Before(p.From) {
+	if p.From.IsZero() || at.Before(p.From) {
 		p.From = at
+	}
+	if at.After(p.To) {
+		p.To = at
 	}
 	c.periods[source] = p
 }

@@ -61,6 +61,8 @@ const (
 	pictureTimeout = 10 * time.Second
 	// keyframeTimeout replaces it if only keyframes are decoded.
 	keyframeTimeout = time.Minute
+	// maxHeldBack is how long a decoder may hold back a keyframe.
+	maxHeldBack = 3 * keyframeTimeout
 	// loginPause follows a refused login, because cameras lock accounts after a few attempts.
 	loginPause = time.Minute
 )
@@ -101,7 +103,7 @@ func (c *Camera) Run(ctx context.Context) {
 var errOtherWay = errors.New("ffmpeg needs other arguments")
 
 // connect runs one ffmpeg. Each of its ends is a failure, whatever its exit code.
-func (c *Camera) connect(ctx context.Context) error {
+func (c *Camera) connect(ctx context.Context) (err error) {
 	if !c.checked {
 		if err := Check(ctx, c.Options); err != nil {
 			return err
@@ -143,13 +145,35 @@ func (c *Camera) connect(ctx context.Context) error {
 			return err
 		}
 	}
+
+	packets := &packetClock{recording: recording, lag: in.lag, timesFrames: c.Options.Keyframes && !in.stills && !c.RecordOnly}
+	var packetLines *os.File
+	if recording != nil || packets.timesFrames {
+		if packetLines, p.packets, err = os.Pipe(); err != nil {
+			closeAll([]*os.File{stdin, p.report})
+			return err
+		}
+		defer packetLines.Close()
+	}
+
 	d, err := c.start(ctx, p, in, recording)
-	if closeAll([]*os.File{stdin, p.report}); err != nil {
+	if closeAll([]*os.File{stdin, p.report, p.packets}); err != nil {
 		return err
 	}
-	defer d.close()
+
+	var following sync.WaitGroup
+	if packetLines != nil {
+		following.Go(func() { packets.follow(packetLines, loadMeter(p.pid), stop) })
+	}
+	defer func() {
+		d.close()
+		following.Wait()
+		_, isOtherTransfer := errors.AsType[otherTransfer](err)
+		packets.end(isOtherTransfer || err == errOtherWay)
+	}()
+
 	before := c.delivered
-	err = c.deliver(d, in, recording, func() { watchdog.Reset(silence) })
+	err = c.deliver(d, in, packets, func() { watchdog.Reset(silence) })
 	if _, isFailure := errors.AsType[*Failure](err); isFailure || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -204,7 +228,7 @@ func (c *Camera) triesOtherWay(p *process, worked bool) bool {
 }
 
 // deliver gives frames their times and delivers them, until the first error.
-func (c *Camera) deliver(d *pipeline, in *feed, recording Recording, alive func()) error {
+func (c *Camera) deliver(d *pipeline, in *feed, packets *packetClock, alive func()) error {
 	var first time.Time
 	for clock := (clock{load: loadMeter(d.process.pid)}); ; {
 		f, err := d.next()
@@ -220,16 +244,26 @@ func (c *Camera) deliver(d *pipeline, in *feed, recording Recording, alive func(
 			first = f.arrival
 		}
 		f.Ticks, f.PTS = f.mark.ticks, ticksToDuration(f.mark.ticks)
-		age, err := clock.age(f.arrival.Sub(first), f.PTS)
-		if err != nil || f.arrival.Sub(first) < warmUp && !in.stills {
+
+		age, byPackets := packets.ageOf(f)
+		isStray := age < -strayBy || age > maxHeldBack
+		if !byPackets {
+			age, err = clock.age(f.arrival.Sub(first), f.PTS)
+			isStray = clock.strays > 0
+		}
+		if err != nil || (f.arrival.Sub(first) < warmUp && !in.stills && !byPackets) {
 			if f.Release(); err != nil {
 				return err
 			}
 			continue
 		}
+		if isStray {
+			age = 0
+		}
+
 		f.Time = c.times.next(f.arrival, f.arrival.Sub(c.started), age+in.lag)
-		if recording != nil && clock.strays == 0 {
-			recording.Clock(f.Ticks, f.Time)
+		if !isStray {
+			packets.recordFrame(f)
 		}
 		if f.Errors, f.Damaged = f.mark.errors+int(in.broken.Swap(0)), f.mark.smeared; f.Damaged {
 			f.Release()

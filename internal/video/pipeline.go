@@ -69,6 +69,10 @@ func startPipeline(ctx context.Context, p *process, opts Options, sizes []string
 		}
 		parentEnds, p.extra = append(parentEnds, r), append(p.extra, w)
 	}
+	if p.packets != nil {
+		p.args = append(p.args, packetOutput(firstPipe+len(p.extra))...)
+		p.extra = append(p.extra, p.packets)
+	}
 	if err := p.start(ctx); err != nil {
 		closeAll(parentEnds)
 		return nil, err

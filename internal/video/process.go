@@ -51,6 +51,7 @@ type process struct {
 	report  *os.File          // if it is not nil, it gets the messages up to the level info
 	stderr  io.Writer         // replaces log if it is not nil
 	extra   []*os.File        // descriptors 3 and up
+	packets *os.File          // if it is not nil, it follows the outputs of a pipeline; see packetOutput
 	secrets []string          // masked in its messages
 	content *io.SectionReader // its input, if that is served to it
 

@@ -1,0 +1,125 @@
+package video
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+// packetClock relates the PTS of a connection to the local time by the arrival of its packets.
+// Decoded frames may be rare or never come, and a decoder that gets only keyframes holds back as
+// many of them as it would reorder frames.
+type packetClock struct {
+	recording Recording     // may be nil
+	lag       time.Duration // see feed
+	// timesFrames says that frames take their times from here. Otherwise they have their own
+	// clock, which also takes over the recording.
+	timesFrames bool
+
+	mu        sync.Mutex
+	ticks     int64     // guarded by mu: the latest PTS that was believed
+	captured  time.Time // guarded by mu: its time; zero before the first packet
+	isWarm    bool      // guarded by mu: warmUp has passed
+	hasFrames bool      // guarded by mu: a frame has set the recording's clock
+}
+
+// packetOutput returns the arguments that write the PTS of each packet to a descriptor. The muxer
+// would hide all that follow a stray DTS, so that is replaced. The filter holds back one packet,
+// which therefore gets the PTS of the one that has just arrived.
+func packetOutput(descriptor int) []string {
+	return strings.Fields(fmt.Sprintf("-map 0:v:0 -c copy -bsf:v setts=pts=NEXT_PTS:dts=N-10000000 -avoid_negative_ts disabled "+
+		"-time_base 1:90000 -flush_packets 1 -f framecrc pipe:%d", descriptor))
+}
+
+// follow reads packetOutput to its end. It calls stop if frames cannot get their times any more.
+func (p *packetClock) follow(output io.Reader, load func() float64, stop func(error)) {
+	lines := bufio.NewReader(output)
+	if err := p.read(lines, clock{load: load}); err != nil && p.timesFrames {
+		stop(err)
+	}
+	_, _ = io.Copy(io.Discard, lines) // a full pipe would block ffmpeg
+}
+
+// read returns the error of the clock, or nil at the end of the lines.
+func (p *packetClock) read(lines *bufio.Reader, c clock) error {
+	var first time.Time
+	for {
+		ticks, err := readTicks(lines)
+		if err != nil {
+			return nil // ffmpeg's end says why
+		}
+
+		arrival, pts := time.Now(), ticksToDuration(ticks)
+		isReordered := pts < c.pts && c.pts-pts < maxSkew
+		if ticks < 0 || isReordered { // it may also have no PTS
+			continue
+		}
+		if first.IsZero() {
+			first = arrival
+		}
+
+		age, err := c.age(arrival.Sub(first), pts)
+		if err != nil {
+			return err
+		}
+		if c.strays == 0 {
+			p.set(ticks, arrival.Add(-age), arrival.Sub(first) >= warmUp)
+		}
+	}
+}
+
+func (p *packetClock) set(ticks int64, captured time.Time, isWarm bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.ticks, p.captured, p.isWarm = ticks, captured, isWarm
+	if isWarm {
+		p.recordLocked()
+	}
+}
+
+func (p *packetClock) recordLocked() {
+	if p.recording != nil && !p.captured.IsZero() && (p.timesFrames || !p.hasFrames) {
+		p.recording.Clock(p.ticks, p.captured.Round(0).Add(-p.lag))
+	}
+}
+
+// recordFrame gives the recording the time of a frame, so that both agree.
+func (p *packetClock) recordFrame(f Frame) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.hasFrames = true
+	if p.recording != nil {
+		p.recording.Clock(f.Ticks, f.Time)
+	}
+}
+
+// ageOf returns how long before its arrival a frame was captured. It reports false if the frame
+// needs its own clock.
+func (p *packetClock) ageOf(f Frame) (age time.Duration, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return f.arrival.Sub(p.captured) + ticksToDuration(p.ticks-f.Ticks), p.timesFrames && p.isWarm
+}
+
+// end gives a time to the video of a connection that has ended within warmUp. If it was only a
+// trial of ffmpeg's arguments, its video is deleted instead, and the next one begins the recording.
+func (p *packetClock) end(wasTrial bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	switch {
+	case p.isWarm || p.hasFrames || p.recording == nil:
+	case wasTrial:
+		os.Remove(filepath.Join(p.recording.Dir(), "000000.ts")) // it may not exist
+	default:
+		p.recordLocked()
+	}
+}
