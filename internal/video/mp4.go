@@ -20,7 +20,7 @@ func mp4Output(start time.Time) string {
 func CopyMP4(ctx context.Context, program string, ts io.Reader, codec string, start time.Time, mp4 io.Writer) error {
 	args := "-protocol_whitelist pipe -f mpegts -i pipe:0 -map 0:V:0 -c copy"
 	if codec == "hevc" {
-		args += " -tag:v hvc1" // Apple's players refuse ffmpeg's default, hev1
+		mp4 = &hvc1Writer{out: mp4}
 	}
 	return Run(ctx, program, ts, mp4, strings.Fields(args+mp4Output(start))...)
 }
