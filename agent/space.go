@@ -125,6 +125,8 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
 			Remedy: "Delete objects, or free some space on that file system.", Command: "df -h " + s.dir})
 	}
+	found = append(found, s.sizeAboveDisk(p)...)
+
 	used, err := s.objects.Usage(ctx, p.ID)
 	if size := bytesOf(p.StorageSize); err == nil && float64(used) > size*nearlyFull/100 && !s.trims(p.ID) {
 		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
@@ -132,6 +134,28 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
 	}
 	return found, err
+}
+
+// sizeAboveDisk reports an instance whose recordings will fill the disk before they reach its size.
+func (s *spaceMonitor) sizeAboveDisk(p *wire.PersistentInstance) []wire.Finding {
+	var fs unix.Statfs_t
+	if unix.Statfs(s.dir, &fs) != nil || fs.Blocks == 0 {
+		return nil
+	}
+	disk := float64(fs.Blocks) * float64(fs.Bsize)
+	if bytesOf(p.StorageSize) <= disk {
+		return nil
+	}
+
+	for _, row := range s.view().Ingestions() {
+		if row.Record != nil && row.Record.Instance == p.ID {
+			return []wire.Finding{{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: s.node, Storage: p.ID,
+				What: fmt.Sprintf("persistent instance %s has a --size of %s, but the disk of node %s has only %.1f GiB: recordings may fill it",
+					p.ID, p.StorageSize, s.node, disk/(1<<30)),
+				Remedy: "Enlarge the disk, or lower --record-keep.", Command: "df -h " + s.dir}}
+		}
+	}
+	return nil
 }
 
 func (s *spaceMonitor) findings() []wire.Finding {

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -112,7 +113,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 	server := mysqltest.Start(t)
 	for name, test := range map[string]func(*fixture){
 		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
-		"expiry": testExpiry, "trimming": testTrimming,
+		"expiry": testExpiry, "trimming": testTrimming, "with a full disk": testFullDisk, "without a clock": testWithoutClock,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -197,4 +198,21 @@ func testTrimming(fx *fixture) {
 	}
 	fx.awaitStored(2, 3)
 	fx.awaitFinding(r, "only 0.0 hours of recordings fit")
+
+	_, err := fx.cfg.Store("").Put(fx.Context(), "other", bytes.NewReader(fx.videos[2]), objects.PutOptions{})
+	check(fx.T, err)
+	check(fx.T, r.trim(fx.Context(), archive))
+	fx.awaitStored(3)
+	fx.awaitFinding(r, "objects other than recordings take")
+}
+
+func testWithoutClock(fx *fixture) {
+	r := New(fx.cfg)
+	c, err := r.Begin("gate", wire.IngestRecord{Instance: "archive"})
+	check(fx.T, err)
+	check(fx.T, os.WriteFile(filepath.Join(c.Dir(), "000000.ts"), fx.videos[0], 0o600))
+
+	c.End()
+	r.Flush(fx.Context())
+	fx.awaitFinding(r, "before its video had a time")
 }

@@ -16,6 +16,8 @@ const (
 	trimAbove = 90
 	// An instance is listed only above listAbove percent by its own estimate, which lags.
 	listAbove = 50
+	// The finding blames other objects if they take nameOthersAbove percent of the limit.
+	nameOthersAbove = 25
 	// After a round, trimming rests for restFactor times as long, and at least for one segment.
 	restFactor = 20
 	// listTimeout limits one query.
@@ -56,12 +58,23 @@ func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
 	done, err := recording.Trim(ctx, in, int64(limit))
 	r.metrics.trimmed.Add(float64(done.Segments))
 	if err == nil && done.Segments > 0 {
-		r.report(key, trimKept, wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
-			What: fmt.Sprintf("only %.1f hours of recordings fit into persistent instance %s: its oldest segments are deleted early, above %.1f GiB of objects",
-				done.Kept.Hours(), p.ID, limit/(1<<30)),
-			Remedy: "Raise --size, or lower --record-keep.", Command: findings.DoubleSize(p)})
+		r.report(key, trimKept, trimFinding(p, done, limit))
 	}
 	return err
+}
+
+// trimFinding names what fills an instance.
+func trimFinding(p *wire.PersistentInstance, done recording.Trimmed, limit float64) wire.Finding {
+	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
+		What: fmt.Sprintf("only %.1f hours of recordings fit into persistent instance %s: its oldest segments are deleted early, above %.1f GiB of objects",
+			done.Kept.Hours(), p.ID, limit/(1<<30)),
+		Remedy: "Raise --size, or lower --record-keep.", Command: findings.DoubleSize(p)}
+
+	if share := 100 * float64(done.Others) / limit; share >= nameOthersAbove {
+		f.What += fmt.Sprintf("; objects other than recordings take %.0f %% of that", share)
+		f.Remedy = fmt.Sprintf("Delete or move the other objects (framedb object list %s), or raise --size.", p.ID)
+	}
+	return f
 }
 
 // Trims reports whether an instance is kept below its size by deleting segments.

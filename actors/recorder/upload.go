@@ -95,6 +95,7 @@ func (r *Recorder) unattended() (ids []wire.FrameDBID) {
 // drain uploads the segments of an instance, oldest first, until none is left.
 func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 	key := findingKey{"upload", string(id)}
+	var room roomMaker
 	for pauses := retry.NewBackoff(time.Second/2, 5*time.Second); ; {
 		s := r.next(id, ctx.Err() == nil)
 		if s == nil {
@@ -103,13 +104,20 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 		}
 		err := r.attempt(ctx, s)
 		if err == nil {
+			room.uploaded(s.bytes)
 			pauses.Reset()
 			r.withdraw(key)
 			continue
 		} else if !persist {
 			return
 		}
-		if ctx.Err() == nil {
+
+		if errors.Is(err, wire.ErrDiskFull) {
+			r.makeRoom(ctx, s, &room)
+		}
+		if room.expectsRoom(time.Now()) {
+			pauses.Reset()
+		} else if ctx.Err() == nil {
 			r.report(key, 0, wire.Finding{Grade: wire.GradeWrong, Storage: id,
 				What:   fmt.Sprintf("recordings for persistent instance %s wait on the disk of node %s: %v", id, r.cfg.Node, err),
 				Remedy: "Remove the cause. The agent retries by itself, and deletes the oldest segments when its spool is full.", Command: "framedb storage list"})
@@ -204,8 +212,11 @@ func (s *segment) scan(file *os.File) (recording.Segment, error) {
 	switch {
 	case s.kind == wire.RecordedFrames:
 		return recording.ScanFrames(file)
-	case s.zero.IsZero(): // the camera ended before its first frame had a time
-		return recording.Segment{}, recording.ErrEmpty
+	case s.zero.IsZero():
+		if _, err := recording.ScanVideo(file, s.written, s.written); errors.Is(err, recording.ErrEmpty) || errors.Is(err, recording.ErrCodec) {
+			return recording.Segment{}, err
+		}
+		return recording.Segment{}, errors.New("the connection ended before its video had a time")
 	}
 	return recording.ScanVideo(file, s.zero, s.written)
 }

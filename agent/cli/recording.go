@@ -11,8 +11,8 @@ import (
 )
 
 func (a *app) recordingCommand() *cobra.Command {
-	cmd := group("recording", "List, get and replay what a source has recorded", a.recordingList(), a.recordingGet(), a.recordingReplay())
-	cmd.Long = `List, get and replay what a source has recorded. framedb ingestion set --record starts a
+	cmd := group("recording", "List, get, replay and delete what a source has recorded", a.recordingList(), a.recordingGet(), a.recordingReplay(), a.recordingDelete())
+	cmd.Long = `List, get, replay and delete what a source has recorded. framedb ingestion set --record starts a
 recording. These commands look in all persistent instances.
 
 Times are RFC 3339, a local date and time such as "2026-12-25 10:00", the latest local time

@@ -20,3 +20,9 @@ func DoubleSize(p *wire.PersistentInstance) string {
 func Answers(p *wire.PersistentInstance) bool {
 	return p.Status.Phase == wire.PhaseReady || p.Status.Phase == wire.PhaseDegraded && p.Status.Ready.TiDB > 0
 }
+
+// NeverFreesSpace reports whether an instance is a tidb-server with its embedded store, which keeps
+// the bytes of deleted objects forever. No other TiDB of ours is ready without PD and TiKV.
+func NeverFreesSpace(p *wire.PersistentInstance) bool {
+	return p.External == nil && p.Status.Engine == wire.EngineTiDB && p.Status.Ready.PD+p.Status.Ready.TiKV == 0
+}

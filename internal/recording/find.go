@@ -69,7 +69,7 @@ func search(ctx context.Context, instances []Instance, source wire.SourceID, p w
 	for _, in := range instances {
 		listings.Go(func() error {
 			err := in.each(ctx, prefixOf(source), after, func(o *objects.Info) bool {
-				if s, ok := segmentOf(in.ID, o); ok && s.To.After(p.From) && s.From.Before(p.To) {
+				if s, ok := segmentOf(in.ID, o); ok && overlaps(&s, p) {
 					mu.Lock()
 					defer mu.Unlock()
 					f(s)
@@ -89,6 +89,8 @@ func search(ctx context.Context, instances []Instance, source wire.SourceID, p w
 	return failed, cause
 }
 
+func overlaps(s *Segment, p wire.Period) bool { return s.To.After(p.From) && s.From.Before(p.To) }
+
 // Reaches reports whether the instances have a segment of a source that ends at t or later.
 func Reaches(ctx context.Context, instances []Instance, source wire.SourceID, t time.Time) (found bool) {
 	search(ctx, instances, source, wire.Period{From: t.Add(-time.Nanosecond), To: t.Add(longestSegment)}, func(Segment) { found = true })
@@ -102,7 +104,10 @@ func Reaches(ctx context.Context, instances []Instance, source wire.SourceID, t 
 func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, now time.Time) (wire.Recording, error) {
 	r := wire.Recording{Source: source}
 	var cause error
-	r.Unreachable, cause = search(ctx, instances, source, p, func(s Segment) { r.Segments = append(r.Segments, s) })
+	r.Unreachable, cause = search(ctx, instances, source, widened(p), func(s Segment) { r.Segments = append(r.Segments, s) })
+	slices.SortStableFunc(r.Segments, func(a, b Segment) int { return a.From.Compare(b.From) })
+	r.Segments = slices.DeleteFunc(withoutScraps(r.Segments), func(s Segment) bool { return !overlaps(&s, withEnd(p)) })
+
 	switch {
 	case ctx.Err() != nil:
 		return wire.Recording{}, ctx.Err()
@@ -111,7 +116,6 @@ func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wir
 	case len(r.Segments) == 0:
 		return wire.Recording{}, notFound(ctx, instances, source, p)
 	}
-	slices.SortStableFunc(r.Segments, func(a, b Segment) int { return a.From.Compare(b.From) })
 	summarize(&r, p, now)
 	return r, nil
 }

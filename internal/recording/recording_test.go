@@ -153,6 +153,7 @@ func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
 		"video across a gap and a wrap": testVideo, "overlapping video": testOverlap, "frames": testFrames,
 		"what cannot be one video": testRefusals, "an empty period": testEmpty, "equal starts": testEqualStarts, "trimming": testTrim,
 		"stray timestamps": testStrays, "a clock that is set back": testClockSetBack, "the start and the tag": testStartAndTag, "a short loss": testShortLoss,
+		"frames beside their video": testScraps, "deletion": testDeletion, "a change of the camera's settings": testChangedSettings,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -310,5 +311,49 @@ func testTrim(a *archive) {
 	must(Trim(a.Context(), a.Instance, 0))(a)
 	if page := must(a.Instance.Store.List(a.Context(), objects.ListOptions{}))(a); len(page.Objects) != len(others) {
 		a.Errorf("left %+v", page.Objects)
+	}
+}
+
+func testScraps(a *archive) {
+	a.camera(videotest.Spec{}, 0, 10)
+	a.blank(1.5, 2.2, "frames that waited during a restart")
+	a.camera(videotest.Spec{First: 50}, 5, 10)
+	a.blank(7.5, 12, "the camera now sends JPEGs")
+
+	numbers, _ := a.mp4(period(0, 7))
+	wantNumbers(a.T, "the MP4", numbers, series(0, 100, 1))
+
+	found := must(a.find(period(2.1, 20)))(a).Segments
+	if len(found) != 2 || found[0].Period != period(5, 7) || found[1].Period != period(7.5, 12) {
+		a.Errorf("got %+v, want the second video and the JPEGs", found)
+	}
+}
+
+func testDeletion(a *archive) {
+	a.blank(0, 10, "before")
+	a.put(Segment{Period: period(10, 20), Kind: wire.RecordedVideo, Bytes: 5, Frames: 50}, []byte("video"))
+	a.blank(12, 13, "scrap")
+	a.blank(20, 30, "later")
+	a.blank(30, 40, "after")
+
+	d := must(PlanDeletion(a.Context(), []Instance{a.Instance}, "gate", period(15, 30)))(a)
+	if err := d.Run(a.Context()); err != nil || d.Period != period(10, 30) || d.Segments != 3 || d.Bytes != 15 {
+		a.Errorf("got %+v and %v, want 3 segments from 10 s to 30 s", d, err)
+	}
+	if left := must(a.find(wire.Period{}))(a); !slices.Equal(left.Gaps, []wire.Period{period(10, 30)}) {
+		a.Errorf("got the gaps %v, want the deleted period", left.Gaps)
+	}
+	if _, err := PlanDeletion(a.Context(), []Instance{a.Instance}, "gate", period(15, 30)); !errors.Is(err, wire.ErrNotFound) {
+		a.Errorf("got %v for the same period again, want ErrNotFound", err)
+	}
+}
+
+func testChangedSettings(a *archive) {
+	for begins, args := range map[float64][2][]string{0: {{"-bf", "0"}, {"-coder", "cabac"}}, 100: {videotest.H265(), videotest.H265()}} {
+		a.camera(videotest.Spec{Frames: 10, Args: args[0]}, begins, 10)
+		a.camera(videotest.Spec{Frames: 10, First: 10, Width: 256, Height: 144, Args: args[1]}, begins+5, 10)
+
+		numbers, _ := a.mp4(period(begins, begins+10))
+		wantNumbers(a.T, fmt.Sprint("the MP4 with ", args[1]), numbers, series(0, 20, 1))
 	}
 }

@@ -7,49 +7,92 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 )
 
-// Trimmed says what Trim has deleted.
+// Trimmed says what Trim or Free has deleted.
 type Trimmed struct {
 	Segments int
+	Bytes    int64
 	// Kept is the time over which the remaining segments were stored.
 	Kept time.Duration
+	// Others is the bytes of the objects that are no segments. Only Trim sets it.
+	Others int64
 }
 
 // Trim deletes the segments that were stored first, of any source, until the instance's objects
 // have at most limit bytes. It deletes nothing else. It adds up a listing, because the
 // database's own figure does not fall at once, and Trim would go on until nothing is left.
-func Trim(ctx context.Context, in Instance, limit int64) (done Trimmed, err error) {
-	type storedSegment struct {
-		key   objects.Key
-		bytes int64
-		at    time.Time
-	}
-	var segments []storedSegment
-	var used int64
-	err = in.each(ctx, root, "", func(o *objects.Info) bool {
-		if _, ok := segmentOf(in.ID, o); ok {
-			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified})
-		}
-		used += o.Size
-		return true
-	})
+func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
+	segments, beside, err := in.oldestFirst(ctx)
 	if err != nil || len(segments) == 0 {
-		return done, err
+		return Trimmed{}, err
 	}
 	others, err := in.bytesOfOthers(ctx)
 	if err != nil {
+		return Trimmed{}, err
+	}
+
+	excess := beside + others - limit
+	for _, s := range segments {
+		excess += s.bytes
+	}
+
+	done, err := in.deleteFirst(ctx, segments, excess)
+	done.Others = beside + others
+	return done, err
+}
+
+// Free deletes the segments that were stored first, until that has freed the given bytes. It
+// keeps the newest one.
+func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
+	segments, _, err := in.oldestFirst(ctx)
+	if err != nil || len(segments) < 2 {
+		return Trimmed{}, err
+	}
+
+	done, err := in.deleteFirst(ctx, segments[:len(segments)-1], bytes)
+	if err != nil {
 		return done, err
 	}
+
+	// The parts of a large segment stay until a sweep.
+	ages := objects.DefaultSweepAges()
+	ages.Quick = true
+	_, err = in.Store.Sweep(ctx, ages)
+	return done, err
+}
+
+type storedSegment struct {
+	key   objects.Key
+	bytes int64
+	at    time.Time
+}
+
+// oldestFirst lists the segments of all sources, and adds up the other objects among them.
+func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, others int64, err error) {
+	err = in.each(ctx, root, "", func(o *objects.Info) bool {
+		if _, ok := segmentOf(in.ID, o); ok {
+			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified})
+		} else {
+			others += o.Size
+		}
+		return true
+	})
+
 	slices.SortStableFunc(segments, func(a, b storedSegment) int { return a.at.Compare(b.at) })
-	for used += others; used > limit && len(segments) > 0; segments = segments[1:] {
-		if err := in.Store.Delete(ctx, segments[0].key, objects.Condition{}); err != nil && !errors.Is(err, wire.ErrNotFound) {
+	return segments, others, err
+}
+
+// deleteFirst deletes the first segments, until they add up to bytes.
+func (in Instance) deleteFirst(ctx context.Context, segments []storedSegment, bytes int64) (done Trimmed, err error) {
+	for ; done.Bytes < bytes && len(segments) > 0; segments = segments[1:] {
+		if err := in.delete(ctx, segments[0].key); err != nil {
 			return done, err
 		}
-		used -= segments[0].bytes
+		done.Bytes += segments[0].bytes
 		done.Segments++
 	}
+
 	if n := len(segments); n > 0 {
 		done.Kept = segments[n-1].at.Sub(segments[0].at)
 	}

@@ -1,0 +1,86 @@
+package recorder
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/recording"
+)
+
+const (
+	// roomDelay is how long a database may take to offer the space of deleted segments.
+	roomDelay = 3 * time.Second
+	// maxSurplus is how many more bytes are deleted than wait, step by step, while no room appears.
+	// InnoDB frees whole extents, and keeps some for itself.
+	maxSurplus  = 16 << 20
+	surplusStep = 2 << 20
+)
+
+// roomMaker lets the oldest video of an instance make room on its full disk. A database's files do
+// not shrink, so the disk cannot tell when enough is deleted. An uploader therefore keeps an account.
+type roomMaker struct {
+	freed   int64 // bytes that were deleted, less those that were uploaded since
+	freedAt time.Time
+}
+
+// due returns how many bytes to delete after a refused upload.
+func (m *roomMaker) due(waiting int64, now time.Time) int64 {
+	switch {
+	case m.freed < waiting:
+		return waiting - m.freed
+	case m.expectsRoom(now):
+		return 0
+	}
+	return max(0, min(surplusStep, waiting+maxSurplus-m.freed))
+}
+
+func (m *roomMaker) expectsRoom(now time.Time) bool { return now.Sub(m.freedAt) < roomDelay }
+
+func (m *roomMaker) uploaded(bytes int64) { m.freed = max(0, m.freed-bytes) }
+
+// makeRoom answers an upload that got ErrDiskFull.
+func (r *Recorder) makeRoom(ctx context.Context, s *segment, m *roomMaker) {
+	to, _ := r.destination(s.folder)
+	p, found := r.cfg.View().Persistent(to.Instance)
+	if !found || p.External != nil || findings.NeverFreesSpace(p) {
+		return
+	}
+
+	due := m.due(r.waitingBytes(s.folder.Record.Instance), time.Now())
+	if due == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, uploadTimeout)
+	defer cancel()
+	done, err := recording.Free(ctx, recording.Instance{ID: p.ID, Store: r.cfg.Store(p.ID), Patience: listTimeout}, due)
+	if err != nil {
+		r.cfg.Logger.Debug("recordings could not make room", "framedb_id", p.ID, "err", err)
+	}
+	if done.Segments == 0 {
+		return
+	}
+
+	m.freed += done.Bytes
+	m.freedAt = time.Now()
+	r.metrics.trimmed.Add(float64(done.Segments))
+	r.report(findingKey{"room", string(p.ID)}, trimKept, wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
+		What: fmt.Sprintf("only %.1f hours of recordings fit on the disk of persistent instance %s, whose --size is %s: its oldest segments are deleted early",
+			done.Kept.Hours(), p.ID, p.StorageSize),
+		Remedy: "Free or enlarge the disk, or delete other objects of the instance.", Command: "framedb storage info " + string(p.ID)})
+}
+
+func (r *Recorder) waitingBytes(id wire.FrameDBID) (bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for _, s := range r.waiting {
+		if s.folder.Record.Instance == id {
+			bytes += s.bytes
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+)
+
+// segmentListTimeout limits one page of the listing of a recording.
+const segmentListTimeout = 30 * time.Second
+
+func (a *app) recordingDelete() *cobra.Command {
+	var period periodFlags
+	var yes bool
+	cmd := &cobra.Command{
+		Use:     "delete SOURCE --from TIME --to TIME",
+		Aliases: []string{"rm", "remove"},
+		Short:   "Delete a period of a recording",
+		Long: `Delete each stored segment that has a part of the period, and print the period that they covered.
+Segments have about ten seconds, so it is longer than the one that you give. For a period that has
+just ended, give --wait. Backups keep their copies.` + confirmHelp,
+		Example:           "  framedb recording delete gate --from 10:00 --to 10:05",
+		ValidArgsFunction: a.completeSources(nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			if period.from == "" || period.to == "" {
+				return usagef(s.cmd, "give --from and --to, such as --from 10:00 --to 10:05")
+			}
+
+			p, rec, err := period.find(ctx, s, args[0], false)
+			if err != nil {
+				return err
+			}
+			return s.deleteRecording(ctx, &rec, p, yes)
+		}),
+	}
+
+	period.add(cmd)
+	cmd.Flags().Lookup("to").Usage = "the end, in the same forms"
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (s *session) deleteRecording(ctx context.Context, rec *wire.Recording, p wire.Period, confirmed bool) error {
+	instances, err := s.instancesOf(ctx, rec)
+	if err != nil {
+		return err
+	}
+	d, err := recording.PlanDeletion(ctx, instances, rec.Source, p)
+	if err != nil {
+		return err
+	}
+
+	what := fmt.Sprintf("the recording of %s from %s to %s (%s, %s)",
+		rec.Source, localTime(d.From), localTime(d.To), plural(d.Segments, "segment"), formatBytes(d.Bytes))
+	if !confirmed {
+		if err := s.confirm(ctx, "Delete "+what+"?"); err != nil {
+			return err
+		}
+	}
+
+	if err := s.result(d, d.Run(ctx), func() { fmt.Fprintln(s.out, "deleted", what) }); err != nil {
+		return err
+	}
+	if len(rec.Unreachable) > 0 {
+		return wire.Errorf(wire.CodeUnavailable, "%s may hold more of that period: repeat the command when it answers", join(rec.Unreachable))
+	}
+	if d.To.Before(p.To) && !recording.Reaches(ctx, instances, rec.Source, p.To) {
+		s.note("warning: nothing is stored after %s yet. If the source was recorded then, repeat the command later, or with --wait", localTime(d.To))
+	}
+	return nil
+}
+
+// instancesOf opens the instances that hold a recording.
+func (s *session) instancesOf(ctx context.Context, rec *wire.Recording) (instances []recording.Instance, err error) {
+	for _, r := range rec.Ranges {
+		if slices.ContainsFunc(instances, func(in recording.Instance) bool { return in.ID == r.Instance }) {
+			continue
+		}
+
+		at, err := s.openObjects(ctx, r.Instance)
+		if err != nil {
+			return nil, err
+		}
+		instances = append(instances, recording.Instance{ID: r.Instance, Store: at.Store, Patience: segmentListTimeout})
+	}
+	return instances, nil
+}
