@@ -123,7 +123,7 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
-			Remedy: "Delete objects, or free some space on that file system.", Command: "df -h " + s.dir})
+			Remedy: fullDiskRemedy(p), Command: "df -h " + s.dir})
 	}
 	found = append(found, s.sizeAboveDisk(p)...)
 
@@ -134,6 +134,14 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 			Remedy: "Delete objects, or raise --size.", Command: fmt.Sprintf("framedb storage update %s --size %dGi", p.ID, used>>29+1)})
 	}
 	return found, err
+}
+
+func fullDiskRemedy(p *wire.PersistentInstance) string {
+	if findings.NeverFreesSpace(p) {
+		return fmt.Sprintf("TiDB's embedded store never frees the space of deleted objects. Enlarge the disk, or create an instance on MariaDB, "+
+			"copy with framedb object cp %s/ NEW/, and remove this one.", p.ID)
+	}
+	return "Delete objects, or free some space on that file system."
 }
 
 // sizeAboveDisk reports an instance whose recordings will fill the disk before they reach its size.

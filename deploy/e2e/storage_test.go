@@ -262,6 +262,7 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		must(t, "patch", "storageclass", "fixed", "-p", `{"allowVolumeExpansion": true}`)
 		waitForPhase(t, id, "degraded", "have not grown to 30Gi")
 		inStorage(t, "patch", "persistentvolumeclaim", "data-disk-tikv", "-p", `{"spec": {"resources": {"requests": {"storage": "30Gi"}}}}`)
+		inStorage(t, "patch", "persistentvolumeclaim", "data-disk-tikv", "--subresource=status", "--type=merge", "-p", `{"status": {"capacity": {"storage": "30Gi"}}}`)
 		waitForPhase(t, id, "degraded", "TiDB Operator has not looked at its TiKVGroup yet")
 		setOperatorStatusAll(t, id)
 		if s := isReady(t, id); s.Status.Ready.TiKV != 3 {

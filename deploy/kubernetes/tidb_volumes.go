@@ -33,6 +33,10 @@ func fitToVolume(tikv tidbconf.Settings, volume string) {
 			tikv.Set(name, value)
 		}
 	}
+
+	// Otherwise TiKV reports the node's whole disk if its volume is a directory of that.
+	setDefault("raftstore.capacity", fmt.Sprintf("%dMiB", size.Value()>>20))
+
 	for _, limit := range []struct {
 		name string
 		// The limit is the volume divided by share, from floor up to TiKV's default.
@@ -75,17 +79,24 @@ func volumeSize(o *unstructured.Unstructured) string {
 	return ""
 }
 
+// claimSize has the size that a claim asks for, and that of its volume, which is empty until it is bound.
+type claimSize struct{ request, capacity string }
+
+func (s claimSize) isBelow(size string) bool {
+	return smaller(s.request, size) || smaller(s.capacity, size)
+}
+
 // claimedSizes returns the size of each of TiKV's claims, by name.
-func (t *TiDB) claimedSizes(ctx context.Context, id wire.FrameDBID) (map[string]string, error) {
+func (t *TiDB) claimedSizes(ctx context.Context, id wire.FrameDBID) (map[string]claimSize, error) {
 	selected := labels.Set{storageLabel: string(id), operatorsComponent: kindTiKV.component(), operatorsVolume: serverVolume}
 	list, err := t.cfg.Dynamic.Resource(claimResource).Namespace(t.cfg.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selected.String()})
 	if err != nil {
 		return nil, apiError("list the volumes of persistent instance "+string(id), err)
 	}
-	sizes := map[string]string{}
+	sizes := map[string]claimSize{}
 	for i := range list.Items {
 		if claim := &list.Items[i]; claim.GetDeletionTimestamp() == nil {
-			sizes[claim.GetName()] = text(claim, "spec", "resources", "requests", "storage")
+			sizes[claim.GetName()] = claimSize{text(claim, "spec", "resources", "requests", "storage"), text(claim, "status", "capacity", "storage")}
 		}
 	}
 	return sizes, nil
@@ -102,15 +113,15 @@ func (t *TiDB) checkSize(ctx context.Context, d *TiDBDesign, group *unstructured
 	if err != nil {
 		return false, err
 	}
-	all := slices.Sorted(maps.Values(sizes))
+	all := slices.SortedFunc(maps.Values(sizes), func(a, b claimSize) int { return strings.Compare(a.request, b.request) })
 	if len(all) == 0 { // the operator may be creating the claims
-		all = []string{current}
+		all = []claimSize{{request: current}}
 	}
 	for _, size := range all {
-		if smaller(wanted, size) {
-			return false, invalid("storage_size", "volumes cannot shrink: their size is %s", size)
+		if smaller(wanted, size.request) {
+			return false, invalid("storage_size", "volumes cannot shrink: their size is %s", size.request)
 		}
-		grows = grows || smaller(size, wanted)
+		grows = grows || size.isBelow(wanted)
 	}
 	if grows && smaller(current, wanted) {
 		return true, t.checkGrowth(ctx, slices.Sorted(maps.Keys(sizes)), current, wanted)
@@ -141,7 +152,7 @@ func (t *TiDB) checkGrowth(ctx context.Context, claims []string, from, to string
 func (t *TiDB) whyNotGrown(ctx context.Context, id wire.FrameDBID, wanted string) (string, error) {
 	sizes, err := t.claimedSizes(ctx, id)
 	for _, size := range sizes {
-		if smaller(size, wanted) {
+		if size.isBelow(wanted) {
 			return fmt.Sprintf("its TiKV volumes have not grown to %s yet: if that lasts, check that their storage class has allowVolumeExpansion, "+
 				"without which TiDB Operator replaces no lost TiKV pod", wanted), nil
 		}

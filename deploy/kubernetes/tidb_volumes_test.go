@@ -118,3 +118,24 @@ func TestTiKVVolumesAreReportedUntilTheyHaveGrown(t *testing.T) {
 	fx.claim("tikv-grown", kindTiKV, "20Gi")
 	fx.observed("disk", "the claim has grown", isHealthy)
 }
+
+func TestTiKVVolumeHasGrownOnlyWithItsCapacity(t *testing.T) {
+	fx := newTiDBFixture(t)
+	fx.claim("tikv", kindTiKV, "20Gi")
+	claims := fx.dyn.Resource(claimResource).Namespace(fx.cfg.Namespace)
+
+	for capacity, hasGrown := range map[string]bool{"5Gi": false, "20Gi": true, "32Gi": true} {
+		claim, err := claims.Get(fx.ctx, "tikv", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		claim.Object["status"] = content{"capacity": content{"storage": capacity}}
+		if _, err := claims.UpdateStatus(fx.ctx, claim, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+
+		if reason, err := fx.whyNotGrown(fx.ctx, "disk", "20Gi"); err != nil || (reason == "") != hasGrown {
+			t.Errorf("capacity %s: got %q and %v, want grown: %v", capacity, reason, err, hasGrown)
+		}
+	}
+}

@@ -97,7 +97,7 @@ func databasePasswords(p deploy.StoragePassword, admin []string) sqlstore.Passwo
 
 func (a *storageApply) run(ctx context.Context, accepted redisacl.Passwords) error {
 	var err error
-	if a.db, err = a.cfg.database(a.s.file.Kind); err != nil {
+	if a.db, err = a.cfg.database(a.s.file.Kind, a.spec.Parameters); err != nil {
 		return err
 	}
 	if err := a.prepare(ctx); err != nil {

@@ -121,12 +121,27 @@ func TestStorageKeepsItsEngine(t *testing.T) {
 		{"one that is TiDB needs it", Config{TiDBServer: "/nowhere"}, tidbServer, ""},
 		{"what was asked for is used or missed", Config{TiDBServer: "/nowhere"}, "", ""},
 	} {
-		db, err := c.cfg.database(c.has)
+		db, err := c.cfg.database(c.has, wire.StorageParameters{})
 		switch {
 		case c.want == "" && !errors.Is(err, wire.ErrUnavailable):
 			t.Errorf("%s: %v, %v", c.name, db, err)
 		case c.want != "" && (err != nil || db.kind() != c.want):
 			t.Errorf("%s: %v, %v, want %s", c.name, db, err, c.want)
+		}
+	}
+}
+
+func TestNewStorageTakesTiDBOnlyOnRequest(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "tidb-server"), []byte("#!/bin/sh\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+
+	for parameters, want := range map[string]kind{"": mariadbServer, `{"max_connections": 9}`: mariadbServer, `{"log": {"level": "warn"}}`: tidbServer} {
+		db, err := new(Config).database("", wire.StorageParameters{TiDB: []byte(parameters)})
+		if err != nil || db.kind() != want {
+			t.Errorf("parameters %q: got %v and %v, want %s", parameters, db, err, want)
 		}
 	}
 }
@@ -148,14 +163,14 @@ func TestTiDBIsFoundInTiUPDirectory(t *testing.T) {
 	install("v8.9.0", now.Add(-time.Hour))
 	last := install("v8.10.0", now)
 	install("v7.1.0", now.Add(-2*time.Hour))
-	if db, err := new(Config).database(""); err != nil || db.program() != last {
+	if db, err := new(Config).tidb(); err != nil || db.program() != last {
 		t.Errorf("%+v, %v; want %s", db, err, last)
 	}
 	t.Setenv("PATH", filepath.Join(home, ".tiup/components/tidb/v8.9.0"))
-	if db, err := new(Config).database(""); err != nil || filepath.Base(filepath.Dir(db.program())) != "v8.9.0" {
+	if db, err := new(Config).tidb(); err != nil || filepath.Base(filepath.Dir(db.program())) != "v8.9.0" {
 		t.Errorf("%+v, %v; want the one in PATH", db, err)
 	}
-	if db, err := (&Config{TiDBServer: "/nowhere"}).database(""); err == nil {
+	if db, err := (&Config{TiDBServer: "/nowhere"}).tidb(); err == nil {
 		t.Errorf("%+v, where another one was asked for", db)
 	}
 }

@@ -1,10 +1,12 @@
 package process
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,26 +14,47 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// database returns the kind of server that wrote a persistent instance's data. For a new
-// instance it prefers TiDB and falls back to MariaDB.
+// database returns the kind of server that wrote a persistent instance's data. A new instance
+// gets MariaDB, because TiDB's embedded store never frees space, unless TiDB is asked for or is
+// the only one installed.
 //
 // Errors: ErrUnavailable (a program is missing) with the key to set.
-func (c *Config) database(existing kind) (database, error) {
+func (c *Config) database(existing kind, parameters wire.StorageParameters) (database, error) {
 	switch existing {
 	case tidbServer:
 		return c.tidb()
 	case mariadbServer:
 		return c.mariadb()
 	}
-	if db, err := c.tidb(); err == nil || c.TiDBServer != "" {
-		return db, err
+
+	embedded, missing := c.tidb()
+	if c.TiDBServer != "" || (missing == nil && asksForTiDB(parameters)) {
+		return embedded, missing
 	}
+
 	db, err := c.mariadb()
 	if err != nil && c.MariaDB == "" {
+		if missing == nil {
+			return embedded, nil
+		}
 		return nil, wire.InField("mariadbd", wire.Errorf(wire.CodeUnavailable,
-			"there is neither tidb-server nor mariadbd in PATH: install one (for development: apt-get install mariadb-server-core, or tiup install tidb), or create the instance on an external server"))
+			"there is neither tidb-server nor mariadbd in PATH: install MariaDB (apt-get install mariadb-server-core), or create the instance on an external server"))
 	}
 	return db, err
+}
+
+// asksForTiDB reports whether the parameters have a setting of tidb-server. Its names have no
+// underscore, unlike nearly all of MariaDB's variables.
+func asksForTiDB(parameters wire.StorageParameters) bool {
+	var settings map[string]json.RawMessage
+	_ = json.Unmarshal(parameters.TiDB, &settings) // the chosen server reports what is wrong
+
+	for name := range settings {
+		if !strings.Contains(name, "_") {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *Config) tidb() (database, error) {

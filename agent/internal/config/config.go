@@ -128,8 +128,8 @@ type Config struct {
 	RedisPort    int `koanf:"redis_port"`
 	SentinelPort int `koanf:"sentinel_port"`
 	// TiDBServer and MariaDB are the database programs of the process driver. They are looked
-	// up when a persistent instance is created. Default: tidb-server in PATH, or else
-	// mariadbd.
+	// up when a persistent instance is created. Default: mariadbd in PATH, or else
+	// tidb-server.
 	TiDBServer string `koanf:"tidb_server"`
 	MariaDB    string `koanf:"mariadbd"`
 	// StoragePort is where the search for a persistent instance's free port starts.

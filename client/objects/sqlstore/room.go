@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -114,7 +115,7 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+nowMS+" WHERE "+roomIsCurrent)
 	}
 	if affected(res, err) {
-		return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, apart from the agent's storage_min_free: delete objects or free disk space")
+		return b.limits.diskFull()
 	}
 	if err == nil || noSuchTable(err) {
 		b.room.mu.Lock()
@@ -122,6 +123,15 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		b.room.unlimited = time.Now().Add(unlimitedTTL)
 	}
 	return nil
+}
+
+// diskFull returns the error for a put beyond the room that SetRoom has given.
+func (l Limits) diskFull() error {
+	remedy := "delete objects or free disk space"
+	if strings.Contains(l.Engine, "TiDB") {
+		remedy = "TiDB's embedded store never frees the space of deleted objects, so enlarge the disk, or move to an instance on MariaDB with framedb object cp"
+	}
+	return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, apart from the agent's storage_min_free: %s", remedy)
 }
 
 func affected(res sql.Result, err error) bool {
