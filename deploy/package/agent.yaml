@@ -12,6 +12,9 @@ listen: 127.0.0.1:5000
 # The S3 endpoint, for pandas, DuckDB, rclone and the AWS CLI. It uses the same tokens.
 #s3_listen: 127.0.0.1:5003
 
+# The service does not have your shell's PATH. Name an ffmpeg that is not the system's.
+#ffmpeg: /opt/ffmpeg/bin/ffmpeg
+
 # Several servers: the address at which the others reach this one, and some of theirs.
 #advertise: 192.0.2.1
 #join: [192.0.2.2:5002, 192.0.2.3:5002]

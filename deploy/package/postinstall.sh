@@ -4,6 +4,10 @@
 set -e
 if ! getent passwd framedb >/dev/null; then
   useradd --system --user-group --home-dir /var/lib/framedb --no-create-home --shell /usr/sbin/nologin framedb
+  # ffmpeg_hwaccel needs the devices of these groups. An upgrade leaves the user as it is.
+  for group in render video; do
+    if getent group "$group" >/dev/null; then usermod --append --groups "$group" framedb; fi
+  done
 fi
 # The agent refuses to start as root in a directory of this user.
 [ -e /var/lib/framedb ] || install -d -o framedb -g framedb /var/lib/framedb

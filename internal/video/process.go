@@ -85,10 +85,10 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, path, p.args...) // SIGKILL, since a waiting ffmpeg survives SIGTERM
-	cmd.Env = []string{}                             // no proxies, no report files
+	cmd.Env = environment()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = p.stdin, p.stdout, cmp.Or[io.Writer](p.stderr, stderr), p.extra, stdinTimeout
 	if p.report != nil {
-		cmd.Env = []string{fmt.Sprintf("FFREPORT=file=/dev/fd/%d:level=32", firstPipe+len(p.extra))}
+		cmd.Env = append(cmd.Env, fmt.Sprintf("FFREPORT=file=/dev/fd/%d:level=32", firstPipe+len(p.extra)))
 		cmd.ExtraFiles = append(slices.Clip(p.extra), p.report)
 	}
 	tieToParent(cmd)

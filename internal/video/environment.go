@@ -1,0 +1,21 @@
+package video
+
+import (
+	"os"
+	"slices"
+	"strings"
+)
+
+// environment returns the variables by which ffmpeg finds its libraries and devices. Others could
+// give it a proxy, a report file or our secrets.
+func environment() []string {
+	prefixes := []string{"PATH=", "LD_LIBRARY_PATH=", "CUDA_", "NVIDIA_", "LIBVA_"}
+
+	passed := []string{} // nil would pass all
+	for _, variable := range os.Environ() {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(variable, prefix) }) {
+			passed = append(passed, variable)
+		}
+	}
+	return passed
+}
