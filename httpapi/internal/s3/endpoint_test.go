@@ -206,6 +206,12 @@ func testReads(u user) {
 	u.expect("NoSuchKey", "GET", "missing", "")
 	u.expect("200", "PUT", "folder/", "")
 	u.expect("200", "GET", "folder/", "")
+
+	u.expect("200", "GET", "folder/?partNumber=1", "")
+	u.expect("InvalidArgument", "GET", "a?partNumber=1", "", "Range: bytes=2-4")
+	if res := u.expect("206", "GET", "a?partNumber=1", ""); res.body != "0123456789" || res.Header.Get("Content-Range") != "bytes 0-9/10" {
+		u.Errorf("part 1: got %q and %v, want the whole object", res.body, res.Header)
+	}
 }
 
 func testConditionalWrites(u user) {
@@ -234,7 +240,7 @@ func testRefusals(u user) {
 		u.expect(outcome, "PUT", "a", "lost", header)
 	}
 	for target, outcome := range map[string]string{
-		"a?acl": "NotImplemented", "a?tagging": "NotImplemented", "a?partNumber=1": "NotImplemented", "a?versionId=7": "NotImplemented",
+		"a?acl": "NotImplemented", "a?tagging": "NotImplemented", "a?partNumber=2": "NotImplemented", "a?versionId=7": "NotImplemented",
 		"b/../a": "InvalidArgument", "./a": "InvalidArgument", "a%20": "InvalidArgument", "a%00": "InvalidArgument", strings.Repeat("a", 255): "KeyTooLongError",
 	} {
 		u.expect(outcome, "PUT", target, "lost")

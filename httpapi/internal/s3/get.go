@@ -21,7 +21,7 @@ func (c *call) headObject() error {
 	if done, err := c.checkConditions(&info); done || err != nil {
 		return err
 	}
-	part, err := web.ParseRange(c.r.Header.Get("Range"))
+	part, err := c.wantedRange()
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (c *call) headObject() error {
 // getObject evaluates the conditions after it has opened the object, so they apply to the
 // version that it sends.
 func (c *call) getObject() error {
-	part, err := web.ParseRange(c.r.Header.Get("Range"))
+	part, err := c.wantedRange()
 	if err != nil {
 		return err
 	}
@@ -74,6 +74,21 @@ func (c *call) getObject() error {
 	return c.send(reader, func() { c.beginObject(&info, offset, length, part != nil) })
 }
 
+// wantedRange returns nil for the whole object. That is also part 1, because an object does not
+// keep the parts of its upload. AWS's CRT reads an empty object this way.
+func (c *call) wantedRange() (*objects.Range, error) {
+	header := c.r.Header.Get("Range")
+	switch {
+	case !c.query.Has("partNumber"):
+		return web.ParseRange(header)
+	case header != "":
+		return nil, invalidArgument.errorf("give either partNumber or Range")
+	case c.query.Get("partNumber") != "1":
+		return nil, notImplemented.errorf("FrameDB keeps an object as one part: give partNumber=1, or use Range")
+	}
+	return nil, nil
+}
+
 func (c *call) refuseRange(size int64) error {
 	c.w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", size))
 	return outsideObject(size)
@@ -105,7 +120,7 @@ func (c *call) beginObject(info *objects.Info, offset, length int64, partial boo
 		}
 	}
 	h.Set("Content-Length", strconv.FormatInt(length, 10))
-	if partial {
+	if partial || (c.query.Has("partNumber") && length > 0) { // no range is empty
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, info.Size))
 		c.writeHeader(http.StatusPartialContent)
 		return

@@ -35,7 +35,7 @@ type operation struct {
 var (
 	listParameters = []string{"prefix", "delimiter", "max-keys", "encoding-type", "marker", "continuation-token", "start-after", "fetch-owner"}
 	readParameters = []string{
-		"versionId", "response-cache-control", "response-content-disposition", "response-content-encoding",
+		"versionId", "partNumber", "response-cache-control", "response-content-disposition", "response-content-encoding",
 		"response-content-language", "response-content-type", "response-expires",
 	}
 )
