@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"image"
 	"image/jpeg"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
@@ -106,7 +108,25 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 	p.framedb("node drain n2", 0, "n2 is drained")
 
 	p.framedb("source map cam-3 --placed", 0, "c-n1 (placed)")
-	p.framedb("source balance", 0, "no placed source needs to move")
+	p.framedb("source balance", 0, "no placed source needs to move", "--undo")
+	for _, refused := range []struct {
+		mapping wire.CreateMapping
+		remedy  string
+	}{
+		{wire.CreateMapping{NodeTag: "stie", Placed: true}, "framedb node list"},
+		{wire.CreateMapping{NodeTag: "stie", Cluster: "c-n1"}, "framedb cluster list"},
+	} {
+		_, err := p.client().CreateMapping(t.Context(), "x", refused.mapping)
+		if err == nil || !strings.Contains(err.Error(), refused.remedy) {
+			t.Errorf("got %v, want the remedy %s", err, refused.remedy)
+		}
+	}
+
+	_, err = p.client().UpdateMapping(t.Context(), "cam-3", "site", wire.UpdateMapping{Cluster: "c-n2"})
+	if err == nil || !strings.Contains(err.Error(), "framedb node drain n2 --undo") {
+		t.Fatalf("got %v, want a refusal of the drained node", err)
+	}
+
 	p.framedb("node drain n2 --undo", 0)
 	p.awaitOutput("status", 0, "site is uneven", "framedb source balance --node-tag site")
 	p.framedb("source balance --dry-run", 0, "cam-3 site c-n1 c-n2", "1 source would move")

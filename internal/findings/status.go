@@ -55,15 +55,29 @@ func leader(s *wire.Status) []wire.Finding {
 func storedFindings(s *wire.Status) (list []wire.Finding) {
 	for _, c := range s.Clusters {
 		if c.Status.Owner != s.Node && c.Status.Phase == wire.PhaseDegraded {
-			list = append(list, OfOwner(c.Status.Owner, []string{fmt.Sprintf("cluster %s: %s", c.Name, c.Status.Reason)})...)
+			list = append(list, storedFinding(s, c.Status.Owner, fmt.Sprintf("cluster %s: %s", c.Name, c.Status.Reason)))
 		}
 	}
 	for _, p := range s.Storage {
 		if p.Status.Owner != s.Node && p.Status.Phase == wire.PhaseDegraded {
-			list = append(list, OfOwner(p.Status.Owner, []string{fmt.Sprintf("persistent instance %s: %s", p.ID, p.Status.Reason)})...)
+			list = append(list, storedFinding(s, p.Status.Owner, fmt.Sprintf("persistent instance %s: %s", p.ID, p.Status.Reason)))
 		}
 	}
 	return list
+}
+
+// storedFinding is like OfOwner, but sends nobody to the log of a node that is down.
+func storedFinding(s *wire.Status, owner wire.NodeName, sentence string) wire.Finding {
+	f := OfOwner(owner, []string{sentence})[0]
+	if slices.ContainsFunc(s.Members, func(m wire.Member) bool { return m.Name == owner && !m.Alive }) {
+		f.Remedy = StartNode(owner)
+	}
+	return f
+}
+
+// StartNode returns the remedy for what fails because its node is down.
+func StartNode(node wire.NodeName) string {
+	return fmt.Sprintf("Its node %s is down or cut off. Start that node and its agent.", node)
 }
 
 func backups(s *wire.Status) (list []wire.Finding) {

@@ -51,7 +51,7 @@ func CheckRoom(v *state.View, source wire.SourceID, spec *wire.IngestionSpec) er
 	}
 
 	return wire.InField("camera", wire.Errorf(wire.CodeConflict,
-		"%s is placed on node %s, which has reached its max_cameras of %d: raise that, or choose a node with room with framedb source reassign %[1]s CLUSTER",
+		"%s is placed on node %s, which has reached its max_cameras of %d: raise that, or move it to a node with room (add one if all are full) with framedb source reassign %[1]s CLUSTER",
 		source, n.Name, n.MaxCameras))
 }
 

@@ -38,7 +38,7 @@ func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.N
 		}
 		reason := wire.AsError(s.Err).Message
 		return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.FrameDBs, Cluster: name, What: fmt.Sprintf("cluster %s does not answer: %s", name, reason),
-			Remedy: cmp.Or(findings.RedisRemedy(reason), "Wait for a failover. If it does not come, look at the cluster's members."), Command: "framedb cluster info " + string(name)}}
+			Remedy: cmp.Or(findings.RedisRemedy(reason), silentClusterRemedy(cluster, alive)), Command: "framedb cluster info " + string(name)}}
 	}
 	var list []wire.Finding
 	evicts := strings.HasPrefix(cluster.MaxMemoryPolicy, "allkeys-") // such a cluster is normally full
@@ -82,6 +82,14 @@ func BlameUploads(list, uploads []wire.Finding) []wire.Finding {
 		}
 	}
 	return append(list, uploads...)
+}
+
+// silentClusterRemedy promises no failover to a cluster that is bound to a dead node.
+func silentClusterRemedy(c *wire.Cluster, alive map[wire.NodeName]bool) string {
+	if c.Node != "" && !alive[c.Node] {
+		return findings.StartNode(c.Node)
+	}
+	return "Wait for a failover. If it does not come, look at the cluster's members."
 }
 
 // stuckConsumers reports each consumer once, even if it holds frames of many sources.

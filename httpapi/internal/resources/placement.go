@@ -17,7 +17,12 @@ func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.Cr
 		}
 	}
 	if cmd.Cluster != "" {
-		return cmd, nil
+		return cmd, s.checkCurrent(c, func(v *state.View) error {
+			if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
+				return nil // the store answers, as below
+			}
+			return placement.CheckTag(v, cmd.NodeTag, cmd.Cluster)
+		})
 	}
 
 	v := s.cfg.Store.View()
@@ -26,6 +31,11 @@ func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.Cr
 	}
 	if _, mapped := v.Mapping(cmd.Source, cmd.NodeTag); mapped {
 		return cmd, nil // the store refuses it, or repeats its answer to a retry
+	}
+
+	if cmd.Placed && len(v.ClustersOnTag(cmd.NodeTag)) == 0 {
+		return cmd, wire.InField("node_tag", wire.Errorf(wire.CodeNoCluster,
+			"no cluster on %q can take the source: check the tag with framedb node list, or create one there first", cmd.NodeTag))
 	}
 
 	var err error
@@ -60,6 +70,14 @@ func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
 	return web.OK(s.cfg.Planner.DrainStatus(c.Request.Context(), v, name))
+}
+
+// checkCurrent runs a check, and catches up with the leader before it believes a failure.
+func (s *Service) checkCurrent(c *gin.Context, check func(*state.View) error) error {
+	if check(s.cfg.Store.View()) == nil {
+		return nil
+	}
+	return check(s.currentView(c))
 }
 
 // currentView catches up with the leader, if there is one. A follower may not have seen the

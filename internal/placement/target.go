@@ -1,0 +1,50 @@
+package placement
+
+import (
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// CheckTag refuses a cluster of another tag as the store would, but with the remedy.
+//
+// Errors: ErrConflict, with Field "cluster".
+func CheckTag(v *state.View, tag wire.NodeTag, name wire.ClusterName) error {
+	c, exists := v.Cluster(name)
+	if !exists || c.NodeTag == tag || c.Status.Phase == wire.PhaseRemoving {
+		return nil
+	}
+
+	return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
+		"cluster %q is on node tag %q, not %q: choose a cluster of %[3]s from framedb cluster list, or map the source on %[2]s",
+		name, c.NodeTag, tag))
+}
+
+// CheckMove refuses a move to another tag, and that of a placed source to a node that is down
+// or drained. It leaves all other faults to the store.
+//
+// Errors: ErrConflict, with Field "cluster".
+func (p *Planner) CheckMove(v *state.View, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error {
+	m, mapped := v.Mapping(source, tag)
+	c, exists := v.Cluster(to)
+	if !mapped || !exists || m.Stage != nil || m.Cluster == to {
+		return nil
+	}
+	if err := CheckTag(v, tag, to); err != nil {
+		return err
+	}
+
+	n, registered := v.Node(nodeOf(c))
+	if !m.Placed || !registered || !StaysOnNode(c, p.nodeBound) {
+		return nil
+	}
+
+	switch {
+	case !p.fleet(v).alive[n.Name]:
+		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
+			"%s is on node %s, which does not answer: choose another cluster, or start that node first", to, n.Name))
+	case n.Draining:
+		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
+			"%s is on node %s, which is drained: choose another cluster, or run framedb node drain %[2]s --undo", to, n.Name))
+	}
+	return nil
+}
