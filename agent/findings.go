@@ -176,7 +176,7 @@ func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataL
 		}
 		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Frames, Cluster: name,
 			What:   fmt.Sprintf("cluster %s restarted empty at %s: all members were down at once, and its frames are lost", name, loss.At.UTC().Format(time.RFC3339)),
-			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup.", Command: "framedb cluster info " + string(name)}
+			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup. If the node was drained first, this concerns only the frames that stayed behind.", Command: "framedb cluster info " + string(name)}
 		if loss.Recreated {
 			reason := "its processes and files had vanished"
 			if loss.From != "" {
