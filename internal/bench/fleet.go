@@ -70,6 +70,13 @@ func (b *bench) startFleet() *fleet {
 		}
 		a.args = append(a.args, "--advertise", host, "--listen", host+":15000", "--node-name", name, "--node-tag", fleetTag, "--join", seed, "--expect", "3")
 		a.env = append(a.env, "FRAMEDB_RAFT_BIND="+host+":15001", "FRAMEDB_GOSSIP_BIND="+host+":15002", "FRAMEDB_REDIS_PORT=0", "FRAMEDB_PASSWORD_FILE="+password)
+
+		// On one machine, every agent is local. A client that left a busy one would never return.
+		own := configFor(a)
+		own.AddrsOnly = true
+		a.api.Close()
+		a.api = must(client.New(own))
+
 		agents = append(agents, a)
 		f.nodes = append(f.nodes, &fleetNode{agent: a, name: wire.NodeName(name)})
 	}
