@@ -165,7 +165,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 .PHONY: soak
 soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the groups' model as long; their other faults for SOAK_GROUPS (5m)
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/soak
-	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestGroupsDeliverOrCount ./internal/soak/groups
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/soak/groups
 	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./agent
 
 .PHONY: clean

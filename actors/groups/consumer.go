@@ -254,7 +254,8 @@ func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
 			c.removeMembershipLocked(m)
 			continue
 		}
-		if before != nil && (!m.member || !maps.Equal(wanted[name], m.wanted)) {
+		isVacated := wanted[name] == nil && m.wanted != nil // its last handover has ended
+		if before != nil && (!m.member || isVacated || !maps.Equal(wanted[name], m.wanted)) {
 			job.Signal(m.changed)
 		}
 		if m.wanted = wanted[name]; renamed {

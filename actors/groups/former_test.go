@@ -84,3 +84,17 @@ func TestForwardKeepsTheOrderOfASourceThatMovesBack(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumerGivesUpADownClusterThatItsGroupHasLeft(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 1)
+	c := f[0].joinAs("a")
+	defer c.Close(false)
+	f[0].moveSourceHere("cam-2a")
+	f[1].must(f[1].rdb.HSet(t.Context(), "framedb:group:g", "ending", 1).Err()) // Redis refuses the renewals
+	polltest.Until(t, "the cluster is down, and kept for its handover", polltest.Holds(func() bool { return c.downClusters()["c2"] }))
+
+	retired := state.GroupReport{Kind: state.SourceRetired, Group: "g", Source: "cam-2a", Index: f[0].state.View().HandoversOn("c2")[0].Index}
+	f[0].do(state.ReportGroups{Cluster: "c2", Reports: []state.GroupReport{retired}})
+	polltest.Until(t, "the membership ends", polltest.Holds(func() bool { return !c.hasMembership("c2") }))
+}

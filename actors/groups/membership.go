@@ -261,6 +261,9 @@ func (c *Consumer) sync(ctx context.Context, m *membership) error {
 	defer c.mu.Unlock()
 	if err != nil {
 		m.joined, m.claims = nil, nil
+		if c.isVacatedLocked(m) { // as when a drained node is switched off
+			c.removeMembershipLocked(m)
+		}
 		c.markDue(m) // a waiting Take may have to report the error
 		return m.failLocked(err, began)
 	}
@@ -280,6 +283,20 @@ func (c *Consumer) sync(ctx context.Context, m *membership) error {
 		c.flushLocked(m)
 	}
 	return nil
+}
+
+// isVacatedLocked reports whether the group's record rules out frames for the consumer on a cluster.
+func (c *Consumer) isVacatedLocked(m *membership) bool {
+	if m.wanted != nil || m.hasUpdatesLocked() || !covers(c.readSet.Load().record, &c.spec) {
+		return false
+	}
+	for _, h := range c.held {
+		if h.membership == m {
+			return false
+		}
+	}
+
+	return c.hub.cfg.View().HasFleet()
 }
 
 func (c *Consumer) joining(m *membership, d time.Duration) groupstore.Join {

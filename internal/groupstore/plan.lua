@@ -76,6 +76,9 @@ end
 
 local function subscribe(source, it, group, plan)
   local g = it.group
+  -- A consumer that joins others must not hold back a source again which they have opened.
+  local is_watched = it.held and plan.asked and not it.stay and g:sub(1, 1) ~= '~' and planned_at(g, source) >= it.since and
+    redis.call('HEXISTS', 'framedb:groups:' .. source, g) == 1 and redis.call('HLEN', 'framedb:members:' .. g) > 1
   if plan.index > planned_at(g, source) then
     redis.call('HSET', subscriptions(g), 'planned ' .. source, digits(plan.index))
     redis.call('HDEL', subscriptions(g), 'to ' .. source)
@@ -92,7 +95,7 @@ local function subscribe(source, it, group, plan)
     if was_closed and it.restart then restart(g, source) end
     if plan.asked then redis.call('HDEL', subscriptions(g), 'ends ' .. source) end
   end
-  if it.held then hold(g, source) end
+  if it.held and not is_watched then hold(g, source) end
   if it.reports then take_reports(g, source, it.reports) end
 end
 

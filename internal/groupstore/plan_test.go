@@ -168,3 +168,27 @@ func TestRemoveGroupReleasesItsFrames(t *testing.T) {
 		t.Errorf("Groups: got %v, %v, want none", got, err)
 	}
 }
+
+func TestPlanOfAJoiningConsumerLeavesOpenWhatOthersHaveOpened(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	holdsBack := func(index, since uint64) bool {
+		t.Helper()
+		p := planOf(index, groupstore.GroupPlan{KeepLast: 10}, groupstore.Subscription{Since: since, Held: true})
+		p.Asked = true
+		must(t, c.Subscribe(t.Context(), p))
+		return rdb.Del(t.Context(), "framedb:moved:g").Val() == 1 // which opens it again
+	}
+
+	consume(t, c, "g", "A", 10, source)
+	if !holdsBack(5, 4) || !holdsBack(6, 4) {
+		t.Error("the only consumer does not hold the source back")
+	}
+	consume(t, c, "g", "B", 10, source)
+	if holdsBack(7, 4) {
+		t.Error("a second consumer holds the source back again")
+	}
+	if !holdsBack(9, 8) {
+		t.Error("the source is not held back after another move")
+	}
+}
