@@ -250,7 +250,8 @@ func TestAgentStartsAndStopsInOrder(t *testing.T) {
 	p.startReady()
 	p.term()
 	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
-		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip", "actors", "REST API"}
+		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip",
+		"connections for placement", "actors", "REST API"}
 	if got := p.loggedComponents("started"); !slices.Equal(got, want) {
 		t.Errorf("started in the order\n%v, want\n%v", got, want)
 	}
