@@ -50,7 +50,7 @@ func TestRecordingThatLagsGetsItsOwnRemedy(t *testing.T) {
 func TestUnreachableFindingRequiresReadyCluster(t *testing.T) {
 	a := Sample{Err: errors.New("connection refused")}
 	for phase, want := range map[wire.Phase]int{wire.PhaseCreating: 0, wire.PhaseReady: 1, wire.PhaseRemoving: 0} {
-		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, time.Now()); len(got) != want {
+		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, nil, time.Now()); len(got) != want {
 			t.Errorf("%s: %+v", phase, got)
 		}
 	}
@@ -103,7 +103,7 @@ func TestSilentSourceDetectionIgnoresCaptureTime(t *testing.T) {
 	}
 	f, _ := parseEntry(fmt.Sprintf("%d 0 0 5000 cam?0?0__1 8x8  ", now.UnixMicro())) // a camera without a clock
 	a := Sample{Sources: map[wire.SourceID]Frame{"cam": f}}
-	if early, late := a.silentSources(s.View(), "c", now), a.silentSources(s.View(), "c", now.Add(time.Minute)); len(early) != 0 || len(late) != 1 {
+	if early, late := a.silentSources(s.View(), "c", nil, now), a.silentSources(s.View(), "c", nil, now.Add(time.Minute)); len(early) != 0 || len(late) != 1 {
 		t.Errorf("got %+v, and a minute later %+v", early, late)
 	}
 }
