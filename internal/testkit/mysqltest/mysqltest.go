@@ -65,6 +65,7 @@ func Start(t testing.TB, args ...string) *Server {
 	}
 	args = slices.Concat([]string{
 		"--no-defaults", "--user=root", "--datadir=" + data, "--socket=" + s.Socket, "--pid-file=" + filepath.Join(dir, "pid"),
+		"--tmpdir=" + dir, // a server that starts deletes the temporary tables that it finds there
 		"--bind-address=" + s.Host, "--skip-name-resolve", "--character-set-server=utf8mb4", "--collation-server=utf8mb4_bin",
 		"--innodb-buffer-pool-size=64M", "--key-buffer-size=64K",
 	}, own, args)
