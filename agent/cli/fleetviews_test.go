@@ -47,7 +47,7 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 		cluster, name := wire.ClusterName(fmt.Sprint("c", i)), wire.SourceID(fmt.Sprint("cam-", i))
 		source := wire.GroupSource{Source: name, Consumer: "a", Remote: i < 4, Waiting: 2, LagMS: int64(100 * i), Acknowledged: 10, Lost: 1, NewestMS: int64(1100 * i)}
 		list.Groups = append(list.Groups,
-			wire.Group{Name: "detector", Cluster: cluster, Consumers: []wire.GroupConsumer{{ID: "a"}}, Sources: []wire.GroupSource{source}},
+			wire.Group{Name: "detector", Cluster: cluster, Consumers: []wire.GroupConsumer{{ID: "a", Client: "pid 7", PinnedBytes: 3 << 20}}, Sources: []wire.GroupSource{source}},
 			wire.Group{Name: recording.Group(name), Cluster: cluster, Sources: []wire.GroupSource{{Source: name}}})
 	}
 
@@ -56,7 +56,7 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 
 	want := `GROUP CLUSTERS SOURCES REMOTE CONSUMERS FPS LAG PENDING ACKED DROPPED FAILED LOST
 		(recordings) 30 30 0 0 0.0 0 0 0 0 0 0 30 without a consumer (!)
-		detector 30 30 4 1 0.0 60 (2.90 s) 0 300 0 0 30 2 silent (!)
+		detector 30 30 4 1 0.0 60 (2.90 s) 0 300 0 0 30 2 silent, pid 7 keeps 3 MiB of shared memory (!)
 		no group reads 1 source
 		this sums up 61 rows; see them with --all, and fewer with --cluster`
 	got := cliFixture{api: f}.run(t, "group", "list").stdout

@@ -186,10 +186,14 @@ func groupNotes(g wire.Group, source wire.GroupSource) string {
 	}
 	for _, c := range g.Consumers {
 		if c.PinnedBytes > 0 && (g.Spread || c.ID == source.Consumer) {
-			remarks = append(remarks, fmt.Sprintf("%s keeps %d MiB of shared memory (!)", c.Client, c.PinnedBytes>>20))
+			remarks = append(remarks, pinnedNote(c)+" (!)")
 		}
 	}
 	return strings.Join(remarks, "; ")
+}
+
+func pinnedNote(c wire.GroupConsumer) string {
+	return fmt.Sprintf("%s keeps %d MiB of shared memory", c.Client, c.PinnedBytes>>20)
 }
 
 func (s *session) unreachableGroups(list wire.GroupList) {

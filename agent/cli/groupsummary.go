@@ -27,6 +27,8 @@ type groupTotals struct {
 	recent int64
 	// troubles counts the sources that need attention, by reason.
 	troubles map[string]int
+	// pinning has a note for each consumer that keeps shared memory, by its ID.
+	pinning map[string]string
 }
 
 func groupRows(list wire.GroupList) int {
@@ -81,13 +83,19 @@ func totalsByGroup(list, before wire.GroupList) map[string]*groupTotals {
 
 		name := summaryName(g)
 		if totals[name] == nil {
-			totals[name] = &groupTotals{clusters: map[wire.ClusterName]bool{}, sources: map[wire.SourceID]bool{}, consumers: map[string]bool{}, troubles: map[string]int{}}
+			totals[name] = &groupTotals{
+				clusters: map[wire.ClusterName]bool{}, sources: map[wire.SourceID]bool{}, consumers: map[string]bool{},
+				troubles: map[string]int{}, pinning: map[string]string{},
+			}
 		}
 
 		total := totals[name]
 		total.clusters[g.Cluster] = true
 		for _, c := range g.Consumers {
 			total.consumers[c.ID] = true
+			if c.PinnedBytes > 0 {
+				total.pinning[c.ID] = pinnedNote(c)
+			}
 		}
 		for _, now := range g.Sources {
 			// A source whose cluster missed the first listing has no rate.
@@ -146,5 +154,7 @@ func (t *groupTotals) notes() string {
 	for _, reason := range slices.Sorted(maps.Keys(t.troubles)) {
 		notes = append(notes, fmt.Sprintf("%d %s", t.troubles[reason], reason))
 	}
+	notes = append(notes, slices.Sorted(maps.Values(t.pinning))...)
+
 	return markIf(strings.Join(notes, ", "), len(notes) > 0)
 }

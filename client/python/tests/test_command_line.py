@@ -44,11 +44,11 @@ def test_full_disk_loses_no_frame(agent: Agent, db: framedb.FrameDB, source: str
 
 def test_groups_and_their_events_are_listed(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
     key = db.put(source, {"1x1": b"x"})
-    assert re.search(rf"^- +node-1 +alpha +{source} ", agent.run("group", "list"), re.MULTILINE)
+    assert re.search(rf"^- +node-1 +alpha +{source} ", agent.run("group", "list", "--all"), re.MULTILINE)
     for _ in range(3):
         with db.consume(source, group=group, last=1) as frames:
             assert frames.take(timeout=60)
     eventually(lambda: f"frame {key} failed in group {group}" in agent.run("group", "events"), "no frame failed")
     assert f"left group {group}; unacknowledged frames: 1" in agent.run("group", "events")
-    listed = agent.run("group", "list")
+    listed = agent.run("group", "list", "--all")
     assert re.search(rf"{group} +node-1 +alpha +{source} +none +0\.0 .* 1 +0 +- +- +ends in", listed)
