@@ -2,13 +2,14 @@ package placement
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 )
 
-// Findings returns the sources that cannot move, and the tags that are uneven. Only the leader
-// has any. It does not block, and may be called while Run runs.
+// Findings returns the sources that cannot move, the tags that are uneven, and the nodes that take
+// no sources. Only the leader has any. It does not block, and may be called while Run runs.
 func (m *Mover) Findings() (list []wire.Finding) {
 	if leads, _ := m.Leader(); !leads {
 		return nil
@@ -22,6 +23,42 @@ func (m *Mover) Findings() (list []wire.Finding) {
 		if moves := f.layout(tag, nil).balance(); len(moves) > 0 {
 			list = append(list, unevenFinding(tag, len(moves)))
 		}
+		list = append(list, f.unusedNodeFindings(tag)...)
+	}
+	return list
+}
+
+// unusedNodeFindings reports the live nodes that get no sources, on a tag whose nodes have clusters of their own.
+func (f *fleet) unusedNodeFindings(tag wire.NodeTag) (list []wire.Finding) {
+	hasCluster := map[wire.NodeName]bool{}
+	prefix := ""
+	for _, c := range f.view.ClustersOnTag(tag) {
+		hasCluster[nodeOf(c)] = true
+		if name, found := strings.CutSuffix(string(c.Name), "-"+string(c.Node)); found && c.Node != "" {
+			prefix = name
+		}
+	}
+	if prefix == "" {
+		return nil
+	}
+
+	for _, n := range f.view.Nodes() {
+		notice := wire.Finding{Grade: wire.GradeWarning, Check: findings.Placement, Notice: true, Node: n.Name}
+		switch {
+		case !f.alive[n.Name] || !n.Carries(tag):
+			continue
+		case n.Draining:
+			notice.What = fmt.Sprintf("node %s gets no sources of %s, because it is drained", n.Name, tag)
+			notice.Remedy = "If its maintenance is over, end the drain."
+			notice.Command = fmt.Sprintf("framedb node drain %s --undo", n.Name)
+		case !hasCluster[n.Name]:
+			notice.What = fmt.Sprintf("node %s gets no sources of %s, because it has no cluster", n.Name, tag)
+			notice.Remedy = "Create one, with the settings of the other nodes' clusters."
+			notice.Command = fmt.Sprintf("framedb cluster create %s --node-tag %s --each-node", prefix, tag)
+		default:
+			continue
+		}
+		list = append(list, notice)
 	}
 	return list
 }

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +127,30 @@ func TestDrainPassesRefusedCamerasAndReportsThem(t *testing.T) {
 	s.roundAt(0, "[6 0 0]")
 	if got := s.roundAt(1, "[4 1 1]"); len(got) != 1 || !strings.Contains(got[0].What, "other settings") {
 		t.Errorf("got %+v, want the refusal", got)
+	}
+}
+
+func TestFindingsNameTheNodesThatGetNoSources(t *testing.T) {
+	s := newSite(t, 0)
+	s.addCameras("c1", 1)
+	for _, name := range []wire.NodeName{"n4", "n5", "n6"} {
+		s.do(state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{"site"}}})
+	}
+	if got := s.mover.Findings(); len(got) > 0 {
+		t.Errorf("got %+v, want nothing while no cluster belongs to a node", got)
+	}
+
+	s.addCluster("cameras-n4", "n4", wire.ClusterSpec{Replicas: 1, Quorum: 1, Node: "n4"})
+	s.do(state.DrainNode{Name: "n4", Draining: true})
+	s.dead["n6"] = true
+
+	var got []string
+	for _, f := range s.mover.Findings() {
+		got = append(got, string(f.Node)+": "+f.Command)
+	}
+	want := []string{"n4: framedb node drain n4 --undo", "n5: framedb cluster create cameras --node-tag site --each-node"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
