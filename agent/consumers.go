@@ -19,6 +19,7 @@ func (a *agent) openConsumers(context.Context) error {
 		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp,
 		Older:        func() []wire.NodeName { return a.agentsBelowLevel(featureGroups) },
 		BelowFormat4: func() []wire.NodeName { return a.agentsBelowLevel(featureStages) },
+		BelowFormat5: func() []wire.NodeName { return a.agentsBelowLevel(featureFleet) },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	expiring := a.background("group records", func() error {

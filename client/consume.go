@@ -290,9 +290,9 @@ func (c *Consumer) take(ctx context.Context, n int, linger time.Duration) ([]*Fr
 		got, err := c.request(waiting, r)
 		switch {
 		case c.ctx.Err() != nil:
-			c.release(got)
-		case err != nil || len(got) > 0:
-			return got, err
+			c.release(got.frames)
+		case err != nil || len(got.frames) > 0:
+			return got.frames, err
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		}
@@ -320,33 +320,33 @@ func (c *Consumer) ackOrNack(ctx context.Context, r wire.ConsumeRequest) error {
 
 // request retries r until it is applied. Retries are safe because a repeated
 // acknowledgement has no effect.
-func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
+func (c *Consumer) request(ctx context.Context, r wire.ConsumeRequest) (consumerResult, error) {
 	pauses, ending := newBackoff(forever, maxPause), c.heldIn(r)
 	for {
 		conn, err := c.connect(ctx, forever)
 		if err != nil {
-			return nil, err
+			return consumerResult{}, err
 		}
 		got, err := conn.roundTrip(ctx, r)
 		if _, broken := errors.AsType[*transportError](err); broken {
 			c.drop(conn, err)
 			if ctx.Err() != nil {
-				return nil, ctx.Err()
+				return consumerResult{}, ctx.Err()
 			}
 			continue
 		}
 		if err == nil {
-			if c.updateHeld(conn, ending, got) {
+			if c.updateHeld(conn, ending, got.frames) {
 				return got, nil
 			}
 			continue
 		}
 		if !isTemporary(wire.AsError(err)) {
-			return nil, err
+			return consumerResult{}, err
 		}
 		c.client.log.Info("consumer request failed; retrying", "group", c.spec.Group, "err", err)
 		if !pauses.next(ctx, 1, 0) {
-			return nil, ctx.Err()
+			return consumerResult{}, ctx.Err()
 		}
 	}
 }

@@ -23,6 +23,7 @@ type consumerConn struct {
 	read  sync.WaitGroup
 	// movable is wire.Consuming.Movable. Such an agent also knows why frames are returned.
 	movable   bool
+	takesData bool                      // wire.Consuming.Data
 	lastSeen  atomic.Pointer[time.Time] // when the agent last showed that it is alive
 	abandoned chan struct{}             // closed when the consumer stops using the connection
 
@@ -44,6 +45,7 @@ type waiter struct {
 
 type consumerResult struct {
 	frames []*Frame
+	data   *wire.NamedData
 	err    error
 }
 
@@ -87,7 +89,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 		cancel()
 		return nil, answer, err
 	}
-	cc.movable = answer.Movable
+	cc.movable, cc.takesData = answer.Movable, answer.Data
 	cc.lastSeen.Store(new(time.Now()))
 	cc.read.Go(func() {
 		defer cancel()
@@ -129,7 +131,11 @@ func (cc *consumerConn) write(v any) error {
 	if err != nil {
 		return wire.Errorf(wire.CodeInvalidArgument, "cannot encode the request as JSON: %v", err)
 	}
-	if _, err := cc.conn.Write(append(line, '\n')); err != nil {
+	return cc.writeBytes(append(line, '\n'))
+}
+
+func (cc *consumerConn) writeBytes(b []byte) error {
+	if _, err := cc.conn.Write(b); err != nil {
 		return &transportError{addr: cc.agent.addr, err: err, sent: true}
 	}
 	return nil
@@ -151,7 +157,7 @@ func (cc *consumerConn) receive() {
 	defer close(cc.broken)
 	defer cc.conn.Close()
 	for {
-		frames, refused, err := cc.answer()
+		result, err := cc.answer()
 		if err != nil {
 			cc.err = err
 			return
@@ -161,12 +167,12 @@ func (cc *consumerConn) receive() {
 		case w := <-cc.waiting:
 			w.timeout.Stop()
 			select {
-			case w.result <- consumerResult{frames, refused}:
+			case w.result <- result:
 			case <-w.abandoned:
-				forgetAll(frames)
+				forgetAll(result.frames)
 			}
 		default:
-			forgetAll(frames)
+			forgetAll(result.frames)
 			cc.err = &transportError{addr: cc.agent.addr, err: errUnsolicited, sent: true}
 			return
 		}
@@ -175,24 +181,40 @@ func (cc *consumerConn) receive() {
 
 var errUnsolicited = wire.Errorf(wire.CodeInternal, "unsolicited response from the agent")
 
-// answer reads one answer with its frames.
-func (cc *consumerConn) answer() (frames []*Frame, refused, err error) {
+// answer reads one answer with its frames or its named data.
+func (cc *consumerConn) answer() (_ consumerResult, err error) {
 	var a wire.ConsumeAnswer
 	if err := cc.line(&a); err != nil {
-		return nil, nil, err
+		return consumerResult{}, err
 	}
 	if a.Error != nil {
-		return nil, a.Error, nil
+		return consumerResult{err: a.Error}, nil
+	}
+	if a.Data != nil {
+		return consumerResult{data: a.Data}, cc.readData(a.Data)
 	}
 	cc.ends.record(&a)
-	frames = make([]*Frame, len(a.Frames))
+	frames := make([]*Frame, len(a.Frames))
 	for i, f := range a.Frames {
 		if frames[i], err = cc.frame(f); err != nil {
 			forgetAll(frames[:i])
-			return nil, nil, &transportError{addr: cc.agent.addr, err: err, sent: true}
+			return consumerResult{}, &transportError{addr: cc.agent.addr, err: err, sent: true}
 		}
 	}
-	return frames, nil, nil
+	return consumerResult{frames: frames}, nil
+}
+
+// readData reads the bytes that follow an answer with named data.
+func (cc *consumerConn) readData(d *wire.NamedData) error {
+	if d.Length < 0 || d.Length > wire.MaxDataBytes {
+		return &transportError{addr: cc.agent.addr, err: wire.Errorf(wire.CodeInternal, "invalid data length %d", d.Length), sent: true}
+	}
+
+	d.Bytes = make([]byte, d.Length)
+	if _, err := io.ReadFull(cc.in, d.Bytes); err != nil {
+		return &transportError{addr: cc.agent.addr, err: err, sent: true}
+	}
+	return nil
 }
 
 // frame reads the data of a frame, or finds it in shared memory.
@@ -210,21 +232,25 @@ func (cc *consumerConn) frame(f wire.ConsumedFrame) (*Frame, error) {
 
 // roundTrip sends a request and returns its response. If ctx ends first, it interrupts the
 // agent's wait and returns any frames that were already delivered.
-func (cc *consumerConn) roundTrip(ctx context.Context, r wire.ConsumeRequest) ([]*Frame, error) {
+func (cc *consumerConn) roundTrip(ctx context.Context, r wire.ConsumeRequest) (consumerResult, error) {
+	if r.Forward != nil && len(r.Forward.Data) > 0 && !cc.takesData {
+		return consumerResult{}, wire.InField("data", wire.Errorf(wire.CodeConflict, "every agent must support named data: first upgrade the agent at %s", cc.agent.addr))
+	}
+
 	w, err := cc.send(r)
 	defer close(w.abandoned)
 	if err != nil {
-		return nil, err
+		return consumerResult{}, err
 	}
 	ended := ctx.Done()
 	for {
 		select {
 		case result := <-w.result:
-			return result.frames, result.err
+			return result, result.err
 		case <-cc.broken:
-			return nil, cc.err
+			return consumerResult{}, cc.err
 		case <-cc.abandoned:
-			return nil, &transportError{addr: cc.agent.addr, err: errAbandoned, sent: true}
+			return consumerResult{}, &transportError{addr: cc.agent.addr, err: errAbandoned, sent: true}
 		case <-ended:
 			ended = nil
 			cc.notify(wire.ConsumeRequest{}, 0) // interrupts the previous request
@@ -259,7 +285,21 @@ func (cc *consumerConn) send(r wire.ConsumeRequest) (waiter, error) {
 		w.timeout.Stop()
 		return w, cc.err
 	}
-	return w, cc.write(r)
+	return w, cc.writeRequest(r)
+}
+
+// writeRequest writes a request's line, and the bytes of its named data.
+func (cc *consumerConn) writeRequest(r wire.ConsumeRequest) error {
+	if err := cc.write(r); err != nil || r.Forward == nil {
+		return err
+	}
+
+	for _, d := range r.Forward.Data {
+		if err := cc.writeBytes(d.Bytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (cc *consumerConn) close() {

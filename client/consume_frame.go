@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/sharedmem"
@@ -44,7 +46,23 @@ func (f *Frame) Ack(ctx context.Context) error {
 //
 // Errors: ErrInvalidArgument, ErrTooLarge, ErrConflict (the frame is finished), ErrForbidden, and
 // those of Consumer.Take. Without an agent or a master, it waits until ctx ends.
-func (f *Frame) Forward(ctx context.Context, meta any) error {
+func (f *Frame) Forward(ctx context.Context, meta any) error { return f.ForwardData(ctx, meta, nil) }
+
+// Value is a result that travels with a frame under a name.
+type Value struct {
+	Bytes []byte
+	// Format is "npy" for an array in NumPy's file format, which Python gets as an array. It is empty
+	// for plain bytes.
+	Format string
+}
+
+// ForwardData is like Forward, and adds named data in the same step. The data passes through all later
+// stages, which read it with [Frame.Get]. A value replaces that of an earlier stage, and nil removes it.
+// A frame carries at most 64 names, and one call adds at most 64 MiB. [wire.NamedData] says which names
+// are allowed.
+//
+// Errors: those of Forward; ErrConflict also while an agent lacks data format 5.
+func (f *Frame) ForwardData(ctx context.Context, meta any, data map[string]*Value) error {
 	if !f.from.spec.Forward {
 		return wire.InField("forward", wire.Errorf(wire.CodeInvalidArgument, "the consumer is no stage: set Consume.Forward"))
 	}
@@ -53,15 +71,57 @@ func (f *Frame) Forward(ctx context.Context, meta any) error {
 		return wire.InField("meta", wire.Errorf(wire.CodeInvalidArgument, "cannot encode it as JSON: %v", err))
 	}
 	if len(text) > wire.MaxForwardedMeta {
-		return wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "%d bytes exceed the limit of %d: forward less", len(text), wire.MaxForwardedMeta))
+		return wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "%d bytes exceed the limit of %d: pass large results as named data, with ForwardData", len(text), wire.MaxForwardedMeta))
 	}
-	f.from.mu.Lock()
-	held := f.from.held[f.ID] == f
-	f.from.mu.Unlock()
-	if !held {
+
+	forward := &wire.Forward{ID: f.ID, Meta: text, Data: namedData(data)}
+	if err := forward.Validate(); err != nil {
+		return err
+	}
+	if !f.isHeld() {
 		return wire.Errorf(wire.CodeConflict, "frame %s is finished: forward it once, before it is acknowledged or returned", f.ID)
 	}
-	return f.from.ackOrNack(ctx, wire.ConsumeRequest{Forward: &wire.Forward{ID: f.ID, Meta: text}})
+	return f.from.ackOrNack(ctx, wire.ConsumeRequest{Forward: forward})
+}
+
+func namedData(data map[string]*Value) (list []wire.NamedData) {
+	for _, name := range slices.Sorted(maps.Keys(data)) {
+		if v := data[name]; v != nil {
+			list = append(list, wire.NamedData{Name: name, Format: v.Format, Length: int64(len(v.Bytes)), Bytes: v.Bytes})
+		} else {
+			list = append(list, wire.NamedData{Name: name, Remove: true})
+		}
+	}
+	return list
+}
+
+// Get fetches the data that an earlier stage has added under one of the frame's Names. The caller owns
+// the bytes.
+//
+// Errors: ErrNotFound (the frame lacks the name, or Redis has lost the frame), ErrConflict (the frame is
+// finished), and those of Consumer.Take. Without an agent or a master, it waits until ctx ends.
+func (f *Frame) Get(ctx context.Context, name string) (Value, error) {
+	if !f.isHeld() {
+		return Value{}, wire.Errorf(wire.CodeConflict, "frame %s is finished: get its data before it is acknowledged, forwarded or returned", f.ID)
+	}
+	if !slices.Contains(f.Names, name) {
+		return Value{}, wire.InField("name", wire.Errorf(wire.CodeNotFound, "frame %s carries no %.100q: its names are %q", f.ID, name, f.Names))
+	}
+
+	got, err := f.from.request(ctx, wire.ConsumeRequest{Get: &wire.GetData{ID: f.ID, Name: name}})
+	if err != nil {
+		return Value{}, err
+	}
+	if got.data == nil {
+		return Value{}, wire.Errorf(wire.CodeConflict, "the agent does not support named data: upgrade it")
+	}
+	return Value{Bytes: got.data.Bytes, Format: got.data.Format}, nil
+}
+
+func (f *Frame) isHeld() bool {
+	f.from.mu.Lock()
+	defer f.from.mu.Unlock()
+	return f.from.held[f.ID] == f
 }
 
 // The delays of Nack. Together they outlast an outage of two seconds.

@@ -80,7 +80,8 @@ type heldFrame struct {
 	membership *membership
 	groupstore.Delivery
 	since  time.Time
-	unsent bool // the program does not have it yet
+	unsent bool   // the program does not have it yet
+	shown  string // see noteShown
 }
 
 // delivery is a frame that Redis has assigned to the consumer, before its data is read.
@@ -151,7 +152,7 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	if in.AckWithin > 0 {
 		c.workers.Go(c.watchAcks)
 	}
-	return c, wire.Consuming{Group: in.Group, Sources: sources, KeepLast: c.spec.KeepLast, Notes: notes, Movable: true, Forward: in.Forward}, nil
+	return c, wire.Consuming{Group: in.Group, Sources: sources, KeepLast: c.spec.KeepLast, Notes: notes, Movable: true, Forward: in.Forward, Data: in.Forward}, nil
 }
 
 // groupOf returns the name that a consumer's group has in Redis.

@@ -77,7 +77,7 @@ func TestForwardKeepsTheOrderOfASourceThatMovesBack(t *testing.T) {
 	}
 	for _, numbers := range [][]int{{1}, {2, 3, 4, 5, 6}} {
 		for _, n := range numbers {
-			fx.must(stage.forward(t.Context(), &wire.Forward{ID: take(stage, n)}))
+			fx.must(stage.forward(t.Context(), &wire.Forward{ID: take(stage, n)}, nil))
 		}
 		for _, n := range numbers {
 			fx.must(next.End(t.Context(), []string{take(next, n)}, nil))

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,18 +11,22 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
+// orderWait is how long a stage with spread keeps a camera's frame until it has finished the older ones.
+const orderWait = 2 * time.Second
+
 // forward acknowledges a frame and hands it on to the stage's source. It ignores a frame that the
 // consumer does not hold. After an error, the consumer still holds the frame. If the consumer uses several
-// clusters and the frame's is slow or down, the frame is handed on later.
+// clusters and the frame's is slow or down, the frame is handed on later. buffer holds f's data, or is nil.
 //
-// Errors: ErrInvalidArgument, ErrTooLarge (the meta), ErrForbidden, ErrConflict (the stage has given
-// up the frame's source), ErrUnavailable, ErrOutcomeUnknown.
-func (c *Consumer) forward(ctx context.Context, f *wire.Forward) error {
+// Errors: ErrInvalidArgument, ErrTooLarge, ErrForbidden, ErrConflict (the stage has given
+// up the frame's source), ErrUnavailable, ErrOutcomeUnknown, ErrOverloaded.
+func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers.Buffer) error {
 	if !c.spec.Forward {
 		return wire.InField("forward", wire.Errorf(wire.CodeInvalidArgument, "the consumer is no stage: connect with forward set"))
 	}
@@ -35,13 +40,19 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward) error {
 	if err != nil {
 		return err
 	}
-	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, pickSize(d.Sizes, c.spec.Size))
+	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, cmp.Or(h.shown, pickSize(d.Sizes, c.spec.Size)))
 	if err != nil {
+		return err
+	}
+	if err := c.hub.checkData(d, f.Data); err != nil {
 		return err
 	}
 	c.prepareRecording(ctx, v, target)
 
-	step := &forwarding{target: target, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta}}
+	step := &forwarding{target: target, buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
+	if len(c.hub.belowFormat5()) == 0 { // an older agent would not hand on the frames that wait
+		step.OrderWait = orderWait
+	}
 	c.locked(func() {
 		m.failure = nil
 		m.forwards = append(m.forwards, step)
@@ -69,6 +80,25 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward) error {
 type forwarding struct {
 	groupstore.Forwarding
 	target *wire.Mapping
+	buffer *buffers.Buffer // it is reused only after a success, because a failed call may still read it
+}
+
+// noteShown notes the pixels to which a stage's boxes refer, if the size's name does not give them.
+func (c *Consumer) noteShown(f *wire.ConsumedFrame) {
+	if !c.spec.Forward || f.Width == 0 {
+		return
+	}
+	_, size, _ := wire.ParseDataKey(f.Key)
+	if width, height := dimensions(size); width == f.Width && height == f.Height {
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if h, isHeld := c.held[f.ID]; isHeld {
+		h.shown = fmt.Sprintf("%dx%d", f.Width, f.Height)
+		c.held[f.ID] = h
+	}
 }
 
 // removeForwardLocked reports whether the step was still waiting.
@@ -89,6 +119,7 @@ func (c *Consumer) sendForwardsLocked(ctx context.Context, m *membership) error 
 			return err
 		}
 		m.removeForwardLocked(step)
+		c.hub.buffers.Put(step.buffer)
 	}
 
 	return nil
@@ -100,13 +131,22 @@ func (c *Consumer) sendForwardsLocked(ctx context.Context, m *membership) error 
 func (c *Consumer) forwardUnheld(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err := c.checkClaimLocked(id); err != nil {
+		return err
+	}
+
+	c.endLoan(id)
+	delete(c.claimed, id)
+	return nil
+}
+
+// checkClaimLocked returns ErrUnavailable while a frame may be on a cluster that the consumer has not reached yet.
+func (c *Consumer) checkClaimLocked(id string) error {
 	for name, m := range c.memberships {
 		if c.claimed[id] && !m.member && !c.overdue && time.Since(c.began) < c.hub.clusterTimeout {
 			return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
 		}
 	}
-	c.endLoan(id)
-	delete(c.claimed, id)
 	return nil
 }
 

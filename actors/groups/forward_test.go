@@ -21,7 +21,7 @@ func (fx *fixture) holdingStage() (forward func()) {
 	_, ids := fx.take(stage, 1)
 	return func() {
 		fx.t.Helper()
-		fx.must(stage.forward(fx.t.Context(), &wire.Forward{ID: ids[0]}))
+		fx.must(stage.forward(fx.t.Context(), &wire.Forward{ID: ids[0]}, nil))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
@@ -38,6 +39,8 @@ type Config struct {
 	Older func() []wire.NodeName
 	// BelowFormat4 is the same for stages.
 	BelowFormat4 func() []wire.NodeName
+	// BelowFormat5 is the same for named data, and for the order behind a stage with spread.
+	BelowFormat5 func() []wire.NodeName
 	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
 	// Memory serves frames to consumers on this node; nil disables shared memory.
@@ -61,6 +64,7 @@ type Hub struct {
 	recordTimeout  time.Duration
 	patience       patience
 	leader         *catchup.Limiter
+	buffers        buffers.Pool // for the data that stages forward
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc

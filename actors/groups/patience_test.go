@@ -161,9 +161,9 @@ func TestForwardGoesOnWhileAClusterIsStalled(t *testing.T) {
 	defer resume()
 
 	f[0].put("cam-1a", 2)
-	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: stuck[0]}))
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: stuck[0]}, nil))
 	_, healthy := f[0].take(stage, 1)
-	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: healthy[0]}))
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: healthy[0]}, nil))
 	f[0].await("g", "the healthy camera's frame", func(s groupstore.GroupSource) bool { return s.Waiting == 1 })
 
 	resume()
@@ -184,7 +184,7 @@ func TestForwardWaitsInTheAgentWhileAClusterIsDown(t *testing.T) {
 		stage.locked(func() { down = stage.memberships["c2"].down != nil })
 		return down
 	}))
-	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}))
+	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}, nil))
 
 	f[1].must(f[1].rdb.HDel(t.Context(), "framedb:group:d", "ending").Err())
 	f[1].await("d", "it is forwarded once", func(s groupstore.GroupSource) bool { return s.Forwarded == 1 && s.Pending+s.Waiting == 0 })

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -131,5 +132,17 @@ func describe(g *delivery, key string, data []byte) wire.ConsumedFrame {
 	return wire.ConsumedFrame{
 		ID: g.id(), Source: g.Frame.Source(), Origin: groupstore.OriginOf(&g.Delivery), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
 		Meta: g.Meta, Dropped: g.Dropped, DroppedBefore: g.DroppedBefore, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
+		Names: groupstore.NamesOf(&g.Delivery), Largest: largestForBoxes(g, key),
 	}
+}
+
+// largestForBoxes returns the value for wire.ConsumedFrame.Largest.
+func largestForBoxes(g *delivery, key string) string {
+	if len(g.Sizes) < 2 || !bytes.Contains(g.Meta, []byte(`"boxes"`)) {
+		return ""
+	}
+	if largest := pickSize(g.Sizes, ""); g.Frame.Data(largest) != key {
+		return largest
+	}
+	return ""
 }

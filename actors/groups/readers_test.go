@@ -53,7 +53,7 @@ func (fx *fixture) wantPassed(c *Consumer, want ...string) {
 
 		got = append(got, withReports(f))
 		if c.spec.Forward {
-			fx.must(c.forward(fx.t.Context(), &wire.Forward{ID: f.ID}))
+			fx.must(c.forward(fx.t.Context(), &wire.Forward{ID: f.ID}, nil))
 		} else {
 			fx.must(c.End(fx.t.Context(), []string{f.ID}, nil))
 		}

@@ -21,6 +21,8 @@ const (
 	maxWaiting = 30 * time.Second
 	// helloTimeout bounds the wait for a connection's first line.
 	helloTimeout = 10 * time.Second
+	// getTimeout bounds a read of named data. Clients give up a connection that is silent for 15 s.
+	getTimeout = 10 * time.Second
 	// drainTimeout bounds the wait for the remaining requests of a connection that has failed.
 	drainTimeout = time.Second
 	// minReadRate is the minimum rate at which a consumer must read its answer, in bytes per
@@ -41,10 +43,9 @@ func (h *Hub) Serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 }
 
 func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
-	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, maxLine)
 	conn.SetReadDeadline(time.Now().Add(helloTimeout))
-	if !lines.Scan() {
+	line, err := nextLine(in)
+	if err != nil {
 		return
 	}
 	conn.SetReadDeadline(time.Time{})
@@ -52,7 +53,7 @@ func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 		wire.Consume
 		Writable []string `json:"writable"` // the API sets it for a narrow token
 	}
-	err := readLine(lines.Bytes(), &hello)
+	err = readLine(line, &hello)
 	var c *Consumer
 	var answer wire.Consuming
 	if err == nil {
@@ -68,7 +69,7 @@ func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 	defer func() { c.Close(ctx.Err() != nil) }()
 	defer context.AfterFunc(c.ctx, func() { conn.Close() })() // when a worker panics
 	if send(conn, answer, nil) == nil {
-		c.serveRequests(ctx, conn, lines)
+		c.serveRequests(ctx, conn, in)
 	}
 }
 
@@ -79,22 +80,18 @@ func readLine(line []byte, dst any) error {
 	return nil
 }
 
-// request is a line that a consumer sent.
-type request struct {
-	wire.ConsumeRequest
-	parseErr error // the line is malformed; the connection will be closed
-}
-
 // serveRequests answers requests until the connection closes or ctx ends.
-func (c *Consumer) serveRequests(ctx context.Context, conn net.Conn, lines *bufio.Scanner) {
+func (c *Consumer) serveRequests(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	requests := make(chan request)
 	c.workers.Go(func() {
 		defer close(requests)
-		for ok := true; ok && lines.Scan(); {
-			var r request
-			r.parseErr = readLine(lines.Bytes(), &r.ConsumeRequest)
+		for ok := true; ok; {
+			r, err := c.readRequest(in)
+			if err != nil {
+				return
+			}
 			ok = r.parseErr == nil
 			select {
 			case requests <- r:
@@ -123,7 +120,7 @@ func (c *Consumer) serveRequests(ctx context.Context, conn net.Conn, lines *bufi
 			return
 		}
 		var err error
-		if next, err = c.answer(ctx, conn, next.ConsumeRequest, requests); err != nil {
+		if next, err = c.answer(ctx, conn, *next, requests); err != nil {
 			if ctx.Err() == nil {
 				c.drain(conn, next, requests)
 			}
@@ -159,17 +156,20 @@ func (c *Consumer) applyRequest(r wire.ConsumeRequest) {
 
 // answer handles one request. It stops waiting for frames when the consumer disconnects or
 // sends another request, which it then returns.
-func (c *Consumer) answer(ctx context.Context, conn net.Conn, r wire.ConsumeRequest, requests <-chan request) (next *request, err error) {
+func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, requests <-chan request) (next *request, err error) {
 	if err := r.Validate(); err != nil {
 		return nil, send(conn, wire.ConsumeAnswer{Error: wire.AsError(err)}, nil)
 	}
+	if r.Get != nil {
+		return nil, c.answerGet(conn, r.Get)
+	}
 	if r.Forward != nil {
-		if err := c.forward(c.ctx, r.Forward); err != nil { // not ctx: a started Redis call must finish
+		if err := c.forward(c.ctx, r.Forward, r.buffer); err != nil { // not ctx: a started Redis call must finish
 			return nil, c.refuse(conn, err)
 		}
 		r.Forward = nil
 	}
-	c.applyRequest(r)
+	c.applyRequest(r.ConsumeRequest)
 	if r.Idle {
 		c.Idle()
 	}
@@ -212,6 +212,7 @@ func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
 			data = append(data, f.Data)
 		}
 		f.loan.Hand()
+		c.noteShown(&f.ConsumedFrame)
 	}
 	err := send(conn, answer, data)
 	if errors.Is(err, errNotSent) {

@@ -70,7 +70,7 @@ func TestStarSelectsNoStageInAnyGroup(t *testing.T) {
 		behind.Close(false)
 		fx.put("gate", n)
 		_, ids := fx.take(stage, 1)
-		fx.must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}))
+		fx.must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}, nil))
 		if got := fx.sourcesOf(star); !slices.Equal(got, []wire.SourceID{"gate"}) {
 			t.Errorf("with spread %v, the consumer of * got frames of %v", spread, got)
 		}

@@ -200,6 +200,9 @@ func (c *cameraFetcher) store(ctx context.Context) {
 			if frames[i].Time = f.Time; raw {
 				frames[i].Format = string(wire.PixelsBGR24)
 			}
+			if f.Unpadded != "" {
+				frames[i].Meta = fmt.Sprintf(`{"unpadded_size":%q}`, f.Unpadded)
+			}
 			for _, p := range f.Pictures {
 				frames[i].Sizes = append(frames[i].Sizes, ingest.Size{Name: p.Size, Data: p.Data})
 				grant = grant.Add(p.Buffer.(pictureMemory).Grant)

@@ -69,6 +69,8 @@ func (r *round) readCounts(cn *redismaster.Conn, keys *framekeys.Found) error {
 	for _, d := range keys.Data {
 		r.learn(d.Frame.Source(), d.Size)
 	}
+	keys.Data = append(keys.Data, keys.Named...) // it is swept and retired like a size, but is none
+
 	frames := make([]wire.FrameKey, 0, len(keys.Counts)+len(keys.Data))
 	frames = append(frames, keys.Counts...)
 	for _, d := range keys.Data {

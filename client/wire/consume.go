@@ -187,6 +187,8 @@ type Consuming struct {
 	Movable bool `json:"movable,omitempty"`
 	// Forward confirms Consume.Forward.
 	Forward bool `json:"forward,omitempty"`
+	// Data tells a stage that the agent knows Forward.Data. An older one would take its bytes for requests.
+	Data bool `json:"data,omitempty"`
 }
 
 // ConsumeRequest forwards a frame, acknowledges frames, returns frames to the group and requests
@@ -194,6 +196,8 @@ type Consuming struct {
 type ConsumeRequest struct {
 	// If Forward fails, the consumer keeps that frame, and the rest of the request has no effect.
 	Forward *Forward `json:"forward,omitempty"`
+	// Get must be the only field of its request.
+	Get *GetData `json:"get,omitempty"`
 
 	Ack  []string `json:"ack,omitempty"`
 	Nack []string `json:"nack,omitempty"`
@@ -214,13 +218,17 @@ type ConsumeRequest struct {
 	Linger int64 `json:"linger_ms,omitempty"`
 }
 
-// Validate returns an ErrInvalidArgument that names the first invalid field.
+// Validate returns an ErrInvalidArgument that names the first invalid field, or the error of [Forward.Validate].
 func (r *ConsumeRequest) Validate() error {
 	switch {
 	case r.Take < 0 || r.Take > MaxTake:
 		return InField("take", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Take, MaxTake))
 	case r.Delay < 0 || r.Delay > MaxDelay.Milliseconds():
 		return InField("delay_ms", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Delay, MaxDelay.Milliseconds()))
+	case r.Get != nil && (r.Forward != nil || r.Idle || r.Take+len(r.Ack)+len(r.Nack) > 0):
+		return InField("get", Errorf(CodeInvalidArgument, "the request has other fields too: send them in a request of their own"))
+	case r.Forward != nil:
+		return r.Forward.Validate()
 	}
 	return nil
 }
@@ -229,6 +237,8 @@ func (r *ConsumeRequest) Validate() error {
 type ConsumeAnswer struct {
 	Error  *Error          `json:"error,omitempty"`
 	Frames []ConsumedFrame `json:"frames,omitempty"`
+	// Data answers ConsumeRequest.Get.
+	Data *NamedData `json:"data,omitempty"`
 	// Ended lists the runs that the group has finished since the last answer. No frame that was
 	// written after a run comes before the consumer's next request. AllEnded means that each source of the
 	// consumer has had such an end, and that the consumer has not gone on into a further run. An answer may
@@ -257,6 +267,11 @@ type ConsumedFrame struct {
 	// is unknown.
 	Format string          `json:"format,omitempty"`
 	Meta   json.RawMessage `json:"meta,omitempty"`
+	// Names lists the data that stages have added to the frame, sorted; see ConsumeRequest.Get.
+	Names []string `json:"names,omitempty"`
+	// Largest is the frame's largest size, if that is not the delivered one and the meta has boxes. They
+	// are in its pixels, unless the meta has boxes_size.
+	Largest string `json:"largest,omitempty"`
 	// Dropped counts the source's frames that the group has missed, for any reason. Each missed
 	// frame is counted in only one delivered frame, so the counts can be summed. If this frame
 	// is returned to the group, its count is added to the source's next delivery.

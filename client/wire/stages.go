@@ -46,6 +46,9 @@ type Forward struct {
 	// Meta is optional. Its keys are laid over those of the frame's meta. A value that is no
 	// object stands for {"meta": value}.
 	Meta json.RawMessage `json:"meta,omitempty"`
+	// Data adds, replaces and removes named data. The frame keeps its other names. The bytes follow the
+	// request's line, in order and without separators. It needs Consuming.Data.
+	Data []NamedData `json:"data,omitempty"`
 }
 
 // CheckStage returns an ErrInvalidArgument if a group of this name cannot forward.

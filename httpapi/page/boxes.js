@@ -1,47 +1,41 @@
-// Draws meta.boxes over a picture. The meta is a program's data, so other shapes are left out.
+// Draws meta.boxes over a picture.
 import { h } from './dom.js';
+import { clamp, scaleBoxes } from './scale.js';
 
 const maxLabel = 40; // characters
 const minLabelledWidth = 240; // pixels; labels would cover a thumbnail
 const labelFont = '600 12px system-ui, sans-serif';
 const [labelAscent, labelDescent, labelMargin] = [14, 4, 2]; // pixels
 
-// boxOf returns the corners, the label and the score of [x1, y1, x2, y2] or { box, label, score }, or null.
-function boxOf(item) {
-	const corners = Array.isArray(item) ? item : item?.box;
-	if (!Array.isArray(corners) || corners.length !== 4 || !corners.every(Number.isFinite)) return null;
-	const [x1, y1, x2, y2] = corners;
-	const label = ['string', 'number'].includes(typeof item.label) ? String(item.label).slice(0, maxLabel) : '';
-	const score = Number.isFinite(item.score) ? item.score.toFixed(2) : '';
-	return { left: Math.min(x1, x2), top: Math.min(y1, y2), right: Math.max(x1, x2), bottom: Math.max(y1, y2), label, score };
+const textOf = (value) => (['string', 'number'].includes(typeof value) ? String(value).slice(0, maxLabel) : '');
+
+// boxOf returns the corners and the texts of an entry of scaleBoxes.
+function boxOf({ box: [left, top, right, bottom], label, track, score }) {
+	const name = textOf(track) ? `${textOf(label)} #${textOf(track)}` : textOf(label);
+	return { left, top, right, bottom, label: name, score: Number.isFinite(score) ? score.toFixed(2) : '' };
 }
 
-const dimensions = (size) => /^(\d+)x(\d+)$/.exec(typeof size === 'string' ? size : '')?.slice(1).map(Number) ?? [0, 0];
-
-const clamp = (value, min, max) => Math.max(min, Math.min(value, max));
-
 // Boxes are drawn in the pixels of the screen, so they are drawn again when a picture changes its size.
-const drawings = new WeakMap(); // by <img>: its boxes, and the size whose pixels they use
+const drawings = new WeakMap(); // by <img>: the meta and the sizes of its frame
 const resizes = new ResizeObserver((entries) => {
 	for (const { target } of entries) redraw(target);
 });
 
 // drawBoxes replaces the boxes over an <img> that fills its parent. Their pixels are those of meta.boxes_size, or else of the largest of sizes.
 export function drawBoxes(img, meta, sizes = []) {
-	const [width, height] = meta?.boxes_size ? dimensions(meta.boxes_size) : sizes.map(dimensions).sort((a, b) => b[0] * b[1] - a[0] * a[1])[0] ?? [];
-	const boxes = Array.isArray(meta?.boxes) ? meta.boxes.map(boxOf).filter(Boolean) : [];
-	drawings.set(img, { boxes, width, height });
+	drawings.set(img, { meta, sizes });
 
-	if (boxes.length) resizes.observe(img);
+	if (meta?.boxes?.length) resizes.observe(img);
 	redraw(img);
 }
 
 function redraw(img) {
 	img.parentNode?.querySelector('svg.boxes')?.remove();
-	const { boxes, width, height } = drawings.get(img);
-	if (!boxes.length || !width || !height || !img.naturalWidth || !img.clientWidth) return;
+	const { meta, sizes } = drawings.get(img);
+	const [width, height] = [img.naturalWidth ?? img.videoWidth, img.naturalHeight ?? img.videoHeight];
+	const boxes = scaleBoxes(meta, sizes, width, height).map(boxOf);
+	if (!boxes.length || !width || !height || !img.clientWidth) return;
 
-	// The size may have another shape than the picture, so each axis has its own scale.
 	const { whole, visible } = pictureAreas(img);
 	const x = (value) => clamp(whole.left + (value / width) * whole.width, visible.left, visible.right);
 	const y = (value) => clamp(whole.top + (value / height) * whole.height, visible.top, visible.bottom);

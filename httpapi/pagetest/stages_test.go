@@ -30,7 +30,7 @@ func TestStagesAndBoxesAreShown(t *testing.T) {
 	got, err := detector.Take(t.Context(), 1)
 	must(err)
 	must(got[0].Forward(t.Context(), json.RawMessage(`{"boxes_size":"320x90","boxes":[[10,10,60,40],
-		{"box":[160,20,260,80],"label":"<b>person</b>","score":0.9},[1,2,3],"text",null,{"box":[0,0,"1",1]}]}`)))
+		{"box":[160,20,260,80],"label":"<b>person</b>","score":0.9,"track":0},[1,2,3],"text",null,{"box":[0,0,"1",1]}]}`)))
 	got, err = classifier.Take(t.Context(), 1)
 	must(err)
 
@@ -40,7 +40,7 @@ func TestStagesAndBoxesAreShown(t *testing.T) {
 	b.screenshot("boxes-on-tiles")
 	must(got[0].Ack(t.Context())) // the classifier has taken as long as the browser
 	b.visit(n.url() + "#/sources/detector.gate")
-	b.waitUntil("the label is text", "document.querySelector('.screen svg.boxes text')?.textContent === '<b>person</b> 0.90'")
+	b.waitUntil("the label is text", "document.querySelector('.screen svg.boxes text')?.textContent === '<b>person</b> #0 0.90'")
 	b.waitUntil("the box is scaled to the picture", `(() => {
 		const [img, box] = ['.screen img', '.screen rect:nth-of-type(2)'].map((x) => document.querySelector(x).getBoundingClientRect());
 		return Math.abs(box.left - img.left - img.width / 2) < 3 && Math.abs(box.height - img.height * 2 / 3) < 5;

@@ -64,6 +64,7 @@ type fileMeta struct {
 	Index    int64   `json:"index"`           // among the frames of the file that are sent
 	Frame    *int64  `json:"frame,omitempty"` // among all frames of the file, if that is known
 	Position float64 `json:"position"`        // seconds
+	Unpadded string  `json:"unpadded_size,omitempty"`
 }
 
 func (m fileMeta) String() string {
@@ -133,7 +134,7 @@ func (f *feeder) video(ctx context.Context, in ingestInput) error {
 			frame.Release()
 			continue
 		}
-		meta := fileMeta{in.name, frame.Index, nil, float64(frame.PTS.Round(time.Microsecond).Microseconds()) / 1e6}
+		meta := fileMeta{in.name, frame.Index, nil, float64(frame.PTS.Round(time.Microsecond).Microseconds()) / 1e6, frame.Unpadded}
 		if frame.Number != video.NoNumber {
 			meta.Frame = &frame.Number
 		}

@@ -38,6 +38,7 @@ func ParseDescriptorKey(key string) (wire.FrameKey, bool) {
 // Found collects the frame keys of one step.
 type Found struct {
 	Data   []DataKey
+	Named  []DataKey // with a NamedSuffix as their Size
 	Counts []wire.FrameKey
 	Local  []wire.FrameKey // frames with a descriptor
 }
@@ -54,6 +55,8 @@ func (k *Found) Add(key string) {
 		k.Counts = append(k.Counts, frame)
 	} else if frame, size, ok := wire.ParseDataKey(key); ok && numbered(frame) && IsSize(size) {
 		k.Data = append(k.Data, DataKey{frame, size})
+	} else if _, isNamed := ParseNamedSuffix(size); ok && numbered(frame) && isNamed {
+		k.Named = append(k.Named, DataKey{frame, size})
 	} else if frame, ok := ParseDescriptorKey(key); ok {
 		k.Local = append(k.Local, frame)
 	}

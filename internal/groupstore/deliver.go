@@ -31,6 +31,8 @@ type Delivery struct {
 	Restarted  bool  // the group was lost before this frame; see Join.Born
 	// DroppedBefore is like Dropped, for the frames that earlier stages missed.
 	DroppedBefore int64
+
+	named []wire.NamedData // without lengths; see NamesOf
 }
 
 // Demand holds the arguments of [Store.Deliver].

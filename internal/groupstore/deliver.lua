@@ -7,6 +7,8 @@ local max_deliveries, keep_failed = 3, 10000
 -- No notification tells it that a newer frame has replaced that one.
 local recheck_ms = 50
 
+local order = {} -- see order.lua
+
 -- give assigns a source to c, or unassigns it if c is ''.
 local function give(g, source, c)
   local group = 'framedb:group:' .. g
@@ -17,17 +19,19 @@ local function give(g, source, c)
   if redis.call('ZREM', 'framedb:ready:' .. g .. ':' .. old, source) == 1 then make_ready(g, source) end
 end
 
--- settle records that a frame is no longer pending, and completes a waiting handover.
+-- settle records that a frame is no longer pending, and completes a waiting handover. It returns true
+-- if other frames of the source are pending.
 local function settle(g, source, mark)
   local group = 'framedb:group:' .. g
   if redis.call('HINCRBY', group, field.pending .. source, -1) > 0 then
     local others = 'framedb:pending:' .. g .. ':' .. source
     if redis.call('ZREM', others, mark) == 0 then -- it was the oldest
-      redis.call('HSET', group, field.pending_since .. source, redis.call('ZPOPMIN', others)[2] or stamp())
+      local first, since = unpack(redis.call('ZPOPMIN', others))
+      redis.call('HSET', group, field.pending_since .. source, since or stamp(), field.first_pending .. source, first or 0)
     end
-    return
+    return true
   end
-  redis.call('HDEL', group, field.pending .. source, field.pending_since .. source)
+  redis.call('HDEL', group, field.pending .. source, field.pending_since .. source, field.first_pending .. source)
   local new = redis.call('HGET', group, field.next_owner .. source)
   if new then give(g, source, new) end
 end
@@ -46,7 +50,7 @@ end
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
   local fields = {reported(source), field.ends .. source, field.has_gaps .. source}
-  for letter in ('honwadflrzmqux'):gmatch('.') do fields[#fields + 1] = letter .. source end
+  for letter in ('honwadflrzmquxPHL'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
   redis.call('DEL', gaps.key(g, source))
 end
@@ -105,13 +109,14 @@ end
 local function put_back(g, c, marks, unused, delay)
   table.sort(marks, function(a, b) return tonumber(a) > tonumber(b) end)
   local held, keep, sources, n = 'framedb:held:' .. c, tonumber(redis.call('HGET', 'framedb:group:' .. g, 'keep')), {}, 0
+  local busy = {}
   for _, m in ipairs(marks) do
     local entry = redis.call('HGET', held, m)
     if entry then
       local mark, deliveries, dropped, _, frame, sizes, tail = parse(entry)
       local source = source_of(frame)
       redis.call('HDEL', held, m)
-      settle(g, source, mark)
+      busy[source] = settle(g, source, mark)
       withdraw(g, source, mark, dropped)
       if unused then deliveries = '0' .. deliveries end
       if counted(deliveries) >= max_deliveries then
@@ -128,13 +133,14 @@ local function put_back(g, c, marks, unused, delay)
     drop(g, source, keep)
     make_ready(g, source)
   end
+  order.advance_all(g, busy)
   return n
 end
 
 -- ack releases the frames of c whose marks start at args[first], and adds them to the
--- counter named by letter. Returns their number.
+-- counter named by letter. Returns their number, and the set of their sources that have further pending frames.
 local function ack(g, c, letter, args, first)
-  local group, held, n = 'framedb:group:' .. g, 'framedb:held:' .. c, 0
+  local group, held, n, busy = 'framedb:group:' .. g, 'framedb:held:' .. c, 0, {}
   for i = first, #args do
     local entry = redis.call('HGET', held, args[i])
     if entry then
@@ -142,7 +148,7 @@ local function ack(g, c, letter, args, first)
       local source = source_of(frame)
       redis.call('HDEL', held, args[i])
       finish(mark, frame, sizes)
-      settle(g, source, mark)
+      busy[source] = settle(g, source, mark)
       if letter == field.acknowledged then
         note(g, letter, source)
         local before, restarted = gaps.carried(g, source, mark)
@@ -156,7 +162,7 @@ local function ack(g, c, letter, args, first)
       n = n + 1
     end
   end
-  return n
+  return n, busy
 end
 
 -- session_of returns the session in a consumer's description, if there is one.
@@ -250,7 +256,7 @@ local function deliver(t, source, entry)
   redis.call('HSET', 'framedb:held:' .. t.c, mark, entry)
   local alone = redis.call('HINCRBY', group, field.pending .. source, 1) == 1
   if alone then
-    redis.call('HSET', group, field.pending_since .. source, now)
+    redis.call('HSET', group, field.pending_since .. source, now, field.first_pending .. source, mark)
   else
     redis.call('ZADD', 'framedb:pending:' .. t.g .. ':' .. source, now, mark)
   end
@@ -300,7 +306,8 @@ end
 -- a paused source may have a frame (or 0), 1 if further frames wait, and t.before.
 local function group_take(keys, args)
   local g, c, n = args[1], args[2], tonumber(args[4])
-  ack(g, c, field.acknowledged, args, 7)
+  local _, busy = ack(g, c, field.acknowledged, args, 7)
+  order.advance_all(g, busy)
   local info = redis.call('HGET', 'framedb:members:' .. g, c)
   if not info then return redis.error_reply('GONE it expired') end
   if has_moved(info, args[3]) then return redis.error_reply('SUPERSEDED by another session') end
@@ -319,7 +326,11 @@ end
 
 -- group_ack releases frames. ARGV: G, C, the counter's letter, marks. Returns how many of
 -- them C held.
-local function group_ack(keys, args) return ack(args[1], args[2], args[3], args, 4) end
+local function group_ack(keys, args)
+  local n, busy = ack(args[1], args[2], args[3], args, 4)
+  order.advance_all(args[1], busy)
+  return n
+end
 
 -- group_nack calls put_back. ARGV: G, C, its session, unused (0 or 1), the delay, marks.
 local function group_nack(keys, args)

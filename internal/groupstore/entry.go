@@ -121,7 +121,7 @@ func ParseEntry(entry string) (Delivery, error) {
 	unused := len(f[1]) - len(strconv.Itoa(deliveries))
 	return Delivery{
 		Mark: Mark(f[0]), Frame: frame, Time: a.Time, Sizes: slices.DeleteFunc(strings.Split(f[5], ","), isOddSize), Format: a.Format, Meta: a.Meta,
-		Dropped: dropped, Deliveries: deliveries, Failures: max(0, deliveries-1-unused),
+		Dropped: dropped, Deliveries: deliveries, Failures: max(0, deliveries-1-unused), named: parseNamed(f[5]),
 	}, nil
 }
 

@@ -1,48 +1,80 @@
 
 -- Stages: a consumer acknowledges a frame and hands it on, in one step. This file continues
 -- deliver.lua and move.lua.
--- luacheck: read globals ack announce count_prefix digits field is_marked note parse source_of stays
+-- luacheck: read globals ack announce count_prefix digits field is_marked note order parse receivers source_of stays
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 --
---    framedb:names:<ID>  set: the forwarded frames that share the local pixels whose descriptor
---                        has that ID. The agent that keeps the pixels renews its expiry
+--    framedb:names:<ID>    set: the forwarded frames that share the local pixels whose descriptor
+--                          has that ID. The agent that keeps the pixels renews its expiry
+--    framedb:incoming:<N>  the Nth value of a call's named data. It exists only within that transaction
+--
+-- Named data follows the sizes in an entry, as "?<name>:<format>", and has a key as a size has. So
+-- every library releases and weighs it with the pixels.
+--
+-- A *step* has what a consumer has said about a frame: mark, target, rest, former, removed and added, as
+-- in group_forward. values is the prefix of the keys that hold the added data.
 
-local names_ms, sizes_ms = 3600000, 7 * 24 * 3600000
+local stage = {names_ms = 3600000, sizes_ms = 7 * 24 * 3600000}
 
 -- record_sizes adds to the known sizes of a source, as writers do; see package framewrite.
-local function record_sizes(source, sizes)
+function stage.record_sizes(source, sizes)
   local known = 'framedb:sizes:' .. source
   for size in sizes:gmatch('[^,]+') do
     if size:find('^%w[%w._-]*$') then redis.call('SADD', known, size) end
   end
-  if redis.call('PTTL', known) < sizes_ms / 2 then redis.call('PEXPIRE', known, digits(sizes_ms)) end
+  if redis.call('PTTL', known) < stage.sizes_ms / 2 then redis.call('PEXPIRE', known, digits(stage.sizes_ms)) end
 end
 
--- copy_frame gives the data of a frame, or its descriptor, a second name. It returns false if the
--- frame has neither. Both commands keep the expiry time, which records the format.
-local function copy_frame(frame, name, sizes)
-  local found, is_last = false, redis.call('GET', count_prefix .. frame) == '1'
-  redis.call('UNLINK', count_prefix .. name, 'framedb:local:' .. name)
+-- copy_keys gives the keys of a frame a second name, with the command COPY or RENAME. It reports whether
+-- any exists. Both commands keep the expiry time, which records the format.
+function stage.copy_keys(command, frame, name, sizes)
+  local found = false
   for size in sizes:gmatch('[^,]+') do
     local from, to = frame .. '__' .. size, name .. '__' .. size
-    redis.call('UNLINK', to)
-    if redis.call('EXISTS', from) == 1 then
+    if redis.call('EXISTS', from) == 0 then
+      redis.call('UNLINK', to)
+    else
       found = true
-      redis.call(is_last and 'RENAME' or 'COPY', from, to)
+      if command == 'COPY' then redis.call('COPY', from, to, 'REPLACE') else redis.call('RENAME', from, to) end
     end
   end
-  local descriptor = not found and redis.call('GET', 'framedb:local:' .. frame)
+  return found
+end
+
+-- copy_pixels gives the sizes of a frame, or its descriptor, a second name. It returns false if the
+-- frame has neither.
+function stage.copy_pixels(command, frame, name, sizes)
+  redis.call('UNLINK', count_prefix .. name, 'framedb:local:' .. name)
+  if stage.copy_keys(command, frame, name, sizes) then return true end
+
+  local descriptor = redis.call('GET', 'framedb:local:' .. frame)
   local id = descriptor and descriptor:match('"id":"(%w+)"')
-  if not id then return found end
+  if not id then return false end
+
   redis.call('COPY', 'framedb:local:' .. frame, 'framedb:local:' .. name)
   redis.call('SADD', 'framedb:names:' .. id, name)
-  redis.call('PEXPIRE', 'framedb:names:' .. id, names_ms)
+  redis.call('PEXPIRE', 'framedb:names:' .. id, stage.names_ms)
   return true
+end
+
+-- carry gives the new frame the named data that the step keeps or adds. It returns their list, in which
+-- a comma precedes each, as in named.
+function stage.carry(command, frame, name, named, step)
+  local list = named:gsub(',%?([^:,]*)[^,]*', function(old)
+    if step.removed:find(',' .. old .. ',', 1, true) then return '' end
+  end)
+  stage.copy_keys(command, frame, name, list)
+
+  for i, suffix in ipairs(step.added) do
+    redis.call('RENAME', step.values .. i, name .. '__' .. suffix)
+    list = list .. ',' .. suffix
+  end
+  return list
 end
 
 -- keep_stay puts the frame that was just forwarded into the stay of the frame with the given mark. If the
 -- source has left this cluster and returned since, the target's later stays begin behind the new frame.
-local function keep_stay(source, mark, target, is_former)
+function stage.keep_stay(source, mark, target, is_former)
   local newest = redis.call('LINDEX', 'framedb:stays:' .. source, -1)
   if not newest or (not is_former and mark > tonumber(newest:match('%d+$'))) then return end
 
@@ -65,30 +97,63 @@ local function keep_stay(source, mark, target, is_former)
   for _, it in ipairs(list) do redis.call('RPUSH', 'framedb:stays:' .. target, digits(it.index) .. ' ' .. it.mark) end
 end
 
+-- hand_on acknowledges the frame of an entry that c holds, and announces it under its new name. It returns
+-- whether the frame still existed, and the second result of ack. No SET writes the new frame, so the
+-- cluster's owner gets no notification of it.
+function stage.hand_on(g, c, entry, step)
+  local mark, _, _, time, frame, all = parse(entry)
+  local source = source_of(frame)
+  local name = step.target .. frame:sub(#source + 1)
+  local sizes = all:match('^(.-),%?') or all
+
+  local command = redis.call('GET', count_prefix .. frame) == '1' and 'RENAME' or 'COPY'
+  if not is_marked(frame, mark) or not stage.copy_pixels(command, frame, name, sizes) then
+    for i = 1, #step.added do redis.call('UNLINK', step.values .. i) end
+    return false, select(2, ack(g, c, field.lost, {mark}, 1))
+  end
+  local named = stage.carry(command, frame, name, all:sub(#sizes + 1), step)
+
+  -- The acknowledgement comes first, so that the gaps which it passes on lie before the new frame.
+  local _, busy = ack(g, c, field.acknowledged, {mark}, 1)
+  stage.record_sizes(step.target, sizes)
+  redis.call('INCR', count_prefix .. name)
+  announce('w', 0, name, time, sizes .. named, step.rest, true)
+  stage.keep_stay(source, tonumber(mark), step.target, step.former)
+  note(g, field.forwarded, source)
+  return true, busy
+end
+
+-- overfill stores the values of a step in a full cluster, unless a frame waits for the stage's readers.
+-- If they had nothing to finish, a run could wait for memory that only this stage can free.
+function stage.overfill(step, values)
+  for _, reader in ipairs(receivers(step.target)) do
+    if redis.call('EXISTS', 'framedb:waiting:' .. reader .. ':' .. step.target) == 1 then return false end
+  end
+
+  for i, value in ipairs(values) do redis.call('SET', step.values .. i, value) end
+  return true
+end
+
 -- group_forward forwards a frame. ARGV: G, C, the mark, the stage's source, the index of the plan
--- that this source needs, the new entry's format and meta, and 1 if the source has left the cluster.
--- Returns 1, 0 if C does not hold the
--- frame or it is lost, or -1 if the plan is missing. No SET writes the new frame, so the cluster's
--- owner gets no notification of it.
+-- that this source needs, the new entry's format and meta, 1 if the source has left the cluster, the
+-- milliseconds that the frame may wait for older ones, the names of the data to remove (between commas),
+-- the list of the added data, and its values if the cluster was too full to take them before.
+-- Returns 1, 0 if C does not hold the frame, or -1 if the plan is missing.
 local function group_forward(keys, args)
-  local g, c, mark, target, index, rest, former = unpack(args)
+  local g, c, mark, target, index, rest, former, wait, removed, added = unpack(args, 1, 10)
   local entry = redis.call('HGET', 'framedb:held:' .. c, mark)
   if not entry then return 0 end
   if tonumber(redis.call('GET', 'framedb:applied:' .. target) or 0) < tonumber(index) then return -1 end
-  local _, _, _, time, frame, sizes = parse(entry)
-  local source = source_of(frame)
-  local name = target .. frame:sub(#source + 1)
-  if not is_marked(frame, mark) or not copy_frame(frame, name, sizes) then
-    ack(g, c, field.lost, {mark}, 1)
-    return 0
-  end
 
-  -- The acknowledgement comes first, so that the gaps which it passes on lie before the new frame.
-  ack(g, c, field.acknowledged, {mark}, 1)
-  record_sizes(target, sizes)
-  redis.call('INCR', count_prefix .. name)
-  announce('w', 0, name, time, sizes, rest, true)
-  keep_stay(source, tonumber(mark), target, former == '1')
-  note(g, field.forwarded, source)
+  local step = {mark = mark, target = target, rest = rest, former = former == '1', removed = removed, added = {}, values = 'framedb:incoming:'}
+  for suffix in added:gmatch('[^,]+') do table.insert(step.added, suffix) end
+  if #args > 10 and not stage.overfill(step, {unpack(args, 11)}) then return redis.error_reply('OOM no memory is left for the data') end
+
+  if wait ~= '0' and redis.call('HGET', 'framedb:group:' .. g, 'spread') == '1' then
+    order.forward(g, c, entry, step, tonumber(wait))
+  else
+    local _, busy = stage.hand_on(g, c, entry, step)
+    order.advance_all(g, busy)
+  end
   return 1
 end

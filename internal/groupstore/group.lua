@@ -45,8 +45,10 @@ local field = {
   owner = 'o', next_owner = 'n',
   handover = 'w', -- until when deliveries pause for the next owner
   pending = 'p', pending_since = 't', -- pending frames, and when the oldest was delivered
+  first_pending = 'P', -- the mark of that oldest one
   acknowledged = 'a', dropped = 'd', failed = 'f', lost = 'l', redelivered = 'r', without_size = 'z',
   forwarded = 'h', -- the acknowledged frames that were handed on
+  newest_forwarded = 'H', out_of_order = 'L', -- see order.lua
   -- dropped + lost - reported frames are missed and not reported, so failed and without_size
   -- lower reported.
   reported = 's',

@@ -1,6 +1,6 @@
 -- Groups and their consumers. This file continues group.lua, which describes the keys.
 -- luacheck: read globals field count_prefix digits finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
--- luacheck: read globals forget give has_moved put_back reported restart session_of subscriptions unreported
+-- luacheck: read globals forget give has_moved order put_back reported restart session_of subscriptions unreported
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 
 -- restart_ms is how long the sources that are added to a restarted group report the restart.
@@ -202,6 +202,7 @@ local function group_end(keys, args)
   end
   redis.call('HSET', group, 'ending', 1)
   for _, source in ipairs(redis.call('SMEMBERS', 'framedb:sources:' .. g)) do
+    order.flush(g, source)
     end_source(g, source)
     left = left - empty(g, source, left)
     if left <= 0 then return {g, 1} end

@@ -38,7 +38,8 @@ func OriginOf(d *Delivery) wire.SourceID {
 }
 
 // ForwardedMeta returns the meta that a frame has behind a stage: its own, with the given keys laid
-// over it, and its origin. size is the one that the stage has read, to which given boxes refer.
+// over it, and its origin. size is the one that the stage has read, to which given boxes refer,
+// unless they are the old ones.
 //
 // Errors: ErrInvalidArgument, ErrTooLarge.
 func ForwardedMeta(d *Delivery, origin wire.SourceID, given json.RawMessage, size string) (json.RawMessage, error) {
@@ -51,7 +52,7 @@ func ForwardedMeta(d *Delivery, origin wire.SourceID, given json.RawMessage, siz
 	if id == nil || d.Frame.Source() == origin {
 		id = quote(ID(d))
 	}
-	if added["boxes"] != nil && added["boxes_size"] == nil {
+	if added["boxes"] != nil && added["boxes_size"] == nil && !isSameJSON(added["boxes"], fields["boxes"]) {
 		added["boxes_size"] = quote(size)
 	}
 	maps.Copy(fields, added)
@@ -63,7 +64,7 @@ func ForwardedMeta(d *Delivery, origin wire.SourceID, given json.RawMessage, siz
 	encoder.Encode(fields) // cannot fail: its values were parsed
 	meta := slices.Concat([]byte(forwardedPrefix+origin+`",`), rest.Bytes()[1:rest.Len()-1])
 	if len(meta) > wire.MaxForwardedMeta {
-		return nil, wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "the frame's meta would have %d bytes, which exceeds the limit of %d: forward less", len(meta), wire.MaxForwardedMeta))
+		return nil, wire.InField("meta", wire.Errorf(wire.CodeTooLarge, "the frame's meta would have %d bytes, which exceeds the limit of %d: pass large results as named data, with data= in Python or ForwardData in Go", len(meta), wire.MaxForwardedMeta))
 	}
 	return meta, (&Announcement{Meta: meta}).Check()
 }
@@ -82,6 +83,15 @@ func fieldsOf(meta json.RawMessage) (map[string]json.RawMessage, error) {
 	err := json.Unmarshal(meta, &value)
 	fields["meta"] = value
 	return fields, err
+}
+
+// isSameJSON reports whether two values differ in white space at most.
+func isSameJSON(a, b json.RawMessage) bool {
+	var first, second bytes.Buffer
+	if b == nil || json.Compact(&first, a) != nil || json.Compact(&second, b) != nil {
+		return false
+	}
+	return bytes.Equal(first.Bytes(), second.Bytes())
 }
 
 func quote(s string) json.RawMessage {

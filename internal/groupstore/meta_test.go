@@ -23,6 +23,7 @@ func TestForwardedMetaLaysKeysOverTheOldOnes(t *testing.T) {
 		{"cam", `{"origin":"x","origin_id":"x-1"}`, `{"origin":"y","origin_id":"y-1"}`, `"origin_id":"cam-17"}`},
 		{"d.cam", `{"origin":"cam","origin_id":"cam-3"}`, `{"origin_id":7}`, `"origin_id":"cam-3"}`},
 		{"cam", `{"boxes_size":"1x1"}`, `{"boxes":[]}`, `"boxes":[],"boxes_size":"8x8","origin_id":"cam-17"}`},
+		{"cam", `{"boxes":[[1, 2, 3, 4]]}`, `{"boxes":[[1,2,3,4]]}`, `"boxes":[[1,2,3,4]],"origin_id":"cam-17"}`},
 		{"cam", `{"boxes":[]}`, `{}`, `"boxes":[],"origin_id":"cam-17"}`},
 		{"cam", ``, `{"boxes":[],"boxes_size":"2x2"}`, `"boxes":[],"boxes_size":"2x2","origin_id":"cam-17"}`},
 	} {

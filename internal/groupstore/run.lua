@@ -1,7 +1,7 @@
 -- Runs: finite sequences of frames that some groups must get completely. This file has the writer's
 -- side, and continues run_end.lua, which describes the keys.
 -- luacheck: read globals field announced close_leg consumers_of counter drop forget_witnesses frame_bytes leg_of legs_of linger_ms millis notify
--- luacheck: read globals parse receivers runs_of settle_runs source_of store_runs subscriptions unacknowledged
+-- luacheck: read globals holders parse receivers runs_of settle_runs source_of store_runs subscriptions unacknowledged
 -- luacheck: ignore 211/group_.* 211/forget_runs 212/keys (used by later files, and called by Redis)
 --
 -- A run that is not over also has the fields agent (which has passed on the last heartbeat), watched (equal
@@ -186,7 +186,7 @@ local function progress_of(run)
       local due = it.base + announced(leg.source) - leg.first
       missed = missed or due > counter(g, field.acknowledged, leg.source) + unacknowledged(g, leg.source)
       add(redis.call('LRANGE', 'framedb:waiting:' .. g .. ':' .. leg.source, 0, -1))
-      for _, c in ipairs(redis.call('HKEYS', 'framedb:members:' .. g)) do add(redis.call('HVALS', 'framedb:held:' .. c)) end
+      for _, c in ipairs(holders(g, leg.source)) do add(redis.call('HVALS', 'framedb:held:' .. c)) end
     end
   end
   return names, missed

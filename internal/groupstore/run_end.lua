@@ -1,7 +1,7 @@
 -- The records of runs, and their ends as groups see them. An end stands in a group's queue behind the
 -- run's last mark: no consumer gets a later frame before it has had the end. This file continues
 -- member.lua, and run.lua has the writer's side.
--- luacheck: read globals field announced count_until first_mark handover_ms mark_at named_by parse recheck_ms source_of
+-- luacheck: read globals field announced count_until first_mark handover_ms mark_at named_by order parse recheck_ms source_of
 -- luacheck: globals spared stands_at_end
 -- luacheck: ignore 211/group_.* 211/forget_witnesses 212/keys (used by later files, and called by Redis)
 --
@@ -75,10 +75,17 @@ local function unacknowledged(g, source)
   return redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source) + counter(g, field.pending, source)
 end
 
+-- holders returns those who may hold a group's pending frames of a source.
+local function holders(g, source)
+  local all = redis.call('HKEYS', 'framedb:members:' .. g)
+  table.insert(all, order.holder(g, source))
+  return all
+end
+
 -- has_finished reports whether a group is done with the frames of a leg.
 local function has_finished(g, leg)
   if not leg.last or mark_at('framedb:waiting:' .. g .. ':' .. leg.source, 0) <= tonumber(leg.last) then return false end
-  for _, c in ipairs(counter(g, field.pending, leg.source) > 0 and redis.call('HKEYS', 'framedb:members:' .. g) or {}) do
+  for _, c in ipairs(counter(g, field.pending, leg.source) > 0 and holders(g, leg.source) or {}) do
     for _, entry in ipairs(redis.call('HVALS', 'framedb:held:' .. c)) do
       local mark, _, _, _, frame = parse(entry)
       if source_of(frame) == leg.source and tonumber(mark) <= tonumber(leg.last) then return false end

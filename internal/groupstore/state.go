@@ -55,6 +55,8 @@ type GroupSource struct {
 	Acknowledged, Dropped, Failed, Lost, Redelivered, WithoutSize int64
 	// Forwarded is the part of Acknowledged that a stage has handed on.
 	Forwarded int64
+	// OutOfOrder is the part of Forwarded that a stage with spread has handed on after a newer frame.
+	OutOfOrder int64
 	// Unreported counts the missed frames that the next delivery reports.
 	Unreported int64
 	// Skipped is when Failed, Lost or WithoutSize last grew. Reported is when a delivery last
@@ -154,7 +156,7 @@ func sourceIn(fields map[string]string, name, waiting, first, newest string) Gro
 	s := GroupSource{
 		Source: wire.SourceID(name), Owner: fields["o"+name], Next: fields["n"+name], Pending: count("p"),
 		Acknowledged: count("a"), Dropped: count("d"), Failed: count("f"), Lost: count("l"), Redelivered: count("r"), WithoutSize: count("z"),
-		Forwarded: count("h"),
+		Forwarded: count("h"), OutOfOrder: count("L"),
 	}
 	s.Waiting, _ = strconv.ParseInt(waiting, 10, 64)
 	s.Oldest, s.Newest = announcedAt(first), announcedAt(newest)

@@ -39,9 +39,10 @@ type pipe struct {
 
 // part is a timestamp or a picture.
 type part struct {
-	ticks   int64
-	arrival time.Time
-	picture Picture
+	ticks    int64
+	arrival  time.Time
+	unpadded string
+	picture  Picture
 }
 
 // decode starts p, whose arguments name the input. more adds outputs.
@@ -99,10 +100,16 @@ func (d *pipeline) readTimestamps(f io.ReadCloser) {
 	}
 	d.size = size
 	close(d.sized)
+
+	var unpadded string
+	if err == nil && d.opts.Fit == wire.FitPad && len(d.opts.Sizes) > 0 {
+		unpadded, err = readShownSize(r, size)
+	}
+
 	for err == nil && d.awaitRoom() {
 		var ticks int64
 		if ticks, err = readTicks(r); err == nil {
-			d.add(0, part{ticks: ticks, arrival: time.Now()})
+			d.add(0, part{ticks: ticks, arrival: time.Now(), unpadded: unpadded})
 		}
 	}
 	d.end(0, err)
@@ -190,6 +197,7 @@ func (d *pipeline) take() (f Frame, ok bool) {
 		p := d.pipes[i].parts[0]
 		if d.pipes[i].parts = slices.Delete(d.pipes[i].parts, 0, 1); i == 0 {
 			f.Ticks, f.PTS, f.arrival = p.ticks, ticksToDuration(p.ticks), p.arrival
+			f.Unpadded = p.unpadded
 		} else {
 			f.Pictures = append(f.Pictures, p.picture)
 		}

@@ -45,6 +45,25 @@ func readDimensions(r *bufio.Reader) (string, error) {
 	}
 }
 
+// readShownSize reads the line after the dimensions, and returns that size in square pixels.
+func readShownSize(r *bufio.Reader, size string) (string, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return "", err
+	}
+
+	var across, down int
+	if _, err := fmt.Sscanf(line, "#sar 0: %d/%d", &across, &down); err != nil {
+		return "", fmt.Errorf("%w: it names no aspect ratio", errMalformed)
+	}
+	if across <= 0 || down <= 0 { // the video does not say
+		return size, nil
+	}
+
+	width, height := dimensions(size)
+	return fmt.Sprintf("%dx%d", max(1, (width*across+down/2)/down), height), nil
+}
+
 // packet is a line of the format framecrc. Its times are in the stream's time base.
 type packet struct {
 	stream, dts, pts, duration, size int64

@@ -103,3 +103,14 @@ func TestPadCentersPictureOnBlack(t *testing.T) {
 		t.Errorf("the first row is %v", got[:3*65])
 	}
 }
+
+func TestPadReportsTheUnpaddedSize(t *testing.T) {
+	t.Parallel()
+	path := videotest.File(t, videotest.Spec{Frames: 1, Width: 128, Height: 64, Filter: "setsar=2"})
+	for want, opts := range map[string]video.Options{"256x64": {Fit: wire.FitPad}, "32x128": {Fit: wire.FitPad, Rotate: 90}, "": {}} {
+		opts.Sizes = []string{"64x64"}
+		if got := decodeAll(t, path, opts)[0].Unpadded; got != want {
+			t.Errorf("%+v: got %q, want %q", opts, got, want)
+		}
+	}
+}

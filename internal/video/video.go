@@ -54,6 +54,8 @@ type Frame struct {
 	Time time.Time
 	// Pictures has one element for each size. It is nil if Alloc refused one of them.
 	Pictures []Picture
+	// Unpadded is the video's size in square pixels, after Rotate. It is set only if the Pictures are padded.
+	Unpadded string
 	// Damaged says that the frame has no Pictures because they would be wrong. Errors counts the
 	// frames with decoding errors since the previous Frame. Only a Camera sets them.
 	Damaged bool

@@ -26,8 +26,8 @@ def main(source: str, target: str) -> None:
         for frame in frames:
             picture = frame.numpy()
             boxes = moving(background, picture)
-            for x, y, width, height in boxes:
-                cv2.rectangle(picture, (x, y), (x + width, y + height), (0, 255, 0), 2)
+            for x1, y1, x2, y2 in boxes:
+                cv2.rectangle(picture, (x1, y1), (x2, y2), (0, 255, 0), 2)
             run.put(picture, time=frame.time, meta={**frame.meta, "boxes": boxes})
             print(f"{frame.meta['file']} at {frame.meta['position']:.2f} s: {len(boxes)} moving", flush=True)
 

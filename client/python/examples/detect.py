@@ -24,7 +24,7 @@ def main(sources: str) -> None:
     for frame in framedb.consume(sources, group="detector", forward=True, until_end=True):
         found = moving(backgrounds[frame.source], frame.numpy())
         if len(found):
-            frame.forward(meta={"boxes": [[x, y, x + width, y + height] for x, y, width, height in found]})
+            frame.forward(meta={"boxes": found})
 
 
 if __name__ == "__main__":

@@ -58,10 +58,10 @@ def test_motion_example_stores_its_result(db: framedb.FrameDB, sources: Callable
             assert frame.time == 1e9
             assert len(frame.meta["boxes"]) == n
             if n:
-                x, y, width, height = frame.meta["boxes"][0]
-                assert x < 300 < x + width
-                assert y < 240 < y + height
-                blue, green, red = frame.numpy()[y + height // 2, x]
+                x1, y1, x2, y2 = frame.boxes[0]["box"]
+                assert x1 < 300 < x2
+                assert y1 < 240 < y2
+                blue, green, red = frame.numpy()[(y1 + y2) // 2, x1]
                 assert green > blue + 50
                 assert green > red + 50
 
@@ -89,6 +89,21 @@ def test_video_is_annotated(agent: Agent, sources: Callable[[int], list[str]], g
     assert (detecting.returncode, writing.returncode) == (0, 0)
     assert got == [(n, int(n == 70)) for n in range(80)]
     remove_groups(agent, "detector")
+
+
+def test_classifier_crops_right_behind_a_small_size(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
+    picture = np.full((108, 192, 3), (255, 0, 0), np.uint8)
+    picture[60:90, 120:150] = (0, 0, 255)
+    with (
+        db.consume(source, group=group, size="64x36", forward=True) as detector,
+        db.consume("classifier.*", group=f"{group}-next", size="64x36") as behind,
+        running("classify.py", f"{group}.*"),
+    ):
+        eventually(lambda: has_joined(db, "classifier"), "the program does not consume")
+        db.put(source, {"192x108": picture, "64x36": picture[::3, ::3]})
+        detector.take()[0].forward({"boxes": [[40, 20, 50, 30]]})
+        assert behind.take(timeout=60)[0].boxes == [{"box": [40, 20, 50, 30], "label": "red", "score": None}]
+    remove_groups(agent, f"{group}-next", "classifier")
 
 
 def test_recorder_records_every_frame(db: framedb.FrameDB, source: str, tmp_path: Path) -> None:

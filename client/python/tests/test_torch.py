@@ -106,3 +106,14 @@ def test_unreadable_picture_fails_alone(db: framedb.FrameDB, source: str, group:
         assert "decode" in subprocess.run(loader, capture_output=True, text=True, timeout=120).stderr
     assert [frame.data[0] for frame in remaining_frames(db, [source], group)] == [0]
     assert counts(db, group)["failed"] == 1
+
+
+def test_frames_yield_the_meta(db: framedb.FrameDB, source: str) -> None:
+    db.put(source, np.zeros((2, 2, 3), np.uint8), meta={"n": 7})
+    script = f"""
+import sys
+sys.path.append({str(Path(__file__).with_name("standin"))!r})
+import framedb.torch
+print(next(iter(framedb.torch.Frames({source!r}, last=1, meta=True)))[3])
+"""
+    assert json.loads(subprocess.check_output([sys.executable, "-c", script], timeout=120)) == {"n": 7}

@@ -111,8 +111,11 @@ func isRecorded(v *state.View, cluster wire.ClusterName) bool {
 	return len(v.HandoversOn(cluster)) > 0 || slices.ContainsFunc(v.Groups(), func(g *state.Group) bool { return slices.Contains(g.Clusters, cluster) })
 }
 
-// maintainOnce ends runs and removes expired consumers and groups. It reports whether a named group has ended.
+// maintainOnce hands on overdue frames, ends runs, and removes expired consumers and groups. It reports whether a named group has ended.
 func (k *Keeper) maintainOnce(ctx context.Context, log *slog.Logger, expire bool) (ended bool, err error) {
+	if err := clusterpool.Groups(k.Cluster).TendOrder(ctx, maintenanceInterval); err != nil {
+		return false, err
+	}
 	if err := clusterpool.Groups(k.Cluster).TendRuns(ctx, expire); err != nil {
 		return false, err
 	}

@@ -22,7 +22,7 @@ const ObserveInterval = 5 * time.Second
 type groupMetrics struct {
 	summed bool // each group has one set of series, without the label source
 
-	lag, age, pending, pendingAge, newest, frames, redelivered *prometheus.Desc
+	lag, age, pending, pendingAge, newest, frames, redelivered, outOfOrder *prometheus.Desc
 
 	announces, sourceAnnounced, sourceNewest, remoteSources *prometheus.Desc
 	announced                                               atomic.Int64
@@ -60,12 +60,13 @@ func newGroupMetrics(cluster wire.ClusterName, summed bool) *groupMetrics {
 		newest:      desc("last_frame_seconds", "Age of the source's newest frame: high for a camera that went silent. Absent after the end of a run."),
 		frames:      desc("frames_total", "Frames that the group has finished, by outcome.", "outcome"),
 		redelivered: desc("redelivered_total", "Frames that were redelivered to the group."),
+		outOfOrder:  desc("out_of_order_total", "Frames that a stage with spread has handed on after a newer one. Absent until the group has forwarded a frame."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m *groupMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.announces, m.sourceAnnounced, m.sourceNewest, m.remoteSources, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered} {
+	for _, d := range []*prometheus.Desc{m.announces, m.sourceAnnounced, m.sourceNewest, m.remoteSources, m.lag, m.age, m.pending, m.pendingAge, m.newest, m.frames, m.redelivered, m.outOfOrder} {
 		ch <- d
 	}
 }
@@ -120,6 +121,7 @@ func sum(sources []groupstore.GroupSource) (all groupstore.GroupSource) {
 			Waiting: all.Waiting + s.Waiting, Pending: all.Pending + s.Pending, Redelivered: all.Redelivered + s.Redelivered,
 			Acknowledged: all.Acknowledged + s.Acknowledged, Dropped: all.Dropped + s.Dropped, Failed: all.Failed + s.Failed,
 			Lost: all.Lost + s.Lost, WithoutSize: all.WithoutSize + s.WithoutSize,
+			Forwarded: all.Forwarded + s.Forwarded, OutOfOrder: all.OutOfOrder + s.OutOfOrder,
 			Oldest: earliest(all.Oldest, s.Oldest), PendingSince: earliest(all.PendingSince, s.PendingSince), Newest: earliest(all.Newest, s.Newest),
 		}
 	}
@@ -138,6 +140,9 @@ func (m *groupMetrics) collect(ch chan<- prometheus.Metric, s groupstore.GroupSo
 		gauge(m.newest, age(s.Newest))
 	}
 	ch <- prometheus.MustNewConstMetric(m.redelivered, prometheus.CounterValue, float64(s.Redelivered), labels...)
+	if s.Forwarded > 0 {
+		ch <- prometheus.MustNewConstMetric(m.outOfOrder, prometheus.CounterValue, float64(s.OutOfOrder), labels...)
+	}
 	for outcome, n := range map[string]int64{
 		"acknowledged": s.Acknowledged, "dropped": s.Dropped, "failed": s.Failed, "lost": s.Lost, "without_size": s.WithoutSize,
 	} {

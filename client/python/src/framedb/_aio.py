@@ -7,7 +7,7 @@ import contextlib
 import queue
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from functools import partial
 from operator import itemgetter
 from typing import Any
@@ -127,9 +127,13 @@ class AsyncConsumer:
         """Acknowledge the frame. Use this with `auto_ack=False`."""
         await asyncio.to_thread(frame.ack)
 
-    async def forward(self, frame: Frame, meta: Any = None) -> None:
+    async def forward(self, frame: Frame, meta: Any = None, data: Mapping[str, Any] | None = None) -> None:
         """Acknowledge the frame and hand it on; see `Frame.forward`."""
-        await asyncio.to_thread(frame.forward, meta)
+        await asyncio.to_thread(frame.forward, meta, data)
+
+    async def get(self, frame: Frame, name: str) -> Any:
+        """Fetch the data that an earlier stage has added to the frame; see `Frame.get`."""
+        return await asyncio.to_thread(frame.get, name)
 
     async def nack(self, frame: Frame, delay: float | None = None) -> None:
         """Return the frame to the group for redelivery; see `Frame.nack`."""

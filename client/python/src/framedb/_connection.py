@@ -11,6 +11,7 @@ import selectors
 import socket
 import threading
 import time
+from collections.abc import Sequence
 from typing import Any, BinaryIO, TypeAlias, cast
 
 from ._errors import ConflictError, UnavailableError, error_from_json
@@ -102,8 +103,17 @@ class ConsumerConnection:
             error = self.agent.decode_error(max(code, 400), response_headers, body)
             raise NoGroupsError(self.agent, error) if code in (404, 405) else error
 
-    def _send(self, message: Request) -> None:
-        self._socket.sendall(_encode(message).encode(errors="backslashreplace") + b"\n")
+    def _send(self, message: Request, payload: Sequence[memoryview] = ()) -> None:
+        try:
+            self._socket.sendall(_encode(message).encode(errors="backslashreplace") + b"\n")
+            for part in payload:
+                sent = 0
+                while sent < len(part):  # with `sendall`, the socket's timeout would bound the whole transfer
+                    sent += self._socket.send(part[sent:])
+        except BaseException:
+            if payload:  # the agent would take the next request for the rest of the data
+                self.close()
+            raise
 
     def _read_line(self) -> dict[str, Any]:
         line = self._in.readline()
@@ -115,17 +125,20 @@ class ConsumerConnection:
             self._ends.record(response)
         return response
 
-    def request(self, request: Request) -> Delivered:
-        """Send a request, and return the frames of its answer.
+    def request(self, request: Request, payload: Sequence[memoryview] = ()) -> Delivered:
+        """Send a request with the bytes that follow its line, and return the frames or the named data of its answer.
 
         Raises Error for a refusal, and NoResponseError if the connection breaks. After any other exception, such as
         Ctrl-C, the response may be partly read, so the caller must close the connection.
         """
+        if "forward" in request and request["forward"].get("data") and not self.greeting.get("data"):
+            raise ConflictError(f"every agent must support named data: first upgrade the agent at {self.agent.address}")
+
         self._retain()
         try:
             with self._write_lock:
                 ticket, self._requests, unread, self._unread = self._requests, self._requests + 1, self._unread, 0
-                self._send(request)
+                self._send(request, payload)
             if self._responses != ticket:
                 with self._turn:
                     self._turn.wait_for(lambda: self._responses == ticket or self.broken)
@@ -137,7 +150,7 @@ class ConsumerConnection:
             for _ in range(unread):
                 self._read_line()
             response = self._read_line()
-            frames = self._frames(response.get("frames") or [])
+            frames = self._frames([response["data"]] if "data" in response else response.get("frames") or [])
             with self._lock:
                 self._responses += 1
                 if self._users > 1:

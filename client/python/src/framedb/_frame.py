@@ -6,12 +6,13 @@ import json
 import re
 import sys
 import time as clock
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import datetime
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ._errors import UnavailableError, invalid
+from ._boxes import from_detections, is_detections, scale_boxes
+from ._errors import NotFoundError, UnavailableError, invalid
 from ._formats import dimensions, identify
 from ._values import meta_text
 
@@ -108,8 +109,10 @@ class Frame(FrameData):
     """1, or more when another consumer had it before."""
     restarted: bool
     """True for the first frame after the group or an earlier stage had ended, or Redis came back empty."""
+    names: tuple[str, ...]
+    """The names of the data that earlier stages have added, sorted; see `get`."""
 
-    def __init__(self, told: dict[str, Any], data: memoryview, end: Callable[[str, str, dict[str, Any]], None]) -> None:
+    def __init__(self, told: dict[str, Any], data: memoryview, end: Callable[[str, str, dict[str, Any]], Any]) -> None:
         super().__init__(told["key"], data, told.get("format", ""), told.get("width", 0), told.get("height", 0))
         self.id = told["id"]
         self.origin = told.get("origin", self.source)
@@ -119,6 +122,8 @@ class Frame(FrameData):
         self.dropped_before = told.get("dropped_before", 0)
         self.deliveries = told.get("deliveries", 1)
         self.restarted = told.get("restarted", False)
+        self.names = tuple(told.get("names", ()))
+        self._largest = told.get("largest", "")
         self._end = end
 
     def __getstate__(self) -> dict[str, Any]:
@@ -130,20 +135,65 @@ class Frame(FrameData):
         """How many seconds ago the frame was taken."""
         return clock.time() - self.time
 
+    @cached_property
+    def boxes(self) -> list[dict[str, Any]]:
+        """The boxes of the meta, in whole pixels of the size that this consumer reads.
+
+        Each has `box` as [x1, y1, x2, y2] within the picture, `label` and `score` or None, and its other keys.
+        """
+        return scale_boxes(self.meta, self._largest, self.size, (self.width, self.height))
+
+    def get(self, name: str) -> Any:
+        """Fetch the array or the bytes that an earlier stage has added under a name. The program owns the result.
+
+        Raises NotFoundError if the frame lacks the name or Redis has lost the frame, ConflictError if the frame is
+        finished, and UnavailableError after `retry_for` without an answer.
+        """
+        from ._named import decode_named
+
+        if name not in self.names:
+            raise NotFoundError(f"frame {self.id} carries no {name!r:.100}: its names are {list(self.names)}")
+        return decode_named(*self._end("get", self.id, {"name": name}))
+
     def ack(self) -> None:
         """Acknowledge the frame. Use this with `auto_ack=False`."""
         self._end("ack", self.id, {})
 
-    def forward(self, meta: Any = None) -> None:
+    def forward(self, meta: Any = None, data: Mapping[str, Any] | None = None) -> None:
         """Acknowledge the frame and hand it on to the source GROUP.ORIGIN, in one step. Needs `forward=True`.
 
         The next groups get the frame in all its sizes. The keys of `meta` are laid over those of its meta, and the
-        result may have 16 KiB. Arrays are written as lists. After an error, the program still holds the frame.
+        result may have 16 KiB. Arrays are written as lists. `boxes` are in the pixels of this size, and may be
+        `supervision.Detections`.
+
+        `data` has larger results by name: arrays or bytes, 64 MiB in all. They pass through all later stages, which
+        read them with `get`. None removes a name. After an error, the program still holds the frame.
 
         Raises InvalidArgumentError, TooLargeError, and ConflictError for a frame that is already finished.
         """
-        text = meta_text(meta, _MAX_FORWARDED_META)
-        self._end("forward", self.id, {"meta": json.loads(text)} if text else {})
+        text = meta_text(self._with_plain_boxes(meta), _MAX_FORWARDED_META, "; pass large results with data=")
+        options = {"meta": json.loads(text)} if text else {}
+        if data is not None:
+            from ._named import encode_named
+
+            options["data"], options["payload"] = encode_named(data)
+        self._end("forward", self.id, options)
+
+    def _with_plain_boxes(self, meta: Any) -> Any:
+        """Convert detections, and drop a `boxes_size` that came with a copy of the old meta and describes old boxes."""
+        boxes = meta.get("boxes") if isinstance(meta, dict) else None
+        if boxes is None:
+            return meta
+
+        if is_detections(boxes):
+            boxes = from_detections(boxes)
+        elif boxes is not vars(self).get("boxes"):
+            return meta
+
+        meta = {**meta, "boxes": boxes}
+        if isinstance(self.meta, dict) and meta.get("boxes_size") == self.meta.get("boxes_size"):
+            meta.pop("boxes_size", None)
+        return meta
 
     def nack(self, delay: float | None = None) -> None:
         """Return the frame to the group, which delivers it again after `delay` seconds; its source waits meanwhile.

@@ -7,6 +7,7 @@ import sys
 import time
 import weakref
 from functools import partial
+from typing import Any
 
 from ._connection import Request
 from ._errors import Error, UnavailableError, invalid
@@ -122,17 +123,20 @@ class Member:
             self.leave_group(False)
 
 
-def _ack_or_nack(reference: weakref.ref[Member], action: str, frame_id: str, options: Request) -> None:
-    """Acknowledge, forward or return a frame. A frame does not keep its consumer alive."""
+def _ack_or_nack(reference: weakref.ref[Member], action: str, frame_id: str, options: Request) -> Any:
+    """Acknowledge, forward or return a frame, or get its data. A frame does not keep its consumer alive."""
     member = reference()
     if member is None:
         raise UnavailableError("the frame's consumer is gone", remedy="keep the consumer for as long as its frames")
+    if action == "get":
+        return member.session.get(frame_id, options["name"])
     if action == "forward":
         member.session.forward(frame_id, options)
-        return
+        return None
     if action == "nack":
         member.session.forget([frame_id])  # first, because it may be delivered again before the answer is noted
     member.session.request({action: [frame_id], **options}, None)
+    return None
 
 
 _members: weakref.WeakSet[Member] = weakref.WeakSet()

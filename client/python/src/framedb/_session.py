@@ -8,6 +8,7 @@ import os
 import threading
 import time
 import weakref
+from collections.abc import Sequence
 
 from ._client import Backoff, Client, final_error
 from ._connection import ConsumerConnection, Delivered, NoGroupsError, Request
@@ -56,7 +57,7 @@ class Session:
             self._move_to_local()
         return self.request(request, deadline)
 
-    def request(self, request: Request, deadline: float | None) -> Delivered:
+    def request(self, request: Request, deadline: float | None, payload: Sequence[memoryview] = ()) -> Delivered:
         """Retry a request until an agent answers. Return no frames after a timeout.
 
         Retries are safe, because an acknowledged frame is no longer held.
@@ -64,7 +65,8 @@ class Session:
         backoff = None
         while connection := self._connect(deadline):
             try:
-                if self._record_held(connection, request, frames := connection.request(request)):
+                frames = connection.request(request, payload)
+                if "get" in request or self._record_held(connection, request, frames):
                     return frames
             except NoResponseError as e:
                 _log.info("the consumer lost its agent and is reconnecting: %s", e)
@@ -87,8 +89,24 @@ class Session:
             raise invalid("forward", "the consumer is no stage: call consume() with forward=True")
         if frame_id not in self.held:
             raise ConflictError(f"frame {frame_id} is finished: forward it once, before it is acknowledged or returned")
-        self.request({"forward": {"id": frame_id, **options}}, None)
+        payload = options.pop("payload", ())
+        self.request({"forward": {"id": frame_id, **options}}, None, payload)
         self.forget([frame_id])
+
+    def get(self, frame_id: str, name: str) -> tuple[str, memoryview]:
+        """Return the format and the bytes of a held frame's named data."""
+        if frame_id not in self.held:
+            raise ConflictError(
+                f"frame {frame_id} is finished: get its data before it is acknowledged, forwarded or returned"
+            )
+
+        deadline = time.monotonic() + self._client.settings.retry_for
+        answer = self.request({"get": {"id": frame_id, "name": name}}, deadline)
+        if not answer:
+            raise UnavailableError(f"cannot get {name!r} of frame {frame_id}: its agent or its cluster does not answer")
+
+        description, data = answer[0]
+        return description.get("format", ""), data
 
     def _record_held(self, connection: ConsumerConnection, request: Request, frames: Delivered) -> bool:
         """Record what is held after an answer. Refuse frames of which the next agent was not told."""

@@ -93,17 +93,17 @@ def check_sizes(names: Sequence[Any]) -> None:
             )
 
 
-def meta_text(meta: Any, limit: int = _MAX_META) -> str:
-    """Return a writer's own data as JSON, which also fits into an HTTP header."""
+def meta_text(meta: Any, limit: int = _MAX_META, advice: str = "") -> str:
+    """Return a writer's own data as JSON, which also fits into an HTTP header. `advice` ends an error."""
     if meta is None:
         return ""
     try:
         text = _to_json(_PlainConverter(limit).convert(meta, 0)).replace("\x7f", "\\u007f")
         length = len(text.encode())
     except (TypeError, ValueError) as e:
-        raise invalid("meta", f"it cannot be written as JSON: {e}") from e
+        raise invalid("meta", f"it cannot be written as JSON: {e}{advice}") from e
     if length > limit:
-        raise invalid("meta", f"it has {length} bytes of JSON: at most {limit}")
+        raise invalid("meta", f"it has {length} bytes of JSON: at most {limit}{advice}")
     return text
 
 

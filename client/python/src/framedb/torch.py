@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import json
 import logging
 import multiprocessing
 import os
@@ -37,7 +38,7 @@ _log = logging.getLogger("framedb")
 _WORKER, _LOADER = "torch.utils.data._utils.worker", "torch.utils.data.dataloader"
 
 
-class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[misc]  # where torch is missing
+class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where torch is missing
     """Yields source, time and picture of each frame: a uint8 tensor, height x width x 3, BGR.
 
         data = framedb.torch.Frames("camera-*", size="608x608")
@@ -47,14 +48,16 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
     It takes the arguments of `framedb.consume`. Each worker of a DataLoader is a consumer. A frame is acknowledged
     when the loop gets its batch; frames that were only read ahead return to the group. Batches come as soon as they
     are ready, as with `in_order=False`. Without `group` the workers' group ends with them.
+
+    With `meta=True`, the meta follows as JSON text, because a DataLoader cannot batch dictionaries that differ.
     """
 
-    def __init__(self, *sources: str, group: str | None = None, **options: Any) -> None:
+    def __init__(self, *sources: str, group: str | None = None, meta: bool = False, **options: Any) -> None:
         super().__init__()
-        self._sources, self._pid = sources, os.getpid()
+        self._sources, self._meta, self._pid = sources, meta, os.getpid()
         self._options = {"group": group or f"torch-{secrets.token_hex(6)}", "transient": not group, **options}
 
-    def __iter__(self) -> Iterator[tuple[str, float, torch.Tensor]]:
+    def __iter__(self) -> Iterator[tuple[Any, ...]]:
         """Connect a consumer, in the process that asks for the frames."""
         if _fetch.get() is None and get_worker_info() is not None:
             _warn(
@@ -64,7 +67,7 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
         if _fetch.get() is None and os.getpid() == self._pid:  # nothing is between this loop and the program's
             with consume(*self._sources, **self._options) as frames:
                 for frame in frames:
-                    yield frame.source, frame.time, _tensor(frame)
+                    yield frame.source, *self._fields(frame)
             return
         ledger = Ledger(consume(*self._sources, **{**self._options, "auto_ack": False})._member)
         _close_when_terminated()
@@ -72,28 +75,28 @@ class Frames(IterableDataset[tuple[str, float, torch.Tensor]]):  # type: ignore[
             for frame, receipt in ledger:
                 if fetch := _fetch.get():
                     fetch.add(ledger, receipt)
-                    yield frame.source, frame.time, _tensor(frame)
+                    yield frame.source, *self._fields(frame)
                     continue
                 try:
-                    picture = _tensor(frame)
+                    fields = self._fields(frame)
                 except Exception:
                     ledger.reject(receipt, at_fault=True)
                     raise
-                yield _Source.of(frame.source, receipt), frame.time, picture
+                yield _Source.of(frame.source, receipt), *fields
         finally:
             if fetch := _fetch.get():  # the batch that is being built may still reach the program
                 fetch.ended.append(ledger)
             else:
                 ledger.close()
 
+    def _fields(self, frame: Frame) -> tuple[Any, ...]:
+        fields = (frame.time, torch.from_numpy(frame.numpy()))
+        return (*fields, json.dumps(frame.meta)) if self._meta else fields
+
 
 @functools.cache
 def _warn(reason: str, remedy: str) -> None:
     _log.warning("%s, so an epoch that ends early can lose frames without counting them: %s", reason, remedy)
-
-
-def _tensor(frame: Frame) -> torch.Tensor:
-    return torch.from_numpy(frame.numpy())
 
 
 @dataclass

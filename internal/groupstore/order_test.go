@@ -1,0 +1,219 @@
+package groupstore_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
+)
+
+// orderWait is so long that only TendOrder ends it.
+const orderWait = time.Hour
+
+// pool is a stage with spread, and a reader behind it.
+type pool struct {
+	*cluster
+	t                *testing.T
+	rdb              *redis.Client
+	slow, fast, next groupstore.Consumer
+	marks            map[int]groupstore.Mark // by the frame's number
+}
+
+func newPool(t *testing.T) *pool {
+	t.Parallel()
+	rdb, c := single(t)
+	beginStay(t, c, source, stageIndex)
+	beginStay(t, c, stageSource, stageIndex)
+
+	p := &pool{cluster: c, t: t, rdb: rdb, next: consume(t, c, "g", "A", 1000, stageSource), marks: map[int]groupstore.Mark{}}
+	p.slow, p.fast = p.worker("slow"), p.worker("fast")
+	return p
+}
+
+func (p *pool) worker(id string) groupstore.Consumer {
+	m := groupstore.Consumer{Group: "stage", ID: id}
+	j := groupstore.Join{Consumer: m, KeepLast: 100, Spread: true, For: time.Hour, Info: []byte(`{"sources":["*"]}`), Sources: []wire.SourceID{source}}
+	_, err := p.JoinGroup(p.t.Context(), j)
+	must(p.t, err)
+	return m
+}
+
+// hold writes a frame, and lets a worker take it.
+func (p *pool) hold(m groupstore.Consumer, n int) {
+	p.t.Helper()
+	write(p.t, p.cluster, source, n)
+	p.marks[n] = wantNext(p.t, p.cluster, m, uint64(n), 0).Mark
+}
+
+func (p *pool) forward(m groupstore.Consumer, n int) {
+	p.t.Helper()
+	f := withData(p.marks[n])
+	f.OrderWait = orderWait
+	must(p.t, p.Forward(p.t.Context(), m, f))
+}
+
+// overtake lets the slow worker hold frame 1, while the fast one forwards those up to last. It returns their numbers.
+func (p *pool) overtake(last int) (numbers []int) {
+	p.t.Helper()
+	p.hold(p.slow, 1)
+	for n := 2; n <= last; n++ {
+		p.hold(p.fast, n)
+		p.forward(p.fast, n)
+		numbers = append(numbers, n)
+	}
+
+	p.want()
+	return numbers
+}
+
+// want checks all frames that wait for the reader.
+func (p *pool) want(numbers ...int) {
+	p.t.Helper()
+	for _, n := range numbers {
+		d := wantNext(p.t, p.cluster, p.next, uint64(n), 0)
+		wantData(p.t, p.rdb, d, p.marks[n])
+		acknowledge(p.t, p.cluster, p.next, []groupstore.Mark{d.Mark})
+	}
+	wantTaken(p.t, p.cluster, p.next)
+}
+
+func (p *pool) wantNothingParked() {
+	p.t.Helper()
+	wantNoKeys(p.t, p.rdb, "framedb:parked*", "framedb:steps:*", "framedb:values:*", "framedb:held:stage:*")
+}
+
+func (p *pool) wantOutOfOrder(want int64) {
+	p.t.Helper()
+	if got := stateOf(p.t, p.cluster, "stage").Sources[0].OutOfOrder; got != want {
+		p.t.Errorf("got %d frames out of order, want %d", got, want)
+	}
+}
+
+func TestPoolHandsOnInOrderHoweverFramesEnd(t *testing.T) {
+	p, random := newPool(t), rand.New(rand.NewPCG(1, 2))
+	workers := []groupstore.Consumer{p.slow, p.fast}
+	const batch = 8
+	for first := 0; first < 20*batch; first += batch {
+		for i := range batch {
+			p.hold(workers[i%2], first+i)
+		}
+
+		var forwarded []int
+		for _, i := range random.Perm(batch) {
+			m, n := workers[i%2], first+i
+			switch random.IntN(6) {
+			case 0:
+				acknowledge(t, p.cluster, m, []groupstore.Mark{p.marks[n]})
+			case 1:
+				_, err := p.TakeFrames(t.Context(), m, 1, 64, p.marks[n])
+				must(t, err)
+			default:
+				p.forward(m, n)
+				p.forward(m, n)
+				forwarded = append(forwarded, n)
+			}
+		}
+
+		slices.Sort(forwarded)
+		p.want(forwarded...)
+	}
+	p.wantOutOfOrder(0)
+	p.wantNothingParked()
+}
+
+func TestPoolKeepsParkedFramesWhenItsWorkersDie(t *testing.T) {
+	p := newPool(t)
+	p.overtake(3)
+	leave(t, p.cluster, p.fast)
+	leave(t, p.cluster, p.slow)
+	wantCounters(t, p.cluster, "stage", counters{Waiting: 1, Pending: 2})
+
+	successor := p.worker("successor")
+	wantTaken(t, p.cluster, successor, 1)
+	p.forward(successor, 1)
+	p.want(1, 2, 3)
+	wantCounters(t, p.cluster, "stage", counters{Acknowledged: 3})
+}
+
+func TestPoolGoesOnWhenTheOldestFrameFails(t *testing.T) {
+	p := newPool(t)
+	p.overtake(2)
+	for range groupstore.MaxFailures {
+		p.want()
+		returnFrames(t, p.cluster, p.slow, groupstore.Return{}, p.marks[1])
+		take(t, p.cluster, p.slow, 1)
+	}
+	p.want(2)
+}
+
+func TestPoolParksSixteenFramesOfACamera(t *testing.T) {
+	p := newPool(t)
+	parked := p.overtake(17)
+	p.hold(p.fast, 18)
+	p.forward(p.fast, 18)
+	p.want(append(parked, 18)...)
+
+	p.forward(p.slow, 1)
+	p.want(1)
+	p.wantOutOfOrder(1)
+}
+
+func TestPoolWaitsOnceForAWorkerThatHangs(t *testing.T) {
+	p := newPool(t)
+	p.overtake(2)
+	must(t, p.TendOrder(t.Context(), 0))
+	p.want()
+	must(t, p.TendOrder(t.Context(), orderWait))
+	p.want(2)
+
+	p.hold(p.fast, 3)
+	p.forward(p.fast, 3)
+	p.want(3)
+}
+
+func TestPoolParksFramesOfARunWithoutALimit(t *testing.T) {
+	p := newPool(t)
+	r := beginRun(t, p.cluster, awaiting("R", "stage"))
+	parked := p.overtake(20)
+	must(t, p.TendOrder(t.Context(), orderWait))
+
+	r.update.Frames, r.update.Progress = 20, true
+	if got := r.close(); got.Over || len(got.Unfinished) != 20 {
+		t.Errorf("got %+v, want 20 unfinished frames", got)
+	}
+
+	p.forward(p.slow, 1)
+	p.want(append([]int{1}, parked...)...)
+	if got := r.heartbeat(); !got.Over || got.Error != "" {
+		t.Errorf("got %+v, want a run that has succeeded", got)
+	}
+}
+
+func TestPoolCountsAParkedFrameThatIsDeleted(t *testing.T) {
+	p := newPool(t)
+	p.overtake(3)
+	must(t, p.rdb.Del(t.Context(), key(2).Count()).Err())
+
+	p.forward(p.slow, 1)
+	p.want(1, 3)
+	wantCounters(t, p.cluster, "stage", counters{Acknowledged: 2, Lost: 1})
+	p.wantNothingParked()
+}
+
+func TestPoolHandsOnParkedFramesWhenItEnds(t *testing.T) {
+	p := newPool(t)
+	p.overtake(3)
+	leave(t, p.cluster, p.fast)
+	leave(t, p.cluster, p.slow)
+
+	must(t, p.rdb.ZAdd(t.Context(), "framedb:ends", redis.Z{Member: "stage"}).Err())
+	_, _, err := p.EndGroup(t.Context())
+	must(t, err)
+	p.want(2, 3)
+	p.wantNothingParked()
+}
