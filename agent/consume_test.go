@@ -166,7 +166,9 @@ func TestLoopBreakReleasesFrame(t *testing.T) {
 	if _, err := one.Take(late, 1); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("without a frame: %v", err)
 	}
-	_, err := p.db.Consume(t.Context(), client.Consume{Sources: []string{"cam-1"}, Group: "g"})
+	waiting, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	_, err := p.db.Consume(waiting, client.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 1, OnNote: func(string) { giveUp() }})
 	if !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("another keep_last: %v", err)
 	}

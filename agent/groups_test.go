@@ -41,7 +41,7 @@ func (p *proc) execute(ctx context.Context, line string, code int, words ...stri
 func TestGroupCommandsManagePermanentGroups(t *testing.T) {
 	t.Parallel()
 	p := newPipeline(t, "FRAMEDB_SUM_GROUP_METRICS=true")
-	p.framedb("group create recorder door-* --keep-last 100", 0, "recorder true 100 false - door-*")
+	p.framedb("group create recorder door-* --keep-last 100", 0, "recorder true 100 false false - door-*")
 	p.framedb("group create recorder cam-1", 4, "framedb group update")
 	p.framedb("group create other cam-1 --keep-last 0", 2, "0 is out of range")
 	p.framedb("group list", 0, "waits for door-*")

@@ -28,8 +28,8 @@ type Consume struct {
 	// Size is the size to read, "<W>x<H>". The default is the largest.
 	Size string
 	// KeepLast bounds the frames of a source that wait for the group. Older ones are dropped
-	// and counted in Frame.Dropped. The default, 1, always delivers the newest frame. All
-	// consumers of a group must use the same value.
+	// and counted in Frame.Dropped. The default is the group's. A new group has 1, which always
+	// delivers the newest frame.
 	KeepLast int
 	// Last is the number of already written frames that a new group starts with. The source's
 	// history limits it (framedb source map --history; one frame by default).
@@ -37,6 +37,8 @@ type Consume struct {
 	// Spread lets several consumers process frames of one source concurrently. By default,
 	// each source is assigned to one consumer, which receives its frames in order.
 	Spread bool
+	// NoSpread turns Spread off in a group that has it. With neither, the group keeps its setting.
+	NoSpread bool
 	// NodeTag selects among a source's mappings. The default is the mapping on the agent's
 	// node, or else the first.
 	NodeTag wire.NodeTag
@@ -45,7 +47,7 @@ type Consume struct {
 	// too low causes duplicate work. The default is no limit.
 	AckWithin time.Duration
 	// Forward makes the group a stage, whose consumers may call [Frame.Forward]. All consumers of a
-	// group must use the same value. The group must have a name without a dot.
+	// stage must set it. The group must have a name without a dot.
 	Forward bool
 	// ManualAck requires a call to [Frame.Ack] for each frame. By default, requesting the next
 	// frame or batch acknowledges the previous one.
@@ -55,6 +57,10 @@ type Consume struct {
 	// run has failed, both give an ErrRunFailed instead. A run ends only when the group has
 	// acknowledged its last frame.
 	UntilEnd bool
+	// OnNote gets the agent's warnings, such as why the consumer waits, or that frames lack its Size.
+	// It may be called from any goroutine, and must not block or use the consumer. By default,
+	// they go to Config.Logger.
+	OnNote func(note string)
 }
 
 // Consumer receives the frames of a group. Each request for frames acknowledges the
@@ -73,6 +79,7 @@ type Consumer struct {
 	spec   wire.Consume
 	manual bool
 	ends   *runEnds // nil without UntilEnd
+	note   func(string)
 
 	ctx  context.Context // ends with Close
 	stop context.CancelCauseFunc
@@ -95,18 +102,34 @@ type Consumer struct {
 // connects to another one, and keeps its frames if that takes less than ten seconds. It
 // returns to the agent on its own machine as soon as that is ready.
 //
+// A named group takes the settings that the call gives. While it has consumers with other ones,
+// Consume waits for them to stop, or for ctx to end.
+//
 // Errors: ErrNotFound (a source has no mapping), ErrConflict (a source does not have
-// groups enabled, or the group uses a different KeepLast), ErrInvalidArgument,
+// groups enabled, or the group is a stage and Forward is not set), ErrInvalidArgument,
 // ErrUnavailable.
 func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	spec := wire.Consume{
 		Consumer: rand.Text(), Sources: in.Sources, Group: in.Group, Size: in.Size, KeepLast: in.KeepLast, Last: in.Last,
 		Spread: in.Spread, Forward: in.Forward, NodeTag: in.NodeTag, AckWithin: in.AckWithin.Milliseconds(), Client: fmt.Sprintf("pid %d", os.Getpid()),
 	}
+	if in.Spread && in.NoSpread {
+		return nil, wire.InField("spread", wire.Errorf(wire.CodeInvalidArgument, "set Spread or NoSpread, not both"))
+	}
+	if in.KeepLast == 1 {
+		spec.Explicit = append(spec.Explicit, "keep_last")
+	}
+	if in.NoSpread {
+		spec.Explicit = append(spec.Explicit, "spread")
+	}
 	if err := spec.Validate(); err != nil {
 		return nil, err
 	}
 	consumer := &Consumer{client: c, spec: spec, manual: in.ManualAck, held: map[string]*Frame{}, connecting: make(chan struct{}, 1)}
+	consumer.note = in.OnNote
+	if in.OnNote == nil {
+		consumer.note = func(note string) { c.log.Warn(note, "group", in.Group) }
+	}
 	if in.UntilEnd {
 		consumer.ends = &runEnds{failures: map[wire.SourceID]error{}}
 	}
@@ -114,6 +137,9 @@ func (c *Client) Consume(ctx context.Context, in Consume) (*Consumer, error) {
 	if _, err := consumer.connect(ctx, c.cfg.RetryFor); err != nil {
 		consumer.stop(errConsumerClosed)
 		return nil, err
+	}
+	for _, note := range consumer.Notes() {
+		consumer.note(note)
 	}
 	consumer.reconnector.Go(consumer.keepConnected)
 	return consumer, nil

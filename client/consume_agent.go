@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // A consumer changes agents in three steps: it abandons its connection, opens the next one
@@ -24,6 +25,8 @@ const (
 	silentAfter = 2 * time.Second
 	// moveInterval bounds how often a consumer tries a closer agent, which may refuse it.
 	moveInterval = 5 * time.Second
+	// admissionInterval is how often a consumer that has to wait asks again.
+	admissionInterval = 500 * time.Millisecond
 )
 
 var errLocalAgentReady = errors.New("an agent on this machine is ready")
@@ -132,6 +135,7 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerC
 	if conn != nil {
 		return conn, nil
 	}
+	waitsFor := ""
 	// A single refusal does not end a running consumer: its former agent may still serve it.
 	for pauses, patient := newBackoff(limit, maxPause), hello.Resumed; ; patient = false {
 		if err := c.ended(); err != nil {
@@ -141,9 +145,20 @@ func (c *Consumer) connect(ctx context.Context, limit time.Duration) (*consumerC
 		agent, err := c.client.agents.current(ctx)
 		if err == nil {
 			var answer wire.Consuming
-			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello, c.ends); err == nil {
+			if conn, answer, err = dialConsumer(c.ctx, c.client, agent, hello, c.ends, c.note); err == nil {
 				c.use(conn, answer)
 				return conn, nil
+			}
+			if answer.Wait {
+				if waitsFor != err.Error() {
+					waitsFor = err.Error()
+					c.note("waiting: " + waitsFor)
+				}
+				if !retry.Sleep(ctx, admissionInterval) {
+					return nil, errors.Join(ctx.Err(), err)
+				}
+				pauses = newBackoff(limit, maxPause)
+				continue
 			}
 			var shouldRetry bool
 			if shouldRetry, after = retryable(err); !shouldRetry && !patient && !isTemporary(wire.AsError(err)) && ctx.Err() == nil {

@@ -33,6 +33,7 @@ type consumerConn struct {
 	err     error         // valid after broken is closed
 
 	ends   *runEnds        // the consumer's
+	note   func(string)    // the consumer's
 	memory *consumerMemory // nil without shared memory
 	closed sync.Once       // several goroutines may call close
 }
@@ -53,7 +54,7 @@ type consumerResult struct {
 const maxInFlight = 256
 
 // dialConsumer opens a connection. ctx bounds only the opening.
-func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, ends *runEnds) (*consumerConn, wire.Consuming, error) {
+func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, ends *runEnds, note func(string)) (*consumerConn, wire.Consuming, error) {
 	var answer wire.Consuming
 	ctx, release := c.agents.guard(ctx, a, silentAfter)
 	defer release()
@@ -81,7 +82,7 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 		return nil, answer, notUpgraded(a, res)
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	cc := &consumerConn{agent: a, ends: ends, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{}), abandoned: make(chan struct{})}
+	cc := &consumerConn{agent: a, ends: ends, note: note, conn: conn, in: bufio.NewReaderSize(conn, 64<<10), waiting: make(chan waiter, maxInFlight), broken: make(chan struct{}), abandoned: make(chan struct{})}
 	cc.memory, hello.Memory = openConsumerMemory(ctx, c, a)
 	if err := cc.hello(hello, &answer); err != nil {
 		cc.memory.release()
@@ -104,6 +105,9 @@ func notUpgraded(a *agent, res *http.Response) error {
 		return wire.Errorf(wire.CodeUnavailable, "%s did not upgrade the connection: check that proxies forward the Upgrade header", a.addr)
 	}
 	err := errorOfResponse(a, res)
+	if wire.AsError(err).Field == "source" { // the agent took the request for one of plain HTTP
+		return wire.Errorf(wire.CodeInvalidArgument, "a proxy at %s has dropped the header Upgrade: let it pass Upgrade and Connection, as docs/consumer-protocol.md shows for nginx", a.addr)
+	}
 	if res.StatusCode == http.StatusNotFound || res.StatusCode == http.StatusMethodNotAllowed { // another agent may be newer
 		return wire.Errorf(wire.CodeUnavailable, "%s does not serve consumers; if it is an older agent, upgrade it: %v", a.addr, err)
 	}
@@ -194,6 +198,9 @@ func (cc *consumerConn) answer() (_ consumerResult, err error) {
 		return consumerResult{data: a.Data}, cc.readData(a.Data)
 	}
 	cc.ends.record(&a)
+	for _, note := range a.Notes {
+		cc.note(note)
+	}
 	frames := make([]*Frame, len(a.Frames))
 	for i, f := range a.Frames {
 		if frames[i], err = cc.frame(f); err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // catchUp asks the leader for recent changes if a new consumer might otherwise be refused or
-// miss a source: another agent may have mapped it, or enabled its groups, a moment ago. A
-// consumer that resumes never waits.
+// miss a source: another agent may have mapped it, or enabled its groups, a moment ago. The
+// same goes for the settings of its group. A consumer that resumes never waits.
 func (h *Hub) catchUp(ctx context.Context, in *wire.Consume) {
 	if in.Resumed {
 		return
@@ -20,7 +20,8 @@ func (h *Hub) catchUp(ctx context.Context, in *wire.Consume) {
 			return (in.NodeTag == "" || m.NodeTag == in.NodeTag) && wire.HasGroups(m.Metadata)
 		})
 	}
-	if slices.ContainsFunc(in.Sources, isUncertain) {
+	mayBeRevised := v.HasFleet() && !groupOf(in).Anonymous()
+	if mayBeRevised || slices.ContainsFunc(in.Sources, isUncertain) {
 		h.leader.Wait(ctx)
 	}
 }

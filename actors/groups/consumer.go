@@ -59,7 +59,8 @@ type Consumer struct {
 	exclusive   string                           // guarded by mu: the ID of the latest frame that was on its last delivery
 	overdue     bool                             // guarded by mu: the consumer exceeded AckWithin and has left its group
 
-	idle idleState
+	idle  idleState
+	sizes sizeNotes
 
 	// Used only by the goroutine that answers requests:
 	largest  int                      // bytes of the largest frame so far
@@ -98,26 +99,51 @@ func (d *delivery) id() string { return groupstore.ID(&d.Delivery) }
 //
 // Errors: ErrInvalidArgument, ErrNotFound (a source has no mapping), ErrConflict (a source
 // has no groups, or other consumers use the group with different settings),
-// ErrUnavailable.
+// ErrUnavailable. See mustWait for those that pass.
 func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consuming, error) {
 	if err := in.Validate(); err != nil {
 		return nil, wire.Consuming{}, err
 	}
 	h.catchUp(ctx, &in)
+
+	c, answer, err := h.open(ctx, in, false)
+	if isSettingRefused(err) && !groupOf(&in).Anonymous() && h.cfg.View().HasFleet() {
+		// Redis has settings that the record lacks, as when they were made without a leader.
+		c, answer, err = h.open(ctx, in, true)
+		if isSettingRefused(err) { // another consumer has just begun
+			err = waitError{err}
+		}
+	}
+	return c, answer, err
+}
+
+// open makes one attempt. With askRedis, it does not rely on the settings in the group's record.
+func (h *Hub) open(ctx context.Context, in wire.Consume, askRedis bool) (*Consumer, wire.Consuming, error) {
 	m := newMatcher(h.cfg.Node, &in)
 	notes, err := m.check(h.cfg.View())
 	if err != nil && !in.Resumed {
 		return nil, wire.Consuming{}, err
 	}
 	isNew := !covers(recordOf(h.cfg.View(), &in), &in)
+	kept, err := h.settle(ctx, &in, askRedis)
+	if err != nil {
+		return nil, wire.Consuming{}, err
+	}
 	if err := h.admitStage(ctx, &in); err != nil {
+		if in.Resumed && errors.Is(err, wire.ErrConflict) { // its group has changed, and may change back
+			err = waitError{err}
+		}
 		return nil, wire.Consuming{}, err
 	}
 	if err := h.recordFirst(ctx, &in); err != nil {
 		return nil, wire.Consuming{}, err
 	}
+	waits := h.reroute(ctx, &in)
 	view := h.cfg.View()
-	notes = slices.Concat(notes, overridden(&in, recordOf(view, &in)), skippedNotes(&in, recordOf(view, &in)))
+	if len(waits) == 0 {
+		waits = skippedNotes(&in, recordOf(view, &in))
+	}
+	notes = slices.Concat(notes, kept, overridden(&in, recordOf(view, &in)), waits)
 	c := h.newConsumer(in)
 	defer func() {
 		if !c.isOpen() { // after an error or a panic
@@ -148,6 +174,9 @@ func (h *Hub) Open(ctx context.Context, in wire.Consume) (*Consumer, wire.Consum
 	c.workers.Go(func() { c.witness.run(c.ctx) })
 	if !c.self.Group.Anonymous() {
 		c.workers.Go(func() { c.keepRecorded(isNew) })
+	}
+	if in.Forward {
+		c.workers.Go(c.keepRouted)
 	}
 	if in.AckWithin > 0 {
 		c.workers.Go(c.watchAcks)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
@@ -63,6 +64,8 @@ func (m *matcher) check(v *state.View) (notes []string, first error) {
 			waits := record != nil && slices.ContainsFunc(v.HandoversOf(m.group, wire.SourceID(name)), func(h *state.Handover) bool { return h.Cluster != "" })
 			if err != nil && waits {
 				notes = append(notes, fmt.Sprintf("only the frames that are waiting can be delivered: %v", err))
+			} else if stage, awaited := awaitedStage(v, name); awaited {
+				notes = append(notes, fmt.Sprintf("%s has no frames yet: waiting for the stage %s to read %s", name, stage.Group, stage.Origin))
 			} else if err != nil && first == nil {
 				first = wire.InField("sources", err)
 			}
@@ -87,6 +90,18 @@ func (m *matcher) check(v *state.View) (notes []string, first error) {
 		}
 	}
 	return notes, first
+}
+
+// awaitedStage returns the stage that would write a source which is not mapped, if its origin is.
+func awaitedStage(v *state.View, name string) (wire.Stage, bool) {
+	group, origin, _ := strings.Cut(name, ".")
+	stage := wire.Stage{Group: wire.GroupName(group), Origin: wire.SourceID(origin)}
+	if origin == "" || stage.Group.Validate() != nil || len(v.MappingsOf(wire.SourceID(name))) > 0 {
+		return stage, false
+	}
+
+	origins := v.MappingsOf(stage.Origin)
+	return stage, len(origins) > 0 && origins[0].Stage == nil
 }
 
 // advance updates the targets, and makes v watch what they depend on. It reports whether
@@ -123,6 +138,9 @@ func (m *matcher) resolve(v *state.View, source wire.SourceID) *target {
 	before := m.targets[source]
 	c, err := m.choose(v, m.record, source)
 	if delete(m.except, source); err == nil && c.Pattern != nil && !slices.ContainsFunc(m.spec.Sources, c.Matches) {
+		m.except[source] = true
+	}
+	if m.record != nil && m.record.Skipped[source] != "" { // its queue may remain from a former route
 		m.except[source] = true
 	}
 	if err == nil && (!slices.ContainsFunc(m.spec.Sources, c.Matches) || m.spec.Forward && c.Pattern == nil) {

@@ -51,6 +51,7 @@ type membership struct {
 	routine     bool            // only the renewal is due
 	rebalance   bool            // all sources must be assigned again
 	joined      targets         // the value of wanted last stored in Redis; nil if unknown
+	revised     uint64          // the GroupPlan.Revised last stored in Redis
 	incarnation string          // identifies this incarnation of the group
 	shared      sharedAt        // when the consumer last had the sources shared
 	synced      int64           // the listener's connects at the last sync
@@ -185,7 +186,7 @@ func (c *Consumer) groupPlan(cluster wire.ClusterName) (g groupstore.GroupPlan) 
 	if record := c.readSet.Load().record; record != nil {
 		g = plan.Group(record, cluster)
 	}
-	if !g.Permanent {
+	if !g.Permanent && g.Revised == 0 {
 		g.KeepLast, g.Spread = c.spec.KeepLast, c.spec.Spread
 	}
 	return g
@@ -315,6 +316,9 @@ func (c *Consumer) join(ctx context.Context, m *membership, wanted targets) erro
 	join := groupstore.Store.JoinGroup
 	if c.isOpen() {
 		join = groupstore.Store.JoinGroupLate
+	}
+	if err := c.revise(ctx, m); err != nil {
+		return err
 	}
 	j, err := join(clusterpool.Groups(m.cluster), ctx, c.joining(m, timing.ConsumerTTL))
 	if err != nil {

@@ -20,6 +20,7 @@ func (c *Consumer) read(ctx context.Context, all *Frames, m *membership, got []d
 	for _, d := range got {
 		size := pickSize(d.Sizes, c.spec.Size)
 		if size == "" {
+			c.sizes.lacks(d, c.spec.Size)
 			unreadable = append(unreadable, d)
 			continue
 		}

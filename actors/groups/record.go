@@ -56,8 +56,8 @@ func overridden(in *wire.Consume, g *state.Group) (notes []string) {
 			notes = append(notes, fmt.Sprintf("group %s is permanent and has %s %v, which overrides %v; change it with framedb group update", g.Name, name, used, requested))
 		}
 	}
-	note(in.KeepLast > 1, "keep_last", in.KeepLast, g.KeepLast)
-	note(in.Spread, "spread", in.Spread, g.Spread)
+	note(in.NamesKeepLast(), "keep_last", in.KeepLast, g.KeepLast)
+	note(in.NamesSpread(), "spread", in.Spread, g.Spread)
 	note(in.NodeTag != "" && g.NodeTag != "", "node_tag", in.NodeTag, g.NodeTag)
 	in.KeepLast, in.Spread = g.KeepLast, g.Spread
 	return notes
@@ -77,9 +77,9 @@ func covers(g *state.Group, in *wire.Consume) bool {
 	return g != nil && !slices.ContainsFunc(in.Sources, func(s string) bool { return !g.Has(s, cmp.Or(g.NodeTag, in.NodeTag)) })
 }
 
-// disagrees reports whether a record that consumers made has other settings. g may be nil.
+// disagrees reports whether a record that follows Redis has other settings. g may be nil.
 func disagrees(g *state.Group, in *wire.Consume) bool {
-	return g != nil && !g.Permanent && (g.KeepLast != max(in.KeepLast, 1) || g.Spread != in.Spread)
+	return g != nil && !g.Permanent && g.Revised == 0 && (g.KeepLast != max(in.KeepLast, 1) || g.Spread != in.Spread)
 }
 
 // record proposes what a consumer asks for. accepted says that Redis has accepted its settings.
@@ -92,14 +92,20 @@ func (h *Hub) record(ctx context.Context, in *wire.Consume, accepted bool) error
 			return err
 		}
 	}
-	cmd := state.JoinGroup{Name: in.Group, Sources: in.Sources, NodeTag: in.NodeTag, KeepLast: max(in.KeepLast, 1), Spread: in.Spread, Accepted: accepted, Forward: in.Forward}
+	cmd := h.joinCommand(in)
+	cmd.Accepted = accepted
+	return records.Propose(ctx, h.cfg.Store, cmd)
+}
+
+func (h *Hub) joinCommand(in *wire.Consume) state.JoinGroup {
+	cmd := state.JoinGroup{Name: in.Group, Sources: in.Sources, NodeTag: in.NodeTag, KeepLast: max(in.KeepLast, 1), Spread: in.Spread, Forward: in.Forward}
 	if cmd.Last = in.Last; in.Resumed {
 		cmd.Last = 0
 	}
 	if self, ok := h.cfg.View().Node(h.cfg.Node); ok {
 		cmd.Near = slices.DeleteFunc(append(slices.Clone(self.Tags), self.Label), func(t wire.NodeTag) bool { return t == "" })
 	}
-	return records.Propose(ctx, h.cfg.Store, cmd)
+	return cmd
 }
 
 // recordFirst records a new consumer of a named group, so that all of them select the same

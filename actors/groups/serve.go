@@ -61,7 +61,7 @@ func (h *Hub) serve(ctx context.Context, conn net.Conn, in *bufio.Reader) {
 	}
 	if err != nil {
 		if ctx.Err() == nil { // otherwise the consumer must try another agent
-			send(conn, wire.Consuming{Error: wire.AsError(err)}, nil)
+			send(conn, wire.Consuming{Error: wire.AsError(err), Wait: mustWait(err)}, nil)
 		}
 		return
 	}
@@ -164,7 +164,7 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, request
 		return nil, c.answerGet(conn, r.Get)
 	}
 	if r.Forward != nil {
-		if err := c.forward(c.ctx, r.Forward, r.buffer); err != nil { // not ctx: a started Redis call must finish
+		if err := c.forwardIfRouted(c.ctx, r.Forward, r.buffer); err != nil { // not ctx: a started Redis call must finish
 			return nil, c.refuse(conn, err)
 		}
 		r.Forward = nil
@@ -205,7 +205,7 @@ func (c *Consumer) refuse(conn net.Conn, err error) error {
 
 // sendFrames answers with frames. They are unused if nothing could be sent.
 func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
-	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List)), Ended: got.Ended, AllEnded: got.AllEnded}
+	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List)), Ended: got.Ended, AllEnded: got.AllEnded, Notes: c.sizes.take()}
 	var data net.Buffers
 	for i, f := range got.List {
 		if answer.Frames[i] = f.ConsumedFrame; len(f.Data) > 0 { // even an empty buffer costs a system call

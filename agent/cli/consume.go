@@ -48,6 +48,9 @@ uses a private group. Taking a frame acknowledges the previous one. A frame that
 acknowledged is redelivered within the group, up to three deliveries in total. A delivery
 does not count if the command ends on SIGINT or SIGTERM, or cannot write its output.
 
+A named group takes the settings that are given, and keeps its others. While it has consumers
+with other settings, the command waits for them to stop.
+
 With --exec, the shell runs a command for each frame, with the data on stdin and
 FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_ORIGIN, FRAMEDB_KEY, FRAMEDB_TIME and FRAMEDB_META in the
 environment. If the command fails, the frame is redelivered after a second, and then
@@ -72,7 +75,7 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.group, "group", "", "the consumer group (default: a private group)")
-	f.IntVar(&o.options.KeepLast, "keep-last", 1, "how many frames of a source may wait for the group; the oldest are dropped")
+	f.IntVar(&o.options.KeepLast, "keep-last", 0, "how many frames of a source may wait for the group; the oldest are dropped (default: the group's, or 1)")
 	f.StringVar(&o.options.Size, "size", "", "the size to read, WxH (default: the largest)")
 	f.IntVar(&o.options.Last, "last", 0, "start with this many earlier frames")
 	f.IntVar(&o.count, "count", 0, "exit after this many frames")
@@ -91,14 +94,13 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 	if err != nil {
 		return err
 	}
+	o.options.NoSpread = s.cmd.Flags().Changed("spread") && !o.options.Spread
+	o.options.OnNote = func(note string) { fmt.Fprintln(s.cmd.ErrOrStderr(), "framedb: "+note) }
 	consumer, err := s.client.Consume(ctx, o.options)
 	if err != nil {
 		return err
 	}
 	defer consumer.Close()
-	for _, note := range consumer.Notes() {
-		fmt.Fprintln(s.cmd.ErrOrStderr(), "framedb: "+note)
-	}
 	n := 0
 	for frame, err := range consumer.All() {
 		if err != nil {
@@ -141,7 +143,7 @@ func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Fr
 	switch {
 	case s.cmd.Flags().Changed("count") && o.count < 1:
 		return nil, usagef(s.cmd, "--count must be at least 1")
-	case o.options.KeepLast < 1:
+	case s.cmd.Flags().Changed("keep-last") && o.options.KeepLast < 1:
 		return nil, usagef(s.cmd, "--keep-last must be at least 1, which keeps only the newest frame")
 	case o.dir != "" && o.command != "":
 		return nil, usagef(s.cmd, "give --dir or --exec, not both")

@@ -75,7 +75,7 @@ A source is remote if it is read on another node than the one that has its pixel
 // groupTable prints list. It computes rates by comparing list with the earlier listing in
 // before.
 func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
-	earlier := sourcesByRow(before)
+	earlier, stages := sourcesByRow(before), stagesIn(list)
 	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "")
 	for _, g := range list.Groups {
 		name := string(g.Name)
@@ -89,7 +89,7 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 				dropped = markIf(dropped+" ("+frameRate(now.Dropped-previous.Dropped, elapsed)+"/s)", g.KeepLast > 1)
 			}
 			took, age := timeCells(now.LastMinute)
-			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), frameRate(now.Acknowledged-previous.Acknowledged, elapsed), lastFrameCell(now.NewestMS, now.Ended),
+			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), frameRate(now.Acknowledged-previous.Acknowledged, elapsed), lastFrameCell(now.NewestMS, now.Ended, stages.write(now.Source)),
 				backlog(now.Waiting, now.LagMS), markIf(backlog(now.Pending, now.PendingMS), now.PendingMS >= stuckMS),
 				now.Acknowledged, dropped, now.Failed, now.Lost, took, age, groupNotes(g, now))
 		}
@@ -98,11 +98,30 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 		t.row(r.Name, r.NodeTag, "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "-", "waits for "+strings.Join(r.Sources, " "))
 	}
 	for _, u := range list.Unread {
-		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS, u.Ended), "-", "-", "-", "-", "-", "-", "-", "-", "")
+		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS, u.Ended, stages.write(u.Source)), "-", "-", "-", "-", "-", "-", "-", "-", "")
 	}
 	t.flush()
 	s.remoteReads(list)
 	s.unreachableGroups(list)
+}
+
+// stageSet has the groups that have forwarded frames. Their sources may be silent while all is well.
+type stageSet map[wire.GroupName]bool
+
+func stagesIn(list wire.GroupList) stageSet {
+	stages := stageSet{}
+	for _, g := range list.Groups {
+		if slices.ContainsFunc(g.Sources, func(s wire.GroupSource) bool { return s.Forwarded > 0 }) {
+			stages[g.Name] = true
+		}
+	}
+	return stages
+}
+
+// write reports whether a source is that of a stage.
+func (s stageSet) write(source wire.SourceID) bool {
+	name, _, hasDot := strings.Cut(string(source), ".")
+	return hasDot && s[wire.GroupName(name)]
 }
 
 // groupRow identifies a row of groupTable.
@@ -158,14 +177,14 @@ func markIf(cell string, needed bool) string {
 	return cell
 }
 
-func lastFrameCell(ms int64, ended bool) string {
+func lastFrameCell(ms int64, ended, isForwarded bool) string {
 	if ended {
 		return "ended"
 	}
 	if ms == 0 {
 		return "-"
 	}
-	return markIf(seconds(ms), ms >= silentMS)
+	return markIf(seconds(ms), ms >= silentMS && !isForwarded)
 }
 
 func groupNotes(g wire.Group, source wire.GroupSource) string {

@@ -23,7 +23,7 @@ type groupFlags struct {
 
 func (fl *groupFlags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.IntVar(&fl.keepLast, "keep-last", 1, "how many frames of a source may wait; the oldest are dropped")
+	f.IntVar(&fl.keepLast, "keep-last", 0, "how many frames of a source may wait; the oldest are dropped (default: the group's, or 1)")
 	f.BoolVar(&fl.spread, "spread", false, "let several consumers have frames of one source at the same time")
 	f.BoolVar(&fl.forward, "forward", false, "make the group a stage, which hands frames on to the sources GROUP.ORIGIN")
 	f.StringVar((*string)(&fl.nodeTag), "node-tag", "", "read the copy on this node tag of sources that have several")
@@ -53,7 +53,8 @@ func (a *app) groupCreate() *cobra.Command {
 		Short: "Create a permanent consumer group",
 		Long: `Create a consumer group that collects frames from now on, with or without consumers,
 until it is removed. Its settings override those of its consumers. Sources are names or
-patterns, and need not be mapped yet. A group that consumers created keeps its frames.`,
+patterns, and need not be mapped yet. A group that consumers created keeps its frames,
+and the settings that are not given.`,
 		ValidArgsFunction: a.completeFrom(1, groupNames, a.completeFrom(-1, sourceNames, nil)),
 		Example:           "  framedb group create recorder 'camera-*' --keep-last 3000",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -62,6 +63,11 @@ patterns, and need not be mapped yet. A group that consumers created keeps its f
 				return err
 			}
 			g, err := s.client.CreateGroup(ctx, wire.CreateGroup{Name: wire.GroupName(args[0]), Sources: args[1:], KeepLast: o.keepLast, Spread: o.spread, NodeTag: o.nodeTag, Forward: o.forward})
+			// The call cannot tell false from a setting that is not given.
+			turnsOff := (u.Spread != nil && g.Spread && !o.spread) || (u.Forward != nil && g.Forward && !o.forward)
+			if err == nil && turnsOff {
+				g, err = s.client.UpdateGroup(ctx, g.Name, u)
+			}
 			if err != nil {
 				return err
 			}
@@ -101,9 +107,9 @@ consumers follow the change. A lower --keep-last drops the oldest waiting frames
 
 // groupRecords prints what groups ask for.
 func (s *session) groupRecords(list []wire.GroupRecord) {
-	t := newTable(s.out, "GROUP", "PERMANENT", "KEEP LAST", "SPREAD", "TAG", "SOURCES")
+	t := newTable(s.out, "GROUP", "PERMANENT", "KEEP LAST", "SPREAD", "FORWARD", "TAG", "SOURCES")
 	for _, g := range list {
-		t.row(g.Name, g.Permanent, g.KeepLast, g.Spread, g.NodeTag, strings.Join(g.Sources, " "))
+		t.row(g.Name, g.Permanent, g.KeepLast, g.Spread, g.Forward, g.NodeTag, strings.Join(g.Sources, " "))
 	}
 	t.flush()
 	for _, g := range list {

@@ -73,7 +73,7 @@ func (s *session) remoteReads(list wire.GroupList) {
 }
 
 func totalsByGroup(list, before wire.GroupList) map[string]*groupTotals {
-	earlier := sourcesByRow(before)
+	earlier, stages := sourcesByRow(before), stagesIn(list)
 	totals := map[string]*groupTotals{}
 
 	for _, g := range list.Groups {
@@ -103,7 +103,7 @@ func totalsByGroup(list, before wire.GroupList) map[string]*groupTotals {
 			if !listed {
 				previous = now
 			}
-			total.add(g, now, previous)
+			total.add(g, now, previous, stages)
 		}
 	}
 	return totals
@@ -120,7 +120,7 @@ func summaryName(g wire.Group) string {
 	return string(g.Name)
 }
 
-func (t *groupTotals) add(g wire.Group, now, previous wire.GroupSource) {
+func (t *groupTotals) add(g wire.Group, now, previous wire.GroupSource, stages stageSet) {
 	t.sources[now.Source] = true
 	if now.Remote {
 		t.remote++
@@ -138,7 +138,7 @@ func (t *groupTotals) add(g wire.Group, now, previous wire.GroupSource) {
 
 	for reason, applies := range map[string]bool{
 		"dropping":                   now.Dropped > previous.Dropped && g.KeepLast > 1,
-		"silent":                     now.NewestMS >= silentMS && !now.Ended,
+		"silent":                     now.NewestMS >= silentMS && !now.Ended && !stages.write(now.Source),
 		"stuck":                      now.PendingMS >= stuckMS,
 		"without a consumer":         len(g.Consumers) == 0 || (now.Consumer == "" && !g.Spread),
 		"without the requested size": now.WithoutSize > 0,

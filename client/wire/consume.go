@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf16"
@@ -87,13 +88,16 @@ type Consume struct {
 	// Size is the size to read. The default is the largest.
 	Size string `json:"size,omitempty"`
 	// KeepLast bounds the frames of a source that wait for the group; the oldest are dropped.
-	// The default, 1, always delivers the newest frame.
+	// The default is the group's. A new group has 1, which always delivers the newest frame.
 	KeepLast int `json:"keep_last,omitempty"`
 	// Last is the number of already written frames that a new group starts with.
 	Last int `json:"last,omitempty"`
 	// Spread lets several consumers have frames of one source at the same time.
 	Spread  bool    `json:"spread,omitempty"`
 	NodeTag NodeTag `json:"node_tag,omitempty"`
+	// Explicit lists "keep_last" if a KeepLast of 1 is to replace the group's, and "spread" if a false
+	// Spread is. Older clients send those values although their program has not named them.
+	Explicit []string `json:"explicit,omitempty"`
 	// Forward lets the consumer send ConsumeRequest.Forward. It is a setting of the group, which
 	// must be named. The consumer must check Consuming.Forward, because older agents ignore it.
 	Forward bool `json:"forward,omitempty"`
@@ -158,6 +162,14 @@ func (c *Consume) Validate() error {
 	return nil
 }
 
+// NamesKeepLast reports whether the consumer asks for its KeepLast, instead of taking its group's.
+func (c *Consume) NamesKeepLast() bool {
+	return c.KeepLast > 1 || (c.KeepLast == 1 && slices.Contains(c.Explicit, "keep_last"))
+}
+
+// NamesSpread is like [Consume.NamesKeepLast], for Spread.
+func (c *Consume) NamesSpread() bool { return c.Spread || slices.Contains(c.Explicit, "spread") }
+
 // IsPattern reports whether an element of Consume.Sources contains wildcards.
 func IsPattern(source string) bool { return strings.ContainsAny(source, `*?[`) }
 
@@ -173,7 +185,10 @@ func checkPattern(s string) error {
 
 // Consuming is the response to [Consume].
 type Consuming struct {
-	Error *Error    `json:"error,omitempty"`
+	Error *Error `json:"error,omitempty"`
+	// Wait says that the cause of Error will pass, as when a former version of the program is still
+	// connected. The consumer should report it, and connect again until it is admitted.
+	Wait  bool      `json:"wait,omitempty"`
 	Group GroupName `json:"group,omitempty"`
 	// Sources counts the sources that currently match.
 	Sources int `json:"sources"`
@@ -245,6 +260,8 @@ type ConsumeAnswer struct {
 	// have these and no frames.
 	Ended    []RunEnd `json:"ended,omitempty"`
 	AllEnded bool     `json:"all_ended,omitempty"`
+	// Notes are warnings, for example about frames that lack the consumer's size.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // ConsumedFrame describes a frame delivered to a consumer.

@@ -27,6 +27,7 @@ type GroupRecord struct {
 
 // CreateGroup is the body of POST /v1/groups. It declares a permanent group, which
 // collects frames with or without consumers. Its settings override those of its consumers.
+// If consumers have created the group, it keeps the settings that are zero here.
 type CreateGroup struct {
 	Name GroupName `json:"group"`
 	// Sources are names or patterns, as in [Consume]. They need not be mapped yet.

@@ -46,10 +46,12 @@ type Plan struct {
 
 // GroupPlan describes a group of a [Plan].
 type GroupPlan struct {
-	// KeepLast and Spread are used if the group is new or permanent.
+	// KeepLast and Spread are used if the group is new, permanent or revised.
 	KeepLast  int  `json:"keep"`
 	Spread    bool `json:"spread,omitempty"`
 	Permanent bool `json:"permanent,omitempty"`
+	// Revised is the index at which a consumer replaced the settings. It is 0 for a permanent group.
+	Revised uint64 `json:"revised,omitempty"`
 	// Existed says that the cluster has had the group. If it lacks the group now, it has lost
 	// its data.
 	Existed bool `json:"existed,omitempty"`
@@ -155,6 +157,12 @@ func (st Store) Impose(ctx context.Context, g wire.GroupName, index uint64, p Gr
 	return err
 }
 
+// Revise is like [Store.Impose], for the settings of p.Revised.
+func (st Store) Revise(ctx context.Context, g wire.GroupName, p GroupPlan) error {
+	_, err := st.number(ctx, fnImpose, []string{string(g), strconv.FormatUint(p.Revised, 10), strconv.Itoa(p.KeepLast), redismaster.Bool(p.Spread), "revised"})
+	return err
+}
+
 // Applied returns the highest index that Apply has stored. It is lower than expected
 // if the cluster has lost data.
 func (st Store) Applied(ctx context.Context) (uint64, error) {
@@ -217,6 +225,12 @@ func (st Store) CloseSource(ctx context.Context, g wire.GroupName, source wire.S
 // CloseSourceAsOf is like [Store.CloseSource], but spares a subscription that a plan has after index.
 func (st Store) CloseSourceAsOf(ctx context.Context, g wire.GroupName, source wire.SourceID, index uint64) error {
 	_, err := st.number(ctx, fnClose, []string{string(g), string(source), strconv.FormatUint(index, 10)})
+	return err
+}
+
+// GiveUpSource is like [Store.CloseSourceAsOf], and lets the next [Store.NeglectSources] end the subscription.
+func (st Store) GiveUpSource(ctx context.Context, g wire.GroupName, source wire.SourceID, index uint64) error {
+	_, err := st.number(ctx, fnClose, []string{string(g), string(source), strconv.FormatUint(index, 10), "due"})
 	return err
 }
 

@@ -14,15 +14,23 @@
 --                               mark that is delivered while S is held back), planned (the
 --                               index of the newest plan that has the subscription), passed (how many
 --                               reports went to other clusters), taken (the last one from there),
---                               to (the source to which a stage forwards S)
+--                               to (the source to which a stage forwards S). Also revised (the index at which
+--                               a consumer last replaced the settings)
 
 -- raise stores index unless the key holds a higher one.
 local function raise(key, index)
   if index > tonumber(redis.call('GET', key) or 0) then redis.call('SET', key, digits(index)) end
 end
 
--- impose gives a group its settings, even while it is in use.
-local function impose(g, keep, spread)
+-- impose gives a group its settings, even while it is in use. Settings that a consumer has revised
+-- come with the index of that, and yield to later and to permanent ones.
+local function impose(g, keep, spread, revised)
+  if revised then
+    local permanent, last = unpack(redis.call('HMGET', subscriptions(g), 'permanent', 'revised'))
+    if permanent or revised < tonumber(last or 0) then return end
+    redis.call('HSET', subscriptions(g), 'revised', digits(revised))
+  end
+
   local group = 'framedb:group:' .. g
   local before = redis.call('HMGET', group, 'keep', 'spread')
   if before[1] == keep and before[2] == spread then return end
@@ -55,6 +63,10 @@ local function prepare(index, g, it)
   end
   if newer and it.permanent then redis.call('HSET', own, 'permanent', digits(index)) end
   if newer and permanent and not it.permanent then redis.call('HDEL', own, 'permanent') end
+  if it.revised then
+    impose(g, digits(it.keep), it.spread and '1' or '0', it.revised)
+    keep = redis.call('HGET', group, 'keep')
+  end
   local reschedule = newer and (it.permanent or permanent) or redis.call('EXISTS', 'framedb:sources:' .. g) == 0
   return {keep = keep, lost = tonumber(lost or 0), reschedule = reschedule}
 end
@@ -125,12 +137,18 @@ local function group_subscribe(keys, args)
   return ending
 end
 
--- group_impose gives a group that exists here the settings of a permanent group. ARGV: G, the
--- index of those settings, keep_last, spread.
+-- group_impose gives a group that exists here the settings of its record. ARGV: G, the
+-- index of those settings, keep_last, spread, and "revised" unless the group is permanent.
 local function group_impose(keys, args)
   local g = args[1]
   local keep, ending = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'keep', 'ending'))
-  if not keep or ending or tonumber(args[2]) <= tonumber(redis.call('HGET', subscriptions(g), 'permanent') or 0) then return 0 end
+  if not keep or ending then return 0 end
+  if args[5] then
+    impose(g, args[3], args[4], tonumber(args[2]))
+    return 1
+  end
+
+  if tonumber(args[2]) <= tonumber(redis.call('HGET', subscriptions(g), 'permanent') or 0) then return 0 end
   impose(g, args[3], args[4])
   redis.call('HSET', subscriptions(g), 'permanent', args[2])
   schedule(g)
@@ -190,8 +208,13 @@ local function group_neglect(keys, args)
   return answer
 end
 
--- group_close calls close. ARGV: G, S and the index.
-local function group_close(keys, args) return close(args[1], args[2], tonumber(args[3])) end
+-- group_close calls close. ARGV: G, S, the index, and "due" if group_neglect is to end the
+-- subscription without a delay.
+local function group_close(keys, args)
+  local closed = close(args[1], args[2], tonumber(args[3]))
+  if closed == 1 and args[4] then redis.call('HSET', subscriptions(args[1]), 'ends ' .. args[2], 0) end
+  return closed
+end
 
 -- group_remove makes a group due for group_end, which then keeps nothing of it. It spares a
 -- group that was made permanent after the index. ARGV: G and the index. Returns the number of

@@ -95,15 +95,28 @@ func (p *planner) planGroups() {
 		}
 		old, exists := live[g.Name]
 		if !exists {
-			p.create(e, risks, func(ctx context.Context, c *client.Client) error { return errorOf(c.CreateGroup(ctx, g)) })
+			p.create(e, risks, func(ctx context.Context, c *client.Client) error { return createGroup(ctx, c, g) })
 			continue
 		}
 		p.update(e, changedValues(old, g), risks, func(ctx context.Context, c *client.Client) error {
-			u := wire.UpdateGroup{Sources: g.Sources, KeepLast: &g.KeepLast, Spread: &g.Spread, NodeTag: &g.NodeTag}
-			if g.Forward != old.Forward { // older agents refuse the field
-				u.Forward = &g.Forward
-			}
-			return errorOf(c.UpdateGroup(ctx, g.Name, u))
+			return updateGroup(ctx, c, g, old.Forward)
 		})
 	}
+}
+
+// createGroup gives a group the file's settings, although one that consumers have created keeps some of its own.
+func createGroup(ctx context.Context, c *client.Client, g wire.CreateGroup) error {
+	made, err := c.CreateGroup(ctx, g)
+	if err != nil || (made.Spread == g.Spread && made.Forward == g.Forward) {
+		return err
+	}
+	return updateGroup(ctx, c, g, made.Forward)
+}
+
+func updateGroup(ctx context.Context, c *client.Client, g wire.CreateGroup, forwards bool) error {
+	u := wire.UpdateGroup{Sources: g.Sources, KeepLast: &g.KeepLast, Spread: &g.Spread, NodeTag: &g.NodeTag}
+	if g.Forward != forwards { // older agents refuse the field
+		u.Forward = &g.Forward
+	}
+	return errorOf(c.UpdateGroup(ctx, g.Name, u))
 }

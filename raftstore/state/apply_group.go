@@ -105,12 +105,19 @@ func (c RemoveGroup) apply(t *tx) (any, error) {
 
 func (c JoinGroup) apply(t *tx) (any, error) {
 	g, existed := t.editGroup(c.Name)
+	if c.Replace && !g.Permanent {
+		g.KeepLast, g.Spread, g.Revised = c.KeepLast, c.Spread, t.index
+		g.Forward = g.Forward || c.Forward
+	}
 	if err := g.CheckForward(c.Forward); existed && err != nil {
 		return nil, err
 	}
 	g.Forward = c.Forward
-	if !existed || c.Accepted && !g.Permanent {
+	if !existed || (c.Accepted && !g.Permanent && g.Revised == 0) {
 		g.KeepLast, g.Spread = c.KeepLast, c.Spread
+	}
+	for _, source := range c.GiveUp {
+		t.giveUp(g, source)
 	}
 	tag := cmp.Or(g.NodeTag, c.NodeTag)
 	for _, s := range c.Sources {
@@ -123,6 +130,15 @@ func (c JoinGroup) apply(t *tx) (any, error) {
 	}
 	t.putGroup(g)
 	return nil, nil
+}
+
+// giveUp removes the consumers' patterns that select a source. Its handovers go too, because a stage
+// would keep its mapping for their frames.
+func (t *tx) giveUp(g *Group, source wire.SourceID) {
+	g.Patterns = slices.DeleteFunc(g.Patterns, func(p Pattern) bool { return !p.Permanent && t.Selects(p.Sources, source) })
+	for _, h := range t.HandoversOf(g.Name, source) {
+		t.remove(tableHandovers, h)
+	}
 }
 
 func (c ReportGroups) apply(t *tx) (any, error) {

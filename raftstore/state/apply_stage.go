@@ -17,8 +17,9 @@ import (
 
 // stageChanges collects what the current command has changed.
 type stageChanges struct {
-	origins map[wire.SourceID]bool  // may be more than the origins that exist
-	groups  map[wire.GroupName]bool // stages, also those that the command ends
+	origins  map[wire.SourceID]bool          // may be more than the origins that exist
+	groups   map[wire.GroupName]bool         // stages, also those that the command ends
+	unmapped map[wire.SourceID]wire.SourceID // the former parent of each stage's source that has lost a mapping
 }
 
 func (t *tx) sourceChanged(source wire.SourceID) {
@@ -108,6 +109,7 @@ func (t *tx) followParents(names []wire.GroupName, origin wire.SourceID) (change
 				t.deleteMapping(m)
 				if t.HasFleet() {
 					t.keepDraining(m)
+					t.stageUnmapped(m)
 				}
 			}
 			changed = true
@@ -166,8 +168,20 @@ func (t *tx) mapStage(stage wire.Stage, parents []Copy) {
 			t.putMapping(nil, &wire.Mapping{
 				Source: stage.Source(), NodeTag: parent.NodeTag, Cluster: parent.Cluster, Metadata: stageMetadata(parent.Mapping), CreateIndex: t.index, Stage: &stage,
 			})
+
+			// The frames that waited behind the former parent are gone, and some may come again by this one.
+			if former := t.stages.unmapped[stage.Source()]; former != "" && former != stage.Parent {
+				t.leaveReport(Handover{Group: stage.Group, Source: stage.Parent, NodeTag: parent.NodeTag, Restarted: true})
+			}
 		}
 	}
+}
+
+func (t *tx) stageUnmapped(m *wire.Mapping) {
+	if t.stages.unmapped == nil {
+		t.stages.unmapped = map[wire.SourceID]wire.SourceID{}
+	}
+	t.stages.unmapped[m.Source] = m.Stage.Parent
 }
 
 // obstacle returns why a stage cannot read its parent, or "".

@@ -47,6 +47,13 @@ type JoinGroup struct {
 	Spread   bool `json:"spread,omitempty"`
 	Accepted bool `json:"accepted,omitempty"`
 	Forward  bool `json:"forward,omitempty"`
+
+	// The remaining fields are of data format 5.
+
+	// Replace gives its settings to a group that is not permanent. It can begin a stage, but not end one.
+	Replace bool `json:"replace,omitempty"`
+	// GiveUp lists sources that the group stops reading, unless a permanent pattern selects them.
+	GiveUp []wire.SourceID `json:"give_up,omitempty"`
 }
 
 // ReportGroups stores what a cluster's owner did in Redis. Groups and handovers that are

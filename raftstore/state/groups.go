@@ -16,6 +16,9 @@ type Group struct {
 	Permanent bool           `json:"permanent,omitempty"`
 	KeepLast  int            `json:"keep_last"`
 	Spread    bool           `json:"spread,omitempty"`
+	// Revised is the index at which a consumer last replaced the settings; see JoinGroup.Replace.
+	// Until then Redis decides them, and from then on the record does. It is of data format 5.
+	Revised uint64 `json:"revised,omitempty"`
 	// NodeTag is the NodeTag of the permanent patterns.
 	NodeTag wire.NodeTag `json:"node_tag,omitempty"`
 	// Forward is set for a stage. Each copy that its patterns select has a stage's mapping, unless

@@ -25,15 +25,31 @@ def test_command_line_rejects_bad_input(db: framedb.FrameDB, source: str, group:
     assert "at least 1" in failure(source, "--keep-last", "0")
     assert "to 1000000" in failure(source, "--keep-last", "1000000000")
     assert "/nowhere/agent.sock" in failure(source, "--addr", "unix:///nowhere/agent.sock")
-    with db.consume(source, group=group, keep_last=7):
-        assert "keep_last 7, not 1" in failure(source, "--group", group)
-        assert "spread false, not true" in failure(source, "--group", group, "--keep-last", "7", "--spread")
+    with db.consume(source, group=group, forward=True):
+        assert f"framedb group remove {group}" in failure(source, "--group", group)
     with subprocess.Popen(
         [program(), "consume", "nothing-*", "--dir", str(tmp_path)], stderr=subprocess.PIPE
     ) as waiting:
         output, exit_code = waiting.stderr.readline(), waiting.poll()
         waiting.kill()
     assert (output, exit_code) == (b"framedb: no source matches nothing-* yet\n", None)
+
+
+def test_consume_changes_only_what_it_names(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
+    command = ["consume", source, "--group", group, "--count", "1"]
+    with db.consume(source, group=group, keep_last=7, spread=True) as old:
+        for data in (b"1", b"2", b"3"):
+            db.put(source, {"1x1": data})
+        assert agent.run(*command) == "1"
+
+        changed = [program(), *command, "--keep-last", "1", "--spread=false"]
+        with subprocess.Popen(changed, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as new:
+            reason = new.stderr.readline()
+            old.close()
+            assert new.communicate(timeout=120)[0] == b"3"
+
+    assert b"keep_last 7, not 1, until its consumers have stopped" in reason
+    assert db.create_group(group, source) == framedb.Group(group, (source,), 1)
 
 
 def test_full_disk_loses_no_frame(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:

@@ -238,9 +238,6 @@ def test_error_messages_name_a_remedy(db: framedb.FrameDB, source: str, group: s
     with pytest.raises(framedb.InvalidArgumentError, match="history"):
         db.map("no-history", history=0)
     with framedb.consume(source, group=group, keep_last=7) as frames:
-        with pytest.raises(framedb.ConflictError, match="7, not 1") as e2:
-            framedb.consume(source, group=group)
-        assert e2.value.field == "keep_last"
         with pytest.raises(framedb.InvalidArgumentError):
             frames.take(0)
     with pytest.raises(framedb.UnavailableError, match="closed"):

@@ -178,10 +178,14 @@ func isStranded(v *state.View, m *wire.Mapping, alive map[wire.NodeName]bool) bo
 }
 
 func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, alive map[wire.NodeName]bool, now time.Time) []wire.Finding {
-	var list []wire.Finding
+	var list, stages []wire.Finding
 	for _, m := range v.MappingsTo(cluster) {
 		newest, found := s.Sources[m.Source]
 		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter && !s.Runs.Ended(m.Source, newest.Stored) && !isStranded(v, m, alive) {
+			if m.Stage != nil {
+				stages = s.addStoppedStage(stages, m, age)
+				continue
+			}
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Source: m.Source, Cluster: cluster, Age: age.Milliseconds(),
 				What:    fmt.Sprintf("source %s has sent nothing for %s", m.Source, rounded(age)),
 				Remedy:  fmt.Sprintf("Look at the camera, its network and the program that writes its frames. Cluster %s answers.", cluster),
@@ -189,13 +193,26 @@ func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, alive ma
 		}
 	}
 	if len(list) <= eachSource {
-		return list
+		return append(stages, list...)
 	}
 	latest := slices.MinFunc(list, func(a, b wire.Finding) int { return cmp.Compare(a.Age, b.Age) })
-	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Cluster: cluster, Age: latest.Age, Sources: len(list),
+	return append(stages, wire.Finding{Grade: wire.GradeWrong, Check: findings.Sources, Notice: true, Cluster: cluster, Age: latest.Age, Sources: len(list),
 		What:    fmt.Sprintf("%d sources of cluster %s have sent nothing for %s or more", len(list), cluster, rounded(time.Duration(latest.Age)*time.Millisecond)),
 		Remedy:  fmt.Sprintf("Look at what they have in common, such as a switch or a program. Cluster %s answers.", cluster),
-		Command: "framedb source list"}}
+		Command: "framedb source list"})
+}
+
+// addStoppedStage reports the stage of a silent source if it has no consumer, once for all its sources.
+// A stage that runs may have nothing to forward. If it hangs or its camera is silent, other findings say so.
+func (s *Sample) addStoppedStage(list []wire.Finding, m *wire.Mapping, age time.Duration) []wire.Finding {
+	name := m.Stage.Group
+	if len(s.groups[name].Consumers) > 0 || slices.ContainsFunc(list, func(f wire.Finding) bool { return f.Group == name }) {
+		return list
+	}
+
+	return append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Groups, Notice: true, Group: name, Source: m.Source, Cluster: m.Cluster,
+		What:   fmt.Sprintf("the stage %s has no consumer, and has forwarded nothing to %s for %s", name, m.Source, rounded(age)),
+		Remedy: "Start its program again.", Command: "framedb group list"})
 }
 
 // groupFindings reports each lagging group with the source on which it lags most.

@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"testing"
@@ -105,5 +106,31 @@ func TestSilentSourceDetectionIgnoresCaptureTime(t *testing.T) {
 	a := Sample{Sources: map[wire.SourceID]Frame{"cam": f}}
 	if early, late := a.silentSources(s.View(), "c", nil, now), a.silentSources(s.View(), "c", nil, now.Add(time.Minute)); len(early) != 0 || len(late) != 1 {
 		t.Errorf("got %+v, and a minute later %+v", early, late)
+	}
+}
+
+func TestStageThatForwardsNothingIsWellWhileItRuns(t *testing.T) {
+	store, now := state.New(), time.Now()
+	for i, cmd := range []state.Command{
+		state.RegisterNode{Node: wire.Node{Name: "n", Tags: []wire.NodeTag{"t"}}},
+		state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "t", Replicas: 1, Quorum: 1}},
+		state.CreateMapping{Source: "cam", NodeTag: "t", Cluster: "c", Metadata: []byte(`{"groups":true}`)},
+		state.JoinGroup{Name: "d", Sources: []string{"cam"}, Forward: true},
+	} {
+		text, err := state.Encode(cmd, "", now)
+		if res := store.Apply(uint64(i+1), text); err != nil || res.Err != nil {
+			t.Fatal(err, res.Err)
+		}
+	}
+
+	a := Sample{Sources: map[wire.SourceID]Frame{"cam": {Stored: now}, "d.cam": {Stored: now.Add(-time.Minute)}}}
+	const want = "the stage d has no consumer, and has forwarded nothing to d.cam for 60 s"
+	if got := a.silentSources(store.View(), "c", nil, now); len(got) != 1 || got[0].What != want {
+		t.Errorf("got %+v, want %q", got, want)
+	}
+
+	a.groups = map[wire.GroupName]groupstore.GroupState{"d": {Consumers: map[string]json.RawMessage{"x": nil}}}
+	if got := a.silentSources(store.View(), "c", nil, now); len(got) > 0 {
+		t.Errorf("got %+v, want no finding", got)
 	}
 }

@@ -19,7 +19,7 @@ const helloTimeout = 10 * time.Second
 // narrowHello reads the first line of a consumer with a narrow token. It returns the input
 // to serve, which begins with the hello as it was checked and asks for copies. If it refuses
 // the consumer, it answers and returns nil.
-func narrowHello(conn net.Conn, in *bufio.Reader, scope *web.Scope, mayWrite bool) *bufio.Reader {
+func (s *Service) narrowHello(conn net.Conn, in *bufio.Reader, scope *web.Scope, mayWrite bool) *bufio.Reader {
 	conn.SetDeadline(time.Now().Add(helloTimeout))
 	defer conn.SetDeadline(time.Time{})
 	rest := bufio.NewReader(io.LimitReader(in, wire.MaxBody))
@@ -34,7 +34,7 @@ func narrowHello(conn net.Conn, in *bufio.Reader, scope *web.Scope, mayWrite boo
 	if err = json.Unmarshal(line, &hello); err != nil {
 		err = wire.Errorf(wire.CodeMalformed, "cannot read the request: %v", err)
 	}
-	if err = web.FirstError(err, hello.Validate(), scope.Consume(&hello.Consume), checkStage(&hello.Consume, scope, mayWrite)); err != nil {
+	if err = web.FirstError(err, hello.Validate(), scope.Consume(&hello.Consume), checkStage(&hello.Consume, scope, mayWrite), s.checkBacklog(&hello.Consume, scope)); err != nil {
 		json.NewEncoder(conn).Encode(wire.Consuming{Error: wire.AsError(err)})
 		return nil
 	}
@@ -62,6 +62,24 @@ func checkStage(in *wire.Consume, scope *web.Scope, mayWrite bool) error {
 		}
 		if err != nil {
 			return wire.InField("forward", err)
+		}
+	}
+	return nil
+}
+
+// checkBacklog keeps a narrow token from lowering keep_last if that would drop frames of other sources.
+func (s *Service) checkBacklog(in *wire.Consume, scope *web.Scope) error {
+	if scope == nil || in.Group == "" || in.Transient || !in.NamesKeepLast() {
+		return nil
+	}
+	g, found := s.cfg.Store.View().Group(in.Group)
+	if !found || g.Permanent || in.KeepLast >= g.KeepLast || (in.Resumed && g.Revised > 0 && in.Forward == g.Forward) {
+		return nil
+	}
+
+	for _, p := range g.Patterns {
+		if scope.Source(p.Sources) != nil {
+			return wire.InField("keep_last", wire.Errorf(wire.CodeForbidden, "group %s also reads sources that the token does not allow: give at least its %d, or none", g.Name, g.KeepLast))
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package groupapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -42,9 +43,22 @@ func (s *Service) CreateGroup(c *gin.Context, in *wire.CreateGroup) (web.Reply, 
 	if err := web.FirstError(in.Validate(), pattern.Check(in.Sources), s.checkForward(in.Name, in.Forward)); err != nil {
 		return web.Reply{}, err
 	}
+	s.keepSettings(c, in)
 	in.KeepLast = max(in.KeepLast, 1)
 	record, err := s.declare(c, state.CreateGroup{CreateGroup: *in})
 	return web.Reply{Status: http.StatusCreated, Body: record}, err
+}
+
+// keepSettings fills in the settings that a call does not name from the group that consumers have created.
+func (s *Service) keepSettings(c *gin.Context, in *wire.CreateGroup) {
+	// A consumer may just have begun at another agent, so no local view is recent enough.
+	v := s.cfg.Control.ViewWith(c.Request.Context(), func(*state.View) bool { return false })
+
+	if g, found := v.Group(in.Name); found {
+		in.KeepLast = cmp.Or(in.KeepLast, g.KeepLast)
+		in.Spread = in.Spread || g.Spread
+		in.Forward = in.Forward || g.Forward
+	}
 }
 
 // UpdateGroup changes a permanent group.

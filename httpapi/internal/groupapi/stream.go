@@ -27,7 +27,7 @@ const maxCount = 1 << 30
 // consumeStream streams frames over plain HTTP, for curl, browsers and simple programs.
 func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	in, count, err := consumeQuery(c)
-	if err := web.FirstError(err, web.ScopeOf(c).Consume(&in)); err != nil {
+	if err := web.FirstError(err, web.ScopeOf(c).Consume(&in), s.checkBacklog(&in, web.ScopeOf(c))); err != nil {
 		return web.Reply{}, err
 	}
 	if in.Group != "" && s.cfg.Web.FromOtherSite(c.Request) {
@@ -83,9 +83,12 @@ func consumeQuery(c *gin.Context) (in wire.Consume, count int, err error) {
 	if q.Get("keep_last") != "" && in.KeepLast == 0 {
 		return in, 0, wire.InField("keep_last", wire.Errorf(wire.CodeInvalidArgument, "0 is out of range: give 1 (always the newest frame) or more"))
 	}
+	if in.KeepLast > 0 {
+		in.Explicit = []string{"keep_last"}
+	}
 	if len(in.Sources) == 0 {
 		return in, 0, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument,
-			"is required: name one, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s", wire.ConsumeProtocol))
+			"is required: name one, as in ?source=camera-001, or send Connection: Upgrade and Upgrade: %s. If you did, a proxy has dropped these headers", wire.ConsumeProtocol))
 	}
 	return in, count, in.Validate()
 }

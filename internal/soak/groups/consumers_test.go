@@ -88,7 +88,7 @@ func (s *scenario) startConsumer(g *group, patterns []string) {
 	s.t.Helper()
 	c := &consumer{group: g, hello: wire.Consume{
 		Consumer: fmt.Sprintf("%016x", s.rand.Uint64()), Group: g.name, Sources: patterns, KeepLast: g.keepLast, Spread: g.spread, Size: g.size,
-		Client: "model \x1b[2J",
+		Explicit: []string{"keep_last"}, Client: "model \x1b[2J",
 	}}
 	at := pick(s, s.running()...)
 	s.logf("%v joins at %s: %v, keep_last %d, spread %v, size %q", c, at.name, patterns, g.keepLast, g.spread, g.size)

@@ -32,10 +32,10 @@ func runScenarios(t *testing.T, d *deployment, faults []fault) {
 				if agenttest.Binary() != d.format3 {
 					s.startChain()
 				}
-				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
+				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges, redeploys)
 				f.run(s)
 				s.check()
-				s.run(25, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
+				s.run(25, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges, redeploys)
 				s.finish()
 			})
 			if !ok {

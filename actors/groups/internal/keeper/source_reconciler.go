@@ -103,7 +103,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 }
 
 // groups returns the groups in Redis. It first removes those that were permanent until their
-// record was removed, and updates the settings of permanent ones.
+// record was removed, and updates the settings of permanent and revised ones.
 func (sr *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire.GroupName]groupstore.GroupState, error) {
 	ends, err := clusterpool.Groups(sr.cluster).Groups(ctx)
 	groups := map[wire.GroupName]groupstore.GroupState{}
@@ -116,6 +116,11 @@ func (sr *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire
 		record, recorded := v.Group(end.Group)
 		if recorded && record.Permanent && (!g.Permanent || g.KeepLast != record.KeepLast || g.Spread != record.Spread) {
 			if err := records.Impose(ctx, v, record, sr.cluster); err != nil {
+				return nil, err
+			}
+		}
+		if recorded && !record.Permanent && record.Revised > 0 && (g.KeepLast != record.KeepLast || g.Spread != record.Spread) {
+			if err := clusterpool.Groups(sr.cluster).Revise(ctx, record.Name, plan.Group(record, sr.cluster.Name())); err != nil {
 				return nil, err
 			}
 		}

@@ -12,7 +12,11 @@ import (
 
 // Group describes a recorded group to a cluster.
 func Group(g *state.Group, cluster wire.ClusterName) groupstore.GroupPlan {
-	return groupstore.GroupPlan{KeepLast: g.KeepLast, Spread: g.Spread, Permanent: g.Permanent, Existed: slices.Contains(g.Clusters, cluster)}
+	p := groupstore.GroupPlan{KeepLast: g.KeepLast, Spread: g.Spread, Permanent: g.Permanent, Existed: slices.Contains(g.Clusters, cluster)}
+	if !g.Permanent {
+		p.Revised = g.Revised
+	}
+	return p
 }
 
 // Subscription plans how a group reads a copy. A pattern that is newer than the mapping

@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, BinaryIO, TypeAlias, cast
 
-from ._errors import ConflictError, UnavailableError, error_from_json
+from ._errors import ConflictError, InvalidArgumentError, UnavailableError, error_from_json
 from ._http import Agent, NoResponseError
 from ._memory import Memory
 from ._redis import read_exactly
@@ -41,6 +41,10 @@ class NoGroupsError(UnavailableError):
     def __init__(self, agent: Agent, error: Exception) -> None:
         super().__init__(f"{agent.address} has no consumer groups: {error}")
         self.error = error
+
+
+class NotAdmittedError(UnavailableError):
+    """The consumer has to wait, as when a former version of its program is still connected."""
 
 
 class ConsumerConnection:
@@ -70,6 +74,8 @@ class ConsumerConnection:
             self._open_memory()
             self._send({**hello, "memory": self._memory.number} if self._memory else hello)
             self.greeting = self._read_line()
+            if self.greeting.get("wait"):
+                raise NotAdmittedError(self.greeting["error"]["message"])
             if self.greeting.get("error"):
                 raise error_from_json(self.greeting["error"])
             if hello.get("forward") and not self.greeting.get("forward"):
@@ -101,6 +107,11 @@ class ConsumerConnection:
             body = self._in.read(min(int(response_headers.get("Content-Length") or 0), 64 << 10))
             code = int(status[1]) if len(status) > 1 and status[1].isdigit() else 500
             error = self.agent.decode_error(max(code, 400), response_headers, body)
+            if error.field == "source":  # the agent took the request for one of plain HTTP
+                raise InvalidArgumentError(
+                    f"a proxy at {self.agent.address} has dropped the header Upgrade",
+                    remedy="let it pass Upgrade and Connection, as docs/consumer-protocol.md shows for nginx",
+                )
             raise NoGroupsError(self.agent, error) if code in (404, 405) else error
 
     def _send(self, message: Request, payload: Sequence[memoryview] = ()) -> None:
@@ -160,6 +171,8 @@ class ConsumerConnection:
             raise NoResponseError(self.agent, e, sent=True) from e
         finally:
             self._release()
+        for note in response.get("notes", ()):
+            _log.warning("%s", note)
         if response.get("error"):
             raise error_from_json(response["error"])
         return frames

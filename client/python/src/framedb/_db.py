@@ -64,6 +64,7 @@ class Group:
     keep_last: int
     spread: bool = False
     tag: str = ""
+    forward: bool = False
 
 
 class FrameDB:
@@ -160,9 +161,9 @@ class FrameDB:
         *sources: str,
         group: str | None = None,
         size: str | None = None,
-        keep_last: int = 1,
+        keep_last: int | None = None,
         last: int = 0,
-        spread: bool = False,
+        spread: bool | None = None,
         auto_ack: bool = True,
         ack_within: float | None = None,
         tag: str | None = None,
@@ -182,6 +183,9 @@ class FrameDB:
         `auto_ack=False` leaves acknowledging to `Frame.ack`. A consumer that does not acknowledge a frame
         within `ack_within` seconds loses its frames and sources to others, until it asks again. `tag` chooses
         among the node tags that a source is written on. A `transient` group ends with its last consumer.
+
+        A new group has `keep_last=1` and `spread=False`. A named group that exists takes the settings that are given,
+        and keeps its others. While it has consumers with other settings, this call logs that and waits for them.
 
         `forward` makes the group a stage, whose consumers may call `Frame.forward`. The next group reads its frames
         from the sources "GROUP.*". Other patterns, such as "*", do not match those.
@@ -204,6 +208,7 @@ class FrameDB:
             "keep_last": keep_last,
             "last": last,
             "spread": spread,
+            "explicit": [name for name, value in (("keep_last", keep_last), ("spread", spread)) if value is not None],
             "forward": forward,
             "node_tag": tag,
             "ack_within_ms": round((ack_within or 0) * 1000),
@@ -308,36 +313,52 @@ class FrameDB:
         """Return the groups with their backlogs and consumers, as `GET /v1/groups` does."""
         return list(self._client.request("GET", path("groups")).json()["groups"])
 
-    def create_group(self, name: str, *sources: str, keep_last: int = 1, spread: bool = False, tag: str = "") -> Group:
+    def create_group(
+        self,
+        name: str,
+        *sources: str,
+        keep_last: int | None = None,
+        spread: bool | None = None,
+        tag: str = "",
+        forward: bool | None = None,
+    ) -> Group:
         """Declare a permanent group, which gets the frames of its sources even while it has no consumer.
 
         The arguments are those of `consume`, and override a consumer's. A group that consumers made becomes
-        permanent and keeps its frames. Raises ConflictError if it is permanent already.
+        permanent and keeps its frames, and the settings that are not given.
+
+        Raises ConflictError if it is permanent already.
         """
         _check_keep_last(keep_last)
-        body = {
-            "group": name,
-            "sources": _check_sources(sources),
-            "keep_last": keep_last,
-            "spread": spread,
-            "node_tag": tag,
-        }
-        return _group(self._client.request("POST", path("groups"), json_body=body).json())
+        settings = {"keep_last": keep_last, "spread": spread, "node_tag": tag, "forward": forward}
+        body = {"group": name, "sources": _check_sources(sources), **{k: v for k, v in settings.items() if v}}
+        made = _group(self._client.request("POST", path("groups"), json_body=body).json())
+
+        # The request cannot tell False from a setting that is not given.
+        if (made.spread and spread is False) or (made.forward and forward is False):
+            return self.update_group(name, spread=spread, forward=forward)
+        return made
 
     def update_group(
-        self, name: str, *sources: str, keep_last: int | None = None, spread: bool | None = None, tag: str | None = None
+        self,
+        name: str,
+        *sources: str,
+        keep_last: int | None = None,
+        spread: bool | None = None,
+        tag: str | None = None,
+        forward: bool | None = None,
     ) -> Group:
         """Change the given settings of a permanent group. `sources` replace its sources, and `tag=""` clears its tag.
 
         Raises NotFoundError if there is no permanent group of that name.
         """
-        if keep_last is not None:
-            _check_keep_last(keep_last)
+        _check_keep_last(keep_last)
         settings = {
             "sources": _check_sources(sources) or None,
             "keep_last": keep_last,
             "spread": spread,
             "node_tag": tag,
+            "forward": forward,
         }
         body = {k: v for k, v in settings.items() if v is not None}
         return _group(self._client.request("PATCH", path("groups", name), json_body=body).json())
@@ -380,8 +401,8 @@ def _encoder() -> Callable[[Any, str, Any], tuple[dict[str, bytes | memoryview],
     return encode
 
 
-def _check_keep_last(keep_last: int) -> None:
-    if not isinstance(keep_last, int) or keep_last < 1:
+def _check_keep_last(keep_last: int | None) -> None:
+    if keep_last is not None and (not isinstance(keep_last, int) or keep_last < 1):
         raise invalid("keep_last", f"{keep_last!r} is out of range: give 1 (always the newest frame) to 1000000")
 
 
@@ -392,8 +413,8 @@ def _check_sources(sources: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _group(fields: dict[str, Any]) -> Group:
-    spread, tag = fields.get("spread", False), fields.get("node_tag", "")
-    return Group(fields["group"], tuple(fields["sources"]), fields["keep_last"], spread, tag)
+    spread, tag, forward = fields.get("spread", False), fields.get("node_tag", ""), fields.get("forward", False)
+    return Group(fields["group"], tuple(fields["sources"]), fields["keep_last"], spread, tag, forward)
 
 
 def _mapping(fields: dict[str, Any]) -> Mapping:
@@ -444,9 +465,9 @@ def consume(
     *sources: str,
     group: str | None = None,
     size: str | None = None,
-    keep_last: int = 1,
+    keep_last: int | None = None,
     last: int = 0,
-    spread: bool = False,
+    spread: bool | None = None,
     auto_ack: bool = True,
     ack_within: float | None = None,
     tag: str | None = None,

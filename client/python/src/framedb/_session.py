@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Sequence
 
 from ._client import Backoff, Client, final_error
-from ._connection import ConsumerConnection, Delivered, NoGroupsError, Request
+from ._connection import ConsumerConnection, Delivered, NoGroupsError, NotAdmittedError, Request
 from ._errors import ConflictError, Error, UnavailableError, invalid
 from ._fork import register
 from ._http import Agent, NoResponseError
@@ -144,6 +144,12 @@ class Session:
                     return connection
                 try:
                     return self._dial_any()
+                except NotAdmittedError as e:
+                    if str(e) != str(self._last_error):
+                        _log.warning("waiting: %s", e)
+                    self._last_error = e
+                    if "resumed" not in self._spec:  # retry_for bounds only the search for an agent
+                        deadline = time.monotonic() + max(self._client.settings.retry_for, 1.0)
                 except NoResponseError as e:
                     self._client.mark_failed(e.agent)
                     self._last_error = e
