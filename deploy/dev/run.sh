@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 if pid=$(agent_pid); then
   echo "agent is up already (pid $pid)${FRAMEDB_LISTEN:+; to apply FRAMEDB_LISTEN, run make stop first}"
 else
-  mkdir -p -m 700 "$data"
+  claim_data
   s3_port=5003
   [[ -z ${FRAMEDB_LISTEN:-} ]] || s3_port=0 # what holds port 5000 may be an agent that holds 5003 too
   FRAMEDB_S3_LISTEN=${FRAMEDB_S3_LISTEN-127.0.0.1:$s3_port} FRAMEDB_STOP_PROCESSES_ON_EXIT=true \

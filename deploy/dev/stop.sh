@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ends the agent that run.sh left up, with its Redis and database processes, and its data.
+# Ends the agent that this checkout's run.sh left up, with its Redis and database processes, and its data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . deploy/dev/env.sh
@@ -13,7 +13,12 @@ if pid=$(agent_pid); then
   agent_pid >/dev/null && { echo "agent $pid did not stop within 15 s; see $data/agent.log" >&2; exit 1; }
   echo "agent $pid stopped"
 else
-  echo "no agent is up"
+  echo "no agent of this checkout is up"
 fi
-end_servers "$data"
-rm -rf "$data"
+
+if owns_data; then
+  end_servers "$data"
+  rm -rf "$data"
+elif [[ -e $data ]]; then
+  echo "$data stays, because nothing shows that this checkout's make run made it"
+fi
