@@ -31,11 +31,17 @@ def test_package_installs_by_each_method(tmp_path: Path) -> None:
     for run in runs:
         _, output = run.communicate()
         assert run.returncode == 0, output
+    of_binary = subprocess.check_output([ROOT / "deploy" / "version.sh"], text=True).strip()
+    version = of_binary.removeprefix("v").replace("-dev", ".dev").replace("-rc", "rc")
     for name in methods:
         program = "import framedb, framedb_api.framedb, pathlib; print(pathlib.Path(framedb.__file__).parents[1])"
+        program += f"; assert framedb.__version__ == {version!r}, framedb.__version__"
         env = {**os.environ, "PYTHONPATH": str(tmp_path / name)}
         done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, env=env, capture_output=True, text=True)
         assert done.stdout.strip() == str(tmp_path / name), done.stderr
+        assert done.returncode == 0, done.stderr
+        licence = tmp_path / name / f"framedb-{version}.dist-info" / "licenses" / "LICENSE"
+        assert licence.read_text() == (ROOT / "LICENSE").read_text()
         assert (tmp_path / name / "framedb" / "py.typed").exists()
     demo = [sys.executable, "-m", "framedb", "demo", "--frames", "20", "--fps", "100"]
     done = subprocess.run(demo, cwd=tmp_path, env=env, capture_output=True, text=True)

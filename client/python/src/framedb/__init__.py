@@ -25,6 +25,9 @@ from ._frame import Frame, FrameData
 from ._objects import ObjectInfo, Objects
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, Recording
 from ._run import Run
+from ._version import installed_version as _installed_version
+
+__version__ = _installed_version()
 
 __all__ = [
     "Clip",
