@@ -13,6 +13,7 @@ import (
 type Deployment struct {
 	driver     string
 	members    []wire.Member
+	nodes      []wire.Node
 	targets    []wire.BackupTarget
 	clusters   []wire.Cluster
 	storage    []wire.PersistentInstance
@@ -36,6 +37,9 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 		return nil, err
 	}
 	d := &Deployment{driver: status.Driver, members: status.Members, clusters: status.Clusters, storage: status.Storage}
+	if d.nodes, err = c.Nodes(ctx); err != nil {
+		return nil, err
+	}
 	if d.targets, err = c.BackupTargets(ctx); err != nil {
 		return nil, err
 	}

@@ -105,7 +105,8 @@ type entry struct {
 // NewPlan compares a manifest with a deployment. With prune, it also removes what the
 // manifest omits.
 //
-// It returns an ErrInvalidArgument that lists the bad entries with their lines.
+// It returns an ErrInvalidArgument that lists the bad entries with their lines, or an ErrConflict
+// if a group that it would remove has consumers.
 func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	p := &planner{Plan: Plan{live: d}, file: m, declared: map[entryID]bool{}, existing: map[entryID]wire.Phase{},
 		clusters: map[wire.ClusterName]*wire.Cluster{}, storage: map[wire.FrameDBID]bool{}}
@@ -124,6 +125,9 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	p.planGroups() // before the mappings, so that a group gets a new source's first frame
 	p.planMappings()
 	p.planIngestions()
+	if len(p.problems) == 0 {
+		p.checkRoom()
+	}
 	if n := len(p.problems); n > 0 {
 		if n > maxProblems {
 			p.problems = append(p.problems[:maxProblems], fmt.Sprintf("and %d more", n-maxProblems))
@@ -132,6 +136,9 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	}
 	p.placeWithIngestions()
 	if prune {
+		if err := p.checkPrunedGroups(); err != nil {
+			return nil, err
+		}
 		p.prune()
 	}
 	return &p.Plan, nil
@@ -176,6 +183,16 @@ func (p *planner) update(e entry, values []Value, risks []risk, run request) {
 		return
 	}
 	p.Changes = append(p.Changes, Change{Action: Update, Kind: e.kind, Name: e.name, Fields: fieldsOf(values), Values: values, run: run, risks: risks})
+}
+
+// checkPrunedGroups refuses what the agent would refuse only after the other changes.
+func (p *planner) checkPrunedGroups() error {
+	for _, g := range p.live.queues.Groups {
+		if g.Permanent && len(g.Consumers) > 0 && !p.declared[entryID{KindGroup, string(g.Name)}] {
+			return wire.Errorf(wire.CodeConflict, "nothing was changed: group %q has consumers: stop them first, or add it to groups", g.Name)
+		}
+	}
+	return nil
 }
 
 // prune removes entries before those that they refer to.

@@ -13,7 +13,7 @@ func (m mapping) key() string { return string(m.Source) + "/" + string(m.NodeTag
 
 func (p *planner) planMappings() {
 	live := indexBy(p.live.mappings, mapping.key)
-	onTag := p.clusterOfEachTag()
+	onTag, stages := p.clusterOfEachTag(), p.plannedStages()
 
 	for i, m := range p.file.Mappings {
 		e := entry{entryID{KindMapping, string(m.Source)}, "mappings", i}
@@ -32,6 +32,7 @@ func (p *planner) planMappings() {
 			p.updateMapping(e, old, m, to)
 			continue
 		}
+		p.check(e, stages.checkFree(m.Source))
 		p.checkMetadata(e, m, to)
 		p.create(e, nil, func(ctx context.Context, c *client.Client) error {
 			return errorOf(c.CreateMapping(ctx, m.Source, wire.CreateMapping{NodeTag: m.NodeTag, Cluster: m.Cluster, Metadata: m.Metadata, Placed: m.Cluster == ""}))

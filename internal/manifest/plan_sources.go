@@ -2,7 +2,10 @@ package manifest
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
@@ -17,9 +20,38 @@ func (p *planner) checkMetadata(e entry, m mapping, to *wire.Cluster) {
 	case !p.check(e, f.HistoryErr):
 	case len(f.Sizes) == wire.MaxIngestSizes && !p.check(e, f.SizesErr):
 	case f.Groups && !p.check(e, inField("metadata", to.CheckGroups())):
-	case f.Err() != nil:
+	case f.Local && !p.check(e, inField("metadata", checkLocal(m, to))):
+	case f.Err() != nil && p.check(e, misspelledSwitch(m, f)):
 		p.note(e, f.Err())
 	}
+}
+
+// checkLocal leaves a placed mapping to the agent, which chooses among the tag's clusters.
+func checkLocal(m mapping, to *wire.Cluster) error {
+	if m.Cluster == "" {
+		return nil
+	}
+	return metadata.CheckLocal(m.Source, to.Name, &to.ClusterSpec)
+}
+
+// misspelledSwitch returns the error of a field such as groups that has a word like yes. That is
+// meant for FrameDB and not for the application, and writers would fail on it.
+func misspelledSwitch(m mapping, f metadata.Fields) error {
+	var values map[string]any
+	json.Unmarshal(m.Metadata, &values) // checkObject has accepted it
+
+	for _, err := range []error{f.GroupsErr, f.LocalErr, f.BackPressureErr} {
+		if err == nil {
+			continue
+		}
+
+		value := values[strings.TrimPrefix(wire.AsError(err).Field, "metadata.")]
+		switch strings.ToLower(fmt.Sprint(value)) {
+		case "true", "yes", "y", "on", "1", "false", "no", "n", "off", "0":
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *planner) checkCluster(field string, name wire.ClusterName) error {
