@@ -107,6 +107,10 @@ test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpe
 	for ffmpeg in $(FFMPEG); do \
 	  deploy/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -parallel 8 ./internal/video ./internal/recording ./actors/recorder | deploy/dev/summarize.py; done
 
+.PHONY: test-nginx
+test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, with the manual's configuration
+	deploy/dev/with-server.sh nginx python3 client/python/check.py test newest tests/test_proxy.py
+
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,6 +59,9 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 	var answer wire.Consuming
 	ctx, release := c.agents.guard(ctx, a, silentAfter)
 	defer release()
+	if hello.Forward && !hello.Resumed && a.lacksStages(ctx) {
+		return nil, answer, errNoStages(a)
+	}
 	connCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
 	late := time.AfterFunc(c.cfg.Timeout, cancel)
@@ -99,6 +103,25 @@ func dialConsumer(ctx context.Context, c *Client, a *agent, hello wire.Consume, 
 	return cc, answer, nil
 }
 
+// stagesFormat is the first data format with stages.
+const stagesFormat = 4
+
+// lacksStages reports whether an agent is known to ignore Forward. It would create a plain group
+// before its greeting shows that.
+func (ag *agent) lacksStages(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
+	defer cancel()
+
+	s, err := ag.status(ctx)
+	return err == nil && slices.ContainsFunc(s.Members, func(m wire.Member) bool {
+		return m.Name == s.Node && m.Alive && m.DataFormat < stagesFormat // those agents report none
+	})
+}
+
+func errNoStages(a *agent) error {
+	return wire.InField("forward", wire.Errorf(wire.CodeConflict, "every agent must support stages: first upgrade the agent at %s", a.addr))
+}
+
 // notUpgraded returns the error for a response that did not switch protocols.
 func notUpgraded(a *agent, res *http.Response) error {
 	if res.StatusCode < http.StatusBadRequest {
@@ -125,7 +148,7 @@ func (cc *consumerConn) hello(hello wire.Consume, answer *wire.Consuming) error 
 		return answer.Error
 	}
 	if hello.Forward && !answer.Forward {
-		return wire.InField("forward", wire.Errorf(wire.CodeConflict, "every agent must support stages: first upgrade the agent at %s", cc.agent.addr))
+		return errNoStages(cc.agent)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"strconv"
@@ -154,6 +155,8 @@ func callError(ctx context.Context, err error, unknown bool) error {
 		// Do not wrap err: its code may promise that nothing changed, which is true only of the
 		// last attempt.
 		return fmt.Errorf("%w: %v", wire.Errorf(wire.CodeOutcomeUnknown, "the change may or may not have happened"), err)
+	case isTransport(err) && errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "this user may not open the agent's socket"), err)
 	case isTransport(err):
 		return fmt.Errorf("%w: %w", wire.Errorf(wire.CodeUnavailable, "cannot reach FrameDB (is the agent running?)"), err)
 	}

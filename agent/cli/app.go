@@ -108,6 +108,9 @@ func (a *app) withUnreachableRemedy(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("%w\nJoin the group of the socket and its directory and log in again, or give the agent's host:port with --addr or %s", err, client.EnvAddr)
+	}
 	return fmt.Errorf("%w\nStart an agent (%s agent --dev starts one for development), or give its address with --addr or %s", err, a.program, client.EnvAddr)
 }
 

@@ -346,6 +346,9 @@ func TestStageWaitsForAllAgents(t *testing.T) {
 	if _, err := atOld.Consume(t.Context(), client.Consume{Sources: in.Sources, Group: "e", Forward: true}); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("at the older agent: got %v, want a conflict", err)
 	}
+	if g, err := atOld.Group(t.Context(), "e"); !errors.Is(err, wire.ErrNotFound) {
+		t.Errorf("got %+v, %v, want no group after the refusal", g, err)
+	}
 	must(t, old.Stop())
 	old.Binary = agenttest.Binary()
 	must(t, errors.Join(old.Start(), old.WaitReady()))

@@ -174,7 +174,7 @@ class Client:
                 self._probe(agent)
             except NoResponseError as e:
                 agent.failed_at = time.monotonic()
-                first_error = first_error or e
+                first_error = e if e.denied else first_error or e
                 continue
             except Error:
                 alive = alive or agent
@@ -258,6 +258,11 @@ def final_error(error: Error, uncertain: bool) -> Error:
     """Return what a call raises after its last try."""
     if uncertain:
         return OutcomeUnknownError(f"the change may or may not have happened: {error.message}")
+    if isinstance(error, NoResponseError) and error.denied:
+        return UnavailableError(
+            f"this user may not open the agent's socket: {error.message}",
+            remedy="join the group of the socket and its directory and log in again, or set FRAMEDB_ADDR to host:port",
+        )
     if isinstance(error, NoResponseError):
         return UnavailableError(
             f"cannot reach FrameDB: {error.message}",

@@ -26,11 +26,15 @@ def _repeatable(body: Body) -> bool:
 
 
 class NoResponseError(UnavailableError):
-    """The agent did not answer. `sent` says whether it may have got the request."""
+    """The agent did not answer. `sent` says whether it may have got the request.
+
+    `denied` says that this user may not open the agent's socket.
+    """
 
     def __init__(self, agent: Agent, cause: BaseException, sent: bool) -> None:
         super().__init__(f"no answer from {agent.address}: {str(cause) or type(cause).__name__}")
         self.agent, self.sent = agent, sent
+        self.denied = isinstance(cause, PermissionError) and bool(agent.address.socket)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return UnavailableError, (self.message,)

@@ -24,6 +24,7 @@ _WATCH_INTERVAL = 0.5  # seconds between two looks at a connection
 _MAX_SILENCE = 2.5  # seconds of silence after which an agent is probed
 _PROBE_TIMEOUT = 2.0  # seconds for that probe
 _LOCAL_CHECK_INTERVAL = 2.0  # seconds between two looks for this machine's agent
+_STAGES_FORMAT = 4  # the first data format with stages
 _TRANSIENT = ("overloaded", "unavailable", "outcome_unknown", "disk_full", "no_leader")
 
 
@@ -175,6 +176,8 @@ class Session:
             raise e.error from None
 
     def _dial(self, agent: Agent) -> ConsumerConnection:
+        if self._spec.get("forward") and "resumed" not in self._spec:
+            _check_stages(agent)
         with self._state_lock:
             self._connection, hello = None, {**self._spec, "held": sorted(self.held)}
         connection = ConsumerConnection(agent, hello, self.ends)
@@ -312,3 +315,15 @@ def _watch(reference: weakref.ref[Session], connection: ConsumerConnection, cons
             return  # the next request finds out why
         del session
         backoff.wait()
+
+
+def _check_stages(agent: Agent) -> None:
+    """Raise ConflictError for an agent without stages, which would create a plain group before it is found out."""
+    try:
+        status = agent.request("GET", "/v1/status?brief=true", timeout=_PROBE_TIMEOUT).json()
+    except Error:
+        return  # the agent's greeting decides
+
+    for member in status.get("members") or ():
+        if member["name"] == status["node"] and member["alive"] and member.get("data_format", 0) < _STAGES_FORMAT:
+            raise ConflictError(f"every agent must support stages: first upgrade the agent at {agent.address}")
