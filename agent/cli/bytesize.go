@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/units"
 )
 
 // byteSize is a flag in bytes: 1048576, 64MiB, 2GB, 1.5Gi.
@@ -21,7 +21,7 @@ func (b *byteSize) String() string {
 func (b *byteSize) Type() string { return "bytes" }
 
 func (b *byteSize) Set(s string) error {
-	n, err := yamlfile.ParseSize(s)
+	n, err := units.ParseSize(s)
 	if err == nil {
 		*b = byteSize(n)
 	}

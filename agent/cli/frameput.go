@@ -15,6 +15,8 @@ import (
 	"github.com/framedb/framedb/internal/filerun"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/units"
 )
 
 // putOptions are the flags of frame put.
@@ -104,15 +106,15 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 // parseFrameInfo parses --time and --meta into o.template.
 func (s *session) parseFrameInfo(o *putOptions) (err error) {
 	if o.time != "" {
-		if o.template.Time, err = time.Parse(time.RFC3339, o.time); err != nil {
-			return usagef(s.cmd, "--time: %q is not a time: give one such as 2026-01-31T23:59:59Z", o.time)
+		if o.template.Time, err = units.ParseTime(o.time, time.Now()); err != nil {
+			return usagef(s.cmd, "--time: %v", err)
 		}
 	}
 	if o.meta == "" {
 		return nil
 	}
 	text, err := readInput(s.cmd.InOrStdin(), o.meta, wire.MaxMetadata)
-	o.template.Meta = strings.TrimSpace(string(text))
+	o.template.Meta = strings.TrimSpace(string(textfile.Decode(text)))
 	return err
 }
 

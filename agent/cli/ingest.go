@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -120,8 +121,8 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	}
 	var start time.Time
 	if o.start != "" {
-		if start, err = time.Parse(time.RFC3339, o.start); err != nil || start.Unix() < 0 || start.Year() > 5000 {
-			return usagef(s.cmd, "--start: %q is not an RFC 3339 time from 1970 to 5000: give one such as 2026-01-31T23:59:59Z", o.start)
+		if start, err = s.parseStart(o.start); err != nil {
+			return err
 		}
 	}
 	if err := o.run.check(s.cmd); err != nil {
@@ -189,4 +190,21 @@ func (fl *ingestFlags) options(cmd *cobra.Command, source wire.SourceID) filerun
 		}
 	}
 	return opts
+}
+
+// parseStart reads --start. It replaces a text such as yesterday by what it means now, so that a
+// progress file does not let the same job go on with other times.
+func (s *session) parseStart(text string) (time.Time, error) {
+	start, err := units.ParseTime(text, time.Now())
+	if err != nil {
+		return start, usagef(s.cmd, "--start: %v", err)
+	}
+	if start.Unix() < 0 || start.Year() > 5000 {
+		return start, usagef(s.cmd, "--start: %q is not a time from 1970 to 5000: give one such as 2026-01-31T23:59:59Z", text)
+	}
+
+	if _, err := time.Parse(time.RFC3339, text); err != nil {
+		must(s.cmd.Flags().Set("start", start.Format(time.RFC3339Nano)))
+	}
+	return start, nil
 }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/framedb/framedb/internal/units"
 )
 
 // position is the value of a flag that names a position in a video.
@@ -19,6 +21,11 @@ func (p *position) String() string {
 func (p *position) Type() string { return "position" }
 
 func (p *position) Set(s string) error {
+	if d, err := units.ParseDuration(s); err == nil && d > 0 {
+		*p = position(d)
+		return nil
+	}
+
 	m := positionForm.FindStringSubmatch(s)
 	if m == nil {
 		return errors.New("give seconds or [h:]m:s, such as 90, 1:30 or 1:02:03.5")

@@ -57,6 +57,7 @@ func newRoot(a *app, version string) *cobra.Command {
 		a.addSimpleCommand(root, e)
 	}
 	deriveArgs(root)
+	extendDurations(root)
 	return root
 }
 

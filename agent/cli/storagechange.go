@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/internal/yamlfile"
 )
 
@@ -49,7 +50,7 @@ func (fl *storageFlags) add(cmd *cobra.Command) {
 func (fl *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err error) {
 	given := cmd.Flags().Changed
 	if given("size") {
-		u.StorageSize = &fl.size
+		u.StorageSize = new(units.Quantity(fl.size))
 	}
 	if given("exclusive") {
 		u.Exclusive = &fl.exclusive
@@ -170,7 +171,7 @@ func (s *session) createStorage(ctx context.Context, create wire.CreateStorage, 
 	if err != nil {
 		return err
 	}
-	create.StorageSize, create.Exclusive, create.External, create.Backup = o.size, o.exclusive, u.External, u.Backup
+	create.StorageSize, create.Exclusive, create.External, create.Backup = units.Quantity(o.size), o.exclusive, u.External, u.Backup
 	if u.Parameters != nil {
 		create.Parameters = *u.Parameters
 	}
@@ -305,11 +306,11 @@ or to the deployment's. The previous password stops working.`,
 // readPassword reads a file and strips the final line break. It rejects an empty password,
 // which the API would take to mean the deployment's.
 func readPassword(cmd *cobra.Command, name string) (string, error) {
-	data, err := readInput(cmd.InOrStdin(), name, wire.MaxPassword+3)
+	data, err := readInput(cmd.InOrStdin(), name, 4*wire.MaxPassword) // room for UTF-16
 	if err != nil {
 		return "", err
 	}
-	password := strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
+	password := strings.TrimSuffix(strings.TrimSuffix(string(textfile.Decode(data)), "\n"), "\r")
 	if password == "" {
 		return "", usagef(cmd, "%s is empty: give a password", name)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // Name is the DNS name that every agent's certificate must contain. Peers verify this name
@@ -128,7 +129,7 @@ func (f Files) fingerprint() string {
 }
 
 func (f Files) read(now time.Time) (*material, error) {
-	pem, err := os.ReadFile(f.CA)
+	pem, err := textfile.Read(f.CA)
 	if err != nil {
 		return nil, invalid(CAField, "%v", err)
 	}
@@ -140,10 +141,15 @@ func (f Files) read(now time.Time) (*material, error) {
 	if f.Cert == "" {
 		return m, nil
 	}
-	if _, err := os.ReadFile(f.Cert); err != nil {
+	chain, err := textfile.Read(f.Cert)
+	if err != nil {
 		return nil, invalid(CertField, "%v", err)
 	}
-	cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	key, err := textfile.Read(f.Key)
+	if err != nil {
+		return nil, invalid(KeyField, "%v", err)
+	}
+	cert, err := tls.X509KeyPair(chain, key)
 	if err != nil {
 		return nil, invalid(KeyField, "%v", err)
 	}

@@ -5,8 +5,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"os"
 	"time"
+
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // The configuration keys of the files that OpenRedis loads.
@@ -41,11 +42,11 @@ func (f Files) readRedis(now time.Time, agent []tls.Certificate) (*material, err
 	if err != nil {
 		return nil, err
 	}
-	chain, err := os.ReadFile(f.Cert)
+	chain, err := textfile.Read(f.Cert)
 	if err != nil {
 		return nil, invalid(RedisCertField, "%v", err)
 	}
-	key, err := os.ReadFile(f.Key)
+	key, err := textfile.Read(f.Key)
 	if err != nil {
 		return nil, invalid(RedisKeyField, "%v", err)
 	}

@@ -44,6 +44,9 @@ func read(path string) (string, error) {
 	if len(words) != 1 {
 		return "", fmt.Errorf("%s has %d words: it must contain only the token", path, len(words))
 	}
+	if strings.ContainsFunc(words[0], func(r rune) bool { return r < ' ' || r > '~' }) {
+		return "", fmt.Errorf("%s has a character that is not visible ASCII, such as a curly quote: it must contain only the token", path)
+	}
 	return words[0], nil
 }
 

@@ -17,8 +17,8 @@ import (
 
 const module = "github.com/framedb/framedb/"
 
-// anywhere may be imported by every package, because it imports none of ours.
-const anywhere = "internal/retry"
+// anywhere lists what every package may import, because it imports none of ours.
+var anywhere = []string{"internal/retry", "internal/units"}
 
 // layers lists the FrameDB packages that each directory tree may import. The first match
 // applies. A directory may always import itself and its subdirectories.
@@ -38,7 +38,7 @@ var layers = []struct {
 	{"internal/testkit/agenttest", []string{"agent/cli", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
-	{"internal/backup", []string{"client"}, "it copies objects, whatever keeps them"},
+	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
@@ -63,6 +63,7 @@ var layers = []struct {
 	{"internal/peerauth", nil, "it signs requests, whatever they mean"},
 	{"internal/retry", nil, "every package may import it"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
+	{"internal/units", nil, "every package may import it"},
 	{"internal/tikv", nil, "it queries TiKV and PD, whatever they store"},
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
@@ -106,7 +107,7 @@ func TestImportsPointDownwards(t *testing.T) {
 
 func checkLayer(t *testing.T, file, folder, path string) {
 	to, ours := strings.CutPrefix(path, module)
-	if !ours || to == anywhere || strings.HasSuffix(file, "_test.go") {
+	if !ours || slices.Contains(anywhere, to) || strings.HasSuffix(file, "_test.go") {
 		return
 	}
 	for _, l := range layers {

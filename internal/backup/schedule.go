@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/robfig/cron/v3"
+
+	"github.com/framedb/framedb/internal/units"
 )
 
 // Schedule is a series of instants in UTC, in whole seconds. They depend only on the
@@ -30,7 +32,7 @@ const horizon = 9 * 366 * 24 * time.Hour
 func ParseSchedule(text string) (Schedule, error) {
 	text = strings.TrimSpace(text)
 	if period, ok := strings.CutPrefix(text, "@every "); ok {
-		d, err := time.ParseDuration(strings.TrimSpace(period))
+		d, err := units.ParseDuration(strings.TrimSpace(period))
 		if err != nil || d < MinPeriod || d%time.Second != 0 || d > horizon {
 			return Schedule{}, invalid("schedule", "%.100q is not a valid period: give whole seconds, at least %v", period, MinPeriod)
 		}

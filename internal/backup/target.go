@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"strings"
 	"unicode"
@@ -18,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
 )
 
 // Target is a location in S3-compatible storage. It holds the paths of the key files
@@ -150,7 +150,7 @@ func (t Target) roots() (*x509.CertPool, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	pem, err := os.ReadFile(t.CAFile)
+	pem, err := textfile.Read(t.CAFile)
 	if err != nil {
 		return nil, invalid("ca_file", "%v", err)
 	}
@@ -183,7 +183,7 @@ func (k keyFiles) Retrieve() (credentials.Value, error) {
 func (k keyFiles) IsExpired() bool { return true }
 
 func readKey(field, path string) (string, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return "", invalid(field, "%v", err)
 	}

@@ -9,9 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/framedb/framedb/internal/units"
 )
 
 const (
@@ -60,9 +63,13 @@ func (d *decoder) leave() { d.depth-- }
 const curlyQuoteMessage = `%.60q begins with a curly quote: use straight quotes (")`
 
 // hasCurlyQuote reports whether unquoted text begins with a quote that a word processor has replaced.
+// If the text goes on behind the closing quote, as in «Hall» 1, the quotes belong to it.
 func hasCurlyQuote(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.Style == 0 && strings.IndexAny(n.Value, "“”„‘’‚«»") == 0
+	return n.Kind == yaml.ScalarNode && n.Style == 0 && strings.IndexAny(n.Value, "“”„‘’‚«»") == 0 && !quotedWord.MatchString(n.Value)
 }
+
+// quotedWord matches text that goes on behind a quotation. A single quote before a letter is an apostrophe.
+var quotedWord = regexp.MustCompile(`^([«»][^«»]*[«»].|[“”„][^“”]*[“”].|[‘’‚][^‘’]*[‘’]\PL)`)
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
@@ -155,17 +162,15 @@ func (d *decoder) decodeList(n *yaml.Node, v reflect.Value, path string) error {
 	return nil
 }
 
-var quantityInBytes = regexp.MustCompile(`^([0-9]+) ?([KMGTP]i|[kMGTP])B$`)
-
 // thousands matches a number whose points may separate thousands, such as 3.000 or 1.000MiB.
-var thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}((\.[0-9]{3})+ ?B?$|\.000 ?[kKMGT])`)
+var thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}((\.[0-9]{3})+ ?B?$|\.000 ?[kKMGTPmshd])`)
 
 func decodeScalar(n *yaml.Node, v reflect.Value, path string) error {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(n.Value)
-		if strings.HasSuffix(path, "storage_size") { // Kubernetes spells 10GiB as 10Gi
-			v.SetString(quantityInBytes.ReplaceAllString(n.Value, "$1$2"))
+		if strings.HasSuffix(path, "storage_size") && !thousands.MatchString(n.Value) { // Kubernetes spells 10GiB as 10Gi
+			v.SetString(units.Quantity(n.Value))
 		}
 	case reflect.Bool:
 		switch strings.ToLower(n.Value) {
@@ -188,9 +193,15 @@ func decodeScalar(n *yaml.Node, v reflect.Value, path string) error {
 		number, isInteger := parseInteger(n.Value)
 		if !isInteger && isByteSize(path) {
 			var err error
-			if number, err = ParseSize(n.Value); err != nil {
+			if number, err = units.ParseSize(n.Value); err != nil {
 				return errorAt(n, path, "%.60q is not a size: %v", n.Value, err)
 			}
+		} else if !isInteger && strings.HasSuffix(path, "_ms") {
+			d, err := units.ParseDuration(n.Value)
+			if err != nil || d%time.Millisecond != 0 {
+				return errorAt(n, path, "%.60q is not allowed: give whole milliseconds, or a duration such as 90s or 7d", n.Value)
+			}
+			number = d.Milliseconds()
 		} else if !isInteger || v.OverflowInt(number) {
 			return errorAt(n, path, "%.60q is not allowed: give a whole number without a unit", n.Value)
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/framedb/framedb/internal/units"
 )
 
 // Encode writes a struct so that [Decode] reads it back. It omits zero fields and sorts the
@@ -66,7 +68,7 @@ func nodeOf(fields *fieldCache, v reflect.Value, name string) *yaml.Node {
 		}
 	default:
 		if v.CanInt() && isByteSize(name) {
-			return literal(formatSize(v.Int()))
+			return literal(units.FormatSize(v.Int()))
 		}
 		return literal(fmt.Sprint(v.Interface()))
 	}

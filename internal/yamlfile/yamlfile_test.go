@@ -15,6 +15,7 @@ type sample struct {
 	Name     string            `json:"name,omitempty"`
 	Count    int               `json:"count,omitempty"`
 	Bytes    int64             `json:"bytes,omitempty"`
+	Keep     int64             `json:"keep_ms,omitempty"`
 	Rate     float64           `json:"rate,omitempty"`
 	Volume   string            `json:"storage_size,omitempty"`
 	On       *bool             `json:"enabled,omitempty"`
@@ -26,6 +27,8 @@ type sample struct {
 func TestDecodeReadsValuesAsTyped(t *testing.T) {
 	for text, want := range map[string]string{
 		"name: 010":                                             `{"name":"010"}`,
+		"metadata: {title: «Склад» 1}":                          `{"metadata":{"title":"«Склад» 1"}}`,
+		"keep_ms: 7d\nbytes: 2G":                                `{"bytes":2000000000,"keep_ms":604800000}`,
 		"name: no":                                              `{"name":"no"}`,
 		"name: 1.10":                                            `{"name":"1.10"}`,
 		"name: 2026-01-02":                                      `{"name":"2026-01-02"}`,
@@ -68,6 +71,8 @@ func TestDecodeNamesTheLineOfAnError(t *testing.T) {
 		"metadata: {a: {groups=true}}":     "has no value",
 		"metadata: {“groups”: true}":       "curly quote",
 		"metadata: {sizes: [‘8x8’]}":       "curly quote",
+		"name: ‘it’s’":                     "curly quote",
+		"keep_ms: 1us":                     "whole milliseconds",
 		"name: „a“":                        "curly quote",
 		"count: 3.000":                     "ambiguous",
 		"bytes: 1.500":                     "ambiguous",

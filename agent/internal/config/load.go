@@ -76,6 +76,9 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 		return Config{}, err
 	}
 	k = file
+	if err := resolveUnits(k); err != nil {
+		return Config{}, err
+	}
 	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory}
 	var err error
 	if c.BackupTargets, err = takeBackupTargets(k); err != nil {

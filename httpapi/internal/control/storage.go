@@ -2,10 +2,12 @@ package control
 
 import (
 	"github.com/gin-gonic/gin"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -21,6 +23,7 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 		return wire.PersistentInstance{}, err
 	}
 	in.ApplyDefaults()
+	in.StorageSize = units.Quantity(in.StorageSize)
 	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
 		return wire.PersistentInstance{}, err
 	}
@@ -44,6 +47,9 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 	}
 	if err := s.checkPlan(in.Backup); err != nil {
 		return wire.PersistentInstance{}, err
+	}
+	if in.StorageSize != nil {
+		in.StorageSize = new(units.Quantity(*in.StorageSize))
 	}
 	if old, found := s.cfg.Store.View().Persistent(id); found {
 		spec := old.StorageSpec
@@ -135,6 +141,11 @@ func (s *Service) checkPlan(plan *wire.BackupPlan) error {
 	}
 	if _, err := backup.ParseSchedule(plan.Schedule); err != nil {
 		return web.Respell(err, map[string]string{"schedule": "backup.schedule"})
+	}
+	if strings.Contains(plan.Schedule, "@every") && strings.Contains(plan.Schedule, "d") { // older agents cannot read days
+		if err := s.RequireFormat5("backup.schedule"); err != nil {
+			return err
+		}
 	}
 	if plan.Target == "" || s.cfg.Backups == nil {
 		return nil

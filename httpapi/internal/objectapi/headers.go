@@ -3,13 +3,13 @@ package objectapi
 import (
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/units"
 )
 
 // badHeader returns a validation error for a header.
@@ -80,10 +80,7 @@ func objectTTL(h http.Header) (time.Duration, error) {
 	if s == "" || err != nil {
 		return 0, err
 	}
-	d, err := time.ParseDuration(s)
-	if seconds, plain := strconv.ParseUint(s, 10, 31); plain == nil {
-		d, err = time.Duration(seconds)*time.Second, nil
-	}
+	d, err := units.ParseDurationOrSeconds(s)
 	if err != nil || d < time.Millisecond {
 		return 0, badHeader(wire.HeaderTTL, "%q is not a valid TTL: give a duration such as 90s or 24h, or whole seconds, at least 1ms", web.Clip(s))
 	}

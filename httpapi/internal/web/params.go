@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/units"
 )
 
 // Limits of blocking requests.
@@ -78,10 +79,7 @@ func ParseWait(q url.Values, absent time.Duration) (time.Duration, error) {
 	if s == "" {
 		return absent, nil
 	}
-	d, err := time.ParseDuration(s)
-	if seconds, plain := strconv.ParseUint(s, 10, 31); plain == nil {
-		d, err = time.Duration(seconds)*time.Second, nil
-	}
+	d, err := units.ParseDurationOrSeconds(s)
 	if err != nil || d < 0 || d > maxWait {
 		return 0, wire.InField("wait", wire.Errorf(wire.CodeInvalidArgument, "%q is not a valid wait time: give 0s to %v", Clip(s), maxWait))
 	}

@@ -69,6 +69,8 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 		return fmt.Sprintf("the token is shorter than %d bytes: %s", minToken, another)
 	case strings.ContainsFunc(words[2], func(r rune) bool { return r <= ' ' || r > '~' }):
 		return "the token is not visible ASCII: " + another
+	case isQuoted(words[2]):
+		return "the token is in quotes, which would be a part of it: remove them"
 	case narrow && isScopeWord(words[2]):
 		return "the token is missing: give it before the patterns"
 	case seen[words[0]] != "":
@@ -77,6 +79,10 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 		return fmt.Sprintf("the token is already used in %s: %s", seen[words[2]], another)
 	}
 	return ""
+}
+
+func isQuoted(word string) bool {
+	return (word[0] == '"' || word[0] == '\'') && word[len(word)-1] == word[0]
 }
 
 func isScopeWord(word string) bool {

@@ -49,7 +49,7 @@ def _instants(name: str, when: When, now: float) -> list[float]:
             return [(_milliseconds(when) or 0) / 1000]
         except InvalidArgumentError:
             raise invalid(name, f"{when!r:.100} is no time: give seconds since 1970, a datetime or a text") from None
-    if not (match := _LOCAL.fullmatch(when)):
+    if not (match := _LOCAL.fullmatch(_with_date(when))):
         return []
     day, hour, minute, second, fraction = match.groups()
     try:
@@ -67,6 +67,14 @@ def _instants(name: str, when: When, now: float) -> list[float]:
     except (ValueError, OverflowError, OSError) as e:
         raise invalid(name, f"{when!r:.100} is no time ({e}): give 2026-12-25T10:00:00Z, 10:00 or -5m") from None
     raise invalid(name, f"{when!r} does not exist, because the clocks were set forward: give another time")
+
+
+def _with_date(text: str) -> str:
+    """Replace a leading today or yesterday by the local date."""
+    for ago, word in enumerate(("today", "yesterday")):
+        if text.startswith(word):
+            return (date.fromtimestamp(time.time()) - timedelta(days=ago)).isoformat() + text[len(word) :]
+    return text
 
 
 def _showing(shown: datetime) -> list[float]:

@@ -118,13 +118,18 @@ def dial_unix(path: str, timeout: float) -> socket.socket:
     return connection
 
 
+_MAX_SECRET = 1 << 20  # bytes
+
+
 def _read_secret(variable: str, path: str) -> str:
     """Read a file as the agent does: UTF-8, or UTF-16 with a byte-order mark."""
     try:
         with open(path, "rb") as file:
-            data = file.read()
+            data = file.read(_MAX_SECRET + 1)
     except OSError as e:
         raise invalid(variable, str(e)) from e
+    if len(data) > _MAX_SECRET:
+        raise invalid(variable, f"{path} is larger than 1 MiB: check that it is the right file")
     wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
 
@@ -140,4 +145,6 @@ def read_token(path: str) -> str:
     words = _read_secret("FRAMEDB_TOKEN_FILE", path).split()
     if len(words) != 1:
         raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has {len(words)} words: it must hold the token and nothing else")
+    if not (words[0].isascii() and words[0].isprintable()):
+        raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has a character that is not visible ASCII: save only the token")
     return words[0]

@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+func TestDurationFlagsAllTakeDays(t *testing.T) {
+	t.Parallel()
+	for commands := []*cobra.Command{NewRoot("test")}; len(commands) > 0; commands = commands[1:] {
+		cmd := commands[0]
+		commands = append(commands, cmd.Commands()...)
+
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() != "duration" {
+				return
+			}
+			if err := f.Value.Set("7d"); err != nil || f.Value.String() != "168h0m0s" {
+				t.Errorf("%s --%s 7d: got %s, %v, want 168h", cmd.CommandPath(), f.Name, f.Value, err)
+			}
+		})
+	}
+}

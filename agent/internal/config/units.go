@@ -1,0 +1,52 @@
+package config
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/knadh/koanf/v2"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/units"
+)
+
+// isSizeWithUnit reports whether a key counts bytes, and its text ends like 1GiB.
+func isSizeWithUnit(key, text string) bool {
+	countsBytes := strings.HasSuffix(key, "_bytes") || strings.HasSuffix(key, "_min_free")
+	_, err := strconv.ParseInt(text, 0, 64) // 0xff ends in a letter too
+	return countsBytes && err != nil && strings.TrimRightFunc(text, unicode.IsLetter) != text
+}
+
+// resolveUnits replaces the texts of sizes and durations by their values.
+//
+// Errors: ErrInvalidArgument with the key.
+func resolveUnits(k *koanf.Koanf) error {
+	for _, f := range fields() {
+		text, isText := k.Get(f.key).(string)
+		if !isText {
+			continue
+		}
+
+		var value any
+		var err error
+		switch {
+		case reflect.TypeFor[Config]().Field(f.index).Type == reflect.TypeFor[time.Duration]():
+			value, err = units.ParseDuration(text)
+		case isSizeWithUnit(f.key, text):
+			value, err = units.ParseSize(text)
+		case strings.HasSuffix(f.key, "storage_size"):
+			value = units.Quantity(text)
+		default:
+			continue
+		}
+
+		if err != nil {
+			return wire.InField(f.key, wire.Errorf(wire.CodeInvalidArgument, "%.60q is not allowed: %v", text, err))
+		}
+		k.Set(f.key, value)
+	}
+	return nil
+}
