@@ -109,7 +109,7 @@ func (a *app) withUnreachableRemedy(ctx context.Context, err error) error {
 		return err
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("%w\nJoin the group of the socket and its directory and log in again, or give the agent's host:port with --addr or %s", err, client.EnvAddr)
+		return fmt.Errorf("%w\nRun as the agent's user, put its socket in a directory that you may enter, or give its host:port with --addr or %s", err, client.EnvAddr)
 	}
 	return fmt.Errorf("%w\nStart an agent (%s agent --dev starts one for development), or give its address with --addr or %s", err, a.program, client.EnvAddr)
 }

@@ -39,7 +39,7 @@ def test_socket_without_permission_is_named(agent: Agent) -> None:
 
     for message in (done.stdout, done.stderr):  # of Python, and of the command
         assert "may not open the agent's socket" in message
-        assert "join the group" in message.lower()
+        assert "start an agent" not in message.lower()
 
 
 def test_token_file_gives_the_token_or_a_message(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -237,9 +237,8 @@ def test_error_messages_name_a_remedy(db: framedb.FrameDB, source: str, group: s
         framedb.consume([source])
     with pytest.raises(framedb.InvalidArgumentError, match="history"):
         db.map("no-history", history=0)
-    with framedb.consume(source, group=group, keep_last=7) as frames:
-        with pytest.raises(framedb.InvalidArgumentError):
-            frames.take(0)
+    with framedb.consume(source, group=group, keep_last=7) as frames, pytest.raises(framedb.InvalidArgumentError):
+        frames.take(0)
     with pytest.raises(framedb.UnavailableError, match="closed"):
         frames.take()
 

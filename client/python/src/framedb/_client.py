@@ -261,7 +261,8 @@ def final_error(error: Error, uncertain: bool) -> Error:
     if isinstance(error, NoResponseError) and error.denied:
         return UnavailableError(
             f"this user may not open the agent's socket: {error.message}",
-            remedy="join the group of the socket and its directory and log in again, or set FRAMEDB_ADDR to host:port",
+            remedy="run as the agent's user, put its socket in a directory that you may enter, "
+            "or give its host:port in FRAMEDB_ADDR",
         )
     if isinstance(error, NoResponseError):
         return UnavailableError(
