@@ -81,7 +81,7 @@ func TestDecodeNamesTheLineOfAnError(t *testing.T) {
 		"rate: NaN":                        "give a number",
 		"count: 1.5":                       "whole number",
 		"count: 99999999999999999999":      "whole number",
-		"bytes: 1G":                        "is not a size",
+		"bytes: 1gb":                       "is not a size",
 		"enabled: maybe":                   "give true or false",
 		"list: a":                          "give a list",
 		"name: [a]":                        "give a single value",
