@@ -26,6 +26,8 @@ type ingestAdapter struct {
 	node       wire.NodeName
 	intake     *intake.Intake
 	allSupport func(level int) bool // reports whether all agents support this feature level
+
+	memoryLimit, localLimit int64 // see wire.IngestStatus
 }
 
 var _ httpapi.Ingest = ingestAdapter{}
@@ -35,6 +37,7 @@ var _ httpapi.Ingest = ingestAdapter{}
 // the connections that it writes to.
 func (a *agent) openIngest(context.Context) error {
 	a.ingest.node = a.node
+	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
 	a.ingest.allSupport = func(level int) bool { return allSupport(level, a.node, a.gossip.Members(), a.store.View().Nodes()) }
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
@@ -113,6 +116,7 @@ func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []
 func (a ingestAdapter) IngestStatus() wire.IngestStatus {
 	st := a.Service.Status()
 	out := wire.IngestStatus{Node: a.node, MemoryBytes: st.MemoryBytes, SpoolFrames: st.SpoolFrames, SpoolBytes: st.SpoolBytes, Lanes: []wire.IngestLane{}, Inputs: a.intake.Inputs()}
+	out.MemoryLimit, out.LocalLimit = a.memoryLimit, a.localLimit
 	for _, l := range a.Lanes() {
 		lane := wire.IngestLane{
 			Source: l.Source, Target: string(l.Target), Frames: l.Frames, Bytes: l.Bytes,

@@ -32,6 +32,7 @@ func (a *agent) openFrameCache(context.Context) error {
 		return nil
 	}
 	a.frames = server
+	a.ingest.localLimit = limit - limit/4 // the store leaves a quarter to other sources
 	done := a.background("shared memory", server.Serve)
 	a.lifecycle.started("shared memory", func(stop context.Context) error {
 		store.Close()

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -47,4 +48,28 @@ func (c *Client) HasCamera(ctx context.Context, source wire.SourceID, url, login
 		Same bool `json:"same"`
 	}](ctx, c, r)
 	return answer.Same, err
+}
+
+// PutIngestionIf is like [Client.PutIngestion], but only while the stored configuration has this
+// ModifyIndex. 0 expects none.
+//
+// Errors: also ErrPrecondition.
+func (c *Client) PutIngestionIf(ctx context.Context, source wire.SourceID, spec wire.IngestionSpec, modifyIndex uint64) (wire.Ingestion, error) {
+	r := newRequest(http.MethodPut, ingestionsPath).at(source).json(spec).with("modify_index", strconv.FormatUint(modifyIndex, 10))
+	return doJSON[wire.Ingestion](ctx, c, r)
+}
+
+// StartRecording starts or changes the recording of a source, and keeps its other settings.
+//
+// Errors: ErrNotFound (the instance), ErrInvalidArgument, ErrConflict, ErrOutcomeUnknown.
+func (c *Client) StartRecording(ctx context.Context, source wire.SourceID, start wire.StartRecording) (wire.Ingestion, error) {
+	return doJSON[wire.Ingestion](ctx, c, newRequest(http.MethodPut, ingestionsPath).at(source).sub("record").json(start))
+}
+
+// StopRecording ends the recording of a source, if it has one, and keeps its other settings. What
+// was recorded stays until it expires.
+//
+// Errors: ErrNotFound (the source), ErrConflict (its camera is only recorded), ErrOutcomeUnknown.
+func (c *Client) StopRecording(ctx context.Context, source wire.SourceID) (wire.Ingestion, error) {
+	return doJSON[wire.Ingestion](ctx, c, newRequest(http.MethodDelete, ingestionsPath).at(source).sub("record"))
 }

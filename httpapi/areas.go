@@ -114,11 +114,11 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Stopping: s.stopping,
 	})
+	planner := placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
-		Connections: cfg.connections(), Stopping: s.stopping,
+		Planner: planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
-	planner := placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
 	return areas{
 		compat: compat.New(compat.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,

@@ -33,6 +33,7 @@ tags:
 - {name: clusters, description: in-memory clusters}
 - {name: instances, description: FrameDB IDs and how to reach them}
 - {name: storage, description: persistent instances}
+- {name: cameras, description: network cameras with their mappings and states}
 - {name: ingestions, description: ingestion settings of sources}
 - {name: ingest, description: frame ingestion}
 - {name: sources, description: mappings from sources to clusters}
@@ -958,15 +959,79 @@ paths:
       operationId: putIngestion
       tags: [ingestions]
       summary: Create or replace a source's ingestion settings
-      parameters: &ingestionKey [{$ref: '#/components/parameters/key'}]
+      parameters:
+      - {$ref: '#/components/parameters/key'}
+      - {name: modify_index, in: query, description: 'fail with 412 unless the stored settings have this index; 0 expects none', schema: {type: integer, minimum: 0}}
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/IngestionSpec'}}}}
       responses: {'200': *oneIngestion, default: *failure}
     delete:
       operationId: deleteIngestion
       tags: [ingestions]
       summary: Reset a source's ingestion settings to the defaults
+      parameters: &ingestionKey [{$ref: '#/components/parameters/key'}]
+      responses: {'200': *oneIngestion, default: *failure}
+  /v1/ingestions/{source}/record:
+    parameters: [{name: source, in: path, required: true, schema: {$ref: '#/components/schemas/SourceID'}}]
+    put:
+      operationId: startRecording
+      tags: [ingestions]
+      summary: Start or change a source's recording, and keep its other settings
+      parameters: *ingestionKey
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              description: a field that is left out stays as it is; a new recording requires `instance`
+              properties:
+                instance: {$ref: '#/components/schemas/FrameDBID'}
+                keep_ms: {type: integer, minimum: 0, description: the lifetime of the recording; 24 hours for a new one}
+      responses: {'200': *oneIngestion, default: *failure}
+    delete:
+      operationId: stopRecording
+      tags: [ingestions]
+      summary: End a source's recording, and keep its other settings and what is stored
       parameters: *ingestionKey
       responses: {'200': *oneIngestion, default: *failure}
+  /v1/cameras:
+    get:
+      operationId: listCameras
+      tags: [cameras]
+      summary: List the cameras with their states, sorted by source
+      responses:
+        '200': {description: cameras, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Camera'}}}}}
+        default: *failure
+  /v1/cameras/{source}:
+    parameters: [{name: source, in: path, required: true, schema: {$ref: '#/components/schemas/SourceID'}}]
+    post:
+      operationId: addCamera
+      tags: [cameras]
+      summary: Map a source with groups, give it a camera, and wait for its first picture
+      description: >-
+        It creates a cluster if the deployment has none. A camera that sends no picture stays, and `status` has the cause.
+        Repeating the request changes nothing. Without tokens, only the unix socket and loopback may add or update a camera.
+      parameters: &cameraChange
+      - {$ref: '#/components/parameters/key'}
+      - {name: wait, in: query, description: how long to wait for a picture; default 20s, schema: {type: string}}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/AddCamera'}}}}
+      responses:
+        '201': &oneCamera {description: the camera, content: {application/json: {schema: {$ref: '#/components/schemas/Camera'}}}}
+        default: *failure
+    patch:
+      operationId: updateCamera
+      tags: [cameras]
+      summary: Change the named settings of a camera, and wait for a picture
+      parameters: *cameraChange
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CameraSettings'}}}}
+      responses: {'200': *oneCamera, default: *failure}
+    delete:
+      operationId: removeCamera
+      tags: [cameras]
+      summary: Stop a camera and unmap its source; its recording stays
+      description: A source that a queue or a directory feeds too stays mapped.
+      responses: {'200': *oneCamera, default: *failure}
   /v1/ingestions/{source}/compare:
     parameters: [{name: source, in: path, required: true, schema: {$ref: '#/components/schemas/SourceID'}}]
     post:
@@ -2463,6 +2528,8 @@ components:
         spool_frames: {type: integer}
         spool_bytes: {type: integer}
         lag_ms: {type: integer, description: age of the oldest frame on disk}
+        memory_limit_bytes: {type: integer, description: the limit of memory_bytes}
+        local_limit_bytes: {type: integer, description: the shared memory that local sources may take}
         refused_senders: {type: array, items: {$ref: '#/components/schemas/RefusedSender'}}
         lanes:
           type: array
@@ -2489,7 +2556,7 @@ components:
               source_id: {$ref: '#/components/schemas/SourceID'}
               queue: {type: object, additionalProperties: true, description: as in IngestionSpec}
               directory: {type: object, additionalProperties: true, description: as in IngestionSpec}
-              camera:
+              camera: &cameraStatus
                 type: object
                 required: [url, node, state, fps, frames, dropped, restarts]
                 properties:
@@ -2502,6 +2569,9 @@ components:
                   frames: {type: integer, description: frames decoded since this agent took the camera}
                   dropped: {type: integer, description: those that were not stored}
                   decode_errors: {type: integer, description: frames that arrived damaged}
+                  raw_bytes: {type: integer, description: what all sizes of one frame take as raw pixels}
+                  sends_jpeg: {type: boolean, description: the camera sends JPEGs over HTTP}
+                  modify_index: {type: integer, description: that of the settings with which it runs; absent if they are outdated}
                   restarts: {type: integer}
               refused: {type: integer, description: elements or files dead-lettered since the input started}
               refusal: {type: string, description: the reason for the latest dead letter}
@@ -3109,6 +3179,45 @@ components:
         <<: *ingestionSpec
         create_index: {type: integer}
         modify_index: {type: integer}
+    CameraSettings:
+      type: object
+      additionalProperties: false
+      description: IngestionSpec describes the settings. One that is left out stays as it is, and an empty one returns to its default
+      properties: &cameraSettings
+        url: {type: string, maxLength: 1000, description: 'the stored login stays if the scheme, host and port do; otherwise give `login` too'}
+        login: {type: string, description: 'user:password, unescaped'}
+        ca: {type: string}
+        node: {type: string}
+        fps: {type: number, minimum: 0, maximum: 1000}
+        pixels: {enum: [jpeg, bgr24], description: a new camera gets bgr24 in shared memory if its first picture shows that this fits}
+        sizes: {type: array, maxItems: 8, items: {type: string}}
+        keyframes: {type: boolean}
+        rotate: {enum: [0, 90, 180, 270]}
+        fit: {enum: [stretch, pad]}
+        record: {$ref: '#/components/schemas/FrameDBID'}
+        record_keep_ms: {type: integer, minimum: 0}
+        record_only: {type: boolean, description: true also resets how the camera is decoded}
+    AddCamera:
+      type: object
+      required: [url]
+      additionalProperties: false
+      properties:
+        <<: *cameraSettings
+        node_tag: {type: string, description: "where to map the source; default: the tag of the agent's node with the most clusters"}
+        cluster: {$ref: '#/components/schemas/ClusterName'}
+    Camera:
+      type: object
+      required: [source_id, camera, local, status]
+      properties:
+        source_id: {$ref: '#/components/schemas/SourceID'}
+        <<: *ingestionSpec
+        create_index: {type: integer}
+        modify_index: {type: integer}
+        cluster: {$ref: '#/components/schemas/ClusterName'}
+        local: {type: boolean, description: the pixels stay in shared memory}
+        status: *cameraStatus
+        trouble: {type: string, description: why the camera is down or loses frames}
+        notes: {type: array, items: {type: string}, description: 'what the request has decided, and why'}
     Recording:
       type: object
       required: [source_id, ranges, gaps, bytes]

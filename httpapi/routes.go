@@ -110,6 +110,13 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Put("/v1/ingestions/:source", web.Strict(s.ingest.PutIngestion)),
 		web.Admin.Post("/v1/ingestions/:source/compare", web.Strict(s.ingest.CompareCamera, "url")),
 		web.Admin.Delete("/v1/ingestions/:source", s.ingest.DeleteIngestion),
+		web.Admin.Put("/v1/ingestions/:source/record", web.Strict(s.ingest.StartRecording)),
+		web.Admin.Delete("/v1/ingestions/:source/record", s.ingest.StopRecording),
+
+		web.Reader.Get("/v1/cameras", s.ingest.ListCameras),
+		web.Admin.Post("/v1/cameras/:source", web.Strict(s.ingest.AddCamera, "url")),
+		web.Admin.Patch("/v1/cameras/:source", web.Strict(s.ingest.UpdateCamera)),
+		web.Admin.Delete("/v1/cameras/:source", s.ingest.RemoveCamera),
 
 		web.Reader.Get("/v1/ingest", s.ingest.IngestStatus).Narrow(web.SourcesInQuery).ForAgents(),
 		web.Writer.Post("/v1/ingest/:source", s.ingest.Ingest).Narrow(web.SourceInPath),

@@ -152,6 +152,7 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	c.update(func(s *FetchStatus) {
 		if s.Camera.Frames++; begins {
 			s.Camera.State, s.Camera.Cause, s.Camera.Size, s.Trouble = wire.CameraStreaming, "", size, nil
+			s.Camera.SendsJPEG = f.FromJPEG
 		}
 		if s.Camera.DecodeErrors += int64(f.Errors); f.Errors > 0 {
 			c.damagedAt = time.Now()

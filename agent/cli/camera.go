@@ -24,11 +24,17 @@ type cameraFlags struct {
 func (fl *cameraFlags) add(cmd *cobra.Command, spec *wire.IngestionSpec) {
 	f := cmd.Flags()
 	f.StringVar(&fl.camera.URL, "camera", "", "decode the camera at this URL: rtsp, rtmp or http (JPEG, MJPEG, FLV, MPEG-TS, HLS), each also with TLS")
-	f.StringVar(&fl.loginFile, "camera-login-file", "", "a file with the camera's user:password")
-	f.StringVar(&fl.caFile, "camera-ca-file", "", "verify the camera's certificate with the authorities in this PEM file (default: not verified)")
-	f.StringVar((*string)(&fl.camera.Node), "camera-node", "", "the node that connects to the camera (default: the owner of the source's cluster)")
-	f.Float64Var(&spec.FPS, "fps", 0, "keep at most this many of the camera's frames per second (default: all)")
 	f.StringVar((*string)(&spec.Pixels), "pixels", "", "the format of the camera's frames: jpeg or bgr24 (default jpeg)")
+	fl.addSettings(cmd, spec, "camera-")
+}
+
+// addSettings adds the flags that the camera commands have too, where they need no prefix.
+func (fl *cameraFlags) addSettings(cmd *cobra.Command, spec *wire.IngestionSpec, prefix string) {
+	f := cmd.Flags()
+	f.StringVar(&fl.loginFile, prefix+"login-file", "", "a file with the camera's user:password")
+	f.StringVar(&fl.caFile, prefix+"ca-file", "", "verify the camera's certificate with the authorities in this PEM file (default: not verified)")
+	f.StringVar((*string)(&fl.camera.Node), prefix+"node", "", "the node that connects to the camera (default: the owner of the source's cluster)")
+	f.Float64Var(&spec.FPS, "fps", 0, "keep at most this many of the camera's frames per second (default: all)")
 	addPictureFlags(cmd, &spec.Keyframes, &spec.Rotate, &spec.Fit)
 	f.StringVar((*string)(&fl.record.Instance), "record", "", "also record the source in this persistent instance")
 	f.DurationVar(&fl.keep, "record-keep", 0, "how long to keep the recording (default 24h)")
@@ -64,26 +70,44 @@ func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error
 		return nil
 	}
 	if given("camera-login-file") {
-		text, err := textfile.Read(fl.loginFile)
-		if err != nil {
-			return usagef(cmd, "--camera-login-file: %v", err)
-		}
-		if fl.camera.Login = strings.TrimRight(string(text), "\n"); fl.camera.Login == "" {
-			return usagef(cmd, "--camera-login-file: %s is empty: write user:password into it", fl.loginFile)
+		if err := fl.readLogin(cmd, "--camera-login-file"); err != nil {
+			return err
 		}
 	}
 	if given("camera-ca-file") {
-		text, err := textfile.Read(fl.caFile)
-		if err != nil {
-			return usagef(cmd, "--camera-ca-file: %v", err)
-		}
-		if fl.camera.CA = string(text); !x509.NewCertPool().AppendCertsFromPEM([]byte(text)) {
-			return usagef(cmd, "--camera-ca-file: %s has no certificate: give a file in PEM format", fl.caFile)
+		if err := fl.readCA(cmd, "--camera-ca-file"); err != nil {
+			return err
 		}
 	}
 	spec.Camera = &fl.camera
 	if err := spec.Validate(); err != nil {
 		return inFlag(err)
+	}
+	return nil
+}
+
+func (fl *cameraFlags) readLogin(cmd *cobra.Command, flag string) error {
+	text, err := textfile.Read(fl.loginFile)
+	if err != nil {
+		return usagef(cmd, "%s: %v", flag, err)
+	}
+
+	fl.camera.Login = strings.TrimRight(string(text), "\n")
+	if fl.camera.Login == "" {
+		return usagef(cmd, "%s: %s is empty: write user:password into it", flag, fl.loginFile)
+	}
+	return nil
+}
+
+func (fl *cameraFlags) readCA(cmd *cobra.Command, flag string) error {
+	text, err := textfile.Read(fl.caFile)
+	if err != nil {
+		return usagef(cmd, "%s: %v", flag, err)
+	}
+
+	fl.camera.CA = string(text)
+	if !x509.NewCertPool().AppendCertsFromPEM([]byte(text)) {
+		return usagef(cmd, "%s: %s has no certificate: give a file in PEM format", flag, fl.caFile)
 	}
 	return nil
 }

@@ -121,8 +121,7 @@ func (fl *ingestionFlags) toSpec(cmd *cobra.Command) (wire.IngestionSpec, error)
 
 // inFlag rewrites an error about a field of wire.IngestionSpec to name the flag.
 func inFlag(err error) error {
-	e := wire.AsError(err)
-	flag, found := map[string]string{
+	return withFlagName(err, map[string]string{
 		"target": "--target", "sizes": "--sizes", "ref_count": "--ref-count", "ack": "--ack",
 		"batch_frames": "--batch-frames", "batch_bytes": "--batch-bytes",
 		"linger_ms": "--linger (in ms)", "ttl_ms": "--ttl (in ms)",
@@ -133,7 +132,13 @@ func inFlag(err error) error {
 		"camera": "--camera", "camera.url": "--camera", "camera.login": "--camera-login-file", "camera.node": "--camera-node", "fps": "--fps", "pixels": "--pixels",
 		"camera.ca": "--camera-ca-file", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit", "record.only": "--record-only",
 		"record": "--record", "record.instance": "--record", "record.keep_ms": "--record-keep (in ms)",
-	}[e.Field]
+	})
+}
+
+// withFlagName rewrites an error about a field to name its flag, if flags has one.
+func withFlagName(err error, flags map[string]string) error {
+	e := wire.AsError(err)
+	flag, found := flags[e.Field]
 	if !found {
 		return err
 	}

@@ -11,9 +11,10 @@ import (
 )
 
 func (a *app) recordingCommand() *cobra.Command {
-	cmd := group("recording", "List, get, replay and delete what a source has recorded", a.recordingList(), a.recordingGet(), a.recordingReplay(), a.recordingDelete())
-	cmd.Long = `List, get, replay and delete what a source has recorded. framedb ingestion set --record starts a
-recording. These commands look in all persistent instances.
+	cmd := group("recording", "Record a source, and list, get, replay and delete its video",
+		a.recordingStart(), a.recordingStop(), a.recordingList(), a.recordingGet(), a.recordingReplay(), a.recordingDelete())
+	cmd.Long = `Record a source, and list, get, replay and delete its video. The commands that read or
+delete look in all persistent instances.
 
 Times are RFC 3339, a local date and time such as "2026-12-25 10:00", the latest local time
 of day such as 10:00, or an age such as -5m. The last ten seconds are not stored yet; --wait waits for them.`

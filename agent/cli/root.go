@@ -12,8 +12,13 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-const rootHelp = `FrameDB keeps large binary data (video frames, images, text) on the nodes where
-it is used: in Redis for fast access, or in TiDB for permanent storage.
+const rootHelp = `FrameDB decodes cameras and video files once, and hands the frames to the programs
+that run your models. A program can be a stage, which passes each frame on with its
+results. Live frames stay in memory; recordings and files go into a database.
+
+  framedb agent --dev
+  framedb camera add gate rtsp://192.0.2.7/main
+  framedb consume gate --jpeg --count 1 > now.jpg
 
 The agent is found by --addr, else ` + client.EnvAddr + `, else its unix socket on this
 machine, else ` + client.DefaultAddr + `. If agents use TLS, ` + client.EnvCACert + `
@@ -37,7 +42,7 @@ func NewRoot(version string) *cobra.Command {
 func newRoot(a *app, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "framedb",
-		Short:         "Keep frames on the nodes that use them",
+		Short:         "Hand the frames of cameras and videos to your models",
 		Long:          rootHelp,
 		Version:       version,
 		SilenceErrors: true,
@@ -51,7 +56,7 @@ func newRoot(a *app, version string) *cobra.Command {
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
-	root.AddCommand(a.statusCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
+	root.AddCommand(a.statusCommand(), a.cameraCommand(), a.clusterCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
 		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand(), versionCommand())
 	for _, e := range a.simpleCommands() {
 		a.addSimpleCommand(root, e)
@@ -105,6 +110,7 @@ func showHelp(cmd *cobra.Command, args []string) error {
 // stderr and returns the exit code. Call it once for a root.
 func Execute(ctx context.Context, root *cobra.Command) int {
 	addCompletion(root)
+	groupByTask(root)
 	checkArgs(root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {

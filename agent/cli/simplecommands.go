@@ -31,6 +31,11 @@ func (a *app) simpleCommands() []simpleCommand {
 	return []simpleCommand{
 		{group: "backup", use: "targets", short: "List the agent's backup targets", run: listAll(api.BackupTargets, (*session).targetTable)},
 
+		{group: "camera", use: "list", aliases: "ls", short: "List the cameras with their nodes, states, rates and recordings", run: listAll(api.Cameras, (*session).cameraList)},
+		{group: "camera", use: "remove SOURCE", aliases: "rm delete", short: "Stop a camera and unmap its source",
+			long:     "What it has recorded stays until it expires. A source that a queue or a directory\nfeeds too stays mapped.",
+			complete: a.completeFrom(1, cameraNames, nil), question: "Remove the camera of %s, with its URL and login?", run: byName(api.RemoveCamera, (*session).printCameraRemoved)},
+
 		{group: "cluster", use: "list", aliases: "ls", short: "List all clusters", run: listAll(api.Clusters, (*session).clusterTable)},
 		{group: "cluster", use: "info NAME", aliases: "show", short: "Show a cluster, its members and Sentinel's current view",
 			complete: a.completeClusters(1), run: clusterInfo},

@@ -49,6 +49,8 @@ func checkArgs(cmd *cobra.Command) {
 func wrongArgs(cmd *cobra.Command, args []string) error {
 	_, synopsis, hasArgs := strings.Cut(cmd.Use, " ")
 	switch {
+	case hasArgs && strings.Contains(strings.Join(args, " "), "://"): // a camera's URL is a secret
+		return usagef(cmd, "give %s, not %s", synopsis, plural(len(args), "argument"))
 	case !hasArgs:
 		return usagef(cmd, "unexpected argument %q: this command takes none", strings.Join(args, " "))
 	case len(args) == 0:
@@ -67,6 +69,8 @@ func flagError(cmd *cobra.Command, err error) error {
 	switch bad.GetFlag().Value.Type() {
 	case "int", "int64":
 		remedy = "give a whole number"
+	case "float64":
+		remedy = "give a number, such as 5 or 0.5"
 	case "uint64":
 		remedy = "give a whole number that is not negative"
 	case "duration":

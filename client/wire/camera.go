@@ -113,6 +113,12 @@ type CameraStatus struct {
 	// DecodeErrors counts the frames that arrived damaged. The frames from there to the next
 	// keyframe are dropped, if ffmpeg marks them.
 	DecodeErrors int64 `json:"decode_errors"`
+	// RawBytes is what all sizes of one frame take as raw pixels, once that is known.
+	RawBytes int64 `json:"raw_bytes,omitempty"`
+	// SendsJPEG says that the camera sends JPEGs over HTTP, instead of video.
+	SendsJPEG bool `json:"sends_jpeg,omitempty"`
+	// ModifyIndex is that of the settings with which the camera runs, or 0 if they are outdated.
+	ModifyIndex uint64 `json:"modify_index,omitempty"`
 }
 
 // CameraAddress is a camera's URL and login, taken apart.

@@ -19,6 +19,9 @@ type IngestStatus struct {
 	Inputs []IngestInput `json:"inputs"`
 	// Refused lists the senders whose recent frames were all refused, sorted by source.
 	Refused []RefusedSender `json:"refused_senders,omitempty"`
+	// MemoryLimit bounds MemoryBytes. LocalLimit is the shared memory that local sources may take.
+	MemoryLimit int64 `json:"memory_limit_bytes,omitempty"`
+	LocalLimit  int64 `json:"local_limit_bytes,omitempty"`
 }
 
 // RefusedSender is a program, queue or directory whose frames an agent keeps refusing.

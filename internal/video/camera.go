@@ -268,7 +268,7 @@ func (c *Camera) deliver(d *pipeline, in *feed, packets *packetClock, alive func
 		if f.Errors, f.Damaged = f.mark.errors+int(in.broken.Swap(0)), f.mark.smeared; f.Damaged {
 			f.Release()
 		}
-		f.Index = c.delivered
+		f.Index, f.FromJPEG = c.delivered, in.stills
 		c.delivered++
 		c.Deliver(f, d.size)
 	}

@@ -60,6 +60,8 @@ type Frame struct {
 	// frames with decoding errors since the previous Frame. Only a Camera sets them.
 	Damaged bool
 	Errors  int
+	// FromJPEG says that a Camera got the frame as a JPEG over HTTP.
+	FromJPEG bool
 
 	arrival time.Time
 	mark    mark

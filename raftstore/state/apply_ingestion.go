@@ -17,6 +17,9 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 	if err := c.Source.Validate(); err != nil {
 		return nil, wire.InField("source_id", err)
 	}
+	if err := t.expectIngestion(c.Source, c.ModifyIndex); err != nil {
+		return nil, err
+	}
 	if err := c.Spec.Validate(); err != nil {
 		return nil, err
 	}
@@ -56,6 +59,19 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 	return row, nil
 }
 
+// expectIngestion checks the ModifyIndex of a command, which may be nil.
+func (t *tx) expectIngestion(source wire.SourceID, expected *uint64) error {
+	var index uint64
+	if row, found := t.Ingestion(source); found {
+		index = row.ModifyIndex
+	}
+
+	if expected == nil || *expected == index {
+		return nil
+	}
+	return wire.InField("modify_index", wire.Errorf(wire.CodePrecondition, "the settings of %q have index %d, not %d: read them again", source, index, *expected))
+}
+
 // cameraAddress returns the address to store. Only the masked form of the stored address
 // inherits its secrets, so they never reach another host.
 func cameraAddress(requested *wire.IngestCamera, stored wire.CameraAddress) (wire.CameraAddress, error) {
@@ -81,6 +97,9 @@ func (t *tx) setCamera(source wire.SourceID, address wire.CameraAddress) {
 }
 
 func (c DeleteIngestion) apply(t *tx) (any, error) {
+	if err := t.expectIngestion(c.Source, c.ModifyIndex); err != nil {
+		return nil, err
+	}
 	old, ok := t.Ingestion(c.Source)
 	if !ok {
 		return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion of its own", c.Source)

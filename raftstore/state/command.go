@@ -293,12 +293,17 @@ type ReportStorage struct {
 type PutIngestion struct {
 	Source wire.SourceID      `json:"source_id"`
 	Spec   wire.IngestionSpec `json:"spec"`
+	// ModifyIndex is of data format 5. If it is set, the command fails with ErrPrecondition unless
+	// the stored settings have that index. 0 expects none.
+	ModifyIndex *uint64 `json:"modify_index,omitempty"`
 }
 
 // DeleteIngestion deletes a source's ingestion settings, so that the defaults apply.
 // Result: the deleted wire.Ingestion. Errors: ErrNotFound.
 type DeleteIngestion struct {
 	Source wire.SourceID `json:"source_id"`
+	// ModifyIndex is as in PutIngestion.
+	ModifyIndex *uint64 `json:"modify_index,omitempty"`
 }
 
 func (CreateClusters) Type() CommandType   { return "cluster.create" }

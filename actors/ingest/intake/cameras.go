@@ -2,6 +2,7 @@ package intake
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -43,6 +44,26 @@ func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	}
 	in.Sizes = strings.Join(sizes, " ")
 	return ingest.Input{Kind: ingest.InputCamera, Camera: in}
+}
+
+// settingsIndex returns the ModifyIndex of a camera's settings, or 0 if it runs with earlier ones.
+func (i *Intake) settingsIndex(f *ingest.Fetcher) uint64 {
+	v := i.cfg.View()
+	row, found := v.Ingestion(f.Source)
+	if !found || row.Camera == nil || i.cameraInput(v, row) != f.Input {
+		return 0
+	}
+	return row.ModifyIndex
+}
+
+// rawBytes returns the length of a frame in bgr24. Spaces separate its sizes.
+func rawBytes(sizes string) (n int64) {
+	for size := range strings.FieldsSeq(sizes) {
+		var width, height int64
+		fmt.Sscanf(size, "%dx%d", &width, &height) // the sizes are valid
+		n += 3 * width * height
+	}
+	return n
 }
 
 // isConfirmed reports whether this node is sure that no other node runs the source's camera.

@@ -134,6 +134,8 @@ func (i *Intake) inputStatus(f *ingest.Fetcher) wire.IngestInput {
 	} else if in.Kind == ingest.InputCamera {
 		out.Camera = &st.Camera
 		out.Camera.URL, out.Camera.Node, out.Camera.State = in.Camera.Address.String(), i.cfg.Node, cmp.Or(st.Camera.State, wire.CameraConnecting)
+		out.Camera.RawBytes = rawBytes(cmp.Or(in.Camera.Sizes, st.Camera.Size))
+		out.Camera.ModifyIndex = i.settingsIndex(f)
 	} else {
 		out.Queue = &wire.IngestQueue{Kind: wire.QueueKind(in.Kind), Cluster: in.Cluster, Key: in.Key, Group: in.Group}
 	}

@@ -15,6 +15,18 @@ import (
 // cameraStatusTimeout limits the question to the agent that runs a camera.
 const cameraStatusTimeout = 3 * time.Second
 
+// CauseNoAgent is the cause of a camera whose state is unknown.
+const CauseNoAgent = "its agent does not answer"
+
+// IngestStatusOf asks another agent about one source, or about all if source is empty.
+func (s *Service) IngestStatusOf(caller *http.Request, node wire.NodeName, source wire.SourceID) (status wire.IngestStatus, err error) {
+	ctx, cancel := context.WithTimeout(caller.Context(), cameraStatusTimeout)
+	defer cancel()
+
+	err = s.forward(caller.WithContext(ctx), node, http.MethodGet, "/v1/ingest?local&source="+url.QueryEscape(string(source)), nil, &status)
+	return status, err
+}
+
 // RemoteCamera returns the status of a source's camera if another agent runs it.
 func (s *Service) RemoteCamera(c *gin.Context, source wire.SourceID) []wire.IngestInput {
 	v := s.cfg.Store.View()
@@ -26,11 +38,9 @@ func (s *Service) RemoteCamera(c *gin.Context, source wire.SourceID) []wire.Inge
 	if node == "" || node == s.cfg.Node {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.Request.Context(), cameraStatusTimeout)
-	defer cancel()
-	var theirs wire.IngestStatus
-	if err := s.forward(c.Request.WithContext(ctx), node, http.MethodGet, "/v1/ingest?local&source="+url.QueryEscape(string(source)), nil, &theirs); err != nil {
-		status := wire.CameraStatus{URL: row.Camera.URL, Node: node, State: wire.CameraDown, Cause: "its agent does not answer"}
+	theirs, err := s.IngestStatusOf(c.Request, node, source)
+	if err != nil {
+		status := wire.CameraStatus{URL: row.Camera.URL, Node: node, State: wire.CameraDown, Cause: CauseNoAgent}
 		return []wire.IngestInput{{Source: source, Camera: &status, Trouble: err.Error()}}
 	}
 	return slices.DeleteFunc(theirs.Inputs, func(in wire.IngestInput) bool { return in.Camera == nil })

@@ -1,16 +1,18 @@
 // Package ingestapi serves the v1 routes that ingest frames, and the ingestion settings of
-// sources.
+// sources. Cameras and recordings are edits of those settings, and have no table of their own.
 package ingestapi
 
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -22,6 +24,7 @@ type Config struct {
 
 	Web     *web.Server
 	Control *control.Service
+	Planner *placement.Planner
 	// Connections is the limit of a listener. Streams use at most half of it.
 	Connections int
 	Stopping    context.Context
@@ -34,6 +37,8 @@ type Service struct {
 	refusals      refusals
 	// refusalLogged is when refused frames were last logged.
 	refusalLogged atomic.Pointer[time.Time]
+	// choosing lets one new camera at a time claim memory for raw pixels.
+	choosing sync.Mutex
 }
 
 // New returns a Service; it starts nothing.

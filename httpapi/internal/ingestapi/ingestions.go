@@ -1,6 +1,7 @@
 package ingestapi
 
 import (
+	"math"
 	"strings"
 
 	"github.com/gin-gonic/gin"
@@ -50,16 +51,39 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	if err := placement.CheckRoom(s.cfg.Store.View(), source, in); err != nil {
 		return web.Reply{}, err
 	}
-	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in})
+	expected, err := s.expectedIndex(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in, ModifyIndex: expected})
 	return web.Reply{Body: row}, err
+}
+
+// expectedIndex returns ?modify_index=, or nil.
+func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
+	const name = "modify_index"
+	q, err := web.QueryOf(c)
+	if err != nil || !q.Has(name) {
+		return nil, err
+	}
+
+	index, err := web.ParseUint(q, name, 0, 0, math.MaxUint64)
+	return &index, web.FirstError(err, s.cfg.Control.RequireFormat5(name))
+}
+
+func (s *Service) checkMaySetCamera(c *gin.Context) error {
+	if s.cfg.Web.IsVouchedFor(c.Request) {
+		return nil
+	}
+	return wire.InField("camera", wire.Errorf(wire.CodeForbidden,
+		"a camera makes agents open connections: set it on an agent's own machine, or configure tokens and use an admin's"))
 }
 
 // checkVideo checks the camera and the recording. Older agents would accept invalid values of
 // their fields, so Apply must never see them.
 func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
-	if in.Camera != nil && !s.cfg.Web.IsVouchedFor(c.Request) {
-		return wire.InField("camera", wire.Errorf(wire.CodeForbidden,
-			"a camera makes agents open connections: set it on an agent's own machine, or configure tokens and use an admin's"))
+	if err := s.checkMaySetCamera(c); err != nil && in.Camera != nil {
+		return err
 	}
 	if err := in.Validate(); err != nil {
 		return err

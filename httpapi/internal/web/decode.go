@@ -231,6 +231,8 @@ func expectedJSON(t reflect.Type) string {
 		return "true or false"
 	case reflect.Int, reflect.Int64:
 		return "a whole number"
+	case reflect.Float64:
+		return "a number"
 	case reflect.Slice:
 		return "a list, each element " + expectedJSON(t.Elem())
 	case reflect.Map:

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) cameraCommand() *cobra.Command {
+	return group("camera", "Add, update, list and remove network cameras", a.cameraAdd(), a.cameraUpdate())
+}
+
+func (a *app) cameraAdd() *cobra.Command {
+	var flags settingsFlags
+	var add wire.AddCamera
+	cmd := &cobra.Command{
+		Use:   "add SOURCE URL",
+		Short: "Add a camera, whose frames programs can then take",
+		Long: `Add a camera, whose frames programs can then take. URL begins with rtsp, rtmp or http (JPEG,
+MJPEG, FLV, MPEG-TS, HLS), each also with TLS. The source is mapped with consumer groups, and
+moves when its node drains or dies. If there is no cluster, one is created.
+
+The command waits for the first picture. If none comes, it prints the cause and exits with 5.
+The camera stays, and an agent keeps trying.
+
+Without --pixels, the frames are raw pixels in shared memory if they fit, and JPEGs otherwise.`,
+		Example:           "  framedb camera add gate rtsp://192.0.2.7/main --login-file login.txt --fps 5 --record archive",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
+			flags.camera.URL = args[1]
+			if add.CameraSettings, err = flags.named(s.cmd, args[0]); err != nil {
+				return err
+			}
+
+			camera, err := s.client.AddCamera(ctx, wire.SourceID(args[0]), add, flags.waitTime())
+			if err != nil {
+				return inSettingsFlag(err, "URL")
+			}
+			return s.printCamera(&camera, flags.waitTime())
+		}),
+	}
+
+	flags.add(a, cmd)
+	cmd.Flags().StringVar((*string)(&add.NodeTag), "node-tag", "", "the node tag of its mapping (default: the agent's tag with the most clusters)")
+	cmd.Flags().StringVar((*string)(&add.Cluster), "cluster", "", "its cluster (default: the one whose node has the fewest cameras)")
+	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
+	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
+	return cmd
+}
+
+func (a *app) cameraUpdate() *cobra.Command {
+	var flags settingsFlags
+	cmd := &cobra.Command{
+		Use:   "update SOURCE",
+		Short: "Change the named settings of a camera, and keep the others",
+		Long: `Change the named settings of a camera, and keep the others. An empty value, 0 or false restores
+a default, as in --login-file "" or --fps 0. --record-only also resets how the camera is decoded.
+
+The agent reconnects, and the command waits for a picture like framedb camera add.`,
+		Example:           "  framedb camera update gate --fps 10\n  framedb camera update gate --login-file login.txt",
+		ValidArgsFunction: a.completeFrom(1, cameraNames, nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			settings, err := flags.named(s.cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if settings == (wire.CameraSettings{}) {
+				return usagef(s.cmd, "name what to change, such as --fps 10")
+			}
+
+			camera, err := s.client.UpdateCamera(ctx, wire.SourceID(args[0]), settings, flags.waitTime())
+			if err != nil {
+				return inSettingsFlag(err, "--url")
+			}
+			return s.printCamera(&camera, flags.waitTime())
+		}),
+	}
+
+	flags.add(a, cmd)
+	cmd.Flags().StringVar(&flags.camera.URL, "url", "", "the camera's URL; the stored login stays if the protocol, host and port do")
+	return cmd
+}
+
+// printCamera prints the result of a change. It fails if the command has waited for a picture in vain.
+func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
+	streams := c.Status.State == wire.CameraStreaming
+	err := s.print(c, func() {
+		if streams {
+			fmt.Fprintln(s.out, joinSet(" ", string(c.Source), "is streaming", c.Status.Size, ifSet(c.Status.FPS, "at "+rateCell(c)+" fps"), "on", string(c.Status.Node)))
+		} else if waited <= 0 {
+			fmt.Fprintf(s.out, "an agent is connecting to %s: see framedb camera list\n", c.Source)
+		}
+		s.printNotes(c)
+	})
+	if err != nil || streams || waited <= 0 {
+		return err
+	}
+
+	cause := cmp.Or(c.Trouble, fmt.Sprintf("it is still connecting after %v", waited))
+	return wire.Errorf(wire.CodeUnavailable, "%s sends no picture: %s\nThe camera stays, and an agent keeps trying. To correct it, give --url or --login-file to framedb camera update %[1]s",
+		c.Source, cause)
+}
+
+func (s *session) printNotes(c *wire.Camera) {
+	for _, note := range c.Notes {
+		fmt.Fprintln(s.out, note)
+	}
+}
+
+func (s *session) printCameraRemoved(c *wire.Camera) {
+	fmt.Fprintf(s.out, "the camera of %s is removed\n", c.Source)
+	if c.Record != nil {
+		fmt.Fprintf(s.out, "its recording stays in %s until it expires\n", c.Record.Instance)
+	}
+	s.printNotes(c)
+}
+
+func (s *session) cameraList(all []wire.Camera) {
+	t := newTable(s.out, "SOURCE", "CAMERA", "NODE", "STATE", "SIZE", "FRAMES/S", "PIXELS", "RECORDING", "CAUSE")
+	for i := range all {
+		c := &all[i]
+		pixels := string(cmp.Or(c.Pixels, wire.PixelsJPEG)) + ifSet(c.Local, ", local")
+
+		var recording string
+		if r := c.Record; r != nil {
+			recording = fmt.Sprintf("%s for %v", r.Instance, millis(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
+			pixels = ifSet(!r.Only, pixels)
+		}
+		t.row(c.Source, c.Status.URL, c.Status.Node, c.Status.State, c.Status.Size, rateCell(c), pixels, recording, c.Trouble)
+	}
+	t.flush()
+}
+
+func rateCell(c *wire.Camera) string { return fmt.Sprint(math.Round(c.Status.FPS*10) / 10) }
+
+func cameraNames(ctx context.Context, c *client.Client, _ string) (names []string, err error) {
+	all, err := c.Ingestions(ctx)
+	for i := range all {
+		if all[i].Camera != nil {
+			names = append(names, string(all[i].Source))
+		}
+	}
+	return names, err
+}

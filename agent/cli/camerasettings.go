@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// settingsFlags are the flags that camera add and camera update share.
+type settingsFlags struct {
+	cameraFlags
+	decoding wire.IngestionSpec
+	wait     time.Duration
+	noWait   bool
+}
+
+func (fl *settingsFlags) add(a *app, cmd *cobra.Command) {
+	fl.addSettings(cmd, &fl.decoding, "")
+
+	f := cmd.Flags()
+	f.StringVar((*string)(&fl.decoding.Pixels), "pixels", "", "the format of the frames: jpeg, or bgr24 for raw pixels")
+	f.StringSliceVar(&fl.decoding.Sizes, "sizes", nil, "the sizes of the frames, such as 1920x1080,640x360 (default: the camera's)")
+	f.DurationVar(&fl.wait, "wait", wire.DefaultCameraWait, "how long to wait for a picture")
+	f.BoolVar(&fl.noWait, "no-wait", false, "do not wait for a picture")
+	must(cmd.RegisterFlagCompletionFunc("record", a.completeStorage(-1)))
+}
+
+func (fl *settingsFlags) waitTime() time.Duration {
+	if fl.noWait {
+		return 0
+	}
+	return fl.wait
+}
+
+// named returns the settings whose flags were given.
+func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire.CameraSettings, err error) {
+	given := cmd.Flags().Changed
+	switch {
+	case strings.Contains(source, "://"): // the usual error would quote its secrets
+		return settings, usagef(cmd, "SOURCE is the camera's name, such as gate, and not its URL")
+	case given("record") && fl.record.Instance == "":
+		return settings, usagef(cmd, "--record needs a persistent instance. To end a recording, run: framedb recording stop %s", source)
+	case given("record-keep") && fl.keep < time.Millisecond:
+		return settings, usagef(cmd, "--record-keep needs a positive duration")
+	}
+
+	if fl.loginFile != "" {
+		if err := fl.readLogin(cmd, "--login-file"); err != nil {
+			return settings, err
+		}
+	}
+	if fl.caFile != "" {
+		if err := fl.readCA(cmd, "--ca-file"); err != nil {
+			return settings, err
+		}
+	}
+
+	return wire.CameraSettings{
+		URL:        fl.camera.URL,
+		Login:      ifGiven(cmd, "login-file", fl.camera.Login),
+		CA:         ifGiven(cmd, "ca-file", fl.camera.CA),
+		Node:       ifGiven(cmd, "node", fl.camera.Node),
+		FPS:        ifGiven(cmd, "fps", fl.decoding.FPS),
+		Pixels:     fl.decoding.Pixels,
+		Sizes:      ifGiven(cmd, "sizes", notNil(fl.decoding.Sizes)),
+		Keyframes:  ifGiven(cmd, "keyframes", fl.decoding.Keyframes),
+		Rotate:     ifGiven(cmd, "rotate", fl.decoding.Rotate),
+		Fit:        fl.decoding.Fit,
+		Record:     fl.record.Instance,
+		RecordKeep: ifGiven(cmd, "record-keep", fl.keep.Milliseconds()),
+		RecordOnly: ifGiven(cmd, "record-only", fl.record.Only),
+	}, nil
+}
+
+// ifGiven returns the value of a flag that was given, or nil.
+func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
+	}
+	return &value
+}
+
+// inSettingsFlag rewrites an error about a field of wire.AddCamera to name the flag.
+func inSettingsFlag(err error, urlFlag string) error {
+	return withFlagName(err, map[string]string{
+		"url": urlFlag, "login": "--login-file", "ca": "--ca-file", "node": "--node", "node_tag": "--node-tag", "cluster": "--cluster",
+		"fps": "--fps", "pixels": "--pixels", "sizes": "--sizes", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit",
+		"record": "--record", "record_keep_ms": "--record-keep (in ms)", "record_only": "--record-only", "wait": "--wait",
+	})
+}

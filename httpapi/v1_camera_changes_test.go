@@ -1,0 +1,185 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+)
+
+const gateCamera = `{"url":"rtsp://127.0.0.1:9/secret","login":"u:secret@/","fps":5,"record":"disk-1","record_keep_ms":5000}`
+
+// changeGate sends a request about the camera gate from the agent's own machine.
+func changeGate(a *api, method, body string) answer {
+	r := requestFrom(a, "127.0.0.1:4000", method, "/v1/cameras/gate?wait=0", body)
+	if strings.Contains(r.body, "secret") {
+		a.t.Errorf("got %s, want no secret", r.body)
+	}
+	return r
+}
+
+func settingsOfGate(a *api) wire.IngestionSpec {
+	row, found := a.store.View().Ingestion("gate")
+	if !found {
+		return wire.IngestionSpec{}
+	}
+	return row.IngestionSpec
+}
+
+func TestCameraResponsesMatchOpenAPI(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	c := newContract(t, a)
+	for _, e := range endpoints() {
+		if e.route != "/v1/cameras/:source" {
+			continue
+		}
+
+		r := changeGate(a, e.method, e.body)
+		if r.status >= 300 {
+			t.Errorf("%s: got %s, want success", e, r.body)
+		}
+		c.check(t, e, e.path, e.body, r)
+		c.check(t, endpoint{method: "GET", route: "/v1/cameras"}, "/v1/cameras", "", a.get("/v1/cameras"))
+	}
+}
+
+func TestCameraRefusalChangesNothing(t *testing.T) {
+	t.Parallel()
+	for _, a := range []*api{newAPI(t), newAPI(t).populate()} {
+		before := a.store.tables(t)
+		for field, value := range map[string]string{
+			"login": `"secret"`, "ca": `"x"`, "node": `"absent"`, "fps": "-1", "pixels": `"png"`, "sizes": `["big"]`, "rotate": "45", "fit": `"crop"`,
+			"record": `"absent"`, "cluster": `"absent"`, "node_tag": `"absent"`,
+		} {
+			r := changeGate(a, "POST", fmt.Sprintf(`{"url":"rtsp://127.0.0.1:9/secret",%q:%s}`, field, value))
+			if got := r.failure(t).Field; got != field {
+				t.Errorf("got %s, want an error in %s", r.body, field)
+			}
+		}
+
+		changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9/..."}`).refused(t, wire.CodeInvalidArgument, "url")
+		changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record_only":true}`).refused(t, wire.CodeMissingField, "record")
+		changeGate(a, "PATCH", `{"fps":1}`).refused(t, wire.CodeNotFound, "")
+		changeGate(a, "DELETE", "").refused(t, wire.CodeNotFound, "")
+		a.do("DELETE", "/v1/cameras/cam-1", "").refused(t, wire.CodeNotFound, "")
+		a.do("PUT", "/v1/ingestions/gate/record", "{}").refused(t, wire.CodeMissingField, "instance")
+		a.do("DELETE", "/v1/ingestions/gate/record", "").refused(t, wire.CodeNotFound, "")
+		for _, method := range []string{"POST", "PATCH"} {
+			requestFrom(a, "192.0.2.1:4000", method, "/v1/cameras/gate", gateCamera).refused(t, wire.CodeForbidden, "camera")
+		}
+
+		if a.store.tables(t) != before {
+			t.Error("a refused request changed something")
+		}
+	}
+}
+
+func TestCameraChangesNeedUpgradedAgents(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t, func(c *httpapi.Config) { c.BelowFormat5 = func() []wire.NodeName { return []wire.NodeName{"n2"} } })
+	for _, method := range []string{"POST", "PATCH", "DELETE"} {
+		changeGate(a, method, gateCamera).refused(t, wire.CodeConflict, "camera")
+	}
+	for _, path := range []string{"gate/record", "gate?modify_index=0"} {
+		a.do("PUT", "/v1/ingestions/"+path, "{}").refused(t, wire.CodeConflict, "modify_index")
+	}
+}
+
+func TestCameraIsAddedOnceAndRemovedWhole(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	if m := a.store.View().MappingsOf("gate"); len(m) != 1 || !m[0].Placed || !wire.HasGroups(m[0].Metadata) {
+		t.Fatalf("got %+v, want one placed mapping with groups", m)
+	}
+
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	changeGate(a, "POST", strings.Replace(gateCamera, "u:", "v:", 1)).refused(t, wire.CodeAlreadyExists, "")
+	changeGate(a, "POST", strings.Replace(gateCamera, "5000", "6000", 1)).refused(t, wire.CodeAlreadyExists, "")
+
+	changeGate(a, "DELETE", "").want(t, 200)
+	a.get("/v1/sources/gate").want(t, 404)
+	a.get("/v1/ingestions/gate").want(t, 404)
+}
+
+func TestCameraRemovalKeepsOtherInputs(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	a.do("PUT", "/v1/ingestions/gate", `{"ttl_ms":7,"queue":{"kind":"list","cluster":"alpha","key":"q"}}`).want(t, 200)
+	want := settingsOfGate(a)
+
+	changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","fps":5}`).want(t, 201)
+	changeGate(a, "DELETE", "").want(t, 200)
+	a.get("/v1/sources/gate").want(t, 200)
+	if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestCameraUpdateKeepsSecretsOnTheirHost(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	changeGate(a, "PATCH", `{"url":"rtsp://127.0.0.2:9/main"}`).refused(t, wire.CodeMissingField, "login")
+	changeGate(a, "PATCH", `{"url":"rtsp://127.0.0.2:9/...","login":""}`).refused(t, wire.CodeInvalidArgument, "url")
+
+	for _, step := range [][2]string{
+		{`{"fps":1}`, "u:secret@/ 127.0.0.1:9/secret"},
+		{`{"url":"rtsp://127.0.0.1:9/sub"}`, "u:secret@/ 127.0.0.1:9/sub"},
+		{`{"login":"v:w"}`, "v:w 127.0.0.1:9/sub"},
+		{`{"url":"rtsp://x:y@127.0.0.2:9/main"}`, "x:y 127.0.0.2:9/main"},
+		{`{"login":""}`, " 127.0.0.2:9/main"},
+	} {
+		changeGate(a, "PATCH", step[0]).want(t, 200)
+		address, _ := a.store.View().Camera("gate")
+		if got := address.Login + " " + address.Host + address.Path; got != step[1] {
+			t.Errorf("after %s: got %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
+func TestCameraUpdatesDoNotUndoEachOther(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	want := settingsOfGate(a)
+
+	for n := 1; n <= 8; n++ {
+		want.FPS, want.Rotate, want.Sizes = float64(n), n%4*90, []string{fmt.Sprintf("%dx8", n)}
+		want.Record = &wire.IngestRecord{Instance: "disk-1", Keep: int64(n)}
+
+		var updates sync.WaitGroup
+		updates.Go(func() { changeGate(a, "PATCH", fmt.Sprintf(`{"fps":%d}`, n)) })
+		updates.Go(func() { changeGate(a, "PATCH", fmt.Sprintf(`{"rotate":%d}`, want.Rotate)) })
+		updates.Go(func() { changeGate(a, "PATCH", fmt.Sprintf(`{"sizes":%q}`, want.Sizes)) })
+		updates.Go(func() { a.do("PUT", "/v1/ingestions/gate/record", fmt.Sprintf(`{"keep_ms":%d}`, n)) })
+		updates.Wait()
+
+		if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
+			t.Fatalf("got %+v, want %+v", got, want)
+		}
+	}
+
+	a.do("DELETE", "/v1/ingestions/gate/record", "").want(t, 200)
+	want.Record = nil
+	if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
+		t.Errorf("without the recording: got %+v, want %+v", got, want)
+	}
+}
+
+func TestIngestionExpectsItsModifyIndex(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t)
+	const path = "/v1/ingestions/gate?modify_index="
+	a.do("PUT", path+"0", `{"ttl_ms":1}`).want(t, 200)
+	a.do("PUT", path+"0", `{"ttl_ms":2}`).refused(t, wire.CodePrecondition, "modify_index")
+
+	row, _ := a.store.View().Ingestion("gate")
+	a.do("PUT", fmt.Sprint(path, row.ModifyIndex), `{"ttl_ms":3}`).want(t, 200)
+	a.do("PUT", fmt.Sprint(path, row.ModifyIndex), `{"ttl_ms":4}`).refused(t, wire.CodePrecondition, "modify_index")
+}
