@@ -100,6 +100,9 @@ type agent struct {
 	registered atomic.Bool
 	waiting    atomic.Pointer[string] // why the agent has not joined yet; nil if unknown
 	failed     chan error             // receives the error of a part that stopped unexpectedly
+
+	// The pixels of local sources that came from other nodes, and that found no room here.
+	fetched, spilled sourceMeter
 }
 
 // Run runs an agent until ctx ends or one of its parts fails, and returns when all parts

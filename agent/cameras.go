@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/video"
 )
 
 // cameraFindings reports the cameras that are down or drop frames. A camera that is down is a
@@ -16,12 +17,16 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 		if in.Camera == nil || in.Trouble == "" {
 			continue
 		}
-		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: in.Camera.Node, Source: in.Source, Command: "framedb ingest status",
+		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: in.Camera.Node, Source: in.Source, Command: "framedb camera list",
 			What:   fmt.Sprintf("the camera of source %s loses frames on node %s: %s", in.Source, in.Camera.Node, in.Trouble),
 			Remedy: "Remove the cause. The agent retries by itself."}
 		if in.Camera.State == wire.CameraDown {
 			f.Grade, f.Notice = wire.GradeWarning, true
 			f.What = fmt.Sprintf("the camera of source %s (%s) is down on node %s: %s", in.Source, in.Camera.URL, in.Camera.Node, in.Trouble)
+		}
+		if in.Camera.Cause == video.CauseLogin {
+			f.Remedy = "Write user:password into a file, and give it to the camera."
+			f.Command = fmt.Sprintf("framedb camera update %s --login-file FILE", in.Source)
 		}
 		list = append(list, f)
 	}
@@ -64,12 +69,12 @@ func strandedCameraFindings(stranded map[wire.NodeName][]*wire.Ingestion) (list 
 
 			noun, remedy := "camera", "Start the node's agent. Otherwise each camera waits until its source or its cluster has moved to another node."
 			if pinned {
-				noun, remedy = "pinned camera", "Start the node's agent, or give each camera another --camera-node with framedb ingestion set."
+				noun, remedy = "pinned camera", "Start the node's agent, or move each camera with framedb camera update SOURCE --node NODE."
 			}
 
 			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Ingest, Node: node, Source: rows[0].Source, Sources: len(rows),
 				What:   fmt.Sprintf("node %s is unreachable, and with it %s, such as that of source %s", node, findings.Count(len(rows), noun), rows[0].Source),
-				Remedy: remedy, Command: "framedb ingestion list"})
+				Remedy: remedy, Command: "framedb camera list"})
 		}
 	}
 	return list

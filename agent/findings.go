@@ -40,7 +40,8 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.mover.Findings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
-	list = append(list, cameraFindings(a.ingest.intake.Inputs())...)
+	inputs := a.ingest.intake.Inputs()
+	list = slices.Concat(list, cameraFindings(inputs), a.rawPixelFindings(a.store.View(), inputs, time.Now()))
 	list = append(list, strandedCameraFindings(a.strandedCameras())...)
 	if a.certs != nil {
 		list = append(list, certificateFindings(a.node, a.certs.Expires(), time.Now())...)

@@ -96,7 +96,8 @@ func (r localReader) fetch(ctx context.Context, node *wire.Node, id, key string)
 	defer res.Body.Close()
 	if res.StatusCode == http.StatusOK && res.ContentLength >= 0 && res.ContentLength <= wire.MaxFrame {
 		data := make([]byte, res.ContentLength)
-		_, err := io.ReadFull(res.Body, data)
+		n, err := io.ReadFull(res.Body, data)
+		r.agent.fetched.add(frame.Source(), int64(n), time.Now())
 		return data, err
 	}
 	var failure wire.Failure

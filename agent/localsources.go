@@ -3,6 +3,7 @@ package agent
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -70,6 +71,11 @@ func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
 
 func (l localSources) Cluster(name wire.ClusterName) (*frames.Cluster, error) {
 	return l.pool.Get(l.agent.store.View(), name)
+}
+
+// Spilled counts a frame that found no room in shared memory.
+func (l localSources) Spilled(source wire.SourceID, bytes int64) {
+	l.agent.spilled.add(source, bytes, time.Now())
 }
 
 // offerFrame is httpapi.Config.Offer.

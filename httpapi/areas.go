@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -119,6 +120,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
+	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
 	return areas{
 		compat: compat.New(compat.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
@@ -134,11 +136,12 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
 		}),
 		frames: frameapi.New(frameapi.Config{
-			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples,
+			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs,
 			Node: cfg.Node, ReadLocal: cfg.ReadLocal, Offer: cfg.Offer, Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
 		}),
 		groups: groupapi.New(groupapi.Config{
 			Node: cfg.Node, Store: cfg.Store, Consumers: cfg.Consumers, Groups: cfg.Groups, Web: s.web, Control: s.control, Clusters: s.clusters, Stopping: s.stopping,
+			JPEGs: jpegs,
 		}),
 		ingest: ingest, buckets: buckets,
 		recorded: recordingapi.New(recordingapi.Config{

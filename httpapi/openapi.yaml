@@ -1270,6 +1270,7 @@ paths:
       parameters:
       - *nodeTagQuery
       - {name: local, in: query, description: "the ID in the descriptor of a local source's frame, for a caller that has read it; others need not give it", schema: {type: string}}
+      - &jpegFormat {name: format, in: query, description: 'send raw pixels as `image/jpeg`, as an `Accept` that names images does; other data that is no JPEG gets 409', schema: {enum: [jpeg]}}
       - {name: holder, in: query, description: "with local: the descriptor's node; default: this one", schema: {type: string}}
       responses:
         '200':
@@ -1991,6 +1992,7 @@ paths:
       - {name: source, in: query, description: 'names or patterns with * ? and [a-z]; repeated or with commas', schema: {type: string}}
       - {name: group, in: query, description: the consumer group; without one the consumer gets all frames; refused for web pages of another origin, schema: {type: string}}
       - {name: size, in: query, description: "the size to send; default: the largest", schema: {type: string}}
+      - *jpegFormat
       - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 1, maximum: 1000000, default: 1}}
       - {name: last, in: query, description: number of earlier frames that a new group starts with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}
       - {name: count, in: query, description: number of frames to send; 0 means unlimited, schema: {type: integer, minimum: 0, default: 0}}

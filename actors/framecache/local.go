@@ -24,6 +24,12 @@ type LocalSources interface {
 	Cluster(wire.ClusterName) (*frames.Cluster, error)
 }
 
+// spillObserver is an optional part of LocalSources.
+type spillObserver interface {
+	// Spilled is told of a local source's frame that found no room. It must not block.
+	Spilled(source wire.SourceID, bytes int64)
+}
+
 // growTimeout bounds how long a local frame waits for a new segment. Its writer waits twice as long.
 const growTimeout = 500 * time.Millisecond
 
@@ -111,6 +117,9 @@ func (s *Store) reserveLocal(offer *sharedmem.Offer) (l *localFrame, reserved []
 		}
 	}
 	s.metrics.declined.Inc()
+	if observer, ok := s.cfg.Local.(spillObserver); ok {
+		observer.Spilled(l.frame.Source(), l.bytes)
+	}
 	return nil, nil, full
 }
 

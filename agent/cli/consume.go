@@ -21,6 +21,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/rawjpeg"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -31,6 +32,7 @@ type consumeFlags struct {
 	dir     string
 	command string
 	count   int
+	jpeg    bool
 	options client.Consume
 }
 
@@ -62,11 +64,11 @@ the frame is only acknowledged.
 
 With --until-end, the command exits when each source has had the end of a run, such as the
 last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
-		Example: "  framedb consume camera-001 | ffplay -f mjpeg -\n" +
-			"  framedb consume camera-001 --last 1 --count 1 > now.jpg\n" +
+		Example: "  framedb consume camera-001 --jpeg | ffplay -f mjpeg -\n" +
+			"  framedb consume camera-001 --jpeg --last 1 --count 1 > now.jpg\n" +
 			"  framedb consume 'camera-*' --group recorder --keep-last 3000 --dir /rec\n" +
 			"  framedb consume clip --group detector --until-end --dir out\n" +
-			"  framedb consume camera-001 --group plates --exec 'alpr - >> plates.txt'",
+			"  framedb consume camera-001 --jpeg --group plates --exec 'alpr - >> plates.txt'",
 		ValidArgsFunction: a.completeSources(a.completeSources(nil)),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			o.options.Sources, o.options.Group, o.options.NodeTag = args, wire.GroupName(o.group), wire.NodeTag(o.tag)
@@ -84,6 +86,7 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 	f.BoolVar(&o.options.Forward, "forward", false, "hand each frame on, with the output of --exec as its meta")
 	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "redeliver a frame to another consumer if it is not acknowledged in this time (default: never)")
 	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: all tags, one copy of each source)")
+	f.BoolVar(&o.jpeg, "jpeg", false, "turn raw pixels into JPEGs, with the ffmpeg in PATH")
 	f.StringVar(&o.dir, "dir", "", "write each frame to a file in this directory, named by its ID")
 	f.StringVar(&o.command, "exec", "", "run this shell command for each frame")
 	return cmd
@@ -96,6 +99,11 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 	}
 	o.options.NoSpread = s.cmd.Flags().Changed("spread") && !o.options.Spread
 	o.options.OnNote = func(note string) { fmt.Fprintln(s.cmd.ErrOrStderr(), "framedb: "+note) }
+	if o.jpeg {
+		pictures := new(rawjpeg.Pool).Open()
+		defer pictures.Close()
+		handle = withJPEGs(pictures, handle)
+	}
 	consumer, err := s.client.Consume(ctx, o.options)
 	if err != nil {
 		return err
@@ -133,6 +141,19 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 		}
 	}
 	return nil
+}
+
+// withJPEGs returns a handler that passes each frame to handle as a JPEG.
+func withJPEGs(pictures *rawjpeg.Reader, handle func(context.Context, *client.Frame) error) func(context.Context, *client.Frame) error {
+	return func(ctx context.Context, f *client.Frame) error {
+		jpeg, err := pictures.JPEG(&f.ConsumedFrame, f.Data)
+		if err != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+
+		f.Data, f.Format = jpeg, "jpeg"
+		return handle(ctx, f)
+	}
 }
 
 // errRedeliver is returned by a handler that did not finish a frame.

@@ -13,10 +13,10 @@ import (
 
 func (a *app) ingestionCommand() *cobra.Command {
 	return group("ingestion", "Configure how the frames of a source are ingested",
-		a.ingestionSet())
+		a.ingestionSet(), a.ingestionUpdate())
 }
 
-// ingestionFlags are the flags of ingestion set.
+// ingestionFlags are the flags of ingestion set and ingestion update.
 type ingestionFlags struct {
 	spec                wire.IngestionSpec
 	batchBytes, keep    byteSize
@@ -28,12 +28,16 @@ type ingestionFlags struct {
 
 func (a *app) ingestionSet() *cobra.Command {
 	var o ingestionFlags
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "set SOURCE",
 		Short: "Replace the ingestion settings of a source",
 		Long: `Replace all ingestion settings of a source. Omitted settings return to their defaults,
 which suit most sources. --keep-age, --keep-bytes and --keep-frames apply to frames in
 memory; use --ttl to expire frames in a persistent instance.
+
+The command prints each input and recording that it removes, and asks first on a terminal.
+To change only some settings, use ingestion update, camera update or recording start.
 
 With --directory, an agent ingests the pictures in each file of a directory after its
 writer has closed it. The file is then DELETED, unless --directory-done names a
@@ -52,46 +56,57 @@ and login.`,
 			if err != nil {
 				return err
 			}
-			in, err := s.client.PutIngestion(ctx, wire.SourceID(args[0]), spec)
+			in, err := s.replaceIngestion(ctx, wire.SourceID(args[0]), spec, yes)
 			if err != nil {
-				return inFlag(err)
-			}
-			if d := in.Directory; d != nil && d.Done == "" {
-				s.note("files in %s are deleted when their frames are stored: give --directory-done DIR to keep them", d.Path)
+				return err
 			}
 			if in.Camera != nil {
 				s.note("an agent is connecting to the camera: see framedb ingest status %s", in.Source)
 			}
-			s.noteRecording(ctx, &in)
-			return s.print(in, func() { s.ingestionTable([]wire.Ingestion{in}) })
+			return s.printIngestion(ctx, &in)
 		}),
 	}
-	f := cmd.Flags()
-	f.StringVar((*string)(&o.spec.Target), "target", "", "the persistent instance that stores the frames (default: the source's cluster)")
-	f.StringSliceVar(&o.spec.Sizes, "sizes", nil, "the sizes to store, such as 1920x1080,608x608 (default: from the mapping's metadata)")
-	f.IntVar(&o.spec.RefCount, "ref-count", 0, "reference count of each frame (default: from the mapping's metadata)")
-	f.StringVar((*string)(&o.spec.Ack), "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default master)")
-	f.IntVar(&o.spec.BatchFrames, "batch-frames", 0, "write a batch when it has this many frames")
-	f.Var(&o.batchBytes, "batch-bytes", "write a batch when it has this many bytes")
-	f.DurationVar(&o.linger, "linger", 0, "write a batch when it has waited this long")
-	f.DurationVar(&o.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: never)")
-	f.DurationVar(&o.keepTo, "keep-age", 0, "delete older frames from memory, regardless of their reference counts")
-	f.Var(&o.keep, "keep-bytes", "delete the oldest frames from memory above this total size")
-	f.Int64Var(&o.spec.Retention.Frames, "keep-frames", 0, "delete the oldest frames from memory above this number")
-	f.StringVar((*string)(&o.queue.Cluster), "queue-cluster", "", "ingest from a Redis queue in this cluster, one picture per element")
-	f.StringVar(&o.queue.Key, "queue-key", "", "the key of the queue, to which producers LPUSH, or XADD the field frame")
-	f.StringVar((*string)(&o.queue.Kind), "queue-kind", string(wire.QueueList), "list or stream")
-	f.StringVar(&o.queue.Group, "queue-group", "", "the consumer group of a stream (default framedb)")
-	f.StringVar(&o.directory.Path, "directory", "", "ingest the files of this directory, and delete them unless --directory-done is given")
-	f.StringVar((*string)(&o.directory.Node), "directory-node", "", "the node that has the directory")
-	f.StringVar(&o.directory.Pattern, "directory-pattern", "", "only files that match this pattern, such as *.jpg; case is ignored (default *)")
-	f.BoolVar(&o.directory.Subfolders, "directory-subfolders", false, "include subdirectories")
-	f.StringVar(&o.directory.Done, "directory-done", "", "move files here after their frames are stored (default: delete them)")
+	o.add(a, cmd)
 	o.video.add(cmd, &o.spec)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	must(cmd.RegisterFlagCompletionFunc("record", a.completeStorage(-1)))
+	return cmd
+}
+
+// printIngestion prints changed settings, with their warnings.
+func (s *session) printIngestion(ctx context.Context, in *wire.Ingestion) error {
+	if d := in.Directory; d != nil && d.Done == "" {
+		s.note("files in %s are deleted when their frames are stored: give --directory-done DIR to keep them", d.Path)
+	}
+	s.noteRecording(ctx, in)
+	return s.print(in, func() { s.ingestionTable([]wire.Ingestion{*in}) })
+}
+
+// add adds the flags that are not about a camera or a recording.
+func (fl *ingestionFlags) add(a *app, cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar((*string)(&fl.spec.Target), "target", "", "the persistent instance that stores the frames (default: the source's cluster)")
+	f.StringSliceVar(&fl.spec.Sizes, "sizes", nil, "the sizes to store, such as 1920x1080,608x608 (default: from the mapping's metadata)")
+	f.IntVar(&fl.spec.RefCount, "ref-count", 0, "reference count of each frame (default: from the mapping's metadata)")
+	f.StringVar((*string)(&fl.spec.Ack), "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default master)")
+	f.IntVar(&fl.spec.BatchFrames, "batch-frames", 0, "write a batch when it has this many frames")
+	f.Var(&fl.batchBytes, "batch-bytes", "write a batch when it has this many bytes")
+	f.DurationVar(&fl.linger, "linger", 0, "write a batch when it has waited this long")
+	f.DurationVar(&fl.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: never)")
+	f.DurationVar(&fl.keepTo, "keep-age", 0, "delete older frames from memory, regardless of their reference counts")
+	f.Var(&fl.keep, "keep-bytes", "delete the oldest frames from memory above this total size")
+	f.Int64Var(&fl.spec.Retention.Frames, "keep-frames", 0, "delete the oldest frames from memory above this number")
+	f.StringVar((*string)(&fl.queue.Cluster), "queue-cluster", "", "ingest from a Redis queue in this cluster, one picture per element")
+	f.StringVar(&fl.queue.Key, "queue-key", "", "the key of the queue, to which producers LPUSH, or XADD the field frame")
+	f.StringVar((*string)(&fl.queue.Kind), "queue-kind", string(wire.QueueList), "list or stream")
+	f.StringVar(&fl.queue.Group, "queue-group", "", "the consumer group of a stream (default framedb)")
+	f.StringVar(&fl.directory.Path, "directory", "", "ingest the files of this directory, and delete them unless --directory-done is given")
+	f.StringVar((*string)(&fl.directory.Node), "directory-node", "", "the node that has the directory")
+	f.StringVar(&fl.directory.Pattern, "directory-pattern", "", "only files that match this pattern, such as *.jpg; case is ignored (default *)")
+	f.BoolVar(&fl.directory.Subfolders, "directory-subfolders", false, "include subdirectories")
+	f.StringVar(&fl.directory.Done, "directory-done", "", "move files here after their frames are stored (default: delete them)")
 	must(cmd.RegisterFlagCompletionFunc("target", a.completeStorage(-1)))
 	must(cmd.RegisterFlagCompletionFunc("queue-cluster", a.completeClusters(-1)))
-	return cmd
 }
 
 // toSpec converts the flags into a spec.
@@ -148,6 +163,7 @@ func withFlagName(err error, flags map[string]string) error {
 }
 
 func (s *session) printReset(in *wire.Ingestion) {
+	s.noteRemoved(in.Source, removedBy(&in.IngestionSpec, &wire.IngestionSpec{}))
 	fmt.Fprintf(s.out, "%s uses the default ingestion settings\n", in.Source)
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// recorderTimeout is how long ingestion set waits for the group of a recording.
+// recorderTimeout is how long a command waits for the group of a recording.
 const recorderTimeout = 3 * time.Second
 
 // noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
@@ -26,14 +27,18 @@ func (s *session) noteRecording(ctx context.Context, in *wire.Ingestion) {
 	defer cancel()
 	source, err := s.client.Source(ctx, in.Source)
 	hasGroups := slices.ContainsFunc(source.Routes, func(m wire.Route) bool { return wire.HasGroups(m.Metadata) })
+	remedy := howToMap(in.Source)
+	if len(source.Routes) > 0 {
+		remedy = fmt.Sprintf("framedb source metadata %s --node-tag %s --groups", in.Source, source.Routes[0].NodeTag)
+	}
 	switch {
 	case err != nil && !errors.Is(err, wire.ErrNotFound): // the settings are stored anyway
 	case in.Target != "" && (hasGroups || byGroup):
-		s.note("warning: with --target, the consumer groups of %s get no ingested frames. To store the video and deliver it too, give only --record %s", in.Source, in.Target)
+		s.note("warning: with --target, the consumer groups of %s get no ingested frames. To store the video and deliver it too, run framedb ingestion update %[1]s --target='', then framedb recording start %[1]s --to %[2]s", in.Source, in.Target)
 	case byGroup && !hasGroups && in.Camera != nil:
-		s.note("warning: if the camera sends JPEGs, nothing is recorded until %s has consumer groups: framedb source map %[1]s --groups", in.Source)
+		s.note("warning: if the camera sends JPEGs, nothing is recorded until %s has consumer groups: %s", in.Source, remedy)
 	case byGroup && !hasGroups:
-		s.note("warning: nothing is recorded until %s has consumer groups: %s", in.Source, howToMap(in.Source))
+		s.note("warning: nothing is recorded until %s has consumer groups: %s", in.Source, remedy)
 	case byGroup:
 		for more := true; more; more = retry.Sleep(ctx, 20*time.Millisecond) {
 			list, _ := s.client.Groups(ctx, source.Routes[0].Cluster)

@@ -21,7 +21,7 @@ func TestRecordingsAndVideoObjectsArePlayed(t *testing.T) {
 	b := open(t, narrowWidth, narrowHeight)
 	b.visit(n.url() + "#/sources/gate-north")
 	b.click("List the recorded ranges")
-	b.waitUntil("the remedy is shown", "visible('.recording .trouble')[0]?.textContent.includes('--record')")
+	b.waitUntil("the remedy is shown", "visible('.recording .trouble')[0]?.textContent.includes('recording start')")
 
 	n.mustRequest("POST", "v1/storage", "application/json", `{"framedb_id":"archive","node_tag":"node-1"}`)
 	n.mustRequest("PUT", "v1/ingestions/gate-north", "application/json", `{"record":{"instance":"archive"}}`)

@@ -192,24 +192,24 @@ func (r *drainReport) isAskedFor(source wire.SourceID, consumers map[string]json
 // addInputs reports the inputs that the node runs, wherever their sources are mapped.
 func (r *drainReport) addInputs(nodeBound bool) {
 	for _, row := range r.view.Ingestions() {
-		stays := func(reason, flags string) {
-			r.Staying = append(r.Staying, wire.DrainItem{Source: row.Source, Reason: reason, Command: fmt.Sprintf("framedb ingestion set %s %s OTHER-SETTINGS", row.Source, flags)})
+		stays := func(reason, command string) {
+			r.Staying = append(r.Staying, wire.DrainItem{Source: row.Source, Reason: reason, Command: fmt.Sprintf(command, row.Source)})
 		}
 
 		switch {
 		case isPinned(r.view, row.Source, r.name):
-			stays("its camera is pinned to the node", "--camera-node NODE")
+			stays("its camera is pinned to the node", "framedb camera update %s --node NODE")
 		case row.Target != "" && r.view.CameraNode(row) == r.name:
-			stays("its camera writes to "+string(row.Target), "--camera-node NODE")
+			stays("its camera writes to "+string(row.Target), "framedb camera update %s --node NODE")
 		case row.Directory != nil && row.Directory.Node == r.name:
-			stays("its directory is on the node", "--directory-node NODE")
+			stays("its directory is on the node", "framedb ingestion update %s --directory-node NODE")
 		}
 
 		if row.Queue == nil {
 			continue
 		}
 		if c, found := r.view.Cluster(row.Queue.Cluster); found && c.Status.Owner == r.name && StaysOnNode(c, nodeBound) {
-			stays("its queue is on "+string(c.Name), "--queue-cluster CLUSTER")
+			stays("its queue is on "+string(c.Name), "framedb ingestion update %s --queue-cluster CLUSTER")
 		}
 	}
 }

@@ -133,7 +133,7 @@ func notFound(ctx context.Context, instances []Instance, source wire.SourceID, p
 	verb, nearest := "ends", before
 	switch {
 	case before.IsZero() && after.IsZero():
-		return wire.Errorf(wire.CodeNotFound, "source %s has no recording: start one with framedb ingestion set %[1]s --record INSTANCE; its first segment appears after 10 s", source)
+		return wire.Errorf(wire.CodeNotFound, "source %s has no recording: start one with framedb recording start %[1]s --to INSTANCE; its first segment appears after 10 s", source)
 	case before.IsZero() || !after.IsZero() && after.Sub(p.To) < p.From.Sub(before):
 		verb, nearest = "begins", after
 	}

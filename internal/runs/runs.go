@@ -85,7 +85,7 @@ func checkRun(v *state.View, source wire.SourceID) error {
 		return wire.Errorf(wire.CodeConflict, "source %q belongs to the stage %s: write the run to %s, which covers the stages behind it", source, stage.Group, stage.Origin)
 	}
 	if in, found := v.Ingestion(source); found && in.Target != "" {
-		return wire.Errorf(wire.CodeConflict, "the frames of source %q go to the target %s and not to its groups: framedb ingestion delete %s", source, in.Target, source)
+		return wire.Errorf(wire.CodeConflict, "the frames of source %q go to the target %s and not to its groups: framedb ingestion update %s --target=''", source, in.Target, source)
 	}
 	return nil
 }

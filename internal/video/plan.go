@@ -29,6 +29,9 @@ type plan struct {
 // matrix that is not named. The caller then starts again without plan.quick.
 var refusesQuick = regexp.MustCompile(`Unsupported input|Invalid odd size|Error (while filtering|reinitializing filters)`)
 
+// jpegOutput encodes JPEGs, each after a header with its length.
+const jpegOutput = "-c:v mjpeg -q:v 5 -color_range pc -strict unofficial -f mpjpeg"
+
 // firstPipe is the descriptor of the timestamps. The pictures of each size follow.
 const firstPipe = 3
 
@@ -63,7 +66,7 @@ func (p *plan) outputs() []string {
 	sizes := p.sizes()
 	graph := fmt.Sprintf(`[0:%s]settb=1/90000,%s,setpts='if(lte(PTS,PREV_OUTPTS),PREV_OUTPTS+1,PTS)',%ssplit=%d[t]`, cmp.Or(p.track, "V:0"), p.selection(),
 		map[int]string{90: "transpose=clock,", 180: "hflip,vflip,", 270: "transpose=cclock,"}[p.Rotate], len(sizes)+1)
-	encode := "-c:v mjpeg -q:v 5 -color_range pc -strict unofficial -f mpjpeg"
+	encode := jpegOutput
 	if p.Pixels == wire.PixelsBGR24 {
 		encode = "-c:v rawvideo -avioflags direct -f rawvideo"
 	}

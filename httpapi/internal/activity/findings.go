@@ -45,7 +45,7 @@ func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.N
 	if s.Limit > 0 && s.Used*100 >= s.Limit*fullPercent && !evicts {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Memory, Cluster: name, What: fmt.Sprintf("cluster %s is %d %% full", name, s.Used*100/s.Limit),
 			Remedy:  "Frames are refused when it is full. Start more consumers for groups that are behind, or raise the limit.",
-			Command: fmt.Sprintf("framedb cluster update %s --max-memory %dMiB", name, s.Limit*3/2>>20)})
+			Command: fmt.Sprintf("framedb cluster update %s --max-memory %dMiB", name, (max(s.Used, s.Limit)*3/2+1<<20-1)>>20)})
 	}
 	for _, end := range s.ends {
 		list = append(list, stuckConsumers(DescribeGroup(cluster, end, s.groups[end.Group], s.at))...)
@@ -180,6 +180,9 @@ func isStranded(v *state.View, m *wire.Mapping, alive map[wire.NodeName]bool) bo
 func (s *Sample) silentSources(v *state.View, cluster wire.ClusterName, alive map[wire.NodeName]bool, now time.Time) []wire.Finding {
 	var list, stages []wire.Finding
 	for _, m := range v.MappingsTo(cluster) {
+		if row, found := v.Ingestion(m.Source); found && row.Record != nil && row.Record.Only {
+			continue // its camera is not decoded
+		}
 		newest, found := s.Sources[m.Source]
 		if age := now.Sub(newest.Stored); found && !newest.Stored.IsZero() && age > silentAfter && !s.Runs.Ended(m.Source, newest.Stored) && !isStranded(v, m, alive) {
 			if m.Stage != nil {

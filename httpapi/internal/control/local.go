@@ -55,7 +55,7 @@ func (s *Service) checkLocalMapping(v *state.View, source wire.SourceID, tag wir
 		conflict = metadata.CheckLocal(source, c.Name, &c.ClusterSpec)
 	}
 	if row, found := v.Ingestion(source); found && row.Ack.Replicas() > 0 && row.Target == "" {
-		conflict = wire.Errorf(wire.CodeConflict, "the ingestion of %s waits for replicas, which never get a local source's pixels: first run framedb ingestion set %[1]s --ack master", source)
+		conflict = wire.Errorf(wire.CodeConflict, "the ingestion of %s waits for replicas, which never get a local source's pixels: first run framedb ingestion update %[1]s --ack master", source)
 	}
 	const field = "metadata." + metadata.LocalField
 	if conflict != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/rawjpeg"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -21,6 +22,7 @@ type Config struct {
 
 	Control  *control.Service
 	Clusters *clusterpool.Pool
+	JPEGs    *rawjpeg.Pool
 	Activity *activity.Cache
 	Node     wire.NodeName
 	// ReadLocal and Offer are as in httpapi.Config.

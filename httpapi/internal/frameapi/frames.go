@@ -87,6 +87,16 @@ func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	defer done()
+
+	jpeg, err := s.jpegOf(c, &value)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if jpeg != nil {
+		web.WriteBody(c, 0, "image/jpeg", jpeg)
+		return web.Reply{Written: true}, nil
+	}
+
 	if value.Format != "" {
 		c.Header(headerFormat, value.Format)
 	}

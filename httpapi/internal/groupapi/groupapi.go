@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/rawjpeg"
 	"github.com/framedb/framedb/internal/runs"
 )
 
@@ -21,6 +22,7 @@ type Config struct {
 	Web      *web.Server
 	Control  *control.Service
 	Clusters *clusterpool.Pool
+	JPEGs    *rawjpeg.Pool
 	Stopping context.Context
 }
 

@@ -33,6 +33,11 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	if in.Group != "" && s.cfg.Web.FromOtherSite(c.Request) {
 		return web.Reply{}, wire.InField("group", wire.Errorf(wire.CodeForbidden, "only programs and pages of the agent's own origin may take the frames of a group: leave it out to watch the source"))
 	}
+	pictures, err := web.PicturesFor(c, s.cfg.JPEGs)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer pictures.Close()
 	done, err := s.cfg.Web.OpenStream()
 	if err != nil {
 		return web.Reply{}, err
@@ -45,6 +50,10 @@ func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	defer context.AfterFunc(revoked, cancel)()
 	out := &frameWriter{w: c.Writer, rc: http.NewResponseController(web.Unwrap(c.Writer)), count: count}
 	err = s.cfg.Consumers.Each(ctx, in, count, func(f wire.ConsumedFrame, data []byte) error {
+		data, err := pictures.Convert(&f, data)
+		if err != nil {
+			return err
+		}
 		if err := out.frame(f, data); err != nil || out.n == count {
 			return err
 		}

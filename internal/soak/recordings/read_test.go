@@ -60,7 +60,7 @@ func TestProgramsWaitForThePeriodAndLearnWhatItCovers(t *testing.T) {
 	fx.expectOutput(2, "recording list gate --wait", "give --to")
 	fx.expectOutput(2, "recording list gate --wait"+between(period.From, time.Now().Add(time.Hour)), "more than ten minutes ahead")
 	// Nothing records this source, so there is nothing to wait for.
-	fx.expectOutput(3, "recording list door --wait"+between(period.From, time.Now().Add(9*time.Minute)), "--record INSTANCE")
+	fx.expectOutput(3, "recording list door --wait"+between(period.From, time.Now().Add(9*time.Minute)), "recording start door --to INSTANCE")
 
 	fx.expectOutput(2, "recording delete gate --from -1h", "give --from and --to")
 	fx.expectOutput(0, "recording delete gate"+from, "deleted the recording of gate from")

@@ -206,7 +206,7 @@ func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
 func TestFramesAreRecordedByAGroup(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
-	fx.expectOutput(0, "ingestion set gate --target archive", "give only --record archive")
+	fx.expectOutput(0, "ingestion set gate --target archive", "framedb recording start gate --to archive")
 	fx.expectOutput(0, "ingestion set unmapped --record archive", "framedb source map unmapped --groups")
 	fx.must("ingestion set gate --record archive")
 	fx.must("ingest --source gate --start 2026-01-31T10:00:00Z " + videotest.File(t, videotest.Spec{Frames: 300}))

@@ -8,6 +8,7 @@
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
+from ._cameras import Camera
 from ._consumer import Consumer
 from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume
 from ._errors import (
@@ -30,6 +31,7 @@ from ._version import installed_version as _installed_version
 __version__ = _installed_version()
 
 __all__ = [
+    "Camera",
     "Clip",
     "Cluster",
     "ConflictError",

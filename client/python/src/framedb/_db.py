@@ -9,6 +9,7 @@ from functools import cache
 from types import TracebackType
 from typing import Any
 
+from ._cameras import CameraCalls
 from ._client import Client, path
 from ._consumer import Consumer
 from ._data import Data
@@ -67,7 +68,7 @@ class Group:
     forward: bool = False
 
 
-class FrameDB:
+class FrameDB(CameraCalls):
     """A thread-safe client of a deployment, returned by `framedb.connect`."""
 
     def __init__(self, settings: Settings) -> None:
