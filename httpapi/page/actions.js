@@ -82,7 +82,6 @@ export const unmapSource = (s) => runAction({
 // firstSteps are the commands that take an empty deployment to its first picture.
 export const firstSteps = (tag, withCluster) => [
 	withCluster && `framedb cluster create cameras --node-tag ${tag}`,
-	`framedb source map camera-001 --node-tag ${tag} --groups`,
-	'framedb ingestion set camera-001 --camera rtsp://192.0.2.7/main --fps 5',
+	'framedb camera add camera-001 rtsp://192.0.2.7/main --fps 5',
 ].filter(Boolean);
 export const needsAdmin = (action) => h('p.hint', `${action} needs a token with the role admin.`);

@@ -48,8 +48,7 @@ func TestInputsAreShown(t *testing.T) {
 	b.fill("password", "secret@:/#?%'")
 	b.fill("fps", "5")
 	b.screenshot("add-camera")
-	b.confirm("Add the camera", "framedb source map gate --node-tag node-1 --groups && framedb ingestion set gate --camera rtsp://"+
-		off.Addr().String()+"/... --camera-login-file login.txt --fps 5")
+	b.confirm("Add the camera", "framedb camera add gate rtsp://"+off.Addr().String()+"/... --login-file login.txt --fps 5")
 	b.goTo("gate")
 	b.waitForText(".input dd", "rtsp://"+off.Addr().String()+"/...")
 	b.waitForText(".head .state", "camera down: unreachable")

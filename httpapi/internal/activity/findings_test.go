@@ -57,6 +57,21 @@ func TestUnreachableFindingRequiresReadyCluster(t *testing.T) {
 	}
 }
 
+func TestMemoryAdviceEndsItsFinding(t *testing.T) {
+	v, cluster := state.New().View(), &wire.Cluster{Name: "c"}
+	for _, a := range []Sample{{Used: 29 << 20, Limit: 32 << 20}, {Used: 52 << 20, Limit: 32 << 20}, {Used: 1 << 20, Limit: 1 << 20}} {
+		advice := a.Findings(v, cluster, nil, time.Now())[0].Command
+		if _, err := fmt.Sscanf(advice, "framedb cluster update c --max-memory %dMiB", &a.Limit); err != nil {
+			t.Fatal(err)
+		}
+
+		a.Limit <<= 20
+		if got := a.Findings(v, cluster, nil, time.Now()); len(got) != 0 {
+			t.Errorf("after %s: got %+v, want nothing", advice, got)
+		}
+	}
+}
+
 func TestMissedFramesAreReportedForTenMinutes(t *testing.T) {
 	now := time.Now()
 	recent, old := now.Add(-missedWindow+time.Second), now.Add(-missedWindow)
@@ -106,6 +121,15 @@ func TestSilentSourceDetectionIgnoresCaptureTime(t *testing.T) {
 	a := Sample{Sources: map[wire.SourceID]Frame{"cam": f}}
 	if early, late := a.silentSources(s.View(), "c", nil, now), a.silentSources(s.View(), "c", nil, now.Add(time.Minute)); len(early) != 0 || len(late) != 1 {
 		t.Errorf("got %+v, and a minute later %+v", early, late)
+	}
+
+	onlyRecorded := wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9"}, Record: &wire.IngestRecord{Instance: "disk", Only: true}}
+	for i, cmd := range []state.Command{state.CreateStorage{ID: "disk", Spec: wire.StorageSpec{NodeTag: "t"}}, state.PutIngestion{Source: "cam", Spec: onlyRecorded}} {
+		text, _ := state.Encode(cmd, "", now)
+		s.Apply(uint64(i+10), text)
+	}
+	if got := a.silentSources(s.View(), "c", map[wire.NodeName]bool{"n": true}, now.Add(time.Minute)); len(got) != 0 {
+		t.Errorf("got %+v, want nothing for a camera that is only recorded", got)
 	}
 }
 

@@ -1,0 +1,123 @@
+// The forms that add, correct and remove a camera, and that start and stop a recording.
+import { h } from './dom.js';
+import { change, get, path, retry } from './api.js';
+import { runAction } from './actions.js';
+import { button } from './dialog.js';
+import { sentence, shell } from './format.js';
+
+const hour = 3600e3;
+const automatic = '(automatic)';
+
+// The agent's wait for a picture must end before api.js gives up the request.
+const cameraPath = (id) => `v1/cameras/${path(id)}?wait=12s`;
+const recordPath = (id) => `v1/ingestions/${path(id)}/record`;
+
+const urlField = { name: 'url', label: 'Address', pattern: '(rtsp|rtmp|http)s?://\\S+', maxlength: 1000 };
+const userField = { name: 'user', label: 'User', pattern: '[^:]*' };
+const passwordField = { name: 'password', label: 'Password', type: 'password', autocomplete: 'new-password' };
+const fpsField = { name: 'fps', label: 'Frames a second', type: 'number', min: 0.001, max: 1000, step: 'any', hint: 'Empty: all frames' };
+
+// masked hides what agents keep secret: the login, the path and the query.
+const masked = (url) => `${/^\w+:\/\//.exec(url)?.[0] ?? 'rtsp://'}${/^\w+:\/\/(?:.*@)?([^/?#]*)/.exec(url)?.[1] || 'HOST'}/...`;
+const words = (...parts) => parts.filter(Boolean).join(' ');
+
+// named returns the settings that a form changes. JSON leaves out those that are undefined.
+const named = (v, fps = 0) => ({
+	url: v.url || undefined,
+	login: v.user || v.password ? `${v.user}:${v.password}` : undefined,
+	fps: +v.fps === fps ? undefined : +v.fps,
+	node_tag: v.tag === automatic ? undefined : v.tag,
+});
+const flags = (settings) => words(
+	settings.node_tag && `--node-tag ${settings.node_tag}`,
+	settings.login && '--login-file login.txt',
+	settings.fps !== undefined && `--fps ${settings.fps}`);
+
+function outcome(camera) {
+	const state = camera.status.state === 'down' ? `sends no picture: ${camera.status.cause}` : `is ${camera.status.state}`;
+	return words(`${camera.source_id} ${state}.`, ...(camera.notes ?? []).map((note) => sentence(note)));
+}
+
+export async function addCamera() {
+	const clusters = await retry(() => get('v1/clusters'));
+	const tags = [...new Set(clusters.map((c) => c.node_tag))].sort();
+
+	let camera;
+	runAction({
+		title: 'Add a camera',
+		text: words('An agent connects to the camera and keeps it connected.', !clusters.length && 'It first creates a cluster for the frames.'),
+		fields: [
+			{ name: 'name', label: 'Source', pattern: '[A-Za-z0-9][A-Za-z0-9\\-_.:@]*', maxlength: 200, required: true },
+			{ ...urlField, required: true, hint: 'RTSP, RTMP or HTTP, such as rtsp://192.0.2.7/main' },
+			userField, passwordField, fpsField,
+			tags.length > 1 && { name: 'tag', label: 'Node tag', options: [automatic, ...tags] },
+		].filter(Boolean),
+		line: (v) => words(`framedb camera add ${shell(v.name || 'SOURCE')} ${shell(masked(v.url))}`, flags(named(v))),
+		confirm: 'Add the camera',
+		async done(v) { camera = (await change('POST', cameraPath(v.name), named(v))).body; },
+		success: () => outcome(camera),
+	});
+}
+
+function correctCamera(id, settings) {
+	let camera;
+	runAction({
+		title: `Correct ${id}`,
+		text: 'The agent reconnects. What you leave as it is stays, and so does a recording.',
+		fields: [
+			{ ...urlField, hint: `Empty: it stays ${settings.camera.url}` },
+			{ ...fpsField, value: settings.fps ?? '' },
+			{ ...userField, hint: 'Both empty: the login stays' }, passwordField,
+		],
+		line: (v) => words(`framedb camera update ${shell(id)}`, v.url && `--url ${shell(masked(v.url))}`, flags(named(v, settings.fps))),
+		confirm: 'Change the camera',
+		async done(v) {
+			if (v.password && !v.user) throw new Error('Give the user too: the login is replaced as a whole.');
+			camera = (await change('PATCH', cameraPath(id), named(v, settings.fps))).body;
+		},
+		success: () => outcome(camera),
+	});
+}
+
+const removeCamera = (id) => runAction({
+	title: `Remove ${id}?`,
+	text: 'The camera stops, its address and login are deleted, and the source is unmapped. What was recorded stays until it expires.',
+	line: () => `framedb camera remove ${shell(id)}`,
+	confirm: 'Remove the camera', danger: true,
+	done: () => change('DELETE', cameraPath(id)),
+	success() {
+		location.hash = '#/sources';
+		return `${id} is removed.`;
+	},
+});
+
+async function startRecording(id) {
+	const instances = await retry(() => get('v1/storage'));
+	runAction({
+		title: `Record ${id}`,
+		text: instances.length ? 'Its other settings stay.' : 'A recording needs a persistent instance. Create one first: framedb storage create archive',
+		fields: [
+			{ name: 'to', label: 'Persistent instance', options: instances.map((p) => p.framedb_id) },
+			{ name: 'hours', label: 'Hours to keep', type: 'number', min: 1, max: 1e6, value: 24, required: true },
+		],
+		line: (v) => `framedb recording start ${shell(id)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`,
+		confirm: 'Start the recording',
+		done: (v) => change('PUT', recordPath(id), { instance: v.to, keep_ms: v.hours * hour }),
+		success: (v) => `${id} is recorded in ${v.to}.`,
+	});
+}
+
+const stopRecording = (id) => runAction({
+	title: `Stop recording ${id}?`,
+	text: 'What is stored stays until it expires.',
+	line: () => `framedb recording stop ${shell(id)}`,
+	confirm: 'Stop the recording', danger: true,
+	done: () => change('DELETE', recordPath(id)),
+	success: () => `${id} is not recorded any more.`,
+});
+
+// cameraButtons are the actions for a source with these ingestion settings.
+export const cameraButtons = (id, settings = {}) => h('div.camera-actions',
+	settings.camera && button('Correct', () => correctCamera(id, settings), { needs: 'admin' }),
+	settings.record ? button('Stop recording', () => stopRecording(id), { needs: 'admin' }) : button('Record', () => startRecording(id), { needs: 'admin' }),
+	settings.camera && button('Remove', () => removeCamera(id), { kind: 'quiet danger', needs: 'admin' }));
