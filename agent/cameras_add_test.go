@@ -20,7 +20,7 @@ import (
 // fetchFrame returns the content type and the body of a response.
 func (p *proc) fetchFrame(path, accept string) (string, []byte) {
 	p.t.Helper()
-	req, _ := http.NewRequestWithContext(p.t.Context(), http.MethodGet, "http://agent"+path, nil)
+	req, _ := http.NewRequestWithContext(p.t.Context(), http.MethodGet, "http://"+p.addr+path, nil)
 	req.Header.Set("Accept", accept)
 	res, err := p.http().Do(req)
 	if err != nil {

@@ -30,6 +30,8 @@ func TestReaderGetsEachPictureBeforeItGivesTheNext(t *testing.T) {
 	r := pool.Open()
 	defer r.Close()
 
+	encode(t, r, "", shape{"gray", 10, 10}, []byte("ID3\x03\x00\x00\x00\x00\x00\x10")...)
+
 	shapes := []shape{{"bgr24", 1, 1}, {"bgr24", 640, 360}}
 	for _, format := range []string{"gray", "gray16le", "bgr24", "rgb24", "bgra", "rgba", "yuv420p", "nv12", "yuyv422"} {
 		shapes = append(shapes, shape{format, 33, 17})

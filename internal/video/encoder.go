@@ -18,6 +18,7 @@ type Encoder struct {
 	process *process
 	in, out *os.File
 	parts   *bufio.Reader
+	began   bool
 }
 
 // StartEncoder starts ffmpeg. format is one of its pixel formats. Call Close.
@@ -55,19 +56,37 @@ func (e *Encoder) Encode(pixels []byte) ([]byte, error) {
 	watchdog := time.AfterFunc(encodeTimeout, e.process.kill)
 	defer watchdog.Stop()
 
+	// ffmpeg looks for an ID3 tag in the first bytes of any input, and would skip pixels that look
+	// like one. So the input begins with blank pictures.
+	if !e.began {
+		e.began = true
+		const tagHeader = 10
+		blanks := 1 + tagHeader/len(pixels)
+		if _, err := e.exchange(make([]byte, blanks*len(pixels)), blanks); err != nil {
+			return nil, err
+		}
+	}
+	return e.exchange(pixels, 1)
+}
+
+// exchange writes the pixels of some pictures, and returns the JPEG of the last one.
+func (e *Encoder) exchange(pixels []byte, pictures int) (jpeg []byte, err error) {
 	if _, err := e.in.Write(pixels); err != nil {
 		return nil, e.failure(err)
 	}
-	n, err := readPartLength(e.parts)
-	if err != nil {
-		return nil, e.failure(err)
-	}
 
-	picture := make([]byte, n)
-	if _, err := io.ReadFull(e.parts, picture); err != nil {
-		return nil, e.failure(err)
+	for range pictures {
+		n, err := readPartLength(e.parts)
+		if err != nil {
+			return nil, e.failure(err)
+		}
+
+		jpeg = make([]byte, n)
+		if _, err := io.ReadFull(e.parts, jpeg); err != nil {
+			return nil, e.failure(err)
+		}
 	}
-	return picture, nil
+	return jpeg, nil
 }
 
 func (e *Encoder) failure(err error) error {
