@@ -34,7 +34,7 @@ var layers = []struct {
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
@@ -49,6 +49,7 @@ var layers = []struct {
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
 	{"internal/metadata", []string{"client/wire", "internal/framekeys"}, "programs and agents read metadata by the same rules"},
 	{"internal/objectdir", []string{"client/objects", "client/wire"}, "the object commands and ingest name and list objects by the same rules"},
+	{"internal/rawjpeg", []string{"client/wire", "internal/video"}, "the API and the command line encode raw frames in the same way"},
 	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/video"}, "agents and the command line read recordings by the same rules"},
 	{"internal/locality", []string{"client/wire", "internal/groupstore", "internal/metadata", "raftstore/state"}, "it only reads states that others have fetched"},
 	{"internal/runs", []string{"client/wire", "internal/clusterpool", "internal/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
@@ -68,9 +69,9 @@ var layers = []struct {
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

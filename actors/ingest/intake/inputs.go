@@ -149,7 +149,7 @@ func (i *Intake) inputStatus(f *ingest.Fetcher) wire.IngestInput {
 	if st.Refusal != nil {
 		out.Refusal = st.Refusal.Error()
 	}
-	if st.Trouble == nil {
+	if st.Trouble == nil && !f.Input.Camera.Record.Only { // such a camera has no frames to route
 		_, st.Trouble = i.Route(f.Source)
 	}
 	if st.Trouble != nil {
