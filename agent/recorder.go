@@ -6,7 +6,10 @@ import (
 
 	"github.com/framedb/framedb/actors/recorder"
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -16,14 +19,20 @@ const recorderFlush = 2 * time.Second
 // openRecorder comes before ingestion, so that the last segments of its cameras are uploaded
 // at shutdown.
 func (a *agent) openRecorder(context.Context) error {
+	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.recorder = recorder.New(recorder.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
 		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Cluster: func(name wire.ClusterName) (groupstore.Store, error) {
+			cluster, err := pool.Get(a.store.View(), name)
+			return clusterpool.Groups(cluster), err
+		},
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
 			return a.space.usage(ctx, p) // a.space is set before the recorder runs
 		},
 	})
 	a.lifecycle.started("last segments", func(ctx context.Context) error {
+		pool.Close()
 		if a.registered.Load() { // a stale store would make their instances look removed
 			ctx, cancel := context.WithTimeout(ctx, recorderFlush)
 			defer cancel()

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
@@ -41,9 +42,11 @@ func (r *Recording) Ranges(ctx context.Context, period wire.Period) (wire.Record
 	return r.client.Recording(ctx, r.source, period, false)
 }
 
-// Await returns when the end of a period has been recorded, or a minute after that end.
+// Await returns when the end of a period or the last frame of a run has been recorded, or a minute
+// after that end.
 //
-// Errors: those of [Client.Recording]; ErrInvalidArgument for an end more than ten minutes ahead.
+// Errors: those of [Client.Recording]; ErrInvalidArgument for an end more than ten minutes ahead
+// of both the clock and the recording.
 func (r *Recording) Await(ctx context.Context, period wire.Period) error {
 	res, err := r.get(ctx, recordingRequest(r.source, period).sub("ranges").with("wait", "true"))
 	if err != nil {
@@ -63,12 +66,14 @@ func (r *Recording) MP4(ctx context.Context, period wire.Period, opts RecordingO
 //
 // Errors: those of [Recording.Await]; ErrOverloaded.
 func (r *Recording) Frames(ctx context.Context, period wire.Period, opts RecordingOptions) (*RecordedFrames, error) {
-	req := recordingRequest(r.source, period).sub("frames").with("fps", strconv.FormatFloat(opts.FPS, 'f', -1, 64))
-	clip, err := r.open(ctx, req.with("size", opts.Size).with("pixels", string(opts.Pixels)), opts)
+	stream, err := r.openResumable(ctx, period, opts.NoWait, func(p wire.Period) request {
+		req := recordingRequest(r.source, p).sub("frames").with("fps", strconv.FormatFloat(opts.FPS, 'f', -1, 64))
+		return req.with("size", opts.Size).with("pixels", string(opts.Pixels))
+	})
 	if err != nil {
 		return nil, err
 	}
-	return &RecordedFrames{Covers: clip.Covers, stream: clip}, nil
+	return &RecordedFrames{Covers: stream.clip.Covers, stream: stream}, nil
 }
 
 func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions) (*Clip, error) {
@@ -126,26 +131,23 @@ func (c *Clip) Close() error { return c.body.Close() }
 // RecordedFrames are the frames that an agent sends.
 type RecordedFrames struct {
 	Covers wire.Coverage
-	stream *Clip
+	stream *resumable
 }
 
-// All yields the frames, each with one size, and ends after an error. Call it once.
+// All yields the frames, each with one size, and ends after an error. Call it once. The loop may
+// take any time for a frame.
 func (f *RecordedFrames) All() iter.Seq2[ingest.Frame, error] {
-	return func(yield func(ingest.Frame, error) bool) {
-		for d := ingest.NewDecoder(bufio.NewReader(f.stream)); ; {
-			var frame ingest.Frame
-			n, err := d.Next()
-			if err == io.EOF {
-				return
-			} else if err == nil {
-				frame, err = d.Frame(make([]byte, n))
-			}
-			if !yield(frame, err) || err != nil {
-				return
-			}
+	return readAll(f.stream, func(body *bufio.Reader) (ingest.Frame, time.Time, error) {
+		d := ingest.NewDecoder(body)
+		n, err := d.Next()
+		if err != nil {
+			return ingest.Frame{}, time.Time{}, err
 		}
-	}
+
+		frame, err := d.Frame(make([]byte, n))
+		return frame, frame.Time, err
+	})
 }
 
 // Close ends the transfer.
-func (f *RecordedFrames) Close() error { return f.stream.Close() }
+func (f *RecordedFrames) Close() error { return f.stream.close() }

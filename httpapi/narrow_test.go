@@ -88,6 +88,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	tokens.grant("writer", "sources=cam-*,lobby groups=mine")
 	for path, want := range map[string]int{
 		"/v1/recordings/vault?from=-1m": 403, "/v1/recordings/vault/ranges": 403, "/v1/recordings/vault/frames?from=-1m": 403,
+		"/v1/recordings/vault/results": 403, "/v1/recordings/vault/marks?from=-1m&to=now": 403,
 		"/v1/status?brief": 200, "/v1/status?brief=false": 403,
 		"/v1/sources?prefix=cam-": 200, "/v1/sources?prefix=cam": 403, "/v1/sources?prefix=lobby": 403,
 		"/v1/ingest?source=cam-1": 200, "/v1/ingest?source=&source=cam-1": 403, "/v1/newest?source=cam-1&source=vault": 403,
@@ -98,6 +99,19 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 			t.Errorf("%s: %d %.200s, want %d", path, got.status, got.body, want)
 		}
 	}
+}
+
+func TestNarrowTokenCannotAddToForeignResults(t *testing.T) {
+	t.Parallel()
+	tokens := newNarrowTokens(t)
+	a, _ := withRedis(t, 1, tokens.configure)
+	admin := []string{"Authorization", "Bearer " + adminToken}
+	a.do("POST", "/v1/storage", `{"framedb_id":"archive","node_tag":"node-1"}`, admin...)
+	a.do("POST", "/v1/recorded-stages", `{"stage":"detector","instance":"archive"}`, admin...).want(t, 200)
+
+	tokens.grant("writer", "sources=cam instances=archive")
+	a.doNarrow("PUT", "/v1/framedbs/archive/objects/recordings/detector.vault/2026-01-31/10/more.jsonl", "{}").want(t, 403)
+	a.doNarrow("GET", "/v1/newest?allowed=true&source=vault", "").want(t, 403)
 }
 
 func TestNarrowTokenLimitsFramesReadAsObjects(t *testing.T) {

@@ -1407,6 +1407,68 @@ paths:
       responses:
         '200': {description: the recording, content: {application/json: {schema: {$ref: '#/components/schemas/Recording'}}}}
         default: *failure
+  /v1/recordings/{source}/results:
+    parameters: *sourcePath
+    get:
+      operationId: getResults
+      tags: [recordings]
+      summary: Stream the recorded results of a stage's source, one on each line
+      description: >-
+        Each line has `time`, `source`, `origin`, `origin_id` and `meta`. The gaps in the header X-Framedb-Covers are the periods
+        in which the stage finished no frame, or results were lost. An error after the first bytes closes the connection.
+      parameters:
+      - &resultsFrom {name: from, in: query, description: 'RFC 3339, an age such as -5m, or a time of day in UTC', schema: {type: string}}
+      - *recordingTo
+      - *recordingWait
+      - {name: label, in: query, description: only the results whose meta or one of whose boxes has this label, schema: {type: string}}
+      responses:
+        '200': {description: the results, content: {application/x-ndjson: {schema: {type: string}}}}
+        default: *failure
+  /v1/recordings/{source}/marks:
+    parameters: *sourcePath
+    get:
+      operationId: getResultMarks
+      tags: [recordings]
+      summary: Say when a stage's source has results, for a timeline
+      description: It needs `from` and `to`.
+      parameters: [*resultsFrom, *recordingTo]
+      responses:
+        '200':
+          description: the marks
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [results, all, labels, gaps]
+                properties:
+                  results: {type: integer}
+                  all: &marks {type: array, items: {type: integer}, description: 'the first result in each thousandth of the period, in milliseconds since 1970'}
+                  labels: {type: object, additionalProperties: *marks, description: the first 200 labels}
+                  gaps: {type: array, items: {type: object, properties: {from: {type: string}, to: {type: string}}}}
+        default: *failure
+  /v1/recorded-stages:
+    get:
+      operationId: listRecordedStages
+      tags: [recordings]
+      summary: List the stages whose results are recorded
+      responses:
+        '200': {description: the stages, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/RecordedStage'}}}}}
+        default: *failure
+    post:
+      operationId: startStageRecording
+      tags: [recordings]
+      summary: Start or change the recording of a stage's results, for all its sources
+      parameters: *keyed
+      requestBody: {required: true, content: &recordedStage {application/json: {schema: {$ref: '#/components/schemas/RecordedStage'}}}}
+      responses: {'200': {description: the setting, content: *recordedStage}, default: *failure}
+  /v1/recorded-stages/{stage}:
+    parameters: [{name: stage, in: path, required: true, schema: {$ref: '#/components/schemas/GroupName'}}]
+    delete:
+      operationId: stopStageRecording
+      tags: [recordings]
+      summary: Stop the recording of a stage's results; what is stored stays
+      parameters: *keyed
+      responses: {'200': {description: the former setting, content: *recordedStage}, default: *failure}
   /v1/leases:
     get:
       operationId: listLeases
@@ -1943,6 +2005,7 @@ paths:
       summary: The newest frame of each source, a page at a time
       parameters:
       - {name: source, in: query, description: "sources to include; repeatable; default: all", schema: {type: array, items: {$ref: '#/components/schemas/SourceID'}}}
+      - {name: allowed, in: query, description: lets a narrow token list the sources that it allows, schema: {type: boolean}}
       - {name: prefix, in: query, description: only sources that begin with this, schema: {type: string}}
       - {name: after, in: query, description: the last source of the previous page, schema: {type: string}}
       - {name: limit, in: query, description: how many sources at most, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
@@ -2293,6 +2356,9 @@ components:
             group: {$ref: '#/components/schemas/GroupName'}
             parent: {$ref: '#/components/schemas/SourceID'}
             origin: {$ref: '#/components/schemas/SourceID'}
+        stages: {type: array, items: {type: string}, description: "the sources of this source's stages, the last stage last; only for a source that the request names"}
+        results: {type: array, items: {type: string}, description: "the sources that may have recorded results of this source's frames; likewise"}
+        rotate: {type: integer, description: "the degrees by which a camera's frames are turned against its recorded video; likewise"}
         frames_total: {type: integer, description: "grows by one with each frame, and may start again; only differences have a meaning"}
         unreachable: {type: string, description: why the query failed; the other fields are then the last known ones}
     RecentFrames:
@@ -2321,6 +2387,7 @@ components:
         tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}
+        sources: {type: array, items: {type: string}, description: the patterns of a narrow token's sources; absent for other tokens}
         s3_url: {type: string, description: the agent's S3 endpoint; absent without s3_listen}
     GroupName: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]*$', maxLength: 100}
     UpdateRun:
@@ -3220,6 +3287,14 @@ components:
         status: *cameraStatus
         trouble: {type: string, description: why the camera is down or loses frames}
         notes: {type: array, items: {type: string}, description: 'what the request has decided, and why'}
+    RecordedStage:
+      type: object
+      required: [stage, instance]
+      additionalProperties: false
+      properties:
+        stage: {$ref: '#/components/schemas/GroupName'}
+        instance: {$ref: '#/components/schemas/FrameDBID'}
+        keep_ms: {type: integer, minimum: 0, description: 'the lifetime of a result; by default the current one, or 30 days'}
     Recording:
       type: object
       required: [source_id, ranges, gaps, bytes]
@@ -3239,7 +3314,7 @@ components:
             type: object
             properties:
               <<: *period
-              kind: &recordingKind {enum: [video, frames], description: "a camera's own encoding, or single frames"}
+              kind: &recordingKind {enum: [video, frames, results], description: "a camera's own encoding, single frames, or a stage's results"}
               framedb_id: {$ref: '#/components/schemas/FrameDBID'}
               segments: {type: integer}
               bytes: {type: integer, description: of whole segments}

@@ -163,6 +163,10 @@ func affectedBy(cmd state.Command, index uint64) func(*state.View) plan.ByCluste
 		return group(c.Name)
 	case state.UpdateGroup:
 		return group(c.Name)
+	case state.PutRecordedStage:
+		return group(c.Stage)
+	case state.DeleteRecordedStage:
+		return group(c.Stage)
 	}
 	return nil
 }

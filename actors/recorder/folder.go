@@ -24,7 +24,7 @@ import (
 //
 //	about.json        the source, and its settings when the folder was made
 //	zero@T            the latest time of PTS 0, in Unix nanoseconds; empty
-//	000007.ts         the segment that is being written; or 000007.frames
+//	000007.ts         the segment that is being written; or 000007.frames, or .jsonl
 //	000006.ts@T       a closed segment, with its own time of PTS 0; or 000006.frames@0
 //	000008-gap.frames frames are missing before this segment
 //
@@ -140,6 +140,9 @@ func (r *Recorder) close(f *folder, name string) {
 	if number, isVideo := strings.CutSuffix(plain, recording.Extension(wire.RecordedVideo)); isVideo {
 		s.kind = wire.RecordedVideo
 		s.sequence, _ = strconv.Atoi(number)
+	}
+	if strings.HasSuffix(plain, recording.Extension(wire.RecordedResults)) {
+		s.kind = wire.RecordedResults
 	}
 	info, err := os.Stat(s.path)
 	if s.written = time.Now(); err != nil {

@@ -1,13 +1,10 @@
 package recorder
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -43,39 +40,20 @@ const (
 
 // followGroups runs a consumer for each source that this node records through a group.
 func (r *Recorder) followGroups(ctx context.Context, g Groups) {
-	var consumers job.Group
-	defer consumers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	running := map[folderInfo]context.CancelFunc{}
-	for {
-		v := r.cfg.View()
+	recorded := func(v *state.View) map[folderInfo]bool {
 		wanted := map[folderInfo]bool{}
 		for _, row := range v.Ingestions() {
 			if recording.ByGroup(&row.IngestionSpec) && cmp.Or(v.CameraNode(row), ownerOf(v, row.Source)) == r.cfg.Node {
 				wanted[folderInfo{row.Source, *row.Record}] = true
 			}
 		}
-		for a, stop := range running {
-			if !wanted[a] {
-				stop()
-				delete(running, a)
-			}
-		}
-		for a := range wanted {
-			if running[a] == nil {
-				own, stop := context.WithCancel(ctx)
-				running[a] = stop
-				consumers.Go(func() {
-					job.Repeat(own, crashPause, func(ctx context.Context) { r.keepConsuming(ctx, g, a) }, r.crashed)
-					job.Repeat(ctx, crashPause, func(ctx context.Context) { r.removeGroup(ctx, g, a.Source) }, r.crashed)
-				})
-			}
-		}
-		if v.Changed(ctx) != nil {
-			return
-		}
+		return wanted
 	}
+
+	follow(ctx, r.cfg.View, recorded, func(own context.Context, a folderInfo) {
+		job.Repeat(own, crashPause, func(ctx context.Context) { r.keepConsuming(ctx, g, a) }, r.crashed)
+		job.Repeat(ctx, crashPause, func(ctx context.Context) { r.removeGroup(ctx, g, a.Source) }, r.crashed)
+	})
 }
 
 // ownerOf returns the owner of a source's first cluster. Two agents that both take themselves
@@ -138,7 +116,7 @@ func (r *Recorder) consume(ctx context.Context, g Groups, a folderInfo, working 
 	if err != nil {
 		return err
 	}
-	w := &frameWriter{recorder: r, folder: f}
+	w := &segmentWriter{recorder: r, folder: f, kind: wire.RecordedFrames, maxBytes: maxSegment, maxPause: length}
 	defer r.end(f)
 	defer w.close()
 	for ctx.Err() == nil {
@@ -147,7 +125,7 @@ func (r *Recorder) consume(ctx context.Context, g Groups, a folderInfo, working 
 			return err
 		}
 		uncopied := slices.DeleteFunc(slices.Clone(got.List), func(f groups.Frame) bool { return r.copies.covers(a.Source, f.Time) })
-		failed := w.write(uncopied)
+		failed := writeFrames(w, uncopied)
 		if failed == nil { // otherwise the next delivery reports them again
 			r.recordMissed(a.Source, uncopied)
 		}
@@ -178,77 +156,20 @@ func ackOrReturn(ctx context.Context, c *groups.Consumer, got *groups.Frames, fa
 	return c.End(ctx, ids, nil)
 }
 
-// frameWriter writes the segments of a consumer.
-type frameWriter struct {
-	recorder *Recorder
-	folder   *folder
-	count    int // of segments
+// writeFrames returns when the frames are on disk.
+func writeFrames(w *segmentWriter, list []groups.Frame) error {
+	if len(list) == 0 {
+		return nil
+	}
 
-	// These fields describe the open segment.
-	file        *os.File // nil if there is none
-	buffer      *bufio.Writer
-	opened      time.Time
-	first, last time.Time // the range of its frames' times
-	bytes       int
-}
-
-// write returns when the frames are on disk.
-func (w *frameWriter) write(list []groups.Frame) error {
 	for i := range list {
 		f := &list[i]
-		afterLoss := f.Dropped > 0 || f.Restarted
-		if w.file != nil && (afterLoss || f.Time.Sub(w.first) >= length || w.last.Sub(f.Time) >= length || w.bytes >= maxSegment) {
-			if err := w.sync(); err != nil {
-				return err
-			}
-			w.close()
-		}
-		if w.file == nil {
-			if err := w.open(f.Time, afterLoss); err != nil {
-				return err
-			}
+		if err := w.admit(f.Time, len(f.Data), f.Dropped > 0 || f.Restarted); err != nil {
+			return err
 		}
 		if err := recording.AppendFrame(w.buffer, &f.ConsumedFrame, f.Data); err != nil {
 			return err
 		}
-		if w.bytes += len(f.Data); f.Time.Before(w.first) {
-			w.first = f.Time
-		} else if f.Time.After(w.last) {
-			w.last = f.Time
-		}
-	}
-	if len(list) == 0 {
-		return nil
 	}
 	return w.sync()
-}
-
-func (w *frameWriter) open(at time.Time, afterLoss bool) (err error) {
-	name := fmt.Sprintf("%06d", w.count)
-	if afterLoss {
-		name += gapMark
-	}
-	name += recording.Extension(wire.RecordedFrames)
-	if w.file, err = os.OpenFile(filepath.Join(w.folder.path, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-		return err
-	}
-	w.count++
-	w.buffer, w.opened, w.first, w.last, w.bytes = bufio.NewWriter(w.file), time.Now(), at, at, 0
-	return nil
-}
-
-func (w *frameWriter) sync() error {
-	if err := w.buffer.Flush(); err != nil {
-		return err
-	}
-	return w.file.Sync()
-}
-
-// close ends the open segment, if there is one. What was not synced may be cut off.
-func (w *frameWriter) close() {
-	if w.file != nil {
-		w.file.Close()
-		w.recorder.close(w.folder, filepath.Base(w.file.Name()))
-		w.file = nil
-	}
 }

@@ -37,6 +37,13 @@ func (r *Recorder) recordMissed(source wire.SourceID, list []groups.Frame) {
 	}
 }
 
+// recordOverflow counts and reports results that found their cluster's log full.
+func (r *Recorder) recordOverflow(source wire.SourceID, cluster wire.ClusterName) {
+	r.metrics.lost.WithLabelValues(string(lostLogFull)).Inc()
+	r.reportLoss(source, "results", fmt.Sprintf("too many were waiting on cluster %s", cluster),
+		"Keep the cluster's owner running, with free space in its data directory.")
+}
+
 // recordRefusal handles a camera that cannot be recorded now. It counts one segment for each
 // length of a segment in which it is called.
 func (r *Recorder) recordRefusal(source wire.SourceID) {

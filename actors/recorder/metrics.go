@@ -18,6 +18,7 @@ const (
 	lostDiskFull   loss = "disk_full"
 	lostClockJump  loss = "clock_jump"
 	lostRestart    loss = "group_restarted"
+	lostLogFull    loss = "results_overflowed"
 )
 
 type metrics struct {
@@ -42,7 +43,7 @@ func newMetrics(reg prometheus.Registerer) metrics {
 		waiting: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "framedb_recording_waiting_bytes", Help: "Bytes of the closed segments that wait on this agent's disk."}),
 	}
-	for _, reason := range []loss{lostSpoolFull, lostUnreadable, lostInstance, lostExpired, lostDiskFull, lostClockJump, lostRestart} {
+	for _, reason := range []loss{lostSpoolFull, lostUnreadable, lostInstance, lostExpired, lostDiskFull, lostClockJump, lostRestart, lostLogFull} {
 		m.lost.WithLabelValues(string(reason)) // without a zero, increase() misses the first loss
 	}
 	return m

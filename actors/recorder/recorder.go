@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	View    func() *state.View
 	// Store returns the objects of a persistent instance.
 	Store func(wire.FrameDBID) *objects.Store
+	// Cluster returns the groups of a cluster, for its log of results.
+	Cluster func(wire.ClusterName) (groupstore.Store, error)
 	// Usage returns the database's own estimate of its bytes, and the instance's size.
 	Usage  func(context.Context, *wire.PersistentInstance) (used, size float64, err error)
 	Logger *slog.Logger
@@ -70,10 +73,10 @@ func New(cfg Config) *Recorder {
 	return r
 }
 
-// Run uploads segments, records sources through their groups and trims instances, until ctx
+// Run uploads segments, records frames and results, and trims instances, until ctx
 // ends. The view must be current. Segments count towards quota. After a panic, it may be called again.
 func (r *Recorder) Run(ctx context.Context, groups Groups, quota Quota) {
-	job.Run(ctx, func(ctx context.Context) { r.uploadAll(ctx, quota) }, func(ctx context.Context) { r.followGroups(ctx, groups) }, r.trimAll)
+	job.Run(ctx, func(ctx context.Context) { r.uploadAll(ctx, quota) }, func(ctx context.Context) { r.followGroups(ctx, groups) }, r.followResults, r.trimAll)
 }
 
 // crashPause is the delay before the work for one source or instance starts again after a panic.

@@ -43,7 +43,7 @@ func (m *roomMaker) uploaded(bytes int64) { m.freed = max(0, m.freed-bytes) }
 
 // makeRoom answers an upload that got ErrDiskFull.
 func (r *Recorder) makeRoom(ctx context.Context, s *segment, m *roomMaker) {
-	to, _ := r.destination(s.folder)
+	to, _ := r.destination(s)
 	p, found := r.cfg.View().Persistent(to.Instance)
 	if !found || p.External != nil || findings.NeverFreesSpace(p) {
 		return

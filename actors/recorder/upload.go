@@ -1,10 +1,12 @@
 package recorder
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -156,7 +158,7 @@ func (r *Recorder) attempt(ctx context.Context, s *segment) error {
 
 // upload returns nil if the file is no longer needed: it is stored, or counted as lost.
 func (r *Recorder) upload(ctx context.Context, s *segment) error {
-	to, found := r.destination(s.folder)
+	to, found := r.destination(s)
 	if !found {
 		r.recordLoss(s, lostInstance, fmt.Sprintf("persistent instance %s was removed", s.folder.Record.Instance))
 		return nil
@@ -174,7 +176,7 @@ func (r *Recorder) upload(ctx context.Context, s *segment) error {
 		return err
 	}
 	defer file.Close()
-	content, err := s.scan(file)
+	content, data, err := s.scan(file)
 	jumped := errors.Is(err, recording.ErrClockJump)
 	switch {
 	case errors.Is(err, recording.ErrEmpty):
@@ -196,7 +198,7 @@ func (r *Recorder) upload(ctx context.Context, s *segment) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(uploadTimeout, cancel).Stop()
-	if err := recording.Put(ctx, r.cfg.Store(to.Instance), s.folder.Source, &content, file, ttl); errors.Is(err, context.Canceled) {
+	if err := recording.Put(ctx, r.cfg.Store(to.Instance), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the database has not answered for %v", uploadTimeout)
 	} else if err != nil {
 		return err
@@ -208,7 +210,18 @@ func (r *Recorder) upload(ctx context.Context, s *segment) error {
 	return nil
 }
 
-func (s *segment) scan(file *os.File) (recording.Segment, error) {
+// scan describes a segment, and returns what is to be stored of its file.
+func (s *segment) scan(file *os.File) (recording.Segment, io.ReaderAt, error) {
+	if s.kind == wire.RecordedResults {
+		content, lines, err := recording.ScanResults(file)
+		return content, bytes.NewReader(lines), err
+	}
+
+	content, err := s.scanPictures(file)
+	return content, file, err
+}
+
+func (s *segment) scanPictures(file *os.File) (recording.Segment, error) {
 	switch {
 	case s.kind == wire.RecordedFrames:
 		return recording.ScanFrames(file)
@@ -222,9 +235,13 @@ func (s *segment) scan(file *os.File) (recording.Segment, error) {
 }
 
 // destination returns the source's current settings, or else those that the folder began with.
-func (r *Recorder) destination(f *folder) (wire.IngestRecord, bool) {
-	v := r.cfg.View()
-	if row, found := v.Ingestion(f.Source); found && row.Record != nil {
+func (r *Recorder) destination(s *segment) (wire.IngestRecord, bool) {
+	v, f := r.cfg.View(), s.folder
+	if s.kind == wire.RecordedResults {
+		if row, found := v.RecordedStageOf(f.Source); found {
+			return wire.IngestRecord{Instance: row.Instance, Keep: row.Keep}, true
+		}
+	} else if row, found := v.Ingestion(f.Source); found && row.Record != nil {
 		return *row.Record, true
 	}
 	_, found := v.Persistent(f.Record.Instance)
@@ -263,7 +280,7 @@ func (r *Recorder) freeBytes() int64 {
 }
 
 // evictOldest deletes the oldest waiting segments to free excess bytes. It spares the newest one of
-// each source, so that a full spool does not stop uploads that work.
+// each source, so that a full spool does not stop uploads that work. Results go last.
 func (r *Recorder) evictOldest(excess int64) {
 	for _, s := range r.takeOldest(excess) {
 		r.recordLoss(s, lostSpoolFull, "the spool or its disk was full")
@@ -280,13 +297,15 @@ func (r *Recorder) takeOldest(excess int64) (deleted []*segment) {
 	for _, s := range r.waiting {
 		newest[s.folder.Source] = s
 	}
-	r.waiting = slices.DeleteFunc(r.waiting, func(s *segment) bool {
-		if excess <= 0 || s.taken || newest[s.folder.Source] == s {
-			return false
-		}
-		excess, deleted = excess-s.bytes, append(deleted, s)
-		return true
-	})
+	for _, results := range []bool{false, true} {
+		r.waiting = slices.DeleteFunc(r.waiting, func(s *segment) bool {
+			if excess <= 0 || s.taken || newest[s.folder.Source] == s || (s.kind == wire.RecordedResults) != results {
+				return false
+			}
+			excess, deleted = excess-s.bytes, append(deleted, s)
+			return true
+		})
+	}
 	for _, s := range deleted {
 		os.Remove(s.path)
 		r.tidyLocked(s.folder)

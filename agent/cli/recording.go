@@ -11,9 +11,9 @@ import (
 )
 
 func (a *app) recordingCommand() *cobra.Command {
-	cmd := group("recording", "Record a source, and list, get, replay and delete its video",
-		a.recordingStart(), a.recordingStop(), a.recordingList(), a.recordingGet(), a.recordingReplay(), a.recordingDelete())
-	cmd.Long = `Record a source, and list, get, replay and delete its video. The commands that read or
+	cmd := group("recording", "Record a source's video or a stage's results, and find them again",
+		a.recordingStart(), a.recordingStop(), a.recordingList(), a.recordingGet(), a.recordingResults(), a.recordingReplay(), a.recordingDelete())
+	cmd.Long = `Record a source's video or a stage's results, and find them again. The commands that read or
 delete look in all persistent instances.
 
 Times are RFC 3339, a local date and time such as "2026-12-25 10:00", the latest local time
@@ -44,12 +44,19 @@ func (fl *periodFlags) parse(s *session, needsFrom bool) (wire.Period, error) {
 	return p, nil
 }
 
+func (fl *periodFlags) checkWait(s *session) error {
+	if fl.wait && fl.to == "" {
+		return usagef(s.cmd, "--wait needs the end: give --to, such as now")
+	}
+	return nil
+}
+
 // find returns the period and its recording, and warns of instances that did not answer.
 func (fl *periodFlags) find(ctx context.Context, s *session, source string, segments bool) (wire.Period, wire.Recording, error) {
 	p, err := fl.parse(s, false)
 	if err == nil && fl.wait {
-		if fl.to == "" {
-			return p, wire.Recording{}, usagef(s.cmd, "--wait needs the end: give --to, such as now")
+		if err := fl.checkWait(s); err != nil {
+			return p, wire.Recording{}, err
 		}
 		err = s.client.OpenRecording(wire.SourceID(source)).Await(ctx, p)
 	}
@@ -70,6 +77,9 @@ func (fl *periodFlags) findWhole(ctx context.Context, s *session, source string,
 		return p, wire.Recording{}, err
 	}
 	p, found, err := fl.find(ctx, s, source, segments)
+	if err == nil {
+		err = recording.CheckPictures(&found)
+	}
 	for _, gap := range found.Gaps {
 		switch {
 		case gap.From.Before(found.Ranges[0].From):

@@ -12,19 +12,30 @@ import (
 
 func (a *app) recordingStart() *cobra.Command {
 	var start wire.StartRecording
+	var stage wire.GroupName
 	var keep time.Duration
 	cmd := &cobra.Command{
-		Use:   "start SOURCE",
-		Short: "Record a source in a persistent instance",
+		Use:   "start [SOURCE]",
+		Short: "Record a source, or the results of a stage, in a persistent instance",
 		Long: `Record a source in a persistent instance. Its camera and its other settings stay. For a source
-that is recorded already, the command changes only what is named.`,
-		Example:           "  framedb recording start gate --to archive --keep 7d",
+that is recorded already, the command changes only what is named.
+
+With --stage instead of SOURCE, record what that stage forwards, without the pixels. That covers all
+its sources, also later ones.`,
+		Example:           "  framedb recording start gate --to archive --keep 7d\n  framedb recording start --stage detector --to archive",
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if s.cmd.Flags().Changed("keep") && keep < time.Millisecond {
 				return usagef(s.cmd, "--keep needs a positive duration")
 			}
 			start.Keep = keep.Milliseconds()
+
+			if err := checkSourceOrStage(s, args, stage); err != nil {
+				return err
+			}
+			if stage != "" {
+				return s.startStageRecording(ctx, wire.RecordedStage{Stage: stage, Instance: start.Instance, Keep: start.Keep})
+			}
 
 			in, err := s.client.StartRecording(ctx, wire.SourceID(args[0]), start)
 			if err != nil {
@@ -37,21 +48,40 @@ that is recorded already, the command changes only what is named.`,
 	}
 
 	cmd.Flags().StringVar((*string)(&start.Instance), "to", "", "the persistent instance that stores the recording")
-	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep the recording (default 24h)")
+	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep the recording (default 24h, and 30d for a stage)")
+	cmd.Flags().StringVar((*string)(&stage), "stage", "", "the stage whose results are recorded")
 	must(cmd.RegisterFlagCompletionFunc("to", a.completeStorage(-1)))
 	return cmd
 }
 
 func (a *app) recordingStop() *cobra.Command {
-	return &cobra.Command{
-		Use:               "stop SOURCE",
-		Short:             "End the recording of a source, and keep what is stored",
+	var stage wire.GroupName
+	cmd := &cobra.Command{
+		Use:               "stop [SOURCE]",
+		Short:             "End the recording of a source or a stage, and keep what is stored",
 		ValidArgsFunction: a.completeFrom(1, ingestionNames, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			if err := checkSourceOrStage(s, args, stage); err != nil {
+				return err
+			}
+			if stage != "" {
+				return s.stopStageRecording(ctx, stage)
+			}
+
 			in, err := s.client.StopRecording(ctx, wire.SourceID(args[0]))
 			return s.result(in, err, func() {
 				fmt.Fprintf(s.out, "%s is not recorded any more; what is stored stays until it expires\n", in.Source)
 			})
 		}),
 	}
+
+	cmd.Flags().StringVar((*string)(&stage), "stage", "", "the stage whose results are recorded")
+	return cmd
+}
+
+func checkSourceOrStage(s *session, args []string, stage wire.GroupName) error {
+	if (len(args) == 0) == (stage == "") {
+		return usagef(s.cmd, "give either SOURCE or --stage")
+	}
+	return nil
 }

@@ -36,6 +36,8 @@ const (
 	RecordedVideo RecordingKind = "video"
 	// RecordedFrames is single frames in the stream format of ingestion.
 	RecordedFrames RecordingKind = "frames"
+	// RecordedResults has no pictures, but a [RecordedResult] on each line.
+	RecordedResults RecordingKind = "results"
 )
 
 // Recording describes what is recorded of a source in a period. It is the response to

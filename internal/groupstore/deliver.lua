@@ -1,5 +1,5 @@
 -- Delivery of frames to consumers. This file continues group.lua, which describes the keys.
--- luacheck: read globals field count_until digits drop finish gaps is_marked make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
+-- luacheck: read globals field count_until digits drop finish gaps is_marked log_result make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
 -- luacheck: ignore 211/group_.* 211/unreported 211/forget 212/keys 221/stands_at_end (used by later files, and called by Redis)
 
 local max_deliveries, keep_failed = 3, 10000
@@ -49,7 +49,7 @@ end
 -- forget deletes what the group's hash knows about a source.
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
-  local fields = {reported(source), field.ends .. source, field.has_gaps .. source}
+  local fields = {reported(source), field.ends .. source, field.has_gaps .. source, field.results .. source}
   for letter in ('honwadflrzmquxPHL'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
   redis.call('DEL', gaps.key(g, source))
@@ -139,19 +139,21 @@ end
 
 -- ack releases the frames of c whose marks start at args[first], and adds them to the
 -- counter named by letter. Returns their number, and the set of their sources that have further pending frames.
-local function ack(g, c, letter, args, first)
+-- forwarded is the format and the meta of a frame that a stage hands on.
+local function ack(g, c, letter, args, first, forwarded)
   local group, held, n, busy = 'framedb:group:' .. g, 'framedb:held:' .. c, 0, {}
   for i = first, #args do
     local entry = redis.call('HGET', held, args[i])
     if entry then
-      local mark, _, dropped, _, frame, sizes = parse(entry)
+      local mark, _, dropped, time, frame, sizes = parse(entry)
       local source = source_of(frame)
       redis.call('HDEL', held, args[i])
       finish(mark, frame, sizes)
       busy[source] = settle(g, source, mark)
       if letter == field.acknowledged then
         note(g, letter, source)
-        local before, restarted = gaps.carried(g, source, mark)
+        local before, restarted, results = gaps.carried(g, source, mark)
+        if results then log_result(results, mark, time, restarted, forwarded) end
         if restarted then redis.call('HDEL', group, field.restart .. source) end
         if before > 0 then redis.call('HDEL', group, field.dropped_before .. mark) end
         gaps.pass_on(g, source, dropped + before, restarted)

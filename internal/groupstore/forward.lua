@@ -114,7 +114,7 @@ function stage.hand_on(g, c, entry, step)
   local named = stage.carry(command, frame, name, all:sub(#sizes + 1), step)
 
   -- The acknowledgement comes first, so that the gaps which it passes on lie before the new frame.
-  local _, busy = ack(g, c, field.acknowledged, {mark}, 1)
+  local _, busy = ack(g, c, field.acknowledged, {mark}, 1, step.rest)
   stage.record_sizes(step.target, sizes)
   redis.call('INCR', count_prefix .. name)
   announce('w', 0, name, time, sizes .. named, step.rest, true)

@@ -73,9 +73,11 @@ function gaps.append(g, source, dropped, restarted)
 end
 
 -- carried returns the dropped_before of a pending frame, and whether the frame reports a restart.
+-- To save a command for each frame, it also returns the subscription's field.results.
 function gaps.carried(g, source, mark)
-  local before, restart = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.dropped_before .. mark, field.restart .. source))
-  return tonumber(before or 0), restart == mark
+  local before, restart, results = unpack(redis.call('HMGET', 'framedb:group:' .. g,
+    field.dropped_before .. mark, field.restart .. source, field.results .. source))
+  return tonumber(before or 0), restart == mark, results
 end
 
 -- pass_on gives the readers of a stage the reports of a frame that the stage has acknowledged. It does

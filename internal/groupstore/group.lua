@@ -57,6 +57,7 @@ local field = {
   postponed = 'u', -- a mark, and until when that frame waits
   restart = 'x', -- 1 if a restart has to be reported, or the mark of the frame that reports it
   ends = 'y', -- the origin of runs whose ends may stand in the queue; see run_end.lua
+  results = 'R', -- see results.lua
   has_gaps = 'i', -- see gaps.lua
   dropped_before = 'j', -- followed by the mark of a pending frame instead: the gaps that it reports
   credit = 'c', -- followed by a consumer instead; see push.lua

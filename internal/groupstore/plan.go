@@ -90,6 +90,8 @@ type Subscription struct {
 	Reports []Report `json:"reports,omitempty"`
 	// ForwardTo is set for a stage. The groups of that source learn what the stage has missed.
 	ForwardTo wire.SourceID `json:"to,omitempty"`
+	// Results is set for a stage whose results are recorded; see [ResultsSetting].
+	Results string `json:"results,omitempty"`
 }
 
 // Report is what a subscription has not told its consumers yet.

@@ -95,6 +95,13 @@ local function subscribe(source, it, group, plan)
     redis.call('HSET', subscriptions(g), 'planned ' .. source, digits(plan.index))
     redis.call('HDEL', subscriptions(g), 'to ' .. source)
   end
+  if plan.index >= planned_at(g, source) then
+    if it.results then
+      redis.call('HSET', 'framedb:group:' .. g, field.results .. source, it.results)
+    elseif not plan.asked then -- a consumer may have planned without the group's record
+      redis.call('HDEL', 'framedb:group:' .. g, field.results .. source)
+    end
+  end
   if it.to then redis.call('HSET', subscriptions(g), 'to ' .. source, it.to) end
   if it.stay then begin_stay(source, it.stay) end
   if redis.call('SADD', 'framedb:sources:' .. g, source) == 1 then

@@ -1,5 +1,5 @@
 // Package manifest describes a deployment's clusters, persistent instances, mappings,
-// ingestions and permanent groups in one file, and makes a deployment match such a file.
+// ingestions, permanent groups and recorded stages in one file, and makes a deployment match such a file.
 //
 // [Observe] reads the deployment, [Read] reads the file, and [NewPlan] compares them without
 // side effects. The API has no transaction over several rows, so NewPlan repeats the agent's
@@ -30,6 +30,8 @@ type Manifest struct {
 	Mappings   []mapping          `json:"mappings,omitempty"`
 	Ingestions []ingestion        `json:"ingestions,omitempty"`
 	Groups     []wire.CreateGroup `json:"groups,omitempty"`
+
+	RecordedStages []wire.RecordedStage `json:"recorded_stages,omitempty"`
 
 	document yamlfile.Document
 }

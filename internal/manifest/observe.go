@@ -20,6 +20,8 @@ type Deployment struct {
 	mappings   []mapping
 	ingestions []ingestion
 	groups     []wire.CreateGroup
+	// recordedStages is empty for an agent that does not know them.
+	recordedStages []wire.RecordedStage
 	// stages are the mappings that no manifest lists.
 	stages []mapping
 	// queues has all recorded groups, also those that are not permanent, and what waits for them.
@@ -62,6 +64,9 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 	for _, in := range ingestions {
 		d.ingestions = append(d.ingestions, ingestion{Source: in.Source, IngestionSpec: in.IngestionSpec})
 	}
+	if d.recordedStages, err = c.RecordedStages(ctx); err != nil && !errors.Is(err, wire.ErrNotFound) {
+		return nil, err
+	}
 	if d.queues, err = c.Groups(ctx, ""); err != nil {
 		return nil, err
 	}
@@ -99,7 +104,7 @@ func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err e
 // Export returns the manifest of the deployment, and notes for the user. An instance names
 // a password file unless it is known to have the deployment's password.
 func (d *Deployment) Export() (m *Manifest, notes []string) {
-	m = &Manifest{Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups)}
+	m = &Manifest{Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups), RecordedStages: slices.Clone(d.recordedStages)}
 	for _, live := range d.mappings {
 		m.Mappings = append(m.Mappings, live.inFile())
 	}

@@ -18,6 +18,7 @@ const (
 	KindMapping   Kind = "mapping"
 	KindIngestion Kind = "ingestion"
 	KindGroup     Kind = "group"
+	KindRecording Kind = "recording" // of a stage
 )
 
 // Action is what a change does.
@@ -122,6 +123,7 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	}
 	p.planClusters()
 	p.planStorage()
+	p.planRecordedStages()
 	p.planGroups() // before the mappings, so that a group gets a new source's first frame
 	p.planMappings()
 	p.planIngestions()
@@ -199,11 +201,14 @@ func (p *planner) checkPrunedGroups() error {
 func (p *planner) prune() {
 	remove := func(kind Kind, name string, risks []risk, run request) {
 		if id := (entryID{kind, name}); !p.declared[id] && p.existing[id] != wire.PhaseRemoving {
-			p.Changes = append(p.Changes, Change{Action: Remove, Kind: kind, Name: name, DeletesData: kind != KindMapping && kind != KindIngestion, run: run, risks: risks})
+			p.Changes = append(p.Changes, Change{Action: Remove, Kind: kind, Name: name, DeletesData: kind != KindMapping && kind != KindIngestion && kind != KindRecording, run: run, risks: risks})
 		}
 	}
 	for _, g := range p.live.groups { // first, because the agent refuses while a group has consumers
 		remove(KindGroup, string(g.Name), []risk{groupRemoval(g)}, func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveGroup(ctx, g.Name)) })
+	}
+	for _, r := range p.live.recordedStages {
+		remove(KindRecording, string(r.Stage), nil, func(ctx context.Context, c *client.Client) error { return errorOf(c.StopStageRecording(ctx, r.Stage)) })
 	}
 	for _, in := range p.live.ingestions {
 		remove(KindIngestion, string(in.Source), ingestionRisks(in.Source, in.IngestionSpec, wire.IngestionSpec{}), func(ctx context.Context, c *client.Client) error { return errorOf(c.DeleteIngestion(ctx, in.Source)) })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -91,13 +92,17 @@ func search(ctx context.Context, instances []Instance, source wire.SourceID, p w
 
 func overlaps(s *Segment, p wire.Period) bool { return s.To.After(p.From) && s.From.Before(p.To) }
 
-// Reaches reports whether the instances have a segment of a source that ends at t or later.
-func Reaches(ctx context.Context, instances []Instance, source wire.SourceID, t time.Time) (found bool) {
-	search(ctx, instances, source, wire.Period{From: t.Add(-time.Nanosecond), To: t.Add(longestSegment)}, func(Segment) { found = true })
+// Reaches reports whether the instances have a segment of a source that ends at t or later. It looks
+// at the given kinds, or at all.
+func Reaches(ctx context.Context, instances []Instance, source wire.SourceID, t time.Time, kinds ...wire.RecordingKind) (found bool) {
+	search(ctx, instances, source, wire.Period{From: t.Add(-time.Nanosecond), To: t.Add(longestSegment)}, func(s Segment) {
+		found = found || len(kinds) == 0 || slices.Contains(kinds, s.Kind)
+	})
 	return found
 }
 
-// Find returns what the instances hold of a source in a period, with its segments.
+// Find returns what the instances hold of a source in a period, with its segments. Those are
+// the segments of its pictures, or of its results if it has no others.
 //
 // Errors: ErrNotFound, which names the nearest recording; ErrUnavailable if nothing was found
 // and an instance has not answered; ctx's error.
@@ -105,19 +110,36 @@ func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wir
 	r := wire.Recording{Source: source}
 	var cause error
 	r.Unreachable, cause = search(ctx, instances, source, widened(p), func(s Segment) { r.Segments = append(r.Segments, s) })
-	slices.SortStableFunc(r.Segments, func(a, b Segment) int { return a.From.Compare(b.From) })
+	sortByStart(r.Segments)
 	r.Segments = slices.DeleteFunc(withoutScraps(r.Segments), func(s Segment) bool { return !overlaps(&s, withEnd(p)) })
+	if slices.ContainsFunc(r.Segments, func(s Segment) bool { return !isResults(s) }) {
+		r.Segments = slices.DeleteFunc(r.Segments, isResults)
+	}
 
 	switch {
 	case ctx.Err() != nil:
 		return wire.Recording{}, ctx.Err()
 	case len(r.Segments) == 0 && cause != nil:
-		return wire.Recording{}, wire.Errorf(wire.CodeUnavailable, "no recording of %s was found, but not all persistent instances have answered (see framedb storage list): %v", source, cause)
+		return wire.Recording{}, unanswered(source, cause)
 	case len(r.Segments) == 0:
 		return wire.Recording{}, notFound(ctx, instances, source, p)
 	}
 	summarize(&r, p, now)
 	return r, nil
+}
+
+func unanswered(source wire.SourceID, cause error) error {
+	return wire.Errorf(wire.CodeUnavailable, "no recording of %s was found, but not all persistent instances have answered (see framedb storage list): %v", source, cause)
+}
+
+// CheckPictures returns an ErrNotFound if what Find has returned is results.
+func CheckPictures(r *wire.Recording) error {
+	if r.Ranges[0].Kind != wire.RecordedResults {
+		return nil
+	}
+
+	_, origin, _ := strings.Cut(string(r.Source), ".")
+	return wire.Errorf(wire.CodeNotFound, "the recording of %s has results, but no pictures: ask for those of its origin, %s", r.Source, origin)
 }
 
 // notFound describes an empty period by the recording that is nearest to it.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -101,10 +102,11 @@ func stillOf(f *ingest.Frame) video.Still {
 }
 
 // stored returns the frames of sorted segments that lie in p, without their IDs. A frame that
-// was recorded twice, because the agent died before it could acknowledge it, comes once.
+// was recorded twice, because the agent died before it could acknowledge it or because its file
+// was sent again, comes once.
 func (r *Reader) stored(ctx context.Context, segments []Segment, p wire.Period) iter.Seq2[ingest.Frame, error] {
 	return func(yield func(ingest.Frame, error) bool) {
-		seen := map[wire.RequestID]time.Time{}
+		seen := map[string]time.Time{}
 		for i, more := 0, true; more && i < len(segments); i++ {
 			for id, at := range seen {
 				if at.Before(segments[i].From) {
@@ -113,8 +115,9 @@ func (r *Reader) stored(ctx context.Context, segments []Segment, p wire.Period) 
 			}
 			err := r.read(ctx, &segments[i], func(data io.Reader) error {
 				return eachFrame(data, func(f ingest.Frame) bool {
-					if _, repeated := seen[f.ID]; !repeated && inPeriod(f.Time, p) {
-						seen[f.ID], f.ID = f.Time, ""
+					id := identityOf(&f)
+					if _, repeated := seen[id]; !repeated && inPeriod(f.Time, p) {
+						seen[id], f.ID = f.Time, ""
 						more = yield(f, nil)
 					}
 					return more
@@ -126,6 +129,20 @@ func (r *Reader) stored(ctx context.Context, segments []Segment, p wire.Period) 
 			}
 		}
 	}
+}
+
+// identityOf returns what two recordings of one frame have in common. The frames of a file get new IDs
+// each time that it is sent, but keep their times and their places in it.
+func identityOf(f *ingest.Frame) string {
+	var place struct {
+		File  string `json:"file"`
+		Index *int64 `json:"index"`
+	}
+	if json.Unmarshal([]byte(f.Meta), &place) != nil || place.File == "" || place.Index == nil {
+		return string(f.ID)
+	}
+
+	return fmt.Sprintf("%d %d %s", f.Time.UnixMilli(), *place.Index, place.File)
 }
 
 // longestStill is how long a video shows one frame at most. A longer pause is skipped.

@@ -50,7 +50,12 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 		}
 	}
 	if first.Kind == wire.RecordedFrames {
-		start := r.starts(maxTime(first.From, p.From))
+		at, err := r.firstFrameTime(ctx, segments, withEnd(p))
+		if err != nil {
+			return err
+		}
+
+		start := r.starts(at)
 		return pipe(
 			func(stills io.Writer) error { return r.writeStills(ctx, stills, segments, withEnd(p)) },
 			func(stills io.Reader) error {
@@ -66,6 +71,13 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 	return pipe(
 		func(ts io.Writer) error { return r.join(ctx, ts, true, spans...) },
 		func(ts io.Reader) error { return video.CopyMP4(ctx, r.FFmpeg, ts, first.Codec, start, w) })
+}
+
+func (r *Reader) firstFrameTime(ctx context.Context, segments []Segment, p wire.Period) (time.Time, error) {
+	for f, err := range r.stored(ctx, segments, p) {
+		return f.Time, err
+	}
+	return time.Time{}, noFrame(&segments[0])
 }
 
 func (r *Reader) starts(at time.Time) time.Time {

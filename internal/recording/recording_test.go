@@ -61,10 +61,15 @@ type archive struct {
 	Reader
 }
 
-func newArchive(t *testing.T, server *mysqltest.Server) *archive {
+func newStore(t testing.TB, server *mysqltest.Server) *objects.Store {
 	connector := must(sqlstore.Connector(server.Database()))(t)
 	store := objects.New(must(sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector}))(t))
 	t.Cleanup(func() { store.Close() })
+	return store
+}
+
+func newArchive(t *testing.T, server *mysqltest.Server) *archive {
+	store := newStore(t, server)
 	return &archive{t, Instance{ID: "archive", Store: store, Patience: time.Minute}, Reader{Store: func(wire.FrameDBID) *objects.Store { return store }}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,15 +41,21 @@ const (
 
 // Extension returns the end of the keys and file names of a kind of segment.
 func Extension(kind wire.RecordingKind) string {
-	if kind == wire.RecordedVideo {
+	switch kind {
+	case wire.RecordedVideo:
 		return ".ts"
+	case wire.RecordedResults:
+		return ".jsonl"
 	}
 	return ".frames"
 }
 
 func contentType(kind wire.RecordingKind) string {
-	if kind == wire.RecordedVideo {
+	switch kind {
+	case wire.RecordedVideo:
 		return "video/mp2t"
+	case wire.RecordedResults:
+		return ContentResults
 	}
 	return wire.ContentFrames
 }
@@ -69,7 +76,7 @@ func SourceOf(key objects.Key) (wire.SourceID, bool) {
 func parseKey(key objects.Key) (wire.SourceID, wire.RecordingKind, bool) {
 	rest, below := strings.CutPrefix(string(key), root)
 	source, name, _ := strings.Cut(rest, "/")
-	for _, kind := range []wire.RecordingKind{wire.RecordedVideo, wire.RecordedFrames} {
+	for _, kind := range []wire.RecordingKind{wire.RecordedVideo, wire.RecordedFrames, wire.RecordedResults} {
 		if start, found := strings.CutSuffix(name, Extension(kind)); below && found {
 			_, err := time.Parse(keyLayout, start)
 			return wire.SourceID(source), kind, err == nil
@@ -150,7 +157,18 @@ func interval(s *Segment) time.Duration { return s.To.Sub(s.From) / time.Duratio
 const minGap = time.Second
 
 // tolerance returns the longest pause before or after a segment that is not a gap.
-func tolerance(s *Segment) time.Duration { return max(minGap, 2*interval(s)) }
+func tolerance(s *Segment) time.Duration {
+	if isResults(*s) {
+		return max(StagePause, 2*interval(s))
+	}
+	return max(minGap, 2*interval(s))
+}
+
+func isResults(s Segment) bool { return s.Kind == wire.RecordedResults }
+
+func sortByStart(segments []Segment) {
+	slices.SortStableFunc(segments, func(a, b Segment) int { return a.From.Compare(b.From) })
+}
 
 // endOfFrames returns the end of n frames from first to last: the last one lasts as long as the others.
 func endOfFrames(first, last time.Time, n int) time.Time {

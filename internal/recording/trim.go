@@ -20,7 +20,8 @@ type Trimmed struct {
 }
 
 // Trim deletes the segments that were stored first, of any source, until the instance's objects
-// have at most limit bytes. It deletes nothing else. It adds up a listing, because the
+// have at most limit bytes. Results go last; see resultsLast. It deletes nothing else.
+// It adds up a listing, because the
 // database's own figure does not fall at once, and Trim would go on until nothing is left.
 func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
 	segments, beside, err := in.oldestFirst(ctx)
@@ -32,12 +33,8 @@ func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
 		return Trimmed{}, err
 	}
 
-	excess := beside + others - limit
-	for _, s := range segments {
-		excess += s.bytes
-	}
-
-	done, err := in.deleteFirst(ctx, segments, excess)
+	excess := beside + others + bytesOf(segments) - limit
+	done, err := in.deleteFirst(ctx, resultsLast(segments, limit), excess)
 	done.Others = beside + others
 	return done, err
 }
@@ -50,7 +47,7 @@ func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
 		return Trimmed{}, err
 	}
 
-	done, err := in.deleteFirst(ctx, segments[:len(segments)-1], bytes)
+	done, err := in.deleteFirst(ctx, resultsLast(segments[:len(segments)-1], bytesOf(segments)), bytes)
 	if err != nil {
 		return done, err
 	}
@@ -63,16 +60,46 @@ func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
 }
 
 type storedSegment struct {
-	key   objects.Key
-	bytes int64
-	at    time.Time
+	key     objects.Key
+	bytes   int64
+	at      time.Time
+	results bool
+}
+
+func bytesOf(segments []storedSegment) (bytes int64) {
+	for _, s := range segments {
+		bytes += s.bytes
+	}
+	return bytes
+}
+
+// resultsLast moves the newest results to the end of sorted segments, as many as fill a quarter of
+// the room. A minute of video takes as much space as hours of them.
+func resultsLast(segments []storedSegment, room int64) []storedSegment {
+	var spared, others []storedSegment
+	share := room / 4
+	for _, s := range slices.Backward(segments) {
+		if s.results {
+			share -= s.bytes
+		}
+
+		if s.results && share >= 0 {
+			spared = append(spared, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+
+	order := append(spared, others...)
+	slices.Reverse(order)
+	return order
 }
 
 // oldestFirst lists the segments of all sources, and adds up the other objects among them.
 func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, others int64, err error) {
 	err = in.each(ctx, root, "", func(o *objects.Info) bool {
-		if _, ok := segmentOf(in.ID, o); ok {
-			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified})
+		if s, ok := segmentOf(in.ID, o); ok {
+			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, isResults(s)})
 		} else {
 			others += o.Size
 		}
@@ -93,8 +120,8 @@ func (in Instance) deleteFirst(ctx context.Context, segments []storedSegment, by
 		done.Segments++
 	}
 
-	if n := len(segments); n > 0 {
-		done.Kept = segments[n-1].at.Sub(segments[0].at)
+	for _, s := range segments {
+		done.Kept = max(done.Kept, s.at.Sub(segments[0].at))
 	}
 	return done, nil
 }

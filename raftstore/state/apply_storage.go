@@ -127,6 +127,11 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: set its ingestion without that recording first", in.Source, c.ID)
 		}
 	}
+	for _, r := range t.RecordedStages() {
+		if r.Instance == c.ID {
+			return nil, wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into persistent instance %q: first run framedb recording stop --stage %s", c.ID, r.Stage)
+		}
+	}
 	row := *old
 	row.Status.Phase, row.Status.Reason = wire.PhaseRemoving, ""
 	t.putStorage(&row)

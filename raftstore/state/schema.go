@@ -23,6 +23,8 @@ const (
 	tableMappings  = "mapping trees" // one row, see mappings
 	tableRequests  = "requests"
 	tableSecrets   = "secrets"
+
+	tableRecordedStages = "recorded_stages"
 )
 
 // Indexes. The primary key is appended where needed to make each index unique, so that all
@@ -104,6 +106,8 @@ func schema() *memdb.DBSchema {
 		tableHandovers: table(tableHandovers,
 			index(byID, singleIndex[Handover](handoverKey)),
 			index(byCluster, singleIndex[Handover](handoverClusterKey))),
+		tableRecordedStages: table(tableRecordedStages,
+			index(byID, singleIndex[wire.RecordedStage](func(r *wire.RecordedStage) []byte { return key(string(r.Stage)) }))),
 		tableLeftovers: table(tableLeftovers,
 			index(byID, singleIndex[Leftover](leftoverKey))),
 		tableLoads: table(tableLoads,

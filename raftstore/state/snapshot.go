@@ -39,7 +39,7 @@ type snapshotLine struct {
 var snapshotTables = []string{
 	string(wire.TableNodes), string(wire.TableClusters), string(wire.TableInstances),
 	string(wire.TablePersistent), string(wire.TableMappings), string(wire.TableIngestions),
-	tableSecrets, tableCameras, tableLeftovers, tableGroups, tableHandovers, tableFeatures, tableRequests,
+	tableSecrets, tableCameras, tableLeftovers, tableGroups, tableHandovers, tableFeatures, tableRecordedStages, tableRequests,
 }
 
 // Snapshot captures the current state. Writing the snapshot does not block Apply.
@@ -307,6 +307,7 @@ var rowReaders = map[string]func(json.RawMessage) (any, error){
 	tableGroups:                  readRow[Group],
 	tableHandovers:               readRow[Handover],
 	tableFeatures:                readRow[features],
+	tableRecordedStages:          readRow[wire.RecordedStage],
 	tableRequests:                readRow[request],
 }
 

@@ -201,6 +201,9 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	ReportGroups{}.Type():     read[ReportGroups],
 
 	// Data format 5:
+	PutRecordedStage{}.Type():    read[PutRecordedStage],
+	DeleteRecordedStage{}.Type(): read[DeleteRecordedStage],
+
 	RecordFeatureLevel{}.Type(): read[RecordFeatureLevel],
 	SetPlaced{}.Type():          read[SetPlaced],
 }

@@ -5,6 +5,6 @@ import sys
 import framedb
 
 archive = (db := framedb.connect()).objects(sys.argv[2])
-for event in db.consume(sys.argv[1], group="clips", keep_last=100):
-    archive.put(f"events/{event.id}.{event.format}", event.data, content_type=f"image/{event.format}")
-    archive.put(f"events/{event.id}.mp4", db.recording(event.origin).mp4(event.time - 5, event.time + 5))
+for f in db.consume(sys.argv[1], group="clips", keep_last=100):
+    archive.put(f"events/{f.id}.{f.format}", f.data, content_type=f"image/{f.format}")
+    archive.put(f"events/{f.id}.mp4", db.recording(f.origin).mp4(f.time - 5, f.time + 5), content_type="video/mp4")

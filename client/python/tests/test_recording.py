@@ -62,6 +62,7 @@ def test_example_keeps_picture_and_clip_of_an_event(
         eventually(lambda: len(list(archive.list("events/alarm"))) == 2, "the clip is not kept")
     still, clip = sorted(o.key for o in archive.list("events/alarm"))
     assert (archive.get(still), still[-5:], archive.stat(clip).expires) == (picture, ".jpeg", "")
+    assert archive.stat(clip).content_type == "video/mp4"
     with archive.open(clip) as file:
         video = cv2.VideoCapture(file, cv2.CAP_FFMPEG, [])
         shown = [round(video.retrieve()[1].mean() / 4) for _ in iter(video.grab, False)]

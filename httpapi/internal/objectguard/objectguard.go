@@ -103,8 +103,18 @@ func (g *Guard) CheckChange(scope *web.Scope, id wire.FrameDBID, key objects.Key
 		return nil
 	}
 	claims := g.usersOf(g.cfg.View(), instanceOf(id)).claims
-	if slices.ContainsFunc(claims, func(c claim) bool { return c.covers(key) && scope.Source(string(c.source)) != nil }) {
+	if slices.ContainsFunc(claims, func(c claim) bool { return c.covers(key) && scope.Source(string(c.source)) != nil }) || g.isAmongForeignResults(scope, id, key) {
 		return wire.Errorf(wire.CodeForbidden, "the key %q belongs to the queue or the recording of a source that the token does not allow: give another key", web.Clip(string(key)))
 	}
 	return nil
+}
+
+// isAmongForeignResults reports whether a key lies in the folder of a recorded stage's source outside the
+// scope. A query over that folder would read the object, whatever its name.
+func (g *Guard) isAmongForeignResults(scope *web.Scope, id wire.FrameDBID, key objects.Key) bool {
+	rest, isRecording := strings.CutPrefix(string(key), "recordings/")
+	source, _, _ := strings.Cut(rest, "/")
+
+	r, isRecorded := g.cfg.View().RecordedStageOf(wire.SourceID(source))
+	return isRecording && isRecorded && r.Instance == id && scope.Source(source) != nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/recording"
@@ -29,12 +30,14 @@ type Config struct {
 	Objects Objects
 	Logger  *slog.Logger
 
+	Control  *control.Service
+	Activity *activity.Cache
 	Stopping context.Context
 }
 
 const (
 	// maxSearches limits the listings that run at once, maxVideos the ffmpeg processes, and
-	// maxCopies the answers with frames that need none.
+	// maxCopies the answers with results, or with frames that need none.
 	maxSearches = 8
 	maxVideos   = 4
 	maxCopies   = 16
@@ -60,6 +63,8 @@ type request struct {
 	period wire.Period
 	query  url.Values
 	wait   bool
+	// results says that it asks for results instead of pictures.
+	results bool
 }
 
 func requestOf(c *gin.Context) (r request, err error) {
@@ -72,9 +77,7 @@ func requestOf(c *gin.Context) (r request, err error) {
 	if r.period, err = recording.ParsePeriod(r.query.Get("from"), r.query.Get("to"), time.Now().UTC()); err != nil {
 		return r, err
 	}
-	if r.wait, err = web.ParseFlag(r.query, "wait"); r.wait && time.Until(r.period.To) > maxAhead {
-		err = wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "%s is more than ten minutes ahead: give an earlier end, or ask later", r.period.To.UTC().Format(time.RFC3339)))
-	}
+	r.wait, err = web.ParseFlag(r.query, "wait")
 	return r, err
 }
 

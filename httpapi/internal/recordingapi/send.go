@@ -92,6 +92,9 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	if err != nil {
 		return web.Reply{}, err
 	}
+	if err := recording.CheckPictures(&found); err != nil {
+		return web.Reply{}, err
+	}
 	budget := s.videos
 	if as.copies(found.Segments) {
 		budget = s.copies
@@ -106,19 +109,30 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	reader := recording.Reader{Store: s.cfg.Objects.Store, FFmpeg: s.cfg.FFmpeg, Starts: func(at time.Time) { covers.From = at.UTC() }}
 	switch err = as.write(ctx, &reader, out, found.Segments, r.period); {
 	case err != nil && out.Begun():
-		if ctx.Err() == nil {
-			s.cfg.Logger.Warn("a recording was not sent to its end", "source", r.source, "err", err)
-		}
-		panic(http.ErrAbortHandler) // the response has no length, so a regular end would pass for the whole period
+		s.abort(ctx, r, err)
 	case errors.Is(err, video.ErrNoFFmpeg):
 		err = wire.Errorf(wire.CodeConflict, "node %s: %v", s.cfg.Node, err)
 	}
 	return web.Reply{Written: true}, err
 }
 
+// abort closes the connection. The response has no length, so a regular end would pass for the whole period.
+func (s *Service) abort(ctx context.Context, r request, err error) {
+	if ctx.Err() == nil {
+		s.cfg.Logger.Warn("a recording was not sent to its end", "source", r.source, "err", err)
+	}
+	panic(http.ErrAbortHandler)
+}
+
 func coverageOf(r *wire.Recording) wire.Coverage {
 	listed := min(len(r.Gaps), maxGaps)
-	covers := wire.Coverage{Period: r.Ranges[0].Period, Gaps: r.Gaps[:listed], MoreGaps: len(r.Gaps) - listed, Unreachable: r.Unreachable}
+	covers := wire.Coverage{Gaps: r.Gaps[:listed], MoreGaps: len(r.Gaps) - listed, Unreachable: r.Unreachable}
+	if len(r.Ranges) == 0 { // the period is one gap
+		covers.From, covers.To = r.Gaps[0].To, r.Gaps[0].To
+		return covers
+	}
+
+	covers.Period = r.Ranges[0].Period
 	for _, part := range r.Ranges {
 		if part.To.After(covers.To) {
 			covers.To = part.To

@@ -65,6 +65,11 @@ type newestReport struct {
 	Format string           `json:"format,omitempty"`
 	// Meta is present only for the sources that the request names.
 	Meta json.RawMessage `json:"meta,omitempty"`
+	// Stages and Results are present for the same sources; see stagesOf and resultsOf.
+	Stages  []wire.SourceID `json:"stages,omitempty"`
+	Results []wire.SourceID `json:"results,omitempty"`
+	// Rotate, likewise, is by how many degrees the frames are turned against the camera's own video.
+	Rotate int `json:"rotate,omitempty"`
 	// Total grows by one with each frame of the source; see activity.Frame.
 	Total int64 `json:"frames_total,omitempty"`
 	// Ended is set if the end of a run has followed the frame.
@@ -74,7 +79,7 @@ type newestReport struct {
 }
 
 // Newest returns the newest frame of each source in ?source=, or of a page of all
-// sources.
+// sources. With ?allowed, a narrow token gets a page of its own sources.
 func (s *Service) Newest(c *gin.Context) (web.Reply, error) {
 	q, err := web.QueryOf(c)
 	if err != nil {
@@ -99,9 +104,17 @@ func (s *Service) Newest(c *gin.Context) (web.Reply, error) {
 		return !slices.ContainsFunc(sources, func(source wire.SourceID) bool { return len(v.MappingsOf(source)) == 0 })
 	})
 	if len(sources) > 0 {
-		return web.OK(s.newestOf(c, v, sources))
+		rows := s.newestOf(c, v, sources)
+		for i := range rows {
+			rows[i].Stages = stagesOf(v, &rows[i], web.ScopeOf(c))
+			rows[i].Results = resultsOf(v, rows[i].Source, web.ScopeOf(c))
+			if in, found := v.Ingestion(rows[i].Source); found {
+				rows[i].Rotate = in.Rotate
+			}
+		}
+		return web.OK(rows)
 	}
-	page := s.newestOf(c, v, v.SourcesAfter(q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit)))
+	page := s.newestOf(c, v, sourcesAfter(v, web.ScopeOf(c), q.Get("prefix"), wire.SourceID(q.Get("after")), int(limit)))
 	for i := range page {
 		page[i].Meta = nil // up to 4 KiB in each of thousands of rows
 	}

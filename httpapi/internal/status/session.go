@@ -17,6 +17,8 @@ type session struct {
 	// Name is the token's name, or empty if the caller needs no token.
 	Name string `json:"name,omitempty"`
 	Role string `json:"role"`
+	// Sources has the patterns of a narrow token, and is nil for any other.
+	Sources []string `json:"sources,omitzero"`
 	// S3URL is the agent's S3 endpoint, if it has one.
 	S3URL string `json:"s3_url,omitempty"`
 }
@@ -29,5 +31,10 @@ func (s *Service) Session(c *gin.Context) (web.Reply, error) {
 			return web.Reply{}, err
 		}
 	}
-	return web.OK(session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL})
+
+	answer := session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL}
+	if caller.Scope != nil {
+		answer.Sources = append([]string{}, caller.Scope.Sources()...)
+	}
+	return web.OK(answer)
 }

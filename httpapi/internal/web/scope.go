@@ -172,6 +172,16 @@ func SourcesInQuery(c *gin.Context, s *Scope) error {
 	return err
 }
 
+// SourcesOrAllowed is like SourcesInQuery, but accepts ?allowed instead of sources. The handler must then
+// leave out the sources that the token does not allow.
+func SourcesOrAllowed(c *gin.Context, s *Scope) error {
+	q, err := QueryOf(c)
+	if allowed, _ := ParseFlag(q, "allowed"); allowed && !q.Has("source") {
+		return err
+	}
+	return SourcesInQuery(c, s)
+}
+
 // PrefixInQuery checks all sources that begin with ?prefix=.
 func PrefixInQuery(c *gin.Context, s *Scope) error {
 	q, err := QueryOf(c)

@@ -23,6 +23,7 @@ func Group(g *state.Group, cluster wire.ClusterName) groupstore.GroupPlan {
 // starts with the next frame. Otherwise the group expects all frames of the mapping.
 func Subscription(v *state.View, g wire.GroupName, c state.Copy) groupstore.Subscription {
 	s := groupstore.Subscription{Group: g, Last: groupstore.FromStart, Since: max(c.Pattern.Index, c.ModifyIndex), ForwardTo: forwardTo(v, g, c.Mapping)}
+	s.Results = resultsSetting(v, g, c.Mapping)
 	if c.Pattern.Index > c.ModifyIndex {
 		s.Last = c.Pattern.Last
 	}
@@ -47,7 +48,7 @@ func Subscription(v *state.View, g wire.GroupName, c state.Copy) groupstore.Subs
 // Equal reports whether two subscriptions are planned alike.
 func Equal(a, b groupstore.Subscription) bool {
 	return a.Group == b.Group && a.Last == b.Last && a.Since == b.Since && a.Stay == b.Stay &&
-		a.Restart == b.Restart && a.Held == b.Held && a.ForwardTo == b.ForwardTo && slices.Equal(a.Reports, b.Reports)
+		a.Restart == b.Restart && a.Held == b.Held && a.ForwardTo == b.ForwardTo && a.Results == b.Results && slices.Equal(a.Reports, b.Reports)
 }
 
 // ByCluster holds a plan for each cluster.

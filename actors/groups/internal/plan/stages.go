@@ -49,6 +49,7 @@ func Readers(v *state.View, m *wire.Mapping, cluster wire.ClusterName) (p groups
 			Since:     max(h.Index, copies[0].Pattern.Index, m.CreateIndex),
 			Held:      true,
 			ForwardTo: forwardTo(v, g.Name, m),
+			Results:   resultsSetting(v, g.Name, m),
 		}
 		s.Subscriptions = append(s.Subscriptions, sub)
 		since = max(since, sub.Since)
@@ -68,4 +69,19 @@ func forwardTo(v *state.View, name wire.GroupName, parent *wire.Mapping) wire.So
 		return ""
 	}
 	return wire.Stage{Group: name, Origin: parent.Origin()}.Source()
+}
+
+// resultsSetting returns the value of [groupstore.Subscription.Results].
+func resultsSetting(v *state.View, name wire.GroupName, parent *wire.Mapping) string {
+	to, isRecorded := v.RecordedStage(name)
+	if !isRecorded {
+		return ""
+	}
+
+	g, hasRecord := v.Group(name)
+	cluster, exists := v.Cluster(parent.Cluster)
+	if !hasRecord || !g.Forward || !exists {
+		return ""
+	}
+	return groupstore.ResultsSetting(wire.Stage{Group: name, Origin: parent.Origin()}.Source(), to, cluster.MaxMemory)
 }

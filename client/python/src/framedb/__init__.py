@@ -24,7 +24,7 @@ from ._errors import (
 )
 from ._frame import Frame, FrameData
 from ._objects import ObjectInfo, Objects
-from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, Recording
+from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
 from ._run import Run
 from ._version import installed_version as _installed_version
 
@@ -51,6 +51,8 @@ __all__ = [
     "Ranges",
     "RecordedFrame",
     "RecordedFrames",
+    "RecordedResult",
+    "RecordedResults",
     "Recording",
     "Run",
     "RunFailedError",

@@ -96,6 +96,15 @@ class CameraCalls:
         """End the recording of a source. What is stored stays until it expires."""
         self._client.request("DELETE", path("ingestions", source, "record"))
 
+    def start_stage_recording(self, stage: str, to: str, *, keep: float | timedelta | None = None) -> None:
+        """Record the results of a stage for all its sources, and keep them for `keep` seconds, by default 30 days."""
+        body = {"stage": stage, "instance": to, "keep_ms": 0 if keep is None else _lifetime("keep", keep)}
+        self._client.request("POST", path("recorded-stages"), json_body=body)
+
+    def stop_stage_recording(self, stage: str) -> None:
+        """End the recording of a stage's results. What is stored stays until it expires."""
+        self._client.request("DELETE", path("recorded-stages", stage))
+
 
 def _lifetime(field: str, value: Any) -> int:
     """Return seconds or a timedelta in milliseconds."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import http.client
 import json
+import math
 import struct
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from functools import partial
+from typing import Any, Generic, TypeAlias, TypeVar
 from urllib.parse import urlencode
 
 from ._client import Client, path
@@ -18,14 +20,18 @@ from ._period import When, period_query
 
 T = TypeVar("T")
 S = TypeVar("S", bound="_Answer[Any]")
+Item = TypeVar("Item", bound="RecordedFrame | RecordedResult")
+_Opened: TypeAlias = tuple[http.client.HTTPConnection, http.client.HTTPResponse]
 
+_RESUME_OVERLAP = 20  # seconds: items are not strictly in the order of their times, because segments overlap
+_RESULTS_CHUNK = 16 << 10
 _CHUNK_SIZE = 1 << 20
 _LONGEST_WAIT = 660  # seconds: the end may be ten minutes ahead, and the agent waits a minute longer
 _LENGTHS = struct.Struct(">II")  # of a frame's head and data
 
 
 def _span(period: Mapping[str, Any]) -> tuple[float, float]:
-    return parse_time(period["from"]), parse_time(period["to"])
+    return parse_time(period["from"]) if "from" in period else 0.0, parse_time(period["to"])
 
 
 @dataclass(frozen=True)
@@ -50,6 +56,17 @@ class RecordedFrame(FrameData):
         self.meta = head.get("meta")
 
 
+@dataclass(frozen=True)
+class RecordedResult:
+    """What a stage has forwarded with a frame. `time`, in seconds since 1970, finds it in the recording of `origin`."""
+
+    time: float
+    source: str
+    origin: str
+    origin_id: str
+    meta: dict[str, Any]
+
+
 class _Answer(Generic[T]):
     """An answer that is read once. It is closed at its end, or by `close`."""
 
@@ -66,7 +83,7 @@ class _Answer(Generic[T]):
         if "X-Framedb-Covers" not in response.headers:
             self.close()
             raise ConflictError("the agent cannot wait for a recording: upgrade it")
-        covers = json.loads(response.headers["X-Framedb-Covers"])
+        covers = self._covers = json.loads(response.headers["X-Framedb-Covers"])
         self.start, self.end = _span(covers)
         self.gaps, self.more_gaps = [_span(gap) for gap in covers["gaps"]], int(covers.get("more_gaps", 0))
         self.unreachable = covers.get("unreachable", [])
@@ -118,14 +135,102 @@ class Clip(_Answer[bytes]):
         raise StopIteration
 
 
-class RecordedFrames(_Answer[RecordedFrame]):
+class _Position:
+    """Finds the last item that was yielded in an answer that repeats it."""
+
+    def __init__(self) -> None:
+        self.last = self._newest = -math.inf
+        self._at_last = 0  # items in a row with the time `last`
+        self._to_skip = 0  # of those, how many the current answer has not repeated yet
+        self._advanced = False
+
+    def advance(self, time: float) -> bool:
+        """Return whether the next item is new."""
+        if self._to_skip and time <= self._newest:
+            self._to_skip -= time == self.last
+            return False
+
+        self._at_last = self._at_last + 1 if time == self.last else 1
+        self.last, self._newest = time, max(time, self._newest)
+        self._to_skip, self._advanced = 0, True
+        return True
+
+    def rewind(self) -> bool:
+        """Prepare for another answer, and return whether the current one had a new item."""
+        advanced = self._advanced
+        self._to_skip, self._advanced = self._at_last, False
+        return advanced
+
+
+class _Resumable(_Answer[Item]):
+    """An agent disconnects a slow reader, such as a loop with a model. This answer then asks for the rest."""
+
+    def __init__(
+        self,
+        source: str,
+        connection: http.client.HTTPConnection,
+        response: http.client.HTTPResponse,
+        reopen: Callable[[dict[str, str]], _Opened],
+    ) -> None:
+        super().__init__(source, connection, response)
+        self._reopen, self._position = reopen, _Position()
+        self._unread = bytearray()  # of the current response
+
+    def _decode(self) -> Item:
+        raise NotImplementedError
+
+    def __next__(self) -> Item:
+        while True:
+            try:
+                item = self._decode()
+            except UnavailableError:
+                if not self._position.rewind():
+                    raise
+                self._resume()
+                continue
+
+            if self._position.advance(item.time):
+                return item
+
+    def _resume(self) -> None:
+        last = self._position.last
+        rest = {"from": self._covers["from"], "to": self._covers["to"]}
+        if last - _RESUME_OVERLAP > self.start:
+            rest.update(period_query(last - _RESUME_OVERLAP, None))
+
+        self._connection, self._response = self._reopen(rest)
+        self._closed = False
+        self._unread.clear()
+
+        covers = json.loads(self._response.headers["X-Framedb-Covers"])
+        if parse_time(covers["from"]) > last or len(covers.get("unreachable", [])) > len(self.unreachable):
+            self.close()
+            raise UnavailableError("the recording is incomplete, because its rest has expired or become unreachable")
+
+
+class RecordedFrames(_Resumable[RecordedFrame]):
     """Yields the frames of a period. `start`, `end` and `gaps` say what they cover."""
 
-    def __next__(self) -> RecordedFrame:
+    def _decode(self) -> RecordedFrame:
         if not (lengths := self._read(_LENGTHS.size)):
             raise StopIteration
         head, data = _LENGTHS.unpack(lengths)
         return RecordedFrame(self._source, json.loads(self._read(head)), self._read(data))
+
+
+class RecordedResults(_Resumable[RecordedResult]):
+    """Yields the results of a period. In its `gaps`, the stage finished no frame, or results were lost."""
+
+    def _decode(self) -> RecordedResult:
+        # The response's own readline would take a broken connection for the end.
+        while (end := self._unread.find(b"\n")) < 0:
+            if not (piece := self._read(_RESULTS_CHUNK)):
+                raise StopIteration
+            self._unread += piece
+
+        line = json.loads(self._unread[:end])
+        del self._unread[: end + 1]
+        return RecordedResult(parse_time(line["time"]), line["source"], line["origin"], line["origin_id"], line["meta"])
 
 
 class Recording:
@@ -156,12 +261,24 @@ class Recording:
         It waits like `mp4`. Recorded frames keep their bytes and meta, and a camera's video is decoded into JPEGs.
         """
         query = {**period_query(start, end), "fps": str(fps or 0), "size": size or ""}
-        return RecordedFrames(self._source, *self._open("/frames", query))
+        return RecordedFrames(self._source, *self._open("/frames", query), partial(self._reopen, "/frames", query))
 
-    def _open(self, route: str, query: dict[str, str]) -> tuple[http.client.HTTPConnection, http.client.HTTPResponse]:
-        target, timeout = f"{self._path}{route}?{urlencode({**query, 'wait': 'true'})}", self._client.settings.timeout
+    def results(self, start: When = None, end: When = None, label: str | None = None) -> RecordedResults:
+        """Return what a stage has forwarded in a period. The source must be the stage's, such as "detector.gate".
 
-        def send(agent: Agent) -> tuple[http.client.HTTPConnection, http.client.HTTPResponse]:
+        `label` selects the results whose meta, or one of whose boxes, has that label. The call waits until `end` is
+        recorded, for at most 20 s after it. A period in which the stage did not work is a gap, and not an error.
+        """
+        query = {**period_query(start, end), "label": "" if label is None else str(label)}
+        return RecordedResults(self._source, *self._open("/results", query), partial(self._reopen, "/results", query))
+
+    def _reopen(self, route: str, query: dict[str, str], period: dict[str, str]) -> _Opened:
+        return self._open(route, {**query, **period, "wait": "false"})
+
+    def _open(self, route: str, query: dict[str, str]) -> _Opened:
+        target, timeout = f"{self._path}{route}?{urlencode({'wait': 'true', **query})}", self._client.settings.timeout
+
+        def send(agent: Agent) -> _Opened:
             return agent.open("GET", target, None, {}, timeout + _LONGEST_WAIT)
 
         return self._client.run(send)

@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
+)
+
+// resultTime is RFC 3339 with milliseconds.
+const resultTime = "2006-01-02T15:04:05.000Z07:00"
+
+func (a *app) recordingResults() *cobra.Command {
+	var period periodFlags
+	var label string
+	cmd := &cobra.Command{
+		Use:   "results SOURCE",
+		Short: "Print the recorded results of a stage, or those with a label",
+		Long: `Print the time and the labels of each frame that a stage has forwarded. SOURCE is the stage's source,
+such as detector.gate. With -o json, each line is a whole result.
+
+Gaps go to stderr. They are the periods in which the stage finished no frame, or results were lost.`,
+		Example:           "  framedb recording results detector.gate --from yesterday --label person",
+		ValidArgsFunction: a.completeSources(nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			p, err := period.parse(s, false)
+			if err := cmp.Or(err, period.checkWait(s)); err != nil {
+				return err
+			}
+
+			results, err := s.client.OpenRecording(wire.SourceID(args[0])).Results(ctx, p, client.ResultsOptions{Label: label, NoWait: !period.wait})
+			if err != nil {
+				return err
+			}
+			defer results.Close()
+			return s.printResults(results)
+		}),
+	}
+
+	period.add(cmd)
+	cmd.Flags().Lookup("wait").Usage = "wait until --to is recorded, for at most 20 s after it"
+	cmd.Flags().StringVar(&label, "label", "", "only the results whose meta, or one of whose boxes, has this label")
+	return cmd
+}
+
+func (s *session) printResults(results *client.RecordedResults) error {
+	count := 0
+	for r, err := range results.All() {
+		if err == nil {
+			err = s.printLine(r, "%s  %s", r.Time.Local().Format(resultTime), labelsCell(&r))
+		}
+		if err != nil {
+			return err
+		}
+		count++
+	}
+
+	covers := results.Covers
+	for _, gap := range covers.Gaps {
+		if gap.From.IsZero() {
+			s.note("gap: nothing is known until %s", localTime(gap.To))
+		} else {
+			s.note("gap: nothing is known for %s, from %s to %s", lengthOf(gap), localTime(gap.From), localTime(gap.To))
+		}
+	}
+	if covers.MoreGaps > 0 {
+		s.note("and %s: give a shorter period to see them", plural(covers.MoreGaps, "more gap"))
+	}
+	if len(covers.Unreachable) > 0 {
+		s.note("warning: %s did not answer, and may hold more results", join(covers.Unreachable))
+	}
+
+	if covers.To.After(covers.From) {
+		s.note("%s from %s to %s", plural(count, "result"), localTime(covers.From), localTime(covers.To))
+	}
+	return nil
+}
+
+// labelsCell lists the labels of a result, such as "car, person (2)".
+func labelsCell(r *wire.RecordedResult) string {
+	counts := map[string]int{}
+	for _, label := range recording.Labels(r.Meta) {
+		counts[label]++
+	}
+	if len(counts) == 0 {
+		return "-"
+	}
+
+	labels := slices.Sorted(maps.Keys(counts))
+	for i, label := range labels {
+		if counts[label] > 1 {
+			labels[i] = fmt.Sprintf("%s (%d)", label, counts[label])
+		}
+	}
+	return printable(strings.Join(labels, ", "))
+}
+
+// startStageRecording is recording start --stage.
+func (s *session) startStageRecording(ctx context.Context, in wire.RecordedStage) error {
+	if in.Instance == "" {
+		return usagef(s.cmd, "give --to with a persistent instance: see framedb storage list")
+	}
+
+	row, err := s.client.StartStageRecording(ctx, in)
+	if err != nil {
+		return withFlagName(err, map[string]string{"stage": "--stage", "instance": "--to", "keep_ms": "--keep (in ms)"})
+	}
+
+	// The stage may start later, but its name may also be mistyped.
+	if g, _ := s.client.Group(ctx, in.Stage); !g.Forward {
+		s.note("warning: no stage is named %s yet. The recording begins when a group of that name forwards", in.Stage)
+	}
+	return s.print(row, func() {
+		fmt.Fprintf(s.out, "the results of %s are recorded in %s for %s\n", row.Stage, row.Instance, age(time.Duration(row.Keep)*time.Millisecond))
+	})
+}
+
+// stopStageRecording is recording stop --stage.
+func (s *session) stopStageRecording(ctx context.Context, stage wire.GroupName) error {
+	row, err := s.client.StopStageRecording(ctx, stage)
+	return s.result(row, err, func() {
+		fmt.Fprintf(s.out, "the results of %s are not recorded any more; what is stored stays until it expires\n", stage)
+	})
+}
