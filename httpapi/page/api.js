@@ -6,9 +6,13 @@ export const session = { token: sessionStorage.getItem(tokenKey), role: null, na
 const roles = ['reader', 'writer', 'admin'];
 export const hasRole = (needed) => roles.indexOf(session.role) >= roles.indexOf(needed);
 
+// isNarrow reports whether the token allows only some sources. Such a token cannot read groups, cameras or findings.
+export const isNarrow = () => Boolean(session.sources);
+
 export function setToken(token) {
 	session.token = token;
 	session.role = null;
+	session.sources = null;
 	if (token) sessionStorage.setItem(tokenKey, token); else sessionStorage.removeItem(tokenKey);
 }
 

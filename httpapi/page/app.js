@@ -1,6 +1,6 @@
 // The page shell: the open view, the session and the connection state.
 import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
-import { backoff, Failure, get, connectionEvents, session, setToken } from './api.js';
+import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken } from './api.js';
 import { button } from './dialog.js';
 import { clusters } from './clusters.js';
 import { groups } from './groups.js';
@@ -20,13 +20,14 @@ function show(quietly) {
 	if (!connected) return;
 	document.querySelector('dialog')?.close();
 	const [, view = '', ...rest] = location.hash.split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
+	if (isNarrow() && view !== 'sources') { location.replace('#/sources'); return; }
 	newView();
 	keys = {};
 	const scroll = scrollY;
 	const children = session.role ? (views[view] ?? overview)(...rest) : token(start);
 	$('main').replaceChildren(...flat(children));
 	$('main').className = session.role ? views[view] && view || 'overview' : 'locked';
-	$('nav').hidden = !session.role;
+	$('nav').hidden = !session.role || isNarrow();
 	for (const a of $('nav').children) setCurrent(a, a.hash === `#/${view}`);
 	title();
 	scrollTo(0, quietly === true ? scroll : 0);

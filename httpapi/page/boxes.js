@@ -55,9 +55,10 @@ function pictureAreas(img) {
 	const outer = img.getBoundingClientRect();
 	const centered = (width, height) => new DOMRect((outer.width - width) / 2, (outer.height - height) / 2, width, height);
 
-	const scales = [outer.width / img.naturalWidth, outer.height / img.naturalHeight];
+	const [width, height] = [img.naturalWidth ?? img.videoWidth, img.naturalHeight ?? img.videoHeight];
+	const scales = [outer.width / width, outer.height / height];
 	const scale = getComputedStyle(img).objectFit === 'cover' ? Math.max(...scales) : Math.min(...scales);
-	const whole = centered(img.naturalWidth * scale, img.naturalHeight * scale);
+	const whole = centered(width * scale, height * scale);
 
 	return { whole, visible: centered(Math.min(whole.width, outer.width), Math.min(whole.height, outer.height)) };
 }

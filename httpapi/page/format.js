@@ -5,6 +5,9 @@ export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const rate = (n) => (n && n < 100 ? number(n, 1) : number(n));
 export const sum = (list, f) => list.reduce((all, x) => all + f(x), 0);
 
+// byName compares names as people do: cam-2 comes before cam-10.
+export const byName = new Intl.Collator('en', { numeric: true }).compare;
+
 export function bytes(n) {
 	if (n < 1e3) return `${n} B`;
 	if (n < 1e6) return `${number(n / 1e3)} KB`;

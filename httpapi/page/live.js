@@ -1,8 +1,11 @@
 // The state of the sources: their newest frames and frame rates.
-import { get, path } from './api.js';
+import { get, isNarrow, path } from './api.js';
+import { byName } from './format.js';
 
 const historySeconds = 70; // seconds
 const rateWindow = 10; // seconds over which a frame rate is taken
+const maxPictureRate = 15; // a second
+const stageFreshness = 3; // seconds for which a stage's frame stands in for newer ones of its camera
 
 // The agent's clock may differ from the browser's. A fast response gives the offset.
 let skew = Infinity;
@@ -11,6 +14,7 @@ export const agentTime = () => Date.now() / 1000 - (Number.isFinite(skew) ? skew
 // Source is a mapping of a source, with the samples of its frame count.
 class Source {
 	samples = []; // { t, n }: the nth frame was stored at t, in seconds of the agent's clock
+	stages = []; // the sources of its stages, the last stage last
 	take(row) {
 		const now = Date.now() / 1000;
 		const stored = row.stored_at && Date.parse(row.stored_at) / 1000;
@@ -24,14 +28,22 @@ class Source {
 	}
 	// age is the age of the newest frame in seconds, or null if unknown.
 	get age() { return this.age_ms == null ? null : this.age_ms / 1000 + Date.now() / 1000 - this.seen; }
-	get silent() { return this.age > 30 && !this.ended; }
+	// A stage may have nothing to forward.
+	get silent() { return this.age > 30 && !this.ended && !this.stage; }
 	get empty() { return !this.frame; }
 	// fps is null until two frames were seen.
 	get fps() {
 		const last = this.samples.at(-1);
-		if (this.silent || this.ended) return 0;
+		if (this.age > 30 || this.ended) return 0;
 		const from = this.samples.find((s) => s.t >= last?.t - rateWindow);
 		return from && last.t - from.t > 0.2 ? (last.n - from.n) / (last.t - from.t) : null;
+	}
+	// pictureRate is how often a second to ask for the newest picture. It exceeds the frame rate, so that none is skipped.
+	get pictureRate() { return this.age > 3 ? 1 : Math.max(1, Math.min(2 * this.fps, maxPictureRate)); }
+	// annotated is the source of the last stage that has just forwarded boxes, or else this source.
+	get annotated() {
+		const stages = this.stages.map((id) => known.get(keyOf({ source_id: id, node_tag: this.node_tag })));
+		return stages.findLast((s) => s?.hasBoxes && s.age != null && s.age <= this.age + stageFreshness) ?? this;
 	}
 	// numberAt interpolates the frame count at a given time.
 	numberAt(t) {
@@ -48,6 +60,10 @@ const known = new Map(); // by source and node tag
 const keyOf = (row) => `${row.source_id} ${row.node_tag}`;
 export const allSources = () => [...known.values()];
 export const mappingsOf = (id) => allSources().filter((s) => s.source_id === id);
+
+// cameraOf returns the origin of a stage's source, if the token allows that. Any other source is its own camera.
+const cameraOf = (s) => (s.stage && known.get(keyOf({ source_id: s.stage.origin, node_tag: s.node_tag }))) || s;
+export const allCameras = () => allSources().filter((s) => cameraOf(s) === s).sort((a, b) => byName(a.source_id, b.source_id));
 export const sourceAddress = (id, tag) => `#/sources/${tag ? path(id, tag) : path(id)}`;
 
 function applyRows(rows) {
@@ -63,7 +79,7 @@ const pageSize = 1000;
 export async function refreshAll(signal) {
 	const listed = new Set();
 	for (let after = ''; ;) {
-		const rows = await get(`v1/newest?limit=${pageSize}&after=${encodeURIComponent(after)}`, { signal });
+		const rows = await get(`v1/newest?allowed=true&limit=${pageSize}&after=${encodeURIComponent(after)}`, { signal });
 		applyRows(rows);
 		for (const row of rows) listed.add(keyOf(row));
 		const last = rows.at(-1)?.source_id;
@@ -80,15 +96,23 @@ export async function refresh(ids, signal) {
 	for (let i = 0; i < ids.length; i += 50) {
 		const batch = ids.slice(i, i + 50);
 		const rows = await get(`v1/newest?${sourceQuery(batch)}`, { signal });
-		applyRows(rows);
+		applyRows(rows.map((row) => ({ stages: [], results: [], rotate: 0, hasBoxes: Boolean(row.meta?.boxes), ...row }))); // refreshAll gets none of these
 		const listed = new Set(rows.map(keyOf));
 		for (const [key, s] of known) if (batch.includes(s.source_id) && !listed.has(key)) known.delete(key);
 	}
 }
 
+// refreshWithStages updates the given sources, and those of their stages.
+export async function refreshWithStages(list, signal) {
+	await refresh([...new Set(list.map((s) => s.source_id))], signal);
+	await refresh([...new Set(list.flatMap((s) => s.stages))], signal);
+}
+
 // groupsBySource asks for the consumer groups of the given sources and of their stages.
 export async function groupsBySource(ids, signal) {
 	const by = new Map();
+	if (isNarrow()) return by;
+
 	for (let i = 0; i < ids.length; i += 50) {
 		const rows = await get(`v1/backlog/sources?${sourceQuery(ids.slice(i, i + 50))}`, { signal });
 		const flat = rows.map(({ state, ...group }) => ({ ...state, consumer: null, ...group }));
@@ -98,9 +122,11 @@ export async function groupsBySource(ids, signal) {
 }
 export const isLagging = (g) => g.behind;
 
-// sourcesBehind returns a test for the sources on which a group is behind.
+// sourcesBehind returns a test for the cameras on which, or on whose stages, a group is behind.
 export async function sourcesBehind(signal) {
-	const byCluster = await get('v1/backlog/behind', { signal });
+	const byCluster = isNarrow() ? {} : await get('v1/backlog/behind', { signal });
 	const behind = new Map(Object.entries(byCluster).map(([cluster, ids]) => [cluster, new Set(ids)]));
-	return (s) => behind.get(s.cluster)?.has(s.source_id) ?? false;
+	const isBehind = (s) => behind.get(s.cluster)?.has(s.source_id);
+	const cameras = new Set(allSources().filter(isBehind).map(cameraOf));
+	return (s) => isBehind(s) || cameras.has(s);
 }

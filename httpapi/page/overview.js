@@ -4,7 +4,7 @@ import { get } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { drainNode, firstSteps, removeNode } from './actions.js';
-import { refreshAll, sourceAddress, allSources } from './live.js';
+import { allCameras, refreshAll, refreshWithStages, sourceAddress } from './live.js';
 import { forEachLimited, Picture, showOnce } from './pictures.js';
 import { plots } from './plots.js';
 import { count, memory, number, quantity, sentence, sum, time } from './format.js';
@@ -48,7 +48,8 @@ export function overview() {
 	});
 	poll(10000, async (signal) => {
 		await refreshAll(signal);
-		const list = allSources().filter((s) => !s.empty).slice(0, 8);
+		const list = allCameras().filter((s) => !s.empty).slice(0, 8);
+		await refreshWithStages(list, signal);
 		strip.hidden = !list.length;
 		replaceIfChanged(strip, list.map((s) => [s.source_id, s.node_tag, s.silent]).join(' '), () => list.map(newest));
 		draw();
@@ -58,7 +59,7 @@ export function overview() {
 }
 
 function drawFigures(el, status, activity) {
-	const sources = allSources();
+	const sources = allCameras();
 	const sending = sources.filter((s) => !s.empty && !s.silent && !s.ended).length;
 	const used = activity && sum(activity.clusters, (c) => c.used_bytes);
 	el.replaceChildren(...flat([
@@ -72,7 +73,7 @@ function newest(s) {
 	const img = h('img', { alt: '', width: 160, height: 90, hidden: true });
 	const picture = new Picture(img);
 	const a = h('a', { href: sourceAddress(s.source_id, s.node_tag), title: s.source_id, class: s.silent && 'silent' }, h('span.frame', img), h('small', s.source_id));
-	a.show = (signal) => picture.show(s.source_id, { width: 240, tag: s.node_tag, signal });
+	a.show = (signal) => picture.show(s.annotated.source_id, { width: 240, tag: s.node_tag, signal });
 	return a;
 }
 

@@ -29,8 +29,12 @@ export class Picture {
 			if (!body) return; // not modified
 			this.frame = headers.get('X-Framedb-Frame');
 			this.#etag = headers.get('ETag');
-			await load(this.img, url);
-			if (request === this.#requests) drawBoxes(this.img, meta, sizes);
+
+			// The browser may show a picture that it knows before the load event, which would leave the former boxes over it.
+			const loaded = load(this.img, url);
+			if (this.img.complete) drawBoxes(this.img, meta, sizes);
+			await loaded;
+			if (this.img.src === url) drawBoxes(this.img, meta, sizes);
 		} catch (e) {
 			if (!(e instanceof Failure) || e.transient) throw e;
 			const consumed = e.status === 404 && this.frame && !frame; // the last picture stays

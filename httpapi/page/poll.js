@@ -42,6 +42,13 @@ export async function poll(ms, f) {
 	}
 }
 
+// pollAtRate begins up to rate() calls of f a second, one after the other.
+export const pollAtRate = (rate, f) => poll(0, async (signal) => {
+	const began = performance.now();
+	await f(signal);
+	await sleep(began + 1000 / rate() - performance.now(), signal);
+});
+
 function drawFailures() {
 	const [message = ''] = failures.values();
 	replaceIfChanged($('stale'), message, () => message !== '' && h('p', { role: 'alert' }, icon('warning'), h('span', h('b', 'Part of this view is out of date.'), ` ${message}`)));

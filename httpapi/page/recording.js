@@ -1,7 +1,10 @@
-// The recording of one source: its ranges, and a player for a period.
+// The recording of one source: its timeline, its ranges, and a player for a period.
 import { command, flat, h, icon, table } from './dom.js';
-import { get, path } from './api.js';
+import { get, path, send } from './api.js';
 import { button } from './dialog.js';
+import { mappingsOf } from './live.js';
+import { Playback } from './playback.js';
+import { timeline } from './timeline.js';
 import { bytes, count, shell, time } from './format.js';
 
 // The video is held in memory, because a <video> cannot send the token.
@@ -23,8 +26,14 @@ export function recording(id, signal) {
 	const video = h('video', { controls: true, hidden: true, 'aria-label': `Recording of ${id}`, onerror() {
 		errorText.replaceChildren(icon('wrong'), 'This browser cannot play the video. Save it, and open it in a player.');
 	} });
+	video.addEventListener('loadedmetadata', () => video.scrollIntoView({ block: 'nearest' }));
 	const form = h('form', { hidden: true, onsubmit(e) { e.preventDefault(); attempt(play); } },
 		h('label.field', h('span', 'From'), from), h('label.field', h('span', 'To'), to), h('button.button.main', 'Play this period'));
+	const line = timeline(id, (start, end) => {
+		[from.value, to.value] = [local(start), local(end + 999)];
+		attempt((requestSignal) => play(requestSignal, start, end));
+	});
+	const playback = new Playback(video, line.point);
 	let request;
 	signal.addEventListener('abort', () => URL.revokeObjectURL(video.src));
 
@@ -52,13 +61,14 @@ export function recording(id, signal) {
 		const newest = found.ranges.slice(-maxRanges).toReversed();
 		ranges.replaceChildren(...flat([table('Recorded ranges', [['From'], ['To'], ['Length'], ['Size'], ['']], newest.map((r) => [
 			formatTime(r.from), formatTime(r.to), time(seconds(r)), bytes(r.bytes),
-			button('Play', () => { choose(r); attempt(play); }, { kind: 'quiet', label: `Play the range that ends at ${formatTime(r.to)}` })])),
+			r.kind === 'results' ? 'results only' : button('Play', () => { choose(r); attempt(play); }, { kind: 'quiet', label: `Play the range that ends at ${formatTime(r.to)}` })])),
 		found.ranges.length > maxRanges && h('p.hint', `These are the newest of ${count(found.ranges.length, 'range')}.`), unreachableHint(found)]));
 		choose(newest[0]);
+		line.showUntil(Date.parse(newest[0].to) + minute);
 		form.hidden = false;
 	}
-	async function play(requestSignal) {
-		const period = { from: new Date(from.value).toISOString(), to: new Date(to.value).toISOString() };
+	async function play(requestSignal, start = from.value, end = to.value) {
+		const period = { from: new Date(start).toISOString(), to: new Date(end).toISOString() };
 		const query = new URLSearchParams(period);
 		const equivalent = command(`framedb recording get ${shell(id)} --from ${period.from} --to ${period.to} clip.mp4`);
 		video.pause();
@@ -69,13 +79,15 @@ export function recording(id, signal) {
 			about.replaceChildren(h('p', `This period has ${bytes(found.bytes)}, and the page plays up to ${bytes(maxBytes)}. Choose a shorter one, or get it in a shell.`), equivalent);
 			return;
 		}
-		const clip = await get(`${route}?${query}`, { as: 'blob', signal: requestSignal });
+		const { body: clip, headers } = await send(`${route}?${query}`, { as: 'blob', signal: requestSignal });
+		await playback.load(line.stage(), JSON.parse(headers.get('X-Framedb-Covers')), requestSignal);
 		URL.revokeObjectURL(video.src);
 		Object.assign(video, { src: URL.createObjectURL(clip), muted: true, hidden: false });
-		video.scrollIntoView({ block: 'nearest' });
+		playback.rotation = found.ranges[0].kind === 'video' ? mappingsOf(id)[0]?.rotate : 0;
+		playback.follow();
 		video.play().catch(() => {}); // its controls and its error event remain
 		about.replaceChildren(...flat([unreachableHint(found), found.gaps.length > 0 && h('p.hint', `The video skips ${count(found.gaps.length, 'gap')}, the first at ${formatTime(found.gaps[0].from)}.`),
 			h('p', h('a', { href: video.src, download: `${id}.mp4` }, 'Save the video')), equivalent]));
 	}
-	return h('section.recording', h('h2', 'Recording'), button('List the recorded ranges', () => attempt(list)), ranges, form, errorText, video, about);
+	return h('section.recording', h('h2', 'Recording'), line.el, errorText, h('div.player', video), about, button('List the recorded ranges', () => attempt(list)), ranges, form);
 }

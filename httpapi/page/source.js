@@ -1,7 +1,7 @@
 // One source: its newest picture and the earlier frames that are still in memory.
 import { command, setCurrent, empty, facts, flat, h, head, announce, state, replaceIfChanged } from './dom.js';
-import { get, path, retry } from './api.js';
-import { poll, pollNow, viewSignal } from './poll.js';
+import { get, isNarrow, path, retry } from './api.js';
+import { poll, pollAtRate, pollNow, viewSignal } from './poll.js';
 import { button } from './dialog.js';
 import { unmapSource } from './actions.js';
 import { inputPanels, inputsOf, inputProblem, refreshInputs } from './inputs.js';
@@ -103,8 +103,9 @@ export function source(id, tag, keys) {
 		frames = newest;
 		drawStrip();
 	};
+	const followLive = () => unknown.hidden && selected === null && (motion.playing || !picture.frame) && drawFrame();
 	poll(5000, () => refreshGroups([id], signal));
-	poll(5000, async () => {
+	if (!isNarrow()) poll(5000, async () => {
 		await refreshInputs(signal, id);
 		replaceIfChanged(inputs, JSON.stringify(inputsOf(id)), () => inputPanels(id));
 	});
@@ -118,17 +119,17 @@ export function source(id, tag, keys) {
 		const first = !s;
 		if (s !== found) { s = found; Object.assign(rateChart, pulse(s)); }
 		if (first) poll(10000, refreshFrames);
+		if (first) pollAtRate(() => s.pictureRate, followLive);
 		const lagging = groupsOf(s).some(isLagging);
-		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : inputProblem(id) ? state('wrong', inputProblem(id)) : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : lagging ? state('warning', 'a group is behind') : state('ok', s.ended ? 'ended' : 'sends'));
+		where.replaceChildren(s.unreachable ? state('wrong', 'cluster unreachable') : inputProblem(id) ? state('wrong', inputProblem(id)) : s.empty ? state('warning', 'no frame in memory') : s.silent ? state('wrong', `no frame for ${time(Math.floor(s.age))}`) : lagging ? state('warning', 'a group is behind') : state('ok', s.ended ? 'ended' : s.age > 30 ? 'has forwarded nothing lately' : 'sends'));
 		replaceIfChanged(side, JSON.stringify([s.frame, s.fps, total, groupsOf(s), chainOf(s)]), () => details(s, total, rateChart));
 		rateChart.draw();
-		if (selected === null && (motion.playing || !picture.frame)) await drawFrame();
 	});
 	const body = h('div.one', { hidden: true },
 		h('figure.viewer', h('div.screen', mainImage, reason),
 			h('figcaption', button('', () => step(-1), { sign: 'left', label: 'One frame back', kind: 'step' }), button('', () => step(1), { sign: 'right', label: 'One frame forward', kind: 'step' }), caption, live),
 			strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1)))), meta),
-		h('aside', inputs, side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --last 1 --count 1 > now.jpg`)));
+		h('aside', inputs, side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} --jpeg | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --jpeg --last 1 --count 1 > now.jpg`)));
 	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body, recording(id, signal)];
 }
 
@@ -145,7 +146,7 @@ function details(s, total, rateChart) {
 			facts([...Object.entries(s.sizes).map(([size, n]) => [size.replace('x', ' × '), bytes(n)]), s.format && ['Format', s.format], total > 0 && ['In memory', count(total, 'frame')],
 				['Writes to', [h('a', { href: '#/clusters' }, s.cluster), ` on ${s.node_tag}`]]])),
 		stages(s),
-		h('h2', 'Consumer groups'), groups.length ? h('ul.panel.groups', groups.map(group)) : h('p.hint', 'No consumer group gets its frames.'),
+		!isNarrow() && [h('h2', 'Consumer groups'), groups.length ? h('ul.panel.groups', groups.map(group)) : h('p.hint', 'No consumer group gets its frames.')],
 	];
 }
 

@@ -1,14 +1,15 @@
-// The wall: the newest picture of each camera. Only visible tiles are fetched.
+// The wall: the newest picture of each camera, with the boxes of its last stage. Only visible tiles are fetched.
 import { chart, empty, h, head, icon } from './dom.js';
-import { Failure, get } from './api.js';
-import { poll } from './poll.js';
+import { Failure, get, isNarrow } from './api.js';
+import { poll, pollAtRate } from './poll.js';
 import { button } from './dialog.js';
 import { firstSteps, mapSource } from './actions.js';
 import { addCamera, inputLines, inputProblem, refreshInputs } from './inputs.js';
-import { agentTime, groupsBySource, isLagging, refresh, refreshAll, sourceAddress, sourcesBehind, allSources } from './live.js';
+import { agentTime, allCameras, groupsBySource, isLagging, refreshAll, refreshWithStages, sourceAddress, sourcesBehind } from './live.js';
 import { forEachLimited, Picture } from './pictures.js';
 import { bytes, number, rate, time } from './format.js';
 
+const wallRate = 30; // pictures a second that the visible tiles share; each gets at least one
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 export const motion = { playing: !reducedMotion.matches };
 let groups = new Map(); // by source
@@ -31,7 +32,7 @@ export function sources() {
 	let order = [];
 	function sort(list) {
 		const rank = (s) => (s.silent || inputProblem(s.source_id) ? 0 : isBehind(s) ? 1 : s.empty ? 3 : 2);
-		const sorted = list.toSorted((a, b) => rank(a) - rank(b) || (a.source_id < b.source_id ? -1 : 1));
+		const sorted = list.toSorted((a, b) => rank(a) - rank(b));
 		if (sorted.length === order.length && sorted.every((s, i) => s === order[i])) return;
 		order = sorted;
 		const removed = new Set(tiles.keys());
@@ -48,21 +49,22 @@ export function sources() {
 		const wanted = search.value.trim().toLowerCase();
 		let visible = 0;
 		for (const t of tiles.values()) { t.el.hidden = !(kinds[kind](t.s) && t.s.source_id.toLowerCase().includes(wanted)); visible += !t.el.hidden; }
-		for (const k in kinds) numbers[k].textContent = number(allSources().filter(kinds[k]).length);
+		for (const k in kinds) numbers[k].textContent = number(order.filter(kinds[k]).length);
 		noMatch.hidden = visible > 0;
 		noMatch.textContent = wanted ? `No source has “${search.value.trim()}” in its name.` : kind === 'Silent' ? 'Every camera sends.' : 'Every group keeps up.';
 	}
 	const body = h('div', h('p.none', 'Reading the sources …'));
 	poll(10000, async (signal) => {
-		const [status] = await Promise.all([get('v1/status', { signal }), refreshAll(signal)]);
-		const list = allSources();
+		const [status] = await Promise.all([!isNarrow() && get('v1/status', { signal }), refreshAll(signal)]);
+		const list = allCameras();
 		sort(list);
 		applyFilter();
 		if (list.length) { if (!wall.isConnected) body.replaceChildren(wall, noMatch); }
+		else if (isNarrow()) body.replaceChildren(empty('No source is mapped for this token', 'Its sources show here as soon as they are mapped.'));
 		else body.replaceChildren(empty('No camera is mapped', 'Say where one writes, then send its frames.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', !status.clusters.length)));
 	});
-	poll(5000, async (signal) => { isBehind = await sourcesBehind(signal); sort(allSources()); applyFilter(); });
-	poll(5000, async (signal) => { await refreshInputs(signal); sort(allSources()); applyFilter(); });
+	poll(5000, async (signal) => { isBehind = await sourcesBehind(signal); sort(allCameras()); applyFilter(); });
+	if (!isNarrow()) poll(5000, async (signal) => { await refreshInputs(signal); sort(allCameras()); applyFilter(); });
 	// The groups of the visible tiles are refreshed when another tile appears, and every five seconds.
 	let asked = { ids: new Set(), at: 0 };
 	poll(500, async (signal) => {
@@ -80,10 +82,15 @@ export function sources() {
 		const due = [...inView].filter((t) => !t.el.hidden && now - t.asked >= 1000).slice(0, 50);
 		if (!due.length) return;
 		for (const t of due) t.asked = now;
-		await refresh([...new Set(due.map((t) => t.s.source_id))], signal);
+		await refreshWithStages(due.map((t) => t.s), signal);
 		for (const t of due) t.draw();
-		await forEachLimited(due.filter((t) => motion.playing || !t.picture.frame), (t) => inView.has(t) && t.show(signal));
+		await forEachLimited(due.filter((t) => !isFast(t) && (motion.playing || !t.picture.frame)), (t) => inView.has(t) && t.show(signal));
 	});
+	// While few tiles are visible, those of cameras that send follow their rates.
+	const rateOf = (t) => Math.min(t.s.annotated.pictureRate, wallRate / inView.size);
+	const isFast = (t) => motion.playing && t.picture.frame && rateOf(t) > 1;
+	const fastTiles = () => [...inView].filter(isFast);
+	pollAtRate(() => Math.max(1, ...fastTiles().map(rateOf)), (signal) => forEachLimited(fastTiles(), (t) => t.show(signal, true)));
 	const pause = button('', () => { motion.playing = !motion.playing; label(); }, { kind: 'quiet' });
 	const label = () => pause.replaceChildren(icon(motion.playing ? 'pause' : 'play'), motion.playing ? 'Pause' : 'Play');
 	label();
@@ -112,10 +119,11 @@ function tile(s) {
 	const picture = new Picture(img);
 	const el = h('article.tile', h('div.shot', img, reason, size, age),
 		h('div.line', h('h2', h('a', { href: sourceAddress(s.source_id, s.node_tag), title: `${s.source_id} on ${s.node_tag}` }, s.source_id)), fps), rateChart.el, lags);
-	const t = { s, el, picture, draw, asked: 0, async show(signal) {
+	const t = { s, el, picture, draw, asked: 0, async show(signal, always) {
 		let failure = '';
 		try {
-			if (!s.empty && !s.unreachable && picture.frame !== s.frame) await picture.show(s.source_id, { width: 400, tag: s.node_tag, signal });
+			const from = s.annotated;
+			if (!s.empty && !s.unreachable && (always || picture.frame !== from.frame)) await picture.show(from.source_id, { width: 400, tag: s.node_tag, signal });
 		} catch (e) {
 			if (!(e instanceof Failure)) throw e;
 			if (!picture.frame) failure = e.message; // the other tiles continue
@@ -132,7 +140,8 @@ function tile(s) {
 		size.title = sizes.map(([name, n]) => `${name}, ${bytes(n)}`).join('\n');
 		size.textContent = sizes.length ? `${sizes[0][0].replace('x', ' × ')}${sizes.length > 1 ? ` and ${sizes.length - 1} more` : ''}` : '';
 		fps.replaceChildren(...(s.fps == null ? [] : [rate(s.fps), h('small', ' fps')]));
-		lags.replaceChildren(...inputLines(s.source_id), ...groupsOf(s).map((g) => h('li', { class: isLagging(g) && 'wrong' }, h('span', isLagging(g) && icon('warning'), h('bdi.names', { title: g.group }, g.group)), h('span', lagText(s, g)))));
+		const readers = [s.source_id, ...s.stages].flatMap((id) => groupsOf({ source_id: id, cluster: s.cluster }));
+		lags.replaceChildren(...inputLines(s.source_id), ...readers.map((g) => h('li', { class: isLagging(g) && 'wrong' }, h('span', isLagging(g) && icon('warning'), h('bdi.names', { title: g.group }, g.group)), h('span', lagText(s, g)))));
 		rateChart.draw();
 	}
 	el.tile = t;

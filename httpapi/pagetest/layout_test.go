@@ -2,8 +2,6 @@ package pagetest
 
 import (
 	"bytes"
-	"context"
-	"encoding/json"
 	"fmt"
 	"image"
 	"image/color"
@@ -50,8 +48,8 @@ const overflowsScript = `((windowWidth) => {
 		const r = img.getBoundingClientRect();
 		if (getComputedStyle(img).objectFit !== 'contain') return r;
 
-		const scale = Math.min(r.width / img.naturalWidth, r.height / img.naturalHeight);
-		const [width, height] = [img.naturalWidth * scale, img.naturalHeight * scale];
+		const own = [img.naturalWidth ?? img.videoWidth, img.naturalHeight ?? img.videoHeight];
+		const [width, height] = own.map((side) => side * Math.min(r.width / own[0], r.height / own[1]));
 		return new DOMRect(r.x + (r.width - width) / 2, r.y + (r.height - height) / 2, width, height);
 	};
 
@@ -92,8 +90,8 @@ func TestLayoutKeepsElementsInTheirContainers(t *testing.T) {
 		clicks        []string
 		ready         string
 	}{
-		{name: "overview", address: "#/", ready: "visible('.now svg.boxes').length === 3 && visible('.plot').length === 3"},
-		{name: "sources", address: "#/sources", ready: "visible('.tile svg.boxes').length === 3 && visible('.lags li').length"},
+		{name: "overview", address: "#/", ready: "visible('.now svg.boxes').length === 2 && visible('.plot').length === 3"},
+		{name: "sources", address: "#/sources", ready: "visible('.tile svg.boxes').length === 2 && visible('.lags li').length"},
 		{name: "upright", address: "#/sources/detector." + longSource, ready: "visible('.screen text').length && visible('.chain').length"},
 		{name: "recorded", address: "#/sources/classifier.gate", clicks: []string{"List the recorded ranges", "Play this period"},
 			ready: "visible('.screen text').length && pictures('.strip') && visible('video')[0]?.videoWidth"},
@@ -101,8 +99,8 @@ func TestLayoutKeepsElementsInTheirContainers(t *testing.T) {
 		{name: "objects", address: "#/objects/archive/events/", clicks: []string{longSource + ".jpg"}, ready: "pictures('.preview')"},
 		{name: "clusters", address: "#/clusters", ready: "visible('td .members').length"},
 		// These come last, because a source counts as silent only after half a minute.
-		{name: "findings", address: "#/", ready: "visible('.finding svg.boxes').length"},
-		{name: "silent", address: "#/sources", ready: "visible('.tile.silent svg.boxes').length === 3"},
+		{name: "findings", address: "#/", ready: "pictures('.finding')"},
+		{name: "silent", address: "#/sources", ready: "visible('.tile.silent svg.boxes').length === 2"},
 	} {
 		b.eval("location.hash = " + quoted(view.address))
 		for _, name := range view.clicks {
@@ -144,25 +142,10 @@ func (n *node) recordedStages() {
 	n.mustRequest("PUT", "v1/ingestions/classifier.gate", "application/json", `{"record":{"instance":"archive"}}`)
 	n.mustRequest("PUT", "v1/framedbs/archive/objects/events/"+longSource+".jpg", "image/jpeg", picture(0))
 
-	api, err := client.New(client.Config{Addrs: []string{n.url()}, AddrsOnly: true})
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.t.Cleanup(func() { api.Close() })
-
-	consume := func(c client.Consume) *client.Consumer {
-		c.KeepLast = 100
-		consumer, err := api.Consume(n.t.Context(), c)
-		if err != nil {
-			n.t.Fatal(err)
-		}
-		n.t.Cleanup(func() { consumer.Close() })
-		return consumer
-	}
-	detector := consume(client.Consume{Group: "detector", Sources: []string{"gate", longSource}, Forward: true})
-	classifier := consume(client.Consume{Group: "classifier", Sources: []string{"detector.gate"}, Forward: true})
+	detector := n.consume(client.Consume{Group: "detector", Sources: []string{"gate", longSource}, Forward: true})
+	classifier := n.consume(client.Consume{Group: "classifier", Sources: []string{"detector.gate"}, Forward: true})
 	// This group takes no frame, so that all stay in memory.
-	consume(client.Consume{Group: "alerts_for_the_night_shift_of_the_northern_warehouse", Sources: []string{"detector.*", "classifier.*"}})
+	n.consume(client.Consume{Group: "alerts_for_the_night_shift_of_the_northern_warehouse", Sources: []string{"detector.*", "classifier.*"}})
 	n.waitFor("v1/groups/recording-classifier.gate")
 
 	// The last frame is an hour later, which closes the segment.
@@ -215,17 +198,7 @@ func (n *node) sendAt(source string, size image.Point, times ...time.Time) {
 // forwardBoxes has a stage forward a number of frames with awkwardBoxes.
 func (n *node) forwardBoxes(stage *client.Consumer, frames int) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), waitTimeout)
-	defer cancel()
-
 	for range frames {
-		got, err := stage.Take(ctx, 1)
-		if err != nil {
-			n.t.Fatal(err)
-		}
-
-		if err := got[0].Forward(ctx, json.RawMessage(awkwardBoxes)); err != nil {
-			n.t.Fatal(err)
-		}
+		n.hold(stage)(awkwardBoxes)
 	}
 }

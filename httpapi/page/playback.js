@@ -1,0 +1,60 @@
+// The boxes of a stage's recorded results over a recorded video.
+import { get, path } from './api.js';
+import { drawBoxes } from './boxes.js';
+import { scaleBoxes } from './scale.js';
+import { orNothing, periodQuery } from './timeline.js';
+
+// A result is shown from `early` milliseconds before its time, because the video's times differ slightly, until the next one or for `hold`.
+const early = 20;
+const hold = 1000;
+const maxShortfall = 2500; // milliseconds that a video without pauses may be shorter than its period
+
+// turnedBack returns the boxes of a frame for its camera's own video, which is not rotated as the frames are.
+export function turnedBack(meta, degrees, { videoWidth: width, videoHeight: height }) {
+	const corner = { 90: (x, y) => [y, height - x], 180: (x, y) => [width - x, height - y], 270: (x, y) => [width - y, x] }[degrees];
+	if (!corner) return meta;
+
+	const boxes = scaleBoxes(meta, [], ...(degrees === 180 ? [width, height] : [height, width]));
+	return { boxes: boxes.map(({ box: [x1, y1, x2, y2], ...rest }) => ({ ...rest, box: [...corner(x1, y1), ...corner(x2, y2)] })) };
+}
+
+// Playback follows a <video>, and calls onTime with the capture time of each picture.
+export class Playback {
+	rotation = 0; // of the results' frames against the video, in degrees
+	#period = null;
+	#results = [];
+	#callback = 0;
+	constructor(video, onTime) { Object.assign(this, { video, onTime }); }
+
+	// load fetches the results of a stage's source, or none for '', for the video that covers a period.
+	async load(source, covers, signal) {
+		const [from, to] = [Date.parse(covers.from), Date.parse(covers.to)];
+		const skipsGap = covers.gaps.some((gap) => Date.parse(gap.from) > from && Date.parse(gap.to) < to);
+		const text = source && await orNothing(get(`v1/recordings/${path(source)}/results?${periodQuery(from, to)}`, { as: 'text', signal }));
+
+		const results = (text || '').split('\n').filter(Boolean).map((line) => JSON.parse(line));
+		this.#results = results.map(({ time, meta }) => ({ at: Date.parse(time), meta }));
+		this.#period = skipsGap ? null : { from, to };
+		drawBoxes(this.video, null);
+	}
+
+	// follow draws with each picture of the video's current source.
+	follow() {
+		this.video.cancelVideoFrameCallback(this.#callback);
+		this.#callback = this.video.requestVideoFrameCallback((_, { mediaTime }) => {
+			this.#draw(mediaTime);
+			this.follow();
+		});
+	}
+
+	// A video leaves out gaps and long pauses. Its position then does not tell the time, and boxes would be those of other pictures.
+	#draw(position) {
+		const period = this.#period;
+		if (!period || period.to - period.from - this.video.duration * 1000 > maxShortfall) return;
+
+		const now = period.from + position * 1000;
+		const result = this.#results.findLast(({ at }) => at <= now + early && at > now - hold);
+		drawBoxes(this.video, turnedBack(result?.meta, this.rotation, this.video));
+		this.onTime(now);
+	}
+}

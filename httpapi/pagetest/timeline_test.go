@@ -1,0 +1,61 @@
+package pagetest
+
+import (
+	"fmt"
+	"image"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client"
+)
+
+// The camera has two scenes of two seconds. The detector labels each frame with its number in the scene.
+func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.cameras("gate")
+	n.mustRequest("POST", "v1/storage?wait=3m", "application/json", `{"framedb_id":"archive","node_tag":"node-1"}`)
+	n.mustRequest("PUT", "v1/ingestions/gate", "application/json", `{"record":{"instance":"archive"}}`)
+	n.mustRequest("POST", "v1/recorded-stages", "application/json", `{"stage":"detector","instance":"archive"}`)
+	detector := n.consume(client.Consume{Sources: []string{"gate"}, Group: "detector", Forward: true})
+
+	now := time.Now()
+	for scene, label := range []string{"car", "<b>person</b>"} {
+		for i := range 10 {
+			n.sendAt("gate", image.Pt(320, 180), now.Add(time.Duration(scene-2)*15*time.Minute+time.Duration(i)*time.Second/5))
+			n.hold(detector)(fmt.Sprintf(`{"boxes":[{"box":[128,72,192,126],"label":%q,"score":0.%d}]}`, label, i))
+		}
+	}
+
+	// A later frame closes the segments.
+	n.sendAt("gate", image.Pt(320, 180), now.Add(time.Hour))
+	n.hold(detector)("{}")
+	lastFrame := now.Add(-15*time.Minute + 1790*time.Millisecond).UTC().Format(time.RFC3339Nano)
+	n.waitFor("v1/recordings/gate/ranges?to=now&from=" + lastFrame)
+	n.waitFor("v1/recordings/detector.gate/ranges?to=now&from=" + lastFrame)
+
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/sources/gate")
+	const marks = "document.querySelector('.track .marks').getBoundingClientRect()"
+	b.waitUntil("both scenes are marked", "visible('.track').length && "+marks+".width > 100")
+	b.waitUntil("the labels are text", "[...document.querySelector('[name=label]').options].map(said).join() === 'Any,<b>person</b>,car'")
+
+	b.eval("Object.assign(document.querySelector('[name=label]'), { selectedIndex: 1 }).dispatchEvent(new Event('change'))")
+	b.waitUntil("one scene is marked", marks+".width < 10")
+
+	b.eval("visible('.track')[0].dispatchEvent(new MouseEvent('click', { clientX: " + marks + ".left - 2 }))")
+	b.waitUntil("the video has played", "visible('video')[0]?.ended")
+	for _, frame := range []int{3, 7} {
+		b.eval(fmt.Sprintf("visible('video')[0].currentTime = %d / 5 + 0.1", frame))
+		b.waitForText(".player text", fmt.Sprintf("<b>person</b> 0.%d0", frame))
+	}
+
+	// The top left corner of a rotated frame is another corner of the camera's video.
+	b.eval("void import(new URL('page/playback.js', location.href)).then((m) => { window.turnedBack = m.turnedBack; })")
+	for degrees, want := range map[int]string{90: "0,180,20,170", 180: "320,180,310,160", 270: "320,0,300,10"} {
+		b.waitUntil("the box is turned back", fmt.Sprintf("window.turnedBack?.({ boxes: [[0, 0, 10, 20]] }, %d, visible('video')[0]).boxes[0].box.join() === %q", degrees, want))
+	}
+
+	b.checkLayout("timeline-narrow", narrowWidth, narrowHeight)
+	b.checkLayout("timeline-wide", wideWidth, wideHeight)
+}
