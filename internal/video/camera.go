@@ -114,9 +114,9 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	defer pumping.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	first, silence := c.timeouts()
-	watchdog := time.AfterFunc(first, func() { stop(&Failure{CauseNoPictures, "no whole picture came in time"}) })
-	defer watchdog.Stop()
+	watchdog := c.watchdog(stop)
+	watchdog.start()
+	defer watchdog.stop()
 	in, err := c.open(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -160,6 +160,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	if closeAll([]*os.File{stdin, p.report, p.packets}); err != nil {
 		return err
 	}
+	watchdog.follow(loadMeter(p.pid))
 
 	var following sync.WaitGroup
 	if packetLines != nil {
@@ -173,7 +174,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}()
 
 	before := c.delivered
-	err = c.deliver(d, in, packets, func() { watchdog.Reset(silence) })
+	err = c.deliver(d, in, packets, watchdog.alive)
 	if _, isFailure := errors.AsType[*Failure](err); isFailure || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -183,16 +184,17 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	return cmp.Or(pumpFailure.Load(), failureOfFFmpeg(p, in, err))
 }
 
-// timeouts returns how long the first picture may take, and each later one.
-func (c *Camera) timeouts() (first, silence time.Duration) {
-	silence = cmp.Or(c.pictureTimeout, pictureTimeout)
-	if first = 2 * silence; c.Options.Keyframes {
+// watchdog returns one whose times suit the options.
+func (c *Camera) watchdog(end func(error)) *watchdog {
+	silence := cmp.Or(c.pictureTimeout, pictureTimeout)
+	first := 2 * silence
+	if c.Options.Keyframes {
 		first, silence = keyframeTimeout, keyframeTimeout
 	}
 	if c.Options.FPS > 0 {
 		silence = max(silence, time.Duration(3*float64(time.Second)/c.Options.FPS))
 	}
-	return first, silence
+	return &watchdog{first: first, silence: silence, end: end}
 }
 
 // start starts ffmpeg. recording may be nil.
