@@ -88,7 +88,7 @@ func (o *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVideo
 		v.File, err = video.ProbeContent(ctx, "", io.NewSectionReader(v.object, 0, v.object.info.Size))
 	}
 	if err == nil {
-		v.File, err = v.Within(o.Period)
+		v.File, err = v.Within(ctx, "", o.Period)
 	}
 	return v, videoError(err)
 }

@@ -15,6 +15,7 @@ import (
 type chunk struct {
 	length   int64 // up to the next head
 	hasMedia bool  // frames are missing if it is cut off
+	isOpen   bool  // it says that its stream goes on
 	// The chunks of one stream count up. A sequence of 0 is none, or the first.
 	stream, sequence uint32
 }
@@ -49,13 +50,14 @@ const (
 	chainPadded                  // before bytes that have no video, such as a camera's trailer
 	chainCut                     // within media
 	chainBroken                  // before more video
-	chainSkipped                 // with the file, but it leaves out sequence numbers
+	chainSkipped                 // like the first two, but it leaves out sequence numbers
 )
 
 // follow returns how the chain ends, and the offset of its fault.
 func (f chunkFormat) follow(data *io.SectionReader) (end chainEnd, fault int64, err error) {
 	head := make([]byte, f.headSize)
 	sequences := map[uint32]uint32{}
+	open := map[uint32]bool{}
 
 	for at := int64(0); at < data.Size(); {
 		clear(head)
@@ -70,10 +72,21 @@ func (f chunkFormat) follow(data *io.SectionReader) (end chainEnd, fault int64, 
 		}
 		if !isHead || !fits {
 			resumes, err := contains(io.NewSectionReader(data, at, data.Size()-at), f.signature)
-			if resumes {
+			switch {
+			case resumes:
 				return chainBroken, at, nil
+			case len(open) > 0:
+				return chainCut, at, err
+			case end == chainSkipped:
+				return end, fault, err
 			}
 			return chainPadded, at, err
+		}
+
+		if c.isOpen {
+			open[c.stream] = true
+		} else {
+			delete(open, c.stream)
 		}
 
 		if c.sequence > 0 {
@@ -142,10 +155,12 @@ func parseRIFFChunk(head []byte) (chunk, bool) {
 const (
 	oggHead      = 27
 	oggSignature = "OggS\x00"
+	oggLastPage  = 4 // the flag, behind the signature, that ends a stream
 )
 
 func parseOggPage(head []byte) (chunk, bool) {
 	c := chunk{length: oggHead, hasMedia: true, stream: binary.LittleEndian.Uint32(head[14:]), sequence: binary.LittleEndian.Uint32(head[18:])}
+	c.isOpen = head[len(oggSignature)]&oggLastPage == 0
 	for _, length := range head[oggHead:][:head[oggHead-1]] {
 		c.length += 1 + int64(length)
 	}

@@ -19,7 +19,7 @@ func oneChunkOfEachFormat() map[string][]byte {
 	return map[string][]byte{
 		"mov": []byte("\x00\x00\x00\x18moof\x00\x00\x00\x10mfhd\x00\x00\x00\x00\x00\x00\x00\x01"),
 		"avi": []byte("00dc\x03\x00\x00\x00abc\x00"),
-		"ogg": []byte(oggSignature + string(make([]byte, 21)) + "\x01\x03abc"),
+		"ogg": []byte(oggSignature + "\x04" + string(make([]byte, 20)) + "\x01\x03abc"),
 	}
 }
 

@@ -78,9 +78,10 @@ func (f File) gainsBySkipping(opts Options) bool {
 }
 
 // needsOneThread reports whether more threads would only cost time. Keyframes are too far apart to
-// be decoded side by side, and a small frame is decoded faster than it is delivered.
+// be decoded side by side, and a small frame is decoded faster than it is delivered. With more
+// threads, ffmpeg also stops at the second video of a chained Ogg.
 func (f File) needsOneThread(opts Options) bool {
-	return opts.Keyframes || opts.FPS == 0 && f.width > 0 && f.width*f.height <= 640*480
+	return opts.Keyframes || f.format == "ogg" || (opts.FPS == 0 && f.width > 0 && f.width*f.height <= 640*480)
 }
 
 // fileReader reads a file with a plan that saves time. If that turns out not to suit the file, it

@@ -52,6 +52,7 @@ type mark struct {
 	damaged bool  // frames before it may be missing
 	// A gap in the timestamps, or a longJump, lies anywhere before it.
 	afterGap, afterJump bool
+	afterJoint          bool // see noteOggJoint
 }
 
 // damage is where a video is first damaged. It is never changed, so that copies of health can share it.
@@ -86,6 +87,8 @@ type health struct {
 	suspect      string // a complaint that is damage if frames are missing after it
 	complainedAt int64
 
+	hasJoint, rejectsHeader bool // see noteOggJoint
+
 	demuxerErrors int
 	skipped       *damage  // where the demuxer has first skipped data, which need not be video
 	remark        string   // the first error that is no damage by itself
@@ -103,6 +106,10 @@ func (h *health) atGap(d damage) *damage {
 }
 
 func (h *health) complained(component, text string, isError bool) {
+	if h.noteOggJoint(text) {
+		return
+	}
+
 	begun := h.begun || h.strict
 	switch {
 	case brokenPicture.MatchString(text):
@@ -186,7 +193,7 @@ func (h *health) decoded(ticks int64, key, selected bool) {
 	}
 	if h.broken, h.failed = false, false; selected {
 		damaged := h.first != nil || (h.skipped != nil && h.hasGap())
-		h.marks = append(h.marks, mark{ticks, h.leading, h.smeared, h.errors, h.count, damaged, h.hasGap(), h.hasJump})
+		h.marks = append(h.marks, mark{ticks, h.leading, h.smeared, h.errors, h.count, damaged, h.hasGap(), h.hasJump, h.hasJoint})
 		h.errors = 0
 	}
 }

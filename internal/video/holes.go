@@ -27,7 +27,7 @@ func (f File) readStructure() (s structure, err error) {
 			r := &watchedReader{Reader: data}
 			s.hole = findHole(f.format, r)
 			err = r.err
-		case f.format == "mxf" || (f.format == "flv" && !endsWithFLVTag(data)):
+		case f.format == "mxf" || f.format == "ivf" || (f.format == "flv" && !endsWithFLVTag(data)):
 			s.end = chainPadded // nothing speaks against the declared duration
 		}
 		return err

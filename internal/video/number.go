@@ -33,7 +33,7 @@ func (r *fileReader) numberOf(f Frame) int64 {
 			return int64(n)
 		}
 	}
-	if followsLoss {
+	if followsLoss || f.mark.afterJoint { // the headers at a joint are packets too
 		return NoNumber
 	}
 

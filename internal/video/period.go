@@ -1,6 +1,8 @@
 package video
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,14 +19,28 @@ var ErrBehindEnd = errors.New("the period begins behind the end of the video")
 type Period struct{ From, To time.Duration }
 
 // Within returns the file with only the frames of a period. They have the same PTS as in the
-// whole file.
+// whole file. program is that of Probe.
 //
-// Errors: ErrBehindEnd, if the file declares its duration. Otherwise the Decoder returns it.
-func (f File) Within(p Period) (File, error) {
-	if f.Duration > 0 && p.From >= f.Duration {
+// Errors: ErrBehindEnd, if the file declares its duration (otherwise the Decoder returns it);
+// ErrUnreadable; ctx's.
+func (f File) Within(ctx context.Context, program string, p Period) (File, error) {
+	f.period = p
+	if f.Duration == 0 || p.From < f.Duration {
+		return f, nil
+	}
+
+	// A writer that was interrupted may have declared too little. If ffmpeg fails here, it has found no more.
+	e, err := f.measure(ctx, program, max(0, f.Duration-tolerance))
+	if ctx.Err() != nil || errors.Is(err, ErrUnreadable) {
+		return f, cmp.Or(ctx.Err(), err)
+	}
+	if e.lastPicture >= f.Duration {
+		f.Duration = e.end
+	}
+
+	if p.From >= f.Duration {
 		return f, behindEnd(f.Duration)
 	}
-	f.period = p
 	return f, nil
 }
 

@@ -39,7 +39,7 @@ func (c *content) ReadAt(p []byte, offset int64) (int, error) {
 func (c *content) decode(t *testing.T, period video.Period, opts video.Options) ([]video.Frame, error) {
 	f, err := video.ProbeContent(t.Context(), opts.FFmpeg, io.NewSectionReader(c, 0, int64(len(c.data))))
 	if err == nil {
-		f, err = f.Within(period)
+		f, err = f.Within(t.Context(), opts.FFmpeg, period)
 	}
 	if err != nil {
 		return nil, err
@@ -93,6 +93,25 @@ func TestPeriodBehindTheEndIsRefused(t *testing.T) {
 		stored := &content{data: read(t, videotest.File(t, videotest.Spec{Name: name, Frames: 25}))}
 		if _, err := stored.decode(t, video.Period{From: time.Second}, video.Options{}); !errors.Is(err, video.ErrBehindEnd) || !strings.Contains(err.Error(), "1.0 s") {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestPeriodMayBeginBehindDeclaredDuration(t *testing.T) {
+	t.Parallel()
+	for name, data := range map[string][]byte{
+		"FLV":      declare(clip(t, "v.flv", "", ""), "duration\x00", 1),
+		"Matroska": declare(clip(t, "v.mkv", "", ""), "\x44\x89\x88", 1000),
+	} {
+		stored := &content{data: data}
+		all, err := stored.decode(t, video.Period{From: 1600 * time.Millisecond}, video.Options{})
+		if got := describe(t, all); err != nil || len(got) != 10 {
+			t.Errorf("%s: got %v and %v, want the last 10 frames", name, got, err)
+		}
+
+		_, err = stored.decode(t, video.Period{From: 3 * time.Second}, video.Options{})
+		if !errors.Is(err, video.ErrBehindEnd) || !strings.Contains(err.Error(), "2.0 s") {
+			t.Errorf("%s: got %v, want the true end", name, err)
 		}
 	}
 }

@@ -89,12 +89,19 @@ func (f File) probe(ctx context.Context, program string, data *io.SectionReader)
 		}
 		return File{}, fmt.Errorf("%w: %s", ErrNotVideo, refusal(p, f.format))
 	}
-	// For other formats, ffmpeg only estimates the duration.
-	if !slices.Contains([]string{"mov", "matroska", "avi", "flv", "asf", "mxf"}, f.format) || p.log.estimated || strings.Contains(out.String(), estimating) {
+	// For other formats, ffmpeg only estimates the duration. The writers of IVF disagree on its unit,
+	// but nothing else tells whether zeros at the end have replaced frames.
+	isDeclared := slices.Contains([]string{"mov", "matroska", "avi", "flv", "asf", "mxf"}, f.format) || (f.format == "ivf" && endsWithZeros(data))
+	if !isDeclared || p.log.estimated || strings.Contains(out.String(), estimating) {
 		f.Duration = 0
 	}
 	f.Path, f.content, f.cut = path, p.content, isCut(data, f.format)
 	f.size = data.Size()
+	if f.format == "ogg" {
+		if err := f.hideOggPadding(); err != nil {
+			return File{}, err
+		}
+	}
 
 	if p.log.health.demuxerErrors > 0 || p.stderr != nil {
 		f.headerErrors, err = f.countHeaderErrors(ctx, program)
@@ -151,6 +158,13 @@ func isCut(data *io.SectionReader, format string) bool {
 		return tail[0] != tsSync && tail[len(tail)-tsPacket] != tsSync
 	}
 	return false
+}
+
+// endsWithZeros reports whether a file ends with more zeros than an encoder leaves.
+func endsWithZeros(data *io.SectionReader) bool {
+	var tail, zeros [64]byte
+	n, _ := data.ReadAt(tail[:], data.Size()-int64(len(tail))) // ffmpeg reports a file that cannot be read
+	return n == len(tail) && tail == zeros
 }
 
 // Each packet of MPEG-TS has tsPacket bytes, and begins with tsSync.

@@ -89,10 +89,10 @@ func TestHoleBetweenPacketsIsReported(t *testing.T) {
 	}
 }
 
-// declareHour overwrites the duration behind a label, which has units for each second.
-func declareHour(data []byte, label string, units float64) []byte {
+// declare overwrites the duration behind a label.
+func declare(data []byte, label string, duration float64) []byte {
 	at := bytes.Index(data, []byte(label)) + len(label)
-	binary.BigEndian.PutUint64(data[at:], math.Float64bits(3600*units))
+	binary.BigEndian.PutUint64(data[at:], math.Float64bits(duration))
 	return data
 }
 
@@ -103,8 +103,8 @@ func TestWholeFileIsAccepted(t *testing.T) {
 		"short header.mp4":     func(t *testing.T) []byte { return read(t, "testdata/short-sps.mp4") },
 		"unknown duration.mp4": func(t *testing.T) []byte { return read(t, "testdata/fragmented.mp4") },
 		"piped.avi":            func(t *testing.T) []byte { return clip(t, "v.avi", "", "-c:v mpeg4 -seekable 0") },
-		"other duration.flv":   func(t *testing.T) []byte { return declareHour(clip(t, "v.flv", "", ""), "duration\x00", 1) },
-		"other duration.mkv":   func(t *testing.T) []byte { return declareHour(clip(t, "v.mkv", "", ""), "\x44\x89\x88", 1000) },
+		"other duration.flv":   func(t *testing.T) []byte { return declare(clip(t, "v.flv", "", ""), "duration\x00", 3600) },
+		"other duration.mkv":   func(t *testing.T) []byte { return declare(clip(t, "v.mkv", "", ""), "\x44\x89\x88", 3600_000) },
 		"trailer.flv":          func(t *testing.T) []byte { return append(clip(t, "v.flv", "", ""), trailer...) },
 		"trailer.mp4":          func(t *testing.T) []byte { return append(clip(t, "v.mp4", "", ""), trailer...) },
 	} {
@@ -118,6 +118,31 @@ func TestWholeFileIsAccepted(t *testing.T) {
 				t.Errorf("got the remark %q, want that on the header", d.Remark())
 			}
 		})
+	}
+}
+
+// ffmpeg has no complaint about these ends, so only the duration shows the loss.
+func TestFileThatEndsBetweenPacketsIsCutOff(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string]string{"v.flv": "", "v.mxf": "-c:v mpeg2video"} {
+		whole := clip(t, name, "", args)
+		const partOfHead = 2
+		end := packetStarts(t, whole, "", 0)[25] + partOfHead
+
+		if all, err := drain(open(t.Context(), t, write(t, name, whole[:end]), video.Options{})); !errors.Is(err, video.ErrTruncated) {
+			t.Errorf("%s: got %d frames and %v, want ErrTruncated", name, len(all), err)
+		}
+	}
+}
+
+func TestIVFThatEndsInZerosIsJudgedByItsDuration(t *testing.T) {
+	t.Parallel()
+	data := append(clip(t, "v.ivf", "", "-c:v libvpx -deadline realtime"), make([]byte, 120)...)
+	wantNumbers(t, decodeAll(t, write(t, "v.ivf", data), video.Options{}), 50, 1, "128x72")
+
+	clear(data[packetStarts(t, data, "", 0)[25]:])
+	if all, err := drain(open(t.Context(), t, write(t, "v.ivf", data), video.Options{})); !errors.Is(err, video.ErrTruncated) {
+		t.Errorf("got %d frames and %v, want ErrTruncated", len(all), err)
 	}
 }
 
