@@ -72,6 +72,9 @@ func (s *session) deleteRecording(ctx context.Context, rec *wire.Recording, p wi
 	}
 	if d.To.Before(p.To) && !recording.Reaches(ctx, instances, rec.Source, p.To) {
 		s.note("warning: nothing is stored after %s yet. If the source was recorded then, repeat the command later, or with --wait", localTime(d.To))
+	} else if len(rec.Gaps) > 0 {
+		s.note("warning: nothing was stored from %s to %s. If a node or an instance was down then, that part may still arrive: repeat the command when it is back",
+			localTime(rec.Gaps[0].From), localTime(rec.Gaps[0].To))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +64,10 @@ func TestProgramsWaitForThePeriodAndLearnWhatItCovers(t *testing.T) {
 	fx.expectOutput(3, "recording list door --wait"+between(period.From, time.Now().Add(9*time.Minute)), "recording start door --to INSTANCE")
 
 	fx.expectOutput(2, "recording delete gate --from -1h", "give --from and --to")
-	fx.expectOutput(0, "recording delete gate"+from, "deleted the recording of gate from")
+	// The period begins with a gap, whose video might wait on a dead node.
+	out, code := fx.framedb("recording delete gate" + between(period.From.Add(-time.Hour), period.To))
+	if code != 0 || !strings.Contains(out, "deleted the recording of gate from") || !strings.Contains(out, "may still arrive") {
+		t.Errorf("got exit code %d and %q, want the deleted period and a warning", code, out)
+	}
 	fx.expectOutput(3, "recording list gate"+between(period.To.Add(-time.Second), period.To.Add(-time.Second/2)), "has no recording")
 }
