@@ -41,11 +41,16 @@ func (m *roomMaker) expectsRoom(now time.Time) bool { return now.Sub(m.freedAt) 
 
 func (m *roomMaker) uploaded(bytes int64) { m.freed = max(0, m.freed-bytes) }
 
+// gainsRoom reports whether deleting is known to make room in an instance.
+func gainsRoom(p *wire.PersistentInstance) bool {
+	return p.External == nil && !findings.NeverFreesSpace(p)
+}
+
 // makeRoom answers an upload that got ErrDiskFull.
 func (r *Recorder) makeRoom(ctx context.Context, s *segment, m *roomMaker) {
 	to, _ := r.destination(s)
 	p, found := r.cfg.View().Persistent(to.Instance)
-	if !found || p.External != nil || findings.NeverFreesSpace(p) {
+	if !found || !gainsRoom(p) {
 		return
 	}
 

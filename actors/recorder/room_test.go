@@ -33,6 +33,31 @@ func TestRoomMakerDeletesLittleMoreThanWaits(t *testing.T) {
 	}
 }
 
+func TestRoomMakerDeletesAgainAfterUpload(t *testing.T) {
+	const segment = 5 << 20
+	now := time.Now()
+	m := roomMaker{freed: segment, freedAt: now}
+
+	m.uploaded(segment)
+	if got := m.due(segment, now); got != segment {
+		t.Errorf("got %d bytes to delete, want the %d of the next segment", got, segment)
+	}
+}
+
+func TestRoomIsMadeOnlyWhereSpaceReturns(t *testing.T) {
+	var mariadb, embedded, onTiKV, external wire.PersistentInstance
+	mariadb.Status.Engine = wire.EngineMariaDB
+	embedded.Status.Engine = wire.EngineTiDB
+	onTiKV.Status.Engine, onTiKV.Status.Ready.TiKV = wire.EngineTiDB, 1
+	external.External = new(wire.ExternalStorage)
+
+	for p, want := range map[*wire.PersistentInstance]bool{&mariadb: true, &embedded: false, &onTiKV: true, &external: false} {
+		if got := gainsRoom(p); got != want {
+			t.Errorf("%+v: got %v, want %v", p, got, want)
+		}
+	}
+}
+
 func testFullDisk(fx *fixture) {
 	s := state.New()
 	command, err := state.Encode(state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "t"}}, "", time.Now())

@@ -155,6 +155,7 @@ func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t)
 	for name, test := range map[string]func(*archive){
+		"deletion beside an overlap": testDeletionBesideOverlap, "making room": testFreeKeepsNewest,
 		"video across a gap and a wrap": testVideo, "overlapping video": testOverlap, "frames": testFrames,
 		"what cannot be one video": testRefusals, "an empty period": testEmpty, "equal starts": testEqualStarts, "trimming": testTrim,
 		"stray timestamps": testStrays, "a clock that is set back": testClockSetBack, "the start and the tag": testStartAndTag, "a short loss": testShortLoss,
