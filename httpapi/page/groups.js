@@ -27,20 +27,20 @@ const row = (g) => [
 
 const fields = (g) => [
 	{ name: 'sources', label: 'Sources', value: g.sources.join(' '), pattern: '.*\\S.*', required: true, hint: 'Names or patterns, such as camera-* door' },
-	{ name: 'keep', label: 'Frames that may wait', type: 'number', min: 1, max: 1000000, value: g.keep_last, required: true, hint: 'For each source; the oldest are dropped' },
+	{ name: 'keep', label: 'Frames that may wait', type: 'number', min: 1, max: 1000000, value: g.keep_last, hint: 'For each source; the oldest are dropped. Empty: as before, or 1' },
 	{ name: 'sharing', label: 'Frames of one source go to', options: g.spread ? ['any consumer', 'one consumer'] : ['one consumer', 'any consumer'] },
 	{ name: 'tag', label: 'Node tag', value: g.node_tag ?? '', hint: 'Which copy of a source to read; empty for any one' },
 ];
-const settings = (v) => ({ sources: v.sources.split(/\s+/).filter(Boolean), keep_last: +v.keep, spread: v.sharing === 'any consumer', node_tag: v.tag.trim() });
+const settings = (v) => ({ sources: v.sources.split(/\s+/).filter(Boolean), keep_last: +v.keep || undefined, spread: v.sharing === 'any consumer', node_tag: v.tag.trim() });
 
 // commandFlags returns the arguments of the command that changes the settings from those of `before` to v.
 function commandFlags(v, before = {}) {
 	const { sources, keep_last: keep, spread, node_tag: tag } = settings(v);
-	return [sources.map(shell).join(' ') || 'SOURCE', `--keep-last ${keep}`, spread ? '--spread' : before.spread && '--spread=false',
+	return [sources.map(shell).join(' ') || 'SOURCE', keep && `--keep-last ${keep}`, spread ? '--spread' : before.spread && '--spread=false',
 		(tag || before.node_tag) && `--node-tag ${shell(tag)}`].filter(Boolean).join(' ');
 }
 
-const create = (g = { group: '', sources: [], keep_last: 1 }) => runAction({
+const create = (g = { group: '', sources: [], keep_last: '' }) => runAction({
 	title: 'Create a permanent group', text: 'It collects frames from now on, with or without consumers, until it is removed.',
 	fields: [{ name: 'name', label: 'Name', value: g.group, pattern: '[A-Za-z0-9][A-Za-z0-9\\-_.@]*', maxlength: 100, required: true }, ...fields(g)],
 	line: (v) => `framedb group create ${shell(v.name || 'NAME')} ${commandFlags(v)}${g.forward ? ' --forward' : ''}`, confirm: 'Create the group',

@@ -4,8 +4,6 @@ import { get } from './api.js';
 import { cameraButtons } from './cameras.js';
 import { count, number, rate, sentence } from './format.js';
 
-export { addCamera } from './cameras.js';
-
 let cameras = new Map(); // by source
 let settings = new Map(); // by source
 let refused = [];
