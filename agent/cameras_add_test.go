@@ -94,6 +94,14 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 		}
 	}
 
+	const still = "/v1/frames/stills/stills%3F0%3F0__1"
+	_, stored := p.fetchFrame(byKey+"format=jpeg", "*/*")
+	p.framedb("source map stills", 0)
+	p.call(http.MethodPut, still+"/"+size, string(stored))
+	if _, got := p.fetchFrame(still+"__"+size+"?format=jpeg", "*/*"); string(got) != string(stored) {
+		t.Errorf("got %d other bytes, want the stored JPEG", len(got))
+	}
+
 	p.framedb(readmeCommand(t, "consume"), 0, "\xff\xd8\xff")
 	p.framedb("consume camera-001 --jpeg --count 2 --dir "+filepath.Join(t.TempDir(), "out"), 0, ".jpg")
 	p.framedb("camera remove camera-001", 0)

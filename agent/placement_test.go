@@ -163,9 +163,16 @@ func TestDeathMovesACameraOnceThereIsRoom(t *testing.T) {
 
 	url := videotest.NewCamera(t, videotest.Spec{Frames: 50, FPS: 5}, "").URL()
 	for i := 1; i <= 3; i++ {
+		if i == 2 {
+			p.framedb("camera add cam-2 --wait 2m "+url, 0, "on n2", "raw pixels")
+			continue
+		}
 		p.framedb(fmt.Sprintf("source map cam-%d --groups --placed", i), 0, fmt.Sprint("c-n", i))
 		p.framedb(fmt.Sprintf("ingestion set cam-%d --sizes 64x36 --camera %s", i, url), 0)
 	}
+	p.framedb("camera update cam-3 --fps 4 --wait 2m", 0, "on n3")
+	p.framedb("camera add extra "+url, 4, "site is full")
+	p.framedb("camera add extra --cluster c-n3 "+url, 4, "max_cameras of 1") // and leaves no mapping
 	p.framedb("source map extra --placed --cluster c-n3", 0)
 	p.framedb("ingestion set extra --camera "+url, 4, "max_cameras of 1")
 
@@ -178,6 +185,7 @@ func TestDeathMovesACameraOnceThereIsRoom(t *testing.T) {
 	dying.stopRedis()
 	p.awaitOutput("status", 0, "source cam-3 cannot leave the dead node n3", "max_cameras")
 	p.awaitOutput("source list", 0, "extra site c-n1 (placed)")
+	p.framedb("camera list", 0, "n3 down")
 
 	freed := time.Now()
 	p.framedb("ingestion delete cam-2", 0)

@@ -28,11 +28,14 @@ func (s *Service) jpegOf(c *gin.Context, value *thumbnail.Frame) ([]byte, error)
 	fmt.Sscanf(value.Size, "%7dx%7d", &f.Width, &f.Height) // other names leave 0, which Convert refuses
 	header, isPicture := images.Probe(value.Data)
 	if isPicture && value.Format == "" && (header.Size() == value.Size || len(value.Data) != 3*f.Width*f.Height) {
+		if header.Format == images.JPEG {
+			return value.Data, nil
+		}
 		f.Format = string(header.Format)
 	}
 
 	data, err := pictures.Convert(&f, value.Data)
-	if f.Format != string(images.JPEG) {
+	if f.Format != string(wire.PixelsJPEG) {
 		return nil, err
 	}
 	return data, err
