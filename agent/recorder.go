@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
-	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,10 +22,7 @@ func (a *agent) openRecorder(context.Context) error {
 	a.recorder = recorder.New(recorder.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
 		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		Cluster: func(name wire.ClusterName) (groupstore.Store, error) {
-			cluster, err := pool.Get(a.store.View(), name)
-			return clusterpool.Groups(cluster), err
-		},
+		Cluster: func(name wire.ClusterName) (*frames.Cluster, error) { return pool.Get(a.store.View(), name) },
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
 			return a.space.usage(ctx, p) // a.space is set before the recorder runs
 		},

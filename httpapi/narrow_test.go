@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 const narrowToken = "narrow-0123456789"
@@ -105,9 +106,8 @@ func TestNarrowTokenCannotAddToForeignResults(t *testing.T) {
 	t.Parallel()
 	tokens := newNarrowTokens(t)
 	a, _ := withRedis(t, 1, tokens.configure)
-	admin := []string{"Authorization", "Bearer " + adminToken}
-	a.do("POST", "/v1/storage", `{"framedb_id":"archive","node_tag":"node-1"}`, admin...)
-	a.do("POST", "/v1/recorded-stages", `{"stage":"detector","instance":"archive"}`, admin...).want(t, 200)
+	a.store.must(t, state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "node-1"}})
+	a.store.must(t, state.PutRecordedStage{RecordedStage: wire.RecordedStage{Stage: "detector", Instance: "archive"}})
 
 	tokens.grant("writer", "sources=cam instances=archive")
 	a.doNarrow("PUT", "/v1/framedbs/archive/objects/recordings/detector.vault/2026-01-31/10/more.jsonl", "{}").want(t, 403)

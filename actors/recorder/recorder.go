@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -33,8 +33,8 @@ type Config struct {
 	View    func() *state.View
 	// Store returns the objects of a persistent instance.
 	Store func(wire.FrameDBID) *objects.Store
-	// Cluster returns the groups of a cluster, for its log of results.
-	Cluster func(wire.ClusterName) (groupstore.Store, error)
+	// Cluster returns the client of a cluster, for its log of results.
+	Cluster func(wire.ClusterName) (*frames.Cluster, error)
 	// Usage returns the database's own estimate of its bytes, and the instance's size.
 	Usage  func(context.Context, *wire.PersistentInstance) (used, size float64, err error)
 	Logger *slog.Logger

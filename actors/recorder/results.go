@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
@@ -20,7 +21,7 @@ const (
 	// maxResultsSegment ends a segment of results early, in bytes. Its upload holds it in memory.
 	maxResultsSegment = 4 << 20
 	// lastRoundTimeout limits the reading of a log after its recorder has been stopped.
-	lastRoundTimeout = time.Second
+	lastRoundTimeout = time.Minute
 )
 
 // followResults drains the log of results of each cluster that this node owns, while a stage is recorded.
@@ -42,6 +43,7 @@ func (r *Recorder) followResults(ctx context.Context) {
 	follow(ctx, r.cfg.View, owned, func(own context.Context, name wire.ClusterName) {
 		log := &resultsLog{recorder: r, cluster: name, writers: map[folderInfo]*segmentWriter{}}
 		job.Repeat(own, crashPause, log.run, r.crashed)
+		job.Repeat(ctx, crashPause, log.finish, r.crashed)
 	})
 }
 
@@ -59,11 +61,21 @@ func (l *resultsLog) run(ctx context.Context) {
 	for more := true; more; more = retry.Sleep(ctx, linger) {
 		l.drain(ctx)
 	}
+}
 
-	// What the stage has finished before its recording was stopped still belongs to it.
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundTimeout)
+// finish takes what the stages have logged before their recording was stopped. At shutdown, that is left
+// to the cluster's next owner.
+func (l *resultsLog) finish(ctx context.Context) {
+	defer l.recorder.withdraw(l.findingKey())
+	defer l.closeOlderThan(0)
+
+	ctx, cancel := context.WithTimeout(ctx, lastRoundTimeout)
 	defer cancel()
-	l.drain(last)
+
+	// The cluster learns of the stop a moment after this node.
+	if retry.Sleep(ctx, linger) {
+		l.drain(ctx)
+	}
 }
 
 func (l *resultsLog) findingKey() findingKey { return findingKey{"results", string(l.cluster)} }
@@ -71,9 +83,9 @@ func (l *resultsLog) findingKey() findingKey { return findingKey{"results", stri
 // drain returns when the log is empty, or at the first error.
 func (l *resultsLog) drain(ctx context.Context) {
 	r := l.recorder
-	store, err := r.cfg.Cluster(l.cluster)
+	cluster, err := r.cfg.Cluster(l.cluster)
 	for more := true; more && err == nil; {
-		more, err = store.DrainResults(ctx, resultsBatch, l.save)
+		more, err = clusterpool.Groups(cluster).DrainResults(ctx, resultsBatch, l.save)
 		l.closeOlderThan(length)
 	}
 
