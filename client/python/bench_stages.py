@@ -20,6 +20,7 @@ name, hops, way = chain["name"], chain["hops"], chain["way"]
 context = multiprocessing.get_context("fork")
 queues = [context.Queue() for _ in range(hops + 1)]
 reports, reporter = os.pipe()
+result = np.ones(chain.get("result", 0) // 4, np.float32)
 
 
 def pattern(position: int) -> str:
@@ -27,6 +28,26 @@ def pattern(position: int) -> str:
     if position == 0:
         return f"{name}-s*"
     return f"{name}-{position - 1}.*" if way == "forward" else f"{name}-put{position - 1}"
+
+
+def read_result(db: framedb.FrameDB, frame: framedb.Frame) -> np.ndarray:
+    """Return what the previous stage has made. An object must be deleted, while named data goes with the frame."""
+    if "instance" not in chain:
+        return frame.get("result")
+
+    objects = db.objects(chain["instance"])
+    data = objects.get(frame.meta["key"])
+    objects.delete(frame.meta["key"])
+    return np.frombuffer(data, np.float32)
+
+
+def forward_result(db: framedb.FrameDB, frame: framedb.Frame) -> None:
+    """Hand a frame on with this stage's result."""
+    if "instance" in chain:
+        db.objects(chain["instance"]).put(frame.id, result.tobytes())
+        frame.forward({"key": frame.id})
+    else:
+        frame.forward(data={"result": result})
 
 
 def link(position: int, report: int) -> None:
@@ -44,8 +65,12 @@ def link(position: int, report: int) -> None:
         os.write(reporter, b".")
         for frame in frames:
             assert frame.data[-1] >= 0
+            if result.size and position > 0:
+                assert read_result(db, frame)[-1] == 1
             if last:
                 os.write(report, b".")
+            elif result.size:
+                forward_result(db, frame)
             elif forward:
                 frame.forward({"stage": position})
             else:

@@ -26,6 +26,7 @@ const (
 // agent is an agent process with its data directory.
 type agent struct {
 	*server
+	binary      string
 	dir, socket string
 	args, env   []string
 	api         *client.Client
@@ -36,7 +37,7 @@ func (b *bench) newAgent() *agent {
 	if _, err := exec.LookPath(b.binary); err != nil {
 		check(fmt.Errorf("%w; run make build, or give -agent", err))
 	}
-	a := &agent{dir: b.tempDir()}
+	a := &agent{binary: b.binary, dir: b.tempDir()}
 	a.socket = filepath.Join(a.dir, "agent.sock")
 	a.args = []string{"agent", "--dev", "--data-dir", a.dir, "--listen", "127.0.0.1:0"}
 	// The ports avoid those of a deployment that already runs on this machine.
@@ -62,7 +63,7 @@ func configFor(agents ...*agent) (cfg client.Config) {
 // start starts or restarts agents, and waits until all are ready.
 func (b *bench) start(agents ...*agent) {
 	for _, a := range agents {
-		a.server = b.startServer(command(b.binary, a.args, a.env...), a.dir)
+		a.server = b.startServer(command(a.binary, a.args, a.env...), a.dir)
 	}
 	for _, a := range agents {
 		a.await(b.ctx, func(context.Context) error {

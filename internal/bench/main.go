@@ -34,7 +34,7 @@ var groups = []group{
 	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
-	{"fleet", measureFleet},
+	{"fleet", measureFleet}, {"hops", measureHops},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -43,6 +43,7 @@ type bench struct {
 	ctx                   context.Context
 	groups                []group
 	binary, match         string
+	release               string
 	bufferPool            string
 	tidbServer            string
 	python, pythonDir     string
@@ -90,6 +91,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.StringVar(&b.python, "python", "", "a Python with the packages that check.py names; by default check.py installs one")
 	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
+	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the group hops compares")
 	f.StringVar(&b.tidbServer, "tidb-server", "", "the path of a tidb-server that replaces MariaDB in the group objects")
 	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")
 	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")

@@ -26,6 +26,10 @@ type chain struct {
 	Size    int    `json:"size"`
 	Sources int    `json:"sources"`
 	Camera  string `json:"camera,omitempty"`
+	// Result is the size of an array that each stage makes and the next one reads. It travels as named
+	// data, or else as an object in Instance.
+	Result   int    `json:"result,omitempty"`
+	Instance string `json:"instance,omitempty"`
 
 	local bool
 }
@@ -80,24 +84,35 @@ func (b *bench) reportCosts(name string, ours, theirs []float64, lower float64) 
 }
 
 // hopCosts returns the seconds of processor time for one hop, by chain and round.
-func (v videoBench) hopCosts(chains ...chain) [][]float64 {
-	costs := make([][]float64, len(chains))
+func (v videoBench) hopCosts(chains ...chain) (costs [][]float64) {
 	v.step(func() {
 		var sides []func() float64
 		for _, c := range chains {
-			alone := c
-			alone.Name, alone.Hops = c.Name+"0", 0
-			with, without := v.startChain(c), v.startChain(alone)
-			sides = append(sides, func() float64 { return (with() - without()) / stageHops })
+			sides = append(sides, v.startHop(c))
 		}
-		for round := range v.rounds {
-			for turn := range sides {
-				i := (round + turn) % len(sides)
-				costs[i] = append(costs[i], sides[i]())
-			}
-		}
+		costs = v.inTurns(sides...)
 	})
 	return costs
+}
+
+// inTurns returns the results of each side, by round.
+func (b *bench) inTurns(sides ...func() float64) [][]float64 {
+	results := make([][]float64, len(sides))
+	for round := range b.rounds {
+		for turn := range sides {
+			i := (round + turn) % len(sides)
+			results[i] = append(results[i], sides[i]())
+		}
+	}
+	return results
+}
+
+// startHop returns a function that measures the seconds of processor time for one hop of a chain.
+func (v videoBench) startHop(c chain) func() float64 {
+	alone := c
+	alone.Name, alone.Hops = c.Name+"0", 0
+	with, without := v.startChain(c), v.startChain(alone)
+	return func() float64 { return (with() - without()) / stageHops }
 }
 
 // startChain returns a function that measures the chain's seconds of processor time for a frame.
@@ -112,7 +127,7 @@ func (v videoBench) startChain(c chain) func() float64 {
 	p := &pipeline{name: c.Name, orders: json.NewEncoder(must(cmd.StdinPipe())), answers: must(cmd.StdoutPipe()).(*os.File)}
 	p.outcomes = json.NewDecoder(p.answers)
 	v.startGroup(cmd)
-	o := order{For: 2 * v.slot, Interval: cell{size: c.Size}.interval()}
+	o := order{For: 2 * v.slot, Interval: cell{size: c.Size + c.Result}.interval()}
 	p.run(o)
 	pids := v.chainPIDs(c, cmd.Process.Pid)
 	return func() float64 {
