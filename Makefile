@@ -111,6 +111,10 @@ test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpe
 test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, with the manual's configuration
 	deploy/dev/with-server.sh nginx python3 client/python/check.py test newest tests/test_proxy.py
 
+.PHONY: test-models
+test-models: setup python-agent ## Run the examples with real models; it downloads PyTorch, and the models from Hugging Face
+	@python3 client/python/check.py models
+
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh

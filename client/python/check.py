@@ -24,7 +24,7 @@ REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
 TIMEOUT = 1800  # seconds for all tests with one Python
-USAGE = "usage: check.py bench | lint | test newest|oldest [pytest's arguments]"
+USAGE = "usage: check.py bench | lint | models | test newest|oldest [pytest's arguments]"
 
 
 def pythons():
@@ -144,6 +144,13 @@ def bench():
     return 0
 
 
+def models():
+    """Run the examples with their real models. FRAMEDB_TEST_PYTHON may name a Python that has their packages."""
+    python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*pythons()[-1], HERE / "models-requirements.txt")
+    options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={TIMEOUT}"]
+    return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
+
+
 def lint():
     """Run ruff on all files, and mypy on the package. Both also check the script that chooses Go's tests."""
     newest = pythons()[-1]
@@ -166,5 +173,5 @@ if __name__ == "__main__":
     os.environ.setdefault("FRAMEDB_TEST_BINARY", str(CACHE / "framedb"))
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
-    what = {"bench": bench, "lint": lint, "test": test}.get(sys.argv[1] if len(sys.argv) > 1 else "")
+    what = {"bench": bench, "lint": lint, "models": models, "test": test}.get(sys.argv[1] if len(sys.argv) > 1 else "")
     sys.exit(what() if what else USAGE)
